@@ -18,12 +18,15 @@ import (
 // Cluster is the desired state of a cluster.
 type Cluster struct {
 	*v1alpha1.Cluster
+	// These fields hide the top-level settings, which pools override, so that reading them by mistake does not compile.
+	// Use KubeletOf, RuntimeOf and PreparationOf.
+	Kubelet, Runtime, HostPreparation differsByHost
 	// Registries lists the registries in the cluster file, with their CAs and passwords, and the cluster's own
 	// registry.
 	Registries []Registry
 	// RegistryPasswords holds the passwords of the cluster's own registry, by user. They are secret.
 	RegistryPasswords map[string]string
-	// Files lists the files in the cluster file, with their contents.
+	// Files lists the files of the cluster and of all pools, with their contents. File.IsFor selects those of a host.
 	Files []File
 	// AuditPolicy is the content of audit.policy, or nil for the default policy.
 	AuditPolicy []byte
@@ -33,8 +36,8 @@ type Cluster struct {
 	CalicoManifest []byte
 	// Applications holds the entries of manifests and charts, with their contents.
 	Applications application.Set
-	// PackageKeys holds the public keys from hostPreparation.packageManagers, by package manager.
-	PackageKeys map[string]string
+	// PackageKeys holds the public keys from hostPreparation.packageManagers, by pool and package manager.
+	PackageKeys map[string]map[string]string
 	// EtcdAccess holds the credentials for an external etcd. It is empty if there is none.
 	EtcdAccess EtcdAccess
 	// Stores lists the S3 stores from backup.s3.
@@ -43,8 +46,8 @@ type Cluster struct {
 	StatisticsPassword string
 	// defaultProxyMode is kube-proxy's mode if the cluster file does not set one.
 	defaultProxyMode string
-	// ProxyPassword is the password from runtime.proxy. It is secret.
-	ProxyPassword string
+	// ProxyPasswords holds the passwords from runtime.proxy, by pool. They are secret.
+	ProxyPasswords map[string]string
 	// MonitoringPassword is the password from monitoring.credentials. It is secret.
 	MonitoringPassword string
 	// OwnCAs holds the CAs that the user supplies. Their keys are secret.
@@ -54,6 +57,8 @@ type Cluster struct {
 	// lacks holds the inputs that were not requested or could not be read.
 	lacks Inputs
 }
+
+type differsByHost struct{}
 
 // Registry is an image registry, with its CA certificates and password loaded.
 type Registry struct {
@@ -73,6 +78,9 @@ type File struct {
 	Content []byte
 	// Unread is true if the content was not requested or could not be read.
 	Unread bool
+	// pool is the name of the pool that lists the file, if any. overrides lists the files of pools with the same path.
+	pool      string
+	overrides []File
 }
 
 // Host returns the host with the given name, or nil.

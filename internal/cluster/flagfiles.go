@@ -13,9 +13,15 @@ import (
 
 // IsFor reports whether a host receives the file.
 func (f File) IsFor(h v1alpha1.Host) bool {
+	if f.IsOfOtherPool(h) || slices.ContainsFunc(f.overrides, func(o File) bool { return o.IsFor(h) }) {
+		return false
+	}
 	return len(f.Roles) == 0 ||
 		slices.ContainsFunc(f.Roles, func(r v1alpha1.Role) bool { return slices.Contains(h.Roles, r) })
 }
+
+// IsOfOtherPool reports whether the file belongs to a pool that a host is not in.
+func (f File) IsOfOtherPool(h v1alpha1.Host) bool { return f.pool != "" && f.pool != h.Pool }
 
 // FileOn returns the user-supplied file that a host receives at a path.
 func (c *Cluster) FileOn(h v1alpha1.Host, path string) (File, bool) {
@@ -30,8 +36,10 @@ func (c *Cluster) FileOn(h v1alpha1.Host, path string) (File, bool) {
 // etcdReadsUserFiles reports whether a flag of etcd names a user-supplied file.
 func (c *Cluster) etcdReadsUserFiles() bool {
 	for _, value := range c.Etcd.ExtraArgs {
-		if slices.ContainsFunc(c.Cluster.Files, func(f v1alpha1.File) bool { return strings.Contains(value, f.Path) }) {
-			return true
+		for _, p := range c.Scopes {
+			if slices.ContainsFunc(p.Files, func(f v1alpha1.File) bool { return strings.Contains(value, f.Path) }) {
+				return true
+			}
 		}
 	}
 	return false
@@ -60,33 +68,43 @@ func (a authentication) admits(path string) bool {
 		(len(a.Anonymous.Conditions) == 0 || slices.Contains(a.Anonymous.Conditions, anonymousPath{path}))
 }
 
-// flagFile decodes the user-supplied file that control plane nodes receive at a path, and returns its source, or "" if
+// flagFile decodes the user-supplied file that a host receives at a path, and returns its source, or "" if
 // there is no such file. Errors omit the decoder's message, which might quote a secret.
-func (c *Cluster) flagFile(path string, into any) (source string, err error) {
-	for _, h := range c.With(v1alpha1.ControlPlane) {
-		if f, found := c.FileOn(h, path); found && f.Content != nil {
-			if yaml.Unmarshal(f.Content, into) != nil {
-				return f.Source, fmt.Errorf("%s is not valid YAML, or one of its fields has the wrong type", f.Source)
-			}
-			return f.Source, nil
-		}
+func (c *Cluster) flagFile(h v1alpha1.Host, path string, into any) (source string, err error) {
+	f, found := c.FileOn(h, path)
+	if !found || f.Content == nil {
+		return "", nil
 	}
-	return "", nil
+	if yaml.Unmarshal(f.Content, into) != nil {
+		return f.Source, fmt.Errorf("%s is not valid YAML, or one of its fields has the wrong type", f.Source)
+	}
+	return f.Source, nil
 }
 
 // AnonymousEverywhere reports whether a user-supplied authentication-config allows anonymous requests to all paths.
 func (c *Cluster) AnonymousEverywhere() bool {
-	var a authentication
-	source, err := c.flagFile(c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
-	return source != "" && err == nil && a.admits("/api")
+	return slices.ContainsFunc(c.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
+		var a authentication
+		source, err := c.flagFile(h, c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
+		return source != "" && err == nil && a.admits("/api")
+	})
 }
 
 // checkFlagFiles rejects user-supplied configuration files that override a setting which the control plane needs to
 // become healthy.
 func (c *Cluster) checkFlagFiles() error {
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if err := c.checkFlagFilesOn(h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) checkFlagFilesOn(h v1alpha1.Host) error {
 	var errs []error
 	var a authentication
-	source, err := c.flagFile(c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
+	source, err := c.flagFile(h, c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
 	if source != "" && err == nil && !(a.admits("/livez") && a.admits("/readyz")) {
 		err = fmt.Errorf("%s rejects anonymous requests to /livez or /readyz, so failing probes would keep "+
 			"restarting the API servers; expected %s", source, AnonymousSection)
@@ -99,7 +117,7 @@ func (c *Cluster) checkFlagFiles() error {
 			Kubeconfig string `json:"kubeconfig"`
 		} `json:"clientConnection"`
 	}
-	source, err = c.flagFile(c.Scheduler.ExtraArgs["config"], &s)
+	source, err = c.flagFile(h, c.Scheduler.ExtraArgs["config"], &s)
 	if source != "" && err == nil && s.ClientConnection.Kubeconfig == "" {
 		err = fmt.Errorf("%s sets no kubeconfig, and the scheduler ignores --kubeconfig when it has a "+
 			"configuration file; expected clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}", source)

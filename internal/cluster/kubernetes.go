@@ -116,8 +116,8 @@ func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 // ClusterDNS returns the addresses of the cluster DNS. Pods query them directly, or through their node's DNS cache if
 // there is one.
 func (c *Cluster) ClusterDNS() []string {
-	if len(c.Kubelet.ClusterDNS) > 0 {
-		return c.Kubelet.ClusterDNS
+	if own := c.Cluster.Kubelet.ClusterDNS; len(own) > 0 { // pools cannot override it
+		return own
 	}
 	return words.Strings(c.ServiceAddress(10))
 }

@@ -88,9 +88,7 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 		c.StatisticsPassword = l.password(ctx, StatisticsLogin, "endpoint.keepalived.statistics.credentials",
 			page.Credentials)
 	}
-	if p := spec.Runtime.Proxy; p.Credentials.Username != "" {
-		c.ProxyPassword = l.password(ctx, ProxyLogin, "runtime.proxy.credentials", p.Credentials)
-	}
+	l.poolInputs(ctx)
 	if m := spec.Monitoring; m.Wanted() {
 		c.MonitoringPassword = l.password(ctx, MonitoringLogin, "monitoring.credentials", m.Credentials)
 	}
@@ -158,26 +156,11 @@ func (l *loader) registries(ctx context.Context) {
 	}
 }
 
-func (l *loader) userFiles() {
-	for i, f := range l.c.Cluster.Files {
-		loaded := File{File: f}
-		loaded.Unread = !l.read(UserFiles, func() (err error) {
-			loaded.Content, err = readFile(l.dir, f.Source)
-			return inField(fmt.Sprintf("files[%d].source", i), err)
-		})
-		l.c.Files = append(l.c.Files, loaded)
-	}
-	l.errs = append(l.errs, l.c.checkFlagFiles())
-}
-
 func (l *loader) publicFiles() {
 	c := l.c
 	c.AuditPolicy = l.publicFile("audit.policy", c.Audit.Policy, readAuditPolicy)
 	c.Corefile = l.publicFile("addons.coreDNS.corefile", c.Addons.CoreDNS.Corefile, readNonEmpty)
 	c.CalicoManifest = l.publicFile("network.calico.manifest", c.Network.Calico.Manifest, readNonEmpty)
-	var err error
-	c.PackageKeys, err = readPackageKeys(l.dir, c.HostPreparation.PackageManagers)
-	l.errs = append(l.errs, err)
 }
 
 // readFile reads a file that the cluster file refers to.

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // runtimeSlice holds the kubelet and the container runtime. It is a sibling of system.slice, because as a child its
@@ -20,14 +22,15 @@ type Reservation struct {
 }
 
 // EnforcedReservations returns the reservations listed in kubelet.enforceNodeAllocatable.
-func (c *Cluster) EnforcedReservations() []Reservation {
+func (c *Cluster) EnforcedReservations(h v1alpha1.Host) []Reservation {
+	k := c.KubeletOf(h)
 	var list []Reservation
-	for _, entry := range c.Kubelet.EnforceNodeAllocatable {
+	for _, entry := range k.EnforceNodeAllocatable {
 		switch owner, _, _ := strings.Cut(entry, "-"); owner {
 		case "kube":
-			list = append(list, Reservation{owner, entry, runtimeSlice, c.Kubelet.KubeReserved})
+			list = append(list, Reservation{owner, entry, runtimeSlice, k.KubeReserved})
 		case "system":
-			list = append(list, Reservation{owner, entry, "system.slice", c.Kubelet.SystemReserved})
+			list = append(list, Reservation{owner, entry, "system.slice", k.SystemReserved})
 		}
 	}
 	return list
@@ -36,8 +39,8 @@ func (c *Cluster) EnforcedReservations() []Reservation {
 // RuntimeSliceDirective returns the unit directives that move the kubelet or the container runtime into runtimeSlice,
 // or "" if no reservation is enforced. They move even if only system-reserved is enforced, because its limits are not
 // meant for them.
-func (c *Cluster) RuntimeSliceDirective() string {
-	if len(c.EnforcedReservations()) == 0 {
+func (c *Cluster) RuntimeSliceDirective(h v1alpha1.Host) string {
+	if len(c.EnforcedReservations(h)) == 0 {
 		return ""
 	}
 	return `Slice=` + runtimeSlice + `

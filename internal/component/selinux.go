@@ -11,13 +11,15 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// EnforcesSELinux reports whether the cluster's containers are confined by SELinux.
-func EnforcesSELinux(c *cluster.Cluster) bool { return c.HostPreparation.SELinux == v1alpha1.Enforcing }
+// EnforcesSELinux reports whether a host's containers are confined by SELinux.
+func EnforcesSELinux(c *cluster.Cluster, h v1alpha1.Host) bool {
+	return c.PreparationOf(h).SELinux == v1alpha1.Enforcing
+}
 
 // HostFilesAccess returns the SELinux options for an unprivileged system Pod with hostPath volumes, which the default
 // type container_t cannot use. It returns nil if containers are not confined.
 func HostFilesAccess(c *cluster.Cluster) *corev1.SELinuxOptions {
-	if !EnforcesSELinux(c) {
+	if c.Cluster.HostPreparation.SELinux != v1alpha1.Enforcing { // then no pool enforces it either
 		return nil
 	}
 	return &corev1.SELinuxOptions{Type: "spc_t"}
@@ -35,7 +37,7 @@ type LabelledPath struct {
 // LabelledPaths returns the paths on h that need a label from the container policy, or nil if h has no confined
 // containers.
 func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
-	if !EnforcesSELinux(in.Cluster) || !cluster.RunsContainers(h) {
+	if !EnforcesSELinux(in.Cluster, h) || !cluster.RunsContainers(h) {
 		return nil
 	}
 	r := in.Cluster.RuntimeOf(h)

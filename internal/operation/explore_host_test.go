@@ -283,7 +283,7 @@ func (a *action) restart(u systemd.Unit) {
 	a.checkDrained(a.step)
 	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
 	if k.Checkpoints != (facts.Checkpoints{}) {
-		wanted := transition.Managers(a.input.Cluster)
+		wanted := transition.Managers(a.input.Cluster, *a.input.Cluster.Host(a.step.Host))
 		k.Checkpoints = facts.Checkpoints{CPU: facts.Checkpoint{Policy: wanted.CPUPolicy},
 			Memory: facts.Checkpoint{Policy: wanted.MemoryPolicy}, Configured: wanted}
 	}

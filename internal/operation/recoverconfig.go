@@ -178,9 +178,13 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		list = append(list, NamedFile{"monitoring.credentials.passwordFile", c.PasswordFile,
 			"the password that " + c.Username + " uses to read metrics"})
 	}
-	if p := spec.Runtime.Proxy; p.Credentials.PasswordFile != "" {
-		list = append(list, NamedFile{"runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
-			"the password of " + p.Credentials.Username + " at " + p.URL})
+	for prefix, pool := range spec.Scopes {
+		p := pool.Runtime.Proxy
+		if file := p.Credentials.PasswordFile; file != "" && !seen[file] {
+			seen[file] = true
+			list = append(list, NamedFile{prefix + "runtime.proxy.credentials.passwordFile", file,
+				"the password of " + p.Credentials.Username + " at " + p.URL})
+		}
 	}
 	for field, u := range spec.Registry.Logins {
 		if u.PasswordFile != "" {
@@ -217,10 +221,15 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 				p.Credentials.PasswordFile, "the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
-	for i, f := range spec.Files {
-		list = append(list,
-			NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, fileTargets(f) + " have a copy at " +
-				f.Path})
+	for prefix, pool := range spec.Scopes {
+		for i, f := range pool.Files {
+			hosts := fileTargets(f)
+			if pool.Name != "" {
+				hosts += " in the pool " + pool.Name
+			}
+			list = append(list,
+				NamedFile{fmt.Sprintf("%sfiles[%d].source", prefix, i), f.Source, hosts + " have a copy at " + f.Path})
+		}
 	}
 	if e := spec.Etcd.External; e.Wanted() {
 		const dir = etcdmember.ExternalDir
@@ -230,10 +239,13 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 				"control planes have a copy at " + dir + "/" + f.copied})
 		}
 	}
-	for _, name := range []string{"apt", "dnf", "zypper"} {
-		if m := spec.HostPreparation.PackageManagers.ByName()[name]; m.Key != "" {
-			list = append(list, NamedFile{"hostPreparation.packageManagers." + name + ".key", m.Key,
-				"the public key of " + m.Source})
+	for prefix, pool := range spec.Scopes {
+		for _, name := range []string{"apt", "dnf", "zypper"} {
+			if m := pool.HostPreparation.PackageManagers.ByName()[name]; m.Key != "" && !seen[m.Key] {
+				seen[m.Key] = true
+				list = append(list, NamedFile{prefix + "hostPreparation.packageManagers." + name + ".key", m.Key,
+					"the public key of " + m.Source})
+			}
 		}
 	}
 	if spec.Audit.Policy != "" {

@@ -86,7 +86,7 @@ func TestOrderWhileCheckpointsGo(t *testing.T) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {
 				w := withCheckpoints(t, r, down)
-				w.Cluster.Kubelet.Config = map[string]any{"cpuManagerPolicy": "static"}
+				w.Cluster.Cluster.Kubelet.Config = map[string]any{"cpuManagerPolicy": "static"}
 				if f, there := w.Hosts[down]; there {
 					f.Kubernetes.Checkpoints.CPU = facts.Checkpoint{}
 					w.Hosts[down] = f

@@ -42,16 +42,16 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			firewallRules(in, h, f), // before the tools and packages, which hosts fetch from each other
 			tools(in, h),
 			packages(in, h, f),
-			swap(in.Cluster.HostPreparation),
+			swap(in.Cluster.PreparationOf(h)),
 			modules(in.Cluster, h, f), // before the sysctls that they provide
 			sysctls(in.Cluster, h, f),
 			sysctlConf(in.Cluster, h, f),
-			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
+			limits(in.Cluster.PreparationOf(h), f), // after fs.nr_open, which caps the open files limit
 			selinux(in, h, f),
 			forwarding(in, h, f), // after the ports, which are permanent by then and survive a reload of firewalld
 			networkManager(in.Cluster, h, f),
-			timeZone(in.Cluster.HostPreparation, f),
-			journal(in.Cluster.HostPreparation),
+			timeZone(in.Cluster.PreparationOf(h), f),
+			journal(in.Cluster.PreparationOf(h)),
 		} {
 			s.Resources = append(s.Resources, part...)
 		}
@@ -67,11 +67,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // hostNames returns the resources for the hostname and for the /etc/hosts entries that must resolve without DNS.
 func hostNames(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alpha1.Host) []resource.Resource {
 	var list []resource.Resource
-	if *c.HostPreparation.Hostname {
+	if *c.PreparationOf(h).Hostname {
 		list = append(list, kernel.Hostname{Name: h.Name})
 	}
 	// The aliases come last, so that a reverse lookup of a node's address still returns the node's name.
-	block := files.Block{Name: "cluster", Text: etcHosts(c, h, known) + aliasLines(c.HostPreparation.HostAliases)}
+	block := files.Block{Name: "cluster", Text: etcHosts(c, h, known) + aliasLines(c.PreparationOf(h).HostAliases)}
 	return append(list, files.HostsBlocks(block, f.HostsTemplate)...)
 }
 

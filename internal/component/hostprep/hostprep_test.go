@@ -454,7 +454,7 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 		f := server("10.0.0.11")
 		f.RaisePriority = c.raise
 		model := load(t, "")
-		model.HostPreparation.OpenFiles = c.open
+		model.Cluster.HostPreparation.OpenFiles = c.open
 		steps, _ := Steps(component.Context{Cluster: model, Hosts: map[string]facts.Host{"cp1": f},
 			Bundle: bundle.NewSet(testBundle())})
 		limit, raised := -1, -1

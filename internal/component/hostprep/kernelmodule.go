@@ -41,7 +41,7 @@ var kernelModules = []module{
 // modules returns the resources that load kernel modules now and at boot. It omits the boot configuration on hosts that
 // cannot load modules, where it would only make systemd-modules-load fail.
 func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	p := c.HostPreparation
+	p := c.PreparationOf(h)
 	var now []resource.Resource
 	var boot strings.Builder
 	boot.WriteString(header("hostPreparation.kernelModules"))

@@ -25,7 +25,7 @@ const (
 func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, q := range wanted(c, h, f) {
-		list = append(list, q.overrides(c, f)...)
+		list = append(list, q.overrides(c, h, f)...)
 	}
 	list = append(list, disabledModules(c, h, f)...)
 	for i := range list {
@@ -51,7 +51,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 	finding = plan.Finding{Severity: plan.SeverityError, Reason: condition.ForwardingOff, Host: h.Name,
 		Message: "IP forwarding is off (" + all[i].name + " = 0), so Pods on this node are cut off from other nodes",
 		Remedy:  "Run \"kubewright apply\" to turn it on"}
-	if lines := all[i].overrides(c, f); len(lines) > 0 {
+	if lines := all[i].overrides(c, h, f); len(lines) > 0 {
 		finding.Message += "; " + lines[0].Message
 		finding.Remedy = "Remove that line, and run \"kubewright apply\" to turn forwarding on"
 	}
@@ -59,7 +59,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 }
 
 // overrides returns a finding for each file that gives q a wrong value.
-func (q parameter) overrides(c *cluster.Cluster, f facts.Host) []plan.Finding {
+func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	k := f.KernelConfig
 	var list []plan.Finding
 	remove := fmt.Sprintf("Remove the line, or set hostPreparation.sysctls: {%s: VALUE} if it is intended", q.name)
@@ -79,7 +79,7 @@ func (q parameter) overrides(c *cluster.Cluster, f facts.Host) []plan.Finding {
 	}
 	if s, set := q.lastIn(k.SysctlConf.Settings); set && !s.Managed && !q.accepts(s.Value) {
 		remedy := remove
-		if !copiesSysctlConf(c) {
+		if !copiesSysctlConf(c, h) {
 			remedy += ". Until then, \"kubewright apply\" appends a line that takes precedence"
 		}
 		add(k.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)

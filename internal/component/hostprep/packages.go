@@ -72,16 +72,16 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 // cluster file configures the host's package manager, because the package names may be specific to Debian and the host
 // may have no repository access.
 func source(in component.Context, h v1alpha1.Host, f facts.Host) *ospackage.Source {
-	m := in.Cluster.HostPreparation.PackageManagers.ByName()[f.Packages]
+	m := in.Cluster.PreparationOf(h).PackageManagers.ByName()[f.Packages]
 	if m.Source == v1alpha1.FromBundle || m.Source == "" && (Provides(in.BundleOf(h), f) || len(m.Packages) == 0) {
 		return nil
 	}
-	return &ospackage.Source{URL: m.URL(), Suite: m.Suite, Key: in.Cluster.PackageKeys[f.Packages]}
+	return &ospackage.Source{URL: m.URL(), Suite: m.Suite, Key: in.Cluster.PackageKeys[h.Pool][f.Packages]}
 }
 
 // requested returns the packages that the cluster file lists for a host.
-func requested(in component.Context, f facts.Host) []string {
-	p := in.Cluster.HostPreparation
+func requested(in component.Context, h v1alpha1.Host, f facts.Host) []string {
+	p := in.Cluster.PreparationOf(h)
 	return slices.Concat(p.Packages, p.PackageManagers.ByName()[f.Packages].Packages)
 }
 
@@ -99,7 +99,7 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 			own = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}
-	users := requested(in, f)
+	users := requested(in, h, f)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed(in, h), users)))) {
 		isUsers := slices.Contains(users, name) && !slices.Contains(own, name)
 		if p.Repository == "" && (p.Source == nil || !isUsers) && !slices.Contains(f.Brought, name) {
@@ -139,7 +139,7 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
-	users := requested(in, f)
+	users := requested(in, h, f)
 	absent := slices.DeleteFunc(slices.Clone(noSource),
 		func(name string) bool { return !slices.Contains(users, name) || slices.Contains(f.Installed, name) })
 	if len(absent) > 0 && len(f.Installed) > 0 { // only new hosts report their packages

@@ -55,7 +55,7 @@ var firewalls = []string{"firewalld.service", "ufw.service"}
 // declared as stopped even if they are not running. Otherwise the next run would drop the resource and restore the
 // firewall.
 func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	p := in.Cluster.HostPreparation
+	p := in.Cluster.PreparationOf(h)
 	var list []resource.Resource
 	switch {
 	case p.Firewall == v1alpha1.Disable:
@@ -81,7 +81,7 @@ func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resour
 
 // forwarding returns the resources that let a host forward Pod traffic.
 func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	p := in.Cluster.HostPreparation
+	p := in.Cluster.PreparationOf(h)
 	var list []resource.Resource
 	if p.Firewall == v1alpha1.Open && f.Firewall == "firewalld" && in.Cluster.IsNode(h) &&
 		!tunnelsAll(in.Cluster.Network) {

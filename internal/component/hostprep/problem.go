@@ -158,7 +158,7 @@ func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 // does not allow the change.
 func checkUnchangedSettings(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
-	if p := in.Cluster.HostPreparation; !*p.Hostname && f.Hostname != h.Name {
+	if p := in.Cluster.PreparationOf(h); !*p.Hostname && f.Hostname != h.Name {
 		list = append(list, plan.Finding{
 			Message: fmt.Sprintf(
 				"the hostname stays %s because hostPreparation.hostname is false; the node will be named %s",
@@ -202,7 +202,7 @@ func checkCloudInit(f facts.Host) []plan.Finding {
 
 // checkFirewall warns about a firewall that Kubewright cannot configure and that may block the ports the host needs.
 func checkFirewall(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
+	if len(f.OtherFirewalls) == 0 || in.Cluster.PreparationOf(h).Firewall == v1alpha1.Leave {
 		return nil
 	}
 	open := slices.Concat(openPorts(in, h))

@@ -29,7 +29,7 @@ func needed(in component.Context, h v1alpha1.Host) []string {
 			names = append(names, m.debian)
 		}
 	}
-	names = append(names, in.Cluster.HostPreparation.Packages...)
+	names = append(names, in.Cluster.PreparationOf(h).Packages...)
 	slices.Sort(names)
 	return slices.Compact(names)
 }

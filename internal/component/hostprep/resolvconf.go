@@ -18,7 +18,7 @@ import (
 const maxNameServers = 3
 
 func correctsDNS(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) bool {
-	return d.NeedsPodsResolvConf() && c.HasKubelet(h) && c.Kubelet.Config["resolvConf"] == nil
+	return d.NeedsPodsResolvConf() && c.HasKubelet(h) && c.KubeletOf(h).Config["resolvConf"] == nil
 }
 
 // resolvConf returns the resolv.conf that Pods inherit if the host's own file is unsuitable for them. The first server

@@ -21,7 +21,7 @@ import (
 // The rules are path equivalences, as "semanage fcontext --equal" writes them. They survive policy updates and a full
 // relabel, and need neither semanage nor a rebuild of the policy.
 func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	mode := in.Cluster.HostPreparation.SELinux
+	mode := in.Cluster.PreparationOf(h).SELinux
 	if f.SELinux == "" || mode == v1alpha1.Leave {
 		return nil
 	}
@@ -44,7 +44,7 @@ func checkSELinux(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fi
 		return []plan.Finding{{Blocks: true, Message: message, Remedy: remedy}}
 	}
 	switch r := in.Cluster.RuntimeOf(h); {
-	case !component.EnforcesSELinux(in.Cluster):
+	case !component.EnforcesSELinux(in.Cluster, h):
 		return nil
 	case f.SELinux == "":
 		return blocks("SELinux is disabled, but hostPreparation.selinux is enforcing",

@@ -138,7 +138,7 @@ var vipParameters = map[bool]parameter{
 
 // wanted returns the kernel parameters for a host, including those from the cluster file.
 func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
-	p := c.HostPreparation
+	p := c.PreparationOf(h)
 	own := map[string]string{}
 	for name, value := range p.Sysctls {
 		own[facts.DottedSysctl(name)] = value
@@ -194,7 +194,7 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	theirs := slices.DeleteFunc(slices.Clone(f.KernelConfig.SysctlConf.Settings),
 		func(s facts.Setting) bool { return s.Managed })
-	if len(theirs) == 0 || copiesSysctlConf(c) {
+	if len(theirs) == 0 || copiesSysctlConf(c, h) {
 		return nil
 	}
 	block := files.Block{Path: facts.SysctlConfPath, Name: "parameters", Last: true}
@@ -210,9 +210,9 @@ func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Re
 }
 
 // copiesSysctlConf reports whether the cluster file supplies /etc/sysctl.conf.
-func copiesSysctlConf(c *cluster.Cluster) bool {
+func copiesSysctlConf(c *cluster.Cluster, h v1alpha1.Host) bool {
 	for _, f := range c.Files {
-		if f.Path == facts.SysctlConfPath {
+		if f.Path == facts.SysctlConfPath && !f.IsOfOtherPool(h) {
 			return true
 		}
 	}

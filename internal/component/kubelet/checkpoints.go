@@ -27,7 +27,7 @@ func checkpoints(in component.Context, h v1alpha1.Host, config files.File) []res
 	if !transition.StaleCheckpoints(in, h) && !static {
 		return nil
 	}
-	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: transition.Managers(in.Cluster),
+	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: transition.Managers(in.Cluster, h),
 		EndFirst: endFirst(in, h)}}
 }
 

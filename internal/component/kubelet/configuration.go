@@ -19,20 +19,20 @@ import (
 
 // configuration returns the content of config.yaml, a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
 func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string, error) {
-	own := common(in.Cluster)
+	own := common(in.Cluster, h)
 	maps.Copy(own, hostSettings(f))
 	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
 	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
 		// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS.
 		own["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
 	}
-	maps.Copy(own, enforcement(in.Cluster))
-	maps.Copy(own, shutdownDefaults(in.Cluster.Kubelet.Config))
+	maps.Copy(own, enforcement(in.Cluster, h))
+	maps.Copy(own, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
 	// not in common: nodes joined by kubeadm have no cache
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
-	all := kubeyaml.Merge(own, in.Cluster.Kubelet.Config)
+	all := kubeyaml.Merge(own, in.Cluster.KubeletOf(h).Config)
 	if in.Cluster.Standalone(h) {
 		all = standaloneConfig(all)
 	}
@@ -43,10 +43,10 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	return marshalConfig(all)
 }
 
-// Configuration returns the settings that all kubelets share, as kubeadm stores them in the kubelet-config ConfigMap
+// Configuration returns the settings without those of pools, as kubeadm stores them in the kubelet-config ConfigMap
 // for "kubeadm join".
 func Configuration(c *cluster.Cluster) (string, error) {
-	return marshalConfig(kubeyaml.Merge(common(c), c.Kubelet.Config))
+	return marshalConfig(kubeyaml.Merge(common(c, v1alpha1.Host{}), c.Cluster.Kubelet.Config))
 }
 
 func marshalConfig(config map[string]any) (string, error) {
@@ -60,7 +60,8 @@ func marshalConfig(config map[string]any) (string, error) {
 // common returns the settings that kubeadm 1.37 writes (kubeletConfig.Default in
 // cmd/kubeadm/app/componentconfigs/kubelet.go), without fields that have their default value, plus the settings from
 // the cluster file.
-func common(c *cluster.Cluster) map[string]any {
+func common(c *cluster.Cluster, h v1alpha1.Host) map[string]any {
+	k := c.KubeletOf(h)
 	config := map[string]any{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1",
 		"kind":       "KubeletConfiguration",
@@ -80,22 +81,22 @@ func common(c *cluster.Cluster) map[string]any {
 		// With kubeadm, kubelets use self-signed serving certificates, which clients cannot verify.
 		"serverTLSBootstrap": true,
 		"tlsCipherSuites":    component.CipherSuites(),
-		"maxPods":            c.Kubelet.MaxPods,
+		"maxPods":            k.MaxPods,
 		// A host that is a container cannot turn swap off, and a service may enable swap at boot.
 		"failSwapOn": false,
 	}
 	for name, values := range map[string]map[string]string{
-		"systemReserved": c.Kubelet.SystemReserved, "kubeReserved": c.Kubelet.KubeReserved,
-		"evictionHard": c.Kubelet.EvictionHard,
+		"systemReserved": k.SystemReserved, "kubeReserved": k.KubeReserved,
+		"evictionHard": k.EvictionHard,
 	} {
 		if len(values) > 0 {
 			config[name] = values
 		}
 	}
-	if len(c.Kubelet.EvictionHard) > 0 {
+	if len(k.EvictionHard) > 0 {
 		config["mergeDefaultEvictionSettings"] = true // unlisted eviction signals keep their default thresholds
 	}
-	if *c.HostPreparation.Swap {
+	if *c.PreparationOf(h).Swap {
 		// Swap stays available to processes outside Pods. Pods can use it with swapBehavior: LimitedSwap.
 		config["memorySwap"] = map[string]any{"swapBehavior": "NoSwap"}
 	}

@@ -174,7 +174,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit,
 			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
-		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
+		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective(h)),
 	}
 	list := []resource.Resource{
 		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // same mode as kubeadm
@@ -190,7 +190,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/instance-config.yaml",
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
-	list = append(list, inhibitDelayFiles(in.Cluster.Kubelet.Config)...)
+	list = append(list, inhibitDelayFiles(in.Cluster.KubeletOf(h).Config)...)
 	list = append(list, checkpoints(in, h, written[0])...)
 	if f.Kubernetes.Checkpoints.Damaged != "" {
 		list = append(list, checkpoint.Readable{})
@@ -199,7 +199,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
 		list, restart = append(list, file), append(restart, file.ID())
 	}
-	for _, r := range in.Cluster.EnforcedReservations() {
+	for _, r := range in.Cluster.EnforcedReservations(h) {
 		file, service := reservationUnit(r, f)
 		list, restart = append(list, file, service), append(restart, service.ID())
 	}
@@ -252,7 +252,7 @@ func resolverCopies(in component.Context, h v1alpha1.Host, f facts.Host) []resou
 	if in.Cluster.Addons.CoreDNS.Disabled {
 		return nil
 	}
-	path, set := kubeyaml.Merge(hostSettings(f), in.Cluster.Kubelet.Config)["resolvConf"].(string)
+	path, set := kubeyaml.Merge(hostSettings(f), in.Cluster.KubeletOf(h).Config)["resolvConf"].(string)
 	if !set {
 		path = "/etc/resolv.conf"
 	}

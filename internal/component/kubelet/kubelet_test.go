@@ -106,7 +106,7 @@ cloudProvider: external
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.hosts, c.more)
 			if c.name == "container" {
-				model.Kubelet.Config = map[string]any{
+				model.Cluster.Kubelet.Config = map[string]any{
 					"authentication": map[string]any{"webhook": map[string]any{"cacheTTL": "30s"}},
 					"evictionHard":   map[string]any{"nodefs.available": "5%"},
 					"clusterDNS":     []any{"10.96.0.99"}, "podPidsLimit": 4096,
@@ -256,7 +256,7 @@ kubelet:
 		if err := errors.Join(err, yaml.Unmarshal([]byte(text), &fields)); err != nil {
 			t.Fatal(err)
 		}
-		want := transition.Managers(in.Cluster)
+		want := transition.Managers(in.Cluster, in.Cluster.Hosts[1])
 		if got := checkpoint.ManagersOf(fields); got != want || (got.ReservedCount == 2) != (more != "") {
 			t.Errorf("the configuration has %+v; want %+v", got, want)
 		}

@@ -5,6 +5,7 @@ import (
 
 	k8slabels "k8s.io/apimachinery/pkg/labels"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -14,12 +15,12 @@ import (
 
 // enforcement returns the settings that make the kubelet enforce resource reservations. They are not shared with nodes
 // joined by kubeadm, which lack the slices.
-func enforcement(c *cluster.Cluster) map[string]any {
-	if len(c.Kubelet.EnforceNodeAllocatable) == 0 {
+func enforcement(c *cluster.Cluster, h v1alpha1.Host) map[string]any {
+	if len(c.KubeletOf(h).EnforceNodeAllocatable) == 0 {
 		return nil
 	}
-	config := map[string]any{"enforceNodeAllocatable": c.Kubelet.EnforceNodeAllocatable}
-	for _, r := range c.EnforcedReservations() {
+	config := map[string]any{"enforceNodeAllocatable": c.KubeletOf(h).EnforceNodeAllocatable}
+	for _, r := range c.EnforcedReservations(h) {
 		config[r.For+"ReservedCgroup"] = "/" + r.Slice
 	}
 	return config

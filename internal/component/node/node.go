@@ -26,6 +26,9 @@ func StepOf(host string) string { return "node " + host }
 // constants).
 const noBalancerLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
 
+// poolLabel holds the name of a node's pool.
+const poolLabel = "kubewright.dev/pool"
+
 // Component returns the component that manages Node objects and drains nodes.
 func Component() component.Component {
 	return component.Component{Name: "nodes", Steps: Steps}
@@ -88,6 +91,9 @@ func Labels(h v1alpha1.Host) map[string]string {
 		labels[cluster.ControlPlaneRole], labels[noBalancerLabel] = "", ""
 	}
 	maps.Copy(labels, h.Labels)
+	if h.Pool != "" {
+		labels[poolLabel] = h.Pool
+	}
 	return labels
 }
 

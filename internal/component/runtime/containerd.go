@@ -37,7 +37,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 			f := in.Hosts[h.Name]
 			config := files.NewFile(container.ConfigPath,
-				containerdConfig(r, f, pause, component.EnforcesSELinux(in.Cluster)))
+				containerdConfig(r, f, pause, component.EnforcesSELinux(in.Cluster, h)))
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, h, f))
 			list := []resource.Resource{
 				// containerd creates these directories itself, with these modes. They are declared so that they are
@@ -139,7 +139,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + hostimage.ToolsInPath(in.BundleOf(h)) + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
+` + hostimage.ToolsInPath(in.BundleOf(h)) + proxySetting(in.Cluster, h) + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify
@@ -153,8 +153,8 @@ RestartSec=5
 LimitNPROC=infinity
 LimitCORE=infinity
 # Containers inherit these. Programs that need more than the first raise it themselves, as containerd does.
-` + cluster.LimitDirectives(in.Cluster.HostPreparation) + `TasksMax=infinity
-` + spared + in.Cluster.RuntimeSliceDirective() + `
+` + cluster.LimitDirectives(in.Cluster.PreparationOf(h)) + `TasksMax=infinity
+` + spared + in.Cluster.RuntimeSliceDirective(h) + `
 [Install]
 WantedBy=multi-user.target
 `

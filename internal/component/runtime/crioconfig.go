@@ -88,9 +88,9 @@ func crioRunc() files.File {
 }
 
 // crioService returns the upstream unit (contrib/systemd/crio.service), with the same limits as containerd's unit.
-func crioService(in component.Context, f facts.Host) string {
-	settings := cluster.LimitDirectives(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
-	if in.Cluster.Runtime.Proxy.URL != "" {
+func crioService(in component.Context, h v1alpha1.Host, f facts.Host) string {
+	settings := cluster.LimitDirectives(in.Cluster.PreparationOf(h)) + in.Cluster.RuntimeSliceDirective(h)
+	if in.Cluster.RuntimeOf(h).Proxy.URL != "" {
 		settings += "EnvironmentFile=" + crioProxyPath + "\n"
 	}
 	if f.RaisePriority { // otherwise systemd would fail to start the unit

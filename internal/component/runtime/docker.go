@@ -117,8 +117,8 @@ KillMode=process
 Restart=always
 RestartSec=5
 LimitNPROC=infinity
-`+cluster.LimitDirectives(in.Cluster.HostPreparation)+`TasksMax=infinity
-`+in.Cluster.RuntimeSliceDirective()+`
+`+cluster.LimitDirectives(in.Cluster.PreparationOf(h))+`TasksMax=infinity
+`+in.Cluster.RuntimeSliceDirective(h)+`
 [Install]
 WantedBy=multi-user.target
 `)

@@ -29,7 +29,7 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 	f := in.Hosts[h.Name]
 	image, _ := hostimage.Find(in.BundleOf(h), v1alpha1.Docker) // present in every bundle with cri-dockerd
 	home := files.Link{Path: facts.DockerHome, Target: image.Dir()}
-	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, r, f))
+	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, h, r, f))
 	list := []resource.Resource{
 		image, home, files.Link{Path: bundle.ProgramPath("docker"), Target: dockerCLI},
 		// Docker creates these directories itself, with these modes. They are declared so that they are removed with
@@ -68,7 +68,7 @@ TimeoutStartSec=10min
 }
 
 // dockerConfig returns the content of daemon.json.
-func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
+func dockerConfig(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f facts.Host) string {
 	insecure := []string{}
 	for _, registry := range c.Registries {
 		if registry.Insecure {
@@ -81,7 +81,7 @@ func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
 		"exec-opts":        []string{"native.cgroupdriver=systemd"},
 		"registry-mirrors": dockerMirrors(c), "insecure-registries": insecure,
 		"max-concurrent-downloads": r.MaxConcurrentDownloads,
-		"log-driver":               "json-file", "log-opts": dockerLogOptions(c.Kubelet.Config),
+		"log-driver":               "json-file", "log-opts": dockerLogOptions(c.KubeletOf(h).Config),
 		// Pods use CNI. Docker's own networking would claim a CIDR and may set the FORWARD policy to DROP.
 		"bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false, "ip-masq": false,
 	}

@@ -28,7 +28,7 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	r, f := in.Cluster.RuntimeOf(h), in.Hosts[h.Name]
 	var list []plan.Finding
 	if r.Docker.External {
-		list = append(checkExternalDocker(in.Cluster, f), ignoredByOwnDocker(in.Cluster, r, f)...)
+		list = append(checkExternalDocker(in.Cluster, f), ignoredByOwnDocker(in.Cluster, h, r, f)...)
 	} else {
 		list = append(bundledDockerConflicts(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
@@ -134,13 +134,13 @@ func checkExternalDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding)
 
 // ignoredByOwnDocker returns a warning about the settings that have no effect on an external Docker, because Kubewright
 // does not write its configuration.
-func ignoredByOwnDocker(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) []plan.Finding {
+func ignoredByOwnDocker(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f facts.Host) []plan.Finding {
 	ignored := map[string]bool{
 		"runtime.root":                        r.Root != f.Docker.Root && r.Root != "/var/lib/docker",
 		"runtime.maxConcurrentDownloads":      r.MaxConcurrentDownloads != 3,
 		"runtime.proxy":                       r.Proxy.URL != "",
-		"kubelet.config.containerLogMaxSize":  c.Kubelet.Config["containerLogMaxSize"] != nil,
-		"kubelet.config.containerLogMaxFiles": c.Kubelet.Config["containerLogMaxFiles"] != nil,
+		"kubelet.config.containerLogMaxSize":  c.KubeletOf(h).Config["containerLogMaxSize"] != nil,
+		"kubelet.config.containerLogMaxFiles": c.KubeletOf(h).Config["containerLogMaxFiles"] != nil,
 	}
 	for _, registry := range c.Registries {
 		ignored["mirrors for "+registry.Host] = len(registry.Mirrors) > 0

@@ -16,8 +16,8 @@ import (
 const proxyPath = "/etc/containerd/proxy.env"
 
 // proxySetting returns the unit directive that loads proxyPath, or "" if there is no proxy.
-func proxySetting(c *cluster.Cluster) string {
-	if c.Runtime.Proxy.URL == "" {
+func proxySetting(c *cluster.Cluster, h v1alpha1.Host) string {
+	if c.RuntimeOf(h).Proxy.URL == "" {
 		return ""
 	}
 	return "EnvironmentFile=" + proxyPath + "\n"
@@ -25,13 +25,13 @@ func proxySetting(c *cluster.Cluster) string {
 
 // proxyFiles returns the file with the proxy variables, or nil if there is no proxy.
 func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
-	p := c.Runtime.Proxy
+	p := c.RuntimeOf(h).Proxy
 	if p.URL == "" {
 		return nil
 	}
 	address := p.URL
 	if p.Credentials.Username != "" { // quotes and newlines are percent-encoded
-		login := url.UserPassword(p.Credentials.Username, c.ProxyPassword)
+		login := url.UserPassword(p.Credentials.Username, c.ProxyPasswords[h.Pool])
 		address = strings.Replace(address, "://", "://"+login.String()+"@", 1)
 	}
 	f := files.NewFile(proxyPath, fmt.Sprintf(
@@ -46,6 +46,6 @@ func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 func noProxy(c *cluster.Cluster, h v1alpha1.Host) []string {
 	list := slices.Concat([]string{"localhost", "127.0.0.0/8", "::1", h.Name}, h.InternalAddresses,
 		[]string{c.Endpoint.Name, c.Endpoint.Address, ".svc", "." + c.Network.DNSDomain},
-		c.Network.PodRanges, c.Network.ServiceRanges, c.Runtime.Proxy.NoProxy)
+		c.Network.PodRanges, c.Network.ServiceRanges, c.RuntimeOf(h).Proxy.NoProxy)
 	return slices.DeleteFunc(list, func(entry string) bool { return entry == "" })
 }

@@ -25,7 +25,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 		Order:  plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}},
 		Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}, answers}}}
 	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
-		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Runtime, f, "pause", false)))
+		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Cluster.Runtime, f, "pause", false)))
 		if !own {
 			t.Fatal("RootIn does not recognize the generated configuration")
 		}

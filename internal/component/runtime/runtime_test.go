@@ -161,7 +161,7 @@ func TestPasswordsAreSecret(t *testing.T) {
 // containerd reads conf.d only if config.toml imports it. The import must precede the first table, or it would belong
 // to that table.
 func TestSettingsOfUsersAreRead(t *testing.T) {
-	config := containerdConfig(load(t, "").Runtime, server, "pause", false)
+	config := containerdConfig(load(t, "").Cluster.Runtime, server, "pause", false)
 	imports, table := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`), strings.Index(config, "\n[")
 	if imports < 0 || table < imports {
 		t.Errorf("unexpected config.toml:\n%s", config)

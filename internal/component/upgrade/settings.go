@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,7 +79,11 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	if s.emulated {
 		s.alphaAPIs(f.APIServer.ExtraArgs["runtime-config"])
 	}
-	s.config("kubelet", "kubelet.config", "KubeletConfiguration", f.Kubelet.Config)
+	for prefix, p := range f.Scopes {
+		if prefix == "" || !reflect.DeepEqual(p.Kubelet.Config, f.Kubelet.Config) {
+			s.config("kubelet", prefix+"kubelet.config", "KubeletConfiguration", p.Kubelet.Config)
+		}
+	}
 	if !f.KubeProxy.Disabled {
 		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)
 	}

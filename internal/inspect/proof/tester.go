@@ -121,7 +121,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) er
 	}
 	c := t.cluster
 	targets := targetsOf(c, node, peers.Pods)
-	reach := testpod.Reach{UID: uid, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Kubelet.ClusterDNS) > 0,
+	reach := testpod.Reach{UID: uid, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Cluster.Kubelet.ClusterDNS) > 0,
 		IPv6: c.ServiceAddress(1)[0].Is6()}
 	for _, to := range targets {
 		reach.Targets = append(reach.Targets, measure.Target{At: to.at})

@@ -83,7 +83,7 @@ func TestPodTargets(t *testing.T) {
 		{"no CoreDNS", "cp1", nil, func(w *world) { w.cluster.Addons.CoreDNS.Disabled = true }, []string{api}},
 		{"the user's DNS server", "cp1", nil, func(w *world) {
 			w.cluster.Addons.CoreDNS.Disabled = true
-			w.cluster.Kubelet.ClusterDNS = []string{"169.254.20.10"}
+			w.cluster.Cluster.Kubelet.ClusterDNS = []string{"169.254.20.10"}
 		}, []string{api, "dns kubernetes.default.svc.cluster.local 169.254.20.10:53"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestPodTargetsFamily(t *testing.T) {
 		w := newWorld(t)
 		w.cluster.Network.ServiceRanges = c.ranges
 		if c.dns != "" {
-			w.cluster.Kubelet.ClusterDNS = []string{c.dns}
+			w.cluster.Cluster.Kubelet.ClusterDNS = []string{c.dns}
 		}
 		targets := w.podTargets("cp1")
 		if last := targets[len(targets)-1]; last.kind != DNSTarget || last.IPv6 != c.want {

@@ -170,7 +170,7 @@ func (v *statusData) podTargets(node string) []target {
 
 // probedNameServers returns the first address in kubelet.clusterDNS, or else the address of CoreDNS in each IP family.
 func (v *statusData) probedNameServers() []string {
-	switch own := v.cluster.Kubelet.ClusterDNS; {
+	switch own := v.cluster.Cluster.Kubelet.ClusterDNS; {
 	case len(own) > 0:
 		return own[:1]
 	case v.cluster.Addons.CoreDNS.Disabled:

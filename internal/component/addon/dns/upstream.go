@@ -35,7 +35,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		fit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
-		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // the content of the user's file is unknown
+		if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil { // the content of the user's file is unknown
 			fit = len(f.NameServers) > 0
 		}
 		inherits, resolves = inherits && fit, resolves || f.DNS.Loops()
@@ -74,11 +74,11 @@ func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 	}
 	servers := strings.Fields(upstream)
 	if upstream == inherited {
-		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // the content of the user's file is unknown
-			return nil
-		}
 		servers = nil
 		for _, h := range in.Reachable(in.Cluster.Nodes()) {
+			if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil { // the content of the user's file is unknown
+				return nil
+			}
 			servers = append(servers, in.Hosts[h.Name].DNS.Reachable()...)
 		}
 	}

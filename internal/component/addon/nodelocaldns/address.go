@@ -30,7 +30,7 @@ const (
 func addressResources(in component.Context, h v1alpha1.Host, addresses []netip.Addr) []resource.Resource {
 	list := firewall.NftablesRules(hostimage.Nft(in, h), rulesUnit, "Rules for the DNS cache",
 		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses)), table)
-	list = append(list, unlimitedRefusals(in.Cluster, addresses)...)
+	list = append(list, unlimitedRefusals(in.Cluster, h, addresses)...)
 	for _, a := range addresses {
 		on := onLoopback(a)
 		file := files.NewFile(facts.UnitDir+"/"+on.Unit, addressService(a))
@@ -71,7 +71,7 @@ WantedBy=multi-user.target
 // unlimitedRefusals returns sysctls that remove "destination unreachable" from the kernel's default ICMP rate masks.
 // With the default masks a Pod gets only one rejection per second, and glibc waits 5 s for each query that is not
 // rejected.
-func unlimitedRefusals(c *cluster.Cluster, addresses []netip.Addr) (list []resource.Resource) {
+func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Addr) (list []resource.Resource) {
 	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
 	for _, a := range addresses {
 		p := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
@@ -79,7 +79,7 @@ func unlimitedRefusals(c *cluster.Cluster, addresses []netip.Addr) (list []resou
 		if a.Is6() {
 			p.Name, p.Value = "net.ipv6.icmp.ratemask", "0,3-127"
 		}
-		if _, users := c.HostPreparation.Sysctls[p.Name]; !users && !slices.Contains(boot.Parameters, p) {
+		if _, users := c.PreparationOf(h).Sysctls[p.Name]; !users && !slices.Contains(boot.Parameters, p) {
 			list = append(list, kernel.Sysctl{Name: p.Name, Value: p.Value})
 			boot.Parameters = append(boot.Parameters, p)
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 // Managers returns the desired settings of the kubelet's CPU manager and memory manager.
-func Managers(c *cluster.Cluster) facts.Managers {
-	k := c.Kubelet
+func Managers(c *cluster.Cluster, h v1alpha1.Host) facts.Managers {
+	k := c.KubeletOf(h)
 	return checkpoint.ManagersOf(map[string]any{"kubeReserved": k.KubeReserved, "systemReserved": k.SystemReserved},
 		k.Config)
 }
@@ -19,7 +19,7 @@ func Managers(c *cluster.Cluster) facts.Managers {
 // starting with the desired settings.
 func StaleCheckpoints(c component.Context, h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Checkpoints
-	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, Managers(c.Cluster))) > 0
+	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, Managers(c.Cluster, h))) > 0
 }
 
 // DropsCheckpointsLast reports whether a kubelet's stale CPU or memory manager checkpoints are deleted after all other
