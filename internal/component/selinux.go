@@ -54,6 +54,9 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if member := bundle.MemberName(kubelet, "kubelet"); slices.Contains(in.BundleOf(h).Members(kubelet), member) {
 		kubelet = member
 	}
+	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir {
+		list = append(list, LabelledPath{dir, facts.VolumesDir})
+	}
 	return append(list,
 		LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"},
 		LabelledPath{facts.VolumesDir, facts.VolumesDir},

@@ -2,7 +2,7 @@ package facts
 
 import "strings"
 
-// VolumesDir holds the emptyDir volumes of Pods.
+// VolumesDir holds the emptyDir volumes of Pods, unless kubelet.rootDir is set.
 const VolumesDir = "/var/lib/kubelet"
 
 // ProgramDirs returns the directories from which the cluster's binaries run.

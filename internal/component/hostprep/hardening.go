@@ -39,7 +39,7 @@ func missingFapolicydRules(c *cluster.Cluster, h v1alpha1.Host, f facts.Fapolicy
 	}
 	dirs := append(facts.ProgramDirs(), resource.Dir)
 	if r := c.RuntimeOf(h); c.HasKubelet(h) {
-		dirs = append(dirs, facts.VolumesDir, r.Root)
+		dirs = append(dirs, c.KubeletOf(h).Root(), r.Root)
 		if r.Name != v1alpha1.CRIO {
 			dirs = append(dirs, "/run/containerd") // the root file systems of containers
 		}

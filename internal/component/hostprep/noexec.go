@@ -52,8 +52,8 @@ func noExec(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, dir := range f.NoExec {
 		so := "only that directory will be remounted with exec"
-		if dir == facts.VolumesDir {
-			if !c.IsNode(h) {
+		if !slices.Contains(facts.ProgramDirs(), dir) {
+			if !c.IsNode(h) || dir != c.KubeletOf(h).Root() {
 				continue
 			}
 			so = "Pods cannot run binaries from emptyDir volumes"

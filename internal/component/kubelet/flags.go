@@ -21,6 +21,9 @@ func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 	if len(h.InternalAddresses) > 0 {
 		flags["node-ip"] = strings.Join(h.InternalAddresses, ",")
 	}
+	if root := c.KubeletOf(h).Root(); root != dir {
+		flags["root-dir"] = root
+	}
 	if c.Standalone(h) {
 		return flagsFile(flags) // a standalone kubelet registers no Node
 	}

@@ -34,8 +34,8 @@ const (
 )
 
 const (
-	// dir is the kubelet's root directory, which holds its state and the Pods' volumes.
-	dir = "/var/lib/kubelet"
+	// dir holds the kubelet's configuration and certificates, whatever its root directory is.
+	dir = resource.DefaultKubeletRoot
 	// program is the multi-call binary that contains all Kubernetes binaries.
 	program = "kubernetes"
 )
@@ -171,7 +171,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	config string) []resource.Resource {
 	written := []files.File{
 		private(checkpoint.Config, config),
-		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
+		files.NewFile(resource.KubeletFlags, environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit,
 			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective(h)),
@@ -189,6 +189,9 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		// cmd/kubeadm/app/util/config/cluster.go).
 		files.NewFile(dir+"/instance-config.yaml",
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
+	}
+	if root := in.Cluster.KubeletOf(h).Root(); root != dir {
+		list = append(list, files.Directory{Path: root, Mode: 0o700, Purge: true, KubeletRoot: true})
 	}
 	list = append(list, inhibitDelayFiles(in.Cluster.KubeletOf(h).Config)...)
 	list = append(list, checkpoints(in, h, written[0])...)

@@ -43,11 +43,13 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	}
 	add(mainEtcd, f.Kubernetes.Etcd.DataDir)
 	add(eventsEtcd, f.Kubernetes.Events.DataDir)
+	volumes := directory{data: "the kubelet's data", units: kubelet}
 	runtime := directory{data: "the container runtime's data"}
 	if c.HasKubelet(h) || f.Kubernetes.Runtime != "" {
-		add(directory{data: "the kubelet's data", units: kubelet}, facts.VolumesDir)
+		add(volumes, facts.VolumesDir, f.Kubernetes.KubeletRoot)
 	}
 	if c.HasKubelet(h) {
+		add(volumes, c.KubeletOf(h).RootDir)
 		r := c.RuntimeOf(h)
 		runtime.units = runtimeUnits(r)
 		if r.Name == v1alpha1.Docker && r.Docker.External {

@@ -14,10 +14,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
-// The kubelet's unit and root directory, regardless of how it was installed.
+// The kubelet's unit and default root directory, regardless of how it was installed.
 const (
 	kubeletUnit = "kubelet.service"
-	kubeletRoot = "/var/lib/kubelet"
+	kubeletRoot = resource.DefaultKubeletRoot
 )
 
 // podNetwork describes the interfaces, rules and routes that the Pod network may leave on a host. They are removed with

@@ -1,6 +1,7 @@
 package gather
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -89,7 +90,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.recordError(err)
 	}
-	for _, dir := range append(facts.ProgramDirs(), facts.VolumesDir) {
+	for _, dir := range append(facts.ProgramDirs(), cmp.Or(f.Kubernetes.KubeletRoot, facts.VolumesDir)) {
 		if env.Measure.NoExec(dir) || g.exists(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
 			f.NoExec = append(f.NoExec, dir)
 		}

@@ -129,6 +129,10 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
+	if root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags))); known &&
+		(k.Joined || g.exists(facts.KubeletVersionFile)) {
+		k.KubeletRoot = root
+	}
 	k.Flannel = k.Joined && g.exists(facts.FlannelSubnetFile)
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -109,7 +110,14 @@ const (
 // diskSpaceDirs returns the directories that node software writes to, which can be separate file systems. The first
 // directory that exists is on the file system that the kubelet monitors.
 func (v *surveyResult) diskSpaceDirs(h v1alpha1.Host) []string {
-	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.RuntimeOf(h).Root}
+	var dirs []string
+	for dir := v.cluster.KubeletOf(h).Root(); dir != "/"; dir = path.Dir(dir) {
+		dirs = append(dirs, dir)
+	}
+	dirs = append(dirs, "/", v.cluster.RuntimeOf(h).Root)
+	if v.cluster.KubeletOf(h).RootDir != "" {
+		dirs = append(dirs, "/var/lib")
+	}
 	for _, e := range v.cluster.EtcdClusters() {
 		dirs = append(dirs, e.DataDir)
 	}

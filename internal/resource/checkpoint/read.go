@@ -32,10 +32,14 @@ const (
 
 // Read returns a host's checkpoints, and whether its kubelet starts with them.
 func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err error) {
-	if is.CPU, err = readOne(env, CPU); err != nil {
+	root, err := resource.KubeletRoot(env)
+	if err != nil {
 		return is, err
 	}
-	if is.Memory, err = readOne(env, Memory); err != nil {
+	if is.CPU, err = readOne(env, inRoot(root, CPU)); err != nil {
+		return is, err
+	}
+	if is.Memory, err = readOne(env, inRoot(root, Memory)); err != nil {
 		return is, err
 	}
 	content, err := resource.ReadIfExists(env, Config)
@@ -59,7 +63,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	}
 	if is.Down {
 		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
-		is.Refused, is.Damaged = refusal(lines), strings.Join(damagedFiles(env, lines), ", ")
+		is.Refused, is.Damaged = refusal(lines), strings.Join(damagedFiles(env, root, lines), ", ")
 	}
 	return is, nil
 }

@@ -15,10 +15,10 @@ const maxState = 16 << 20
 
 // damagedFiles returns the state files, other than those of the CPU and memory managers, that keep a kubelet from
 // starting. A kubelet names only the first one, so files that are not JSON count too.
-func damagedFiles(env *resource.Env, log []string) []string {
+func damagedFiles(env *resource.Env, root string, log []string) []string {
 	var damaged []string
 	for _, name := range []string{"allocated_pods_state", "actuated_pods_state", "dra_manager_state"} {
-		file := "/var/lib/kubelet/" + name
+		file := root + "/" + name
 		if b, err := resource.ReadUpTo(env, file, maxState); err == nil && (!json.Valid(b) || rejected(log, name)) {
 			damaged = append(damaged, file)
 		}

@@ -6,17 +6,21 @@ package checkpoint
 import (
 	"cmp"
 	"fmt"
+	"path"
 
 	"k8s.io/utils/cpuset"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// Paths of the checkpoints.
+// Paths of the checkpoints in the default root directory. See inRoot.
 const (
 	CPU    = "/var/lib/kubelet/cpu_manager_state"
 	Memory = "/var/lib/kubelet/memory_manager_state"
 )
+
+// inRoot returns the path of a checkpoint in a root directory of the kubelet.
+func inRoot(root, checkpoint string) string { return path.Join(root, path.Base(checkpoint)) }
 
 // Stale returns the checkpoints that a kubelet with the wanted settings would reject, as a map from path to reason. The
 // rules are those of restoreState and validateState in pkg/kubelet/cm/cpumanager and memorymanager, Kubernetes v1.37.

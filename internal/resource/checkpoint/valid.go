@@ -77,7 +77,12 @@ func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 }
 
 func remove(env *resource.Env, stale resource.Observed) error {
-	for file := range stale.Values {
+	root, err := resource.KubeletRoot(env)
+	if err != nil {
+		return err
+	}
+	for checkpoint := range stale.Values {
+		file := inRoot(root, checkpoint)
 		if err := env.Files.Remove(file); err != nil {
 			return fmt.Errorf("removing %s: %w", file, err)
 		}

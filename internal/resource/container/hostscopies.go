@@ -30,7 +30,6 @@ type HostsCopies struct {
 }
 
 const (
-	podsDir = "/var/lib/kubelet/pods" // the kubelet's per-Pod directories, named by UID
 	// hostNetworkHeader starts the hosts file of a host-network Pod. Other Pods get a generated file rather than a
 	// copy.
 	hostNetworkHeader = "# Kubernetes-managed hosts file (host network)."
@@ -64,13 +63,18 @@ func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.O
 
 // stalePods returns the Pods that run with a stale copy, each with a description of the difference.
 func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
+	root, err := resource.KubeletRoot(env)
+	if err != nil {
+		return nil, err
+	}
+	podsDir := root + "/pods" // the kubelet's per-Pod directories, named by UID
 	uids, err := env.Files.List(podsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("listing Pod directories: %w", err)
 	}
 	var suspects []string
 	for _, uid := range uids {
-		is, err := h.diffPodCopy(env, uid)
+		is, err := h.diffPodCopy(env, podsDir, uid)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +106,7 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 			continue
 		}
 		// Read the copy again: the Pod may have restarted since the first read.
-		is, err := h.diffPodCopy(env, uid)
+		is, err := h.diffPodCopy(env, podsDir, uid)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +119,7 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 
 // diffPodCopy describes how a Pod's copy differs from the desired addresses. It returns "" if the copy matches or does
 // not exist.
-func (h HostsCopies) diffPodCopy(env *resource.Env, uid string) (string, error) {
+func (h HostsCopies) diffPodCopy(env *resource.Env, podsDir, uid string) (string, error) {
 	f, err := files.ReadText(env, path.Join(podsDir, uid, "etc-hosts"))
 	return h.diffCopy(f.Text), err
 }

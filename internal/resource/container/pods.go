@@ -26,7 +26,8 @@ type Pods struct {
 	Remove []string `json:"remove"`
 	// Tasks is the directory that has an entry for each running container.
 	Tasks string `json:"tasks"`
-	// Mounts lists the directories below which containers and volumes are mounted.
+	// Mounts lists the directories below which containers and volumes are mounted. The kubelet's default root directory
+	// also stands for the one that it uses.
 	Mounts []string `json:"mounts"`
 	// Namespaces is the path prefix of the Pods' network namespace mounts: "/run/netns/cni-".
 	Namespaces string `json:"namespaces"`
@@ -60,10 +61,18 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 
 // mounted returns the Pods' mount points in mount order.
 func (p Pods) mounted(env *resource.Env) ([]string, error) {
+	dirs := p.Mounts
+	if slices.Contains(dirs, resource.DefaultKubeletRoot) {
+		root, err := resource.KubeletRoot(env)
+		if err != nil {
+			return nil, err
+		}
+		dirs = append([]string{root + "/pods", root + "/plugins"}, dirs...)
+	}
 	mounts, err := env.Kernel.Mounts()
 	return slices.DeleteFunc(mounts, func(m string) bool {
 		return !p.isNamespaceMount(m) &&
-			!slices.ContainsFunc(p.Mounts, func(dir string) bool { return strings.HasPrefix(m, dir+"/") })
+			!slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(m, dir+"/") })
 	}), err
 }
 

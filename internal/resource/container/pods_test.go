@@ -186,3 +186,14 @@ func TestPodsThatDoNotGo(t *testing.T) {
 		})
 	}
 }
+
+func TestVolumesInAnotherKubeletRootAreUnmounted(t *testing.T) {
+	m, env := podHost(t, nil)
+	m.SetProgram("crictl", removes(env, "a", "b"))
+	resourcetest.Write(resource.KubeletFlags, `KUBELET_KUBEADM_ARGS="--root-dir=/data/k"`)(t, m, env)
+	m.SetMounts("/data/k", "/data/k/mine", "/data/k/pods/1/volume", "/data/k/plugins/csi/globalmount")
+	err := pods.Empty(t.Context(), env, resource.Observed{State: resource.Absent})
+	if left, _ := env.Kernel.Mounts(); err != nil || !slices.Equal(left, []string{"/data/k", "/data/k/mine"}) {
+		t.Errorf("remaining mounts: %q, %v", left, err)
+	}
+}

@@ -17,6 +17,8 @@ func TestPurgeKeepsTheUsersEntriesInADataDirectory(t *testing.T) {
 		`{"path":"/mnt/etcd","mode":448,"purge":true}`:           "member member.aside-1",
 		`{"path":"/mnt/crio","mode":457,"purge":true}`:           "overlay overlay-images",
 		`{"path":"/mnt/docker","mode":456,"purge":true}`:         "overlay2 volumes",
+
+		`{"path":"/mnt/kubelet","mode":448,"purge":true,"kubeletRoot":true}`: "pods cpu_manager_state",
 	} {
 		var d files.Directory
 		if err := json.Unmarshal([]byte(record), &d); err != nil {

@@ -28,6 +28,8 @@ type Directory struct {
 	// Otherwise the contents are kept, and the directory is removed only if it is empty. In the data directory
 	// of a container runtime or of etcd, only that program's own entries count as contents.
 	Purge bool `json:"purge,omitempty"`
+	// KubeletRoot limits Purge to the entries that a kubelet creates.
+	KubeletRoot bool `json:"kubeletRoot,omitempty"`
 }
 
 // ID identifies the directory by its path.

@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	kubeletPods = "/var/lib/kubelet/pods"
 	// maxToken is the size limit of a token in bytes. Tokens have about 1,000 bytes; larger files in the same volumes
 	// are skipped.
 	maxToken = 64 << 10
@@ -33,6 +32,11 @@ func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) (any, erro
 }
 
 func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]string, error) {
+	root, err := resource.KubeletRoot(env)
+	if err != nil {
+		return nil, err
+	}
+	kubeletPods := root + "/pods"
 	uids, err := env.Files.List(kubeletPods)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

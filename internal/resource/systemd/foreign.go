@@ -62,7 +62,7 @@ func settingsOf(content string) []string {
 // generated reports whether Kubewright generates a file.
 func generated(file, content string) bool {
 	return strings.HasPrefix(content, "# Kubewright wrote") || strings.HasPrefix(file, "/etc/kubewright/") ||
-		file == KubeadmDropIn || file == "/var/lib/kubelet/kubeadm-flags.env" || path.Base(file) == MountsDropIn
+		file == KubeadmDropIn || file == resource.KubeletFlags || path.Base(file) == MountsDropIn
 }
 
 var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
