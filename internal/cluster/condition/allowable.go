@@ -8,6 +8,7 @@ const (
 	ClusterRename Reason = "ClusterRename" // the hosts belong to a cluster of another name
 	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
 	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries
+	HandlerInUse  Reason = "HandlerInUse"  // a host would lose a runtime handler that its Pods use
 	KernelTooOld  Reason = "KernelTooOld"  // a kernel is too old for kube-proxy's mode
 	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
 	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
@@ -16,8 +17,8 @@ const (
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
-	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, KernelTooOld, MassRemoval,
-		ModuleMissing, PluginChange, PodsRejected, PortInUse, Regression, RuntimeDown}
+	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, HandlerInUse, KernelTooOld,
+		MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, Regression, RuntimeDown}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.

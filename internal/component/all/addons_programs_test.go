@@ -16,4 +16,5 @@ func TestAddonsWithAPIServer(t *testing.T) {
 	c.checkCopies()
 	c.checkUpdate()
 	c.checkLifecycle()
+	c.checkRuntimeClasses()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/addon/localstorage"
 	"github.com/kubewright/kubewright/internal/component/addon/metallb"
 	"github.com/kubewright/kubewright/internal/component/addon/traefik"
+	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/shared/addons"
 	"github.com/kubewright/kubewright/internal/component/shared/addons/addonstest"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -49,6 +50,8 @@ type addonCluster struct {
 	// withDNS adds CoreDNS, and inherited holds the add-ons of the cluster file that an earlier release stored.
 	withDNS   bool
 	inherited string
+	// handlers holds the entries of runtime.handlers.
+	handlers string
 }
 
 // checkLifecycle turns the add-ons on, switches Traefik between its modes, and turns them off.
@@ -99,13 +102,14 @@ func (c addonCluster) checkLifecycle() {
 // resources returns the add-ons' resources as the agent receives them.
 func (c addonCluster) resources(fields string) (list []resource.Resource) {
 	c.Helper()
-	in := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+fields+"}")
+	in := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+fields+"}\nruntime: {handlers: ["+c.handlers+"]}")
 	in.API = c.api
 	if c.inherited != "" {
 		old := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+c.inherited+"}")
 		in.Stored.Inherited = old.Cluster.Cluster
 	}
-	all := component.List{localstorage.Component(), metallb.Component(), traefik.Component(), addons.RemovalComponent()}
+	all := component.List{localstorage.Component(), metallb.Component(), traefik.Component(),
+		runtime.ClassesComponent(), addons.RemovalComponent()}
 	if c.withDNS {
 		all = append(all, dns.Component())
 	}

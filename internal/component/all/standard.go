@@ -77,6 +77,7 @@ func (w Input) contents() component.List {
 		localstorage.Component(),
 		metallb.Component(),
 		traefik.Component(),
+		runtime.ClassesComponent(),
 		addons.RemovalComponent(),
 		runtime.CollectedComponent(),
 		manifests.Component(),

@@ -42,6 +42,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		node := kubenode.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
+		for _, handler := range in.Cluster.RuntimeOf(h).Handlers {
+			node.Labels[cluster.HandlerLabel(handler.Name)] = "true"
+		}
 		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}

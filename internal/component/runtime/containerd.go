@@ -122,7 +122,7 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 	line("\n[plugins.%s]", quote("io.containerd.transfer.v1.local"))
 	line("max_concurrent_downloads = %d", r.MaxConcurrentDownloads)
 	line("config_path = %s", quote(registriesDir))
-	return b.String()
+	return b.String() + containerdHandlers(r.Handlers)
 }
 
 // containerdService returns the upstream unit (containerd.service of v2.4), with the open files limit from the cluster

@@ -56,7 +56,8 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 		list, runc = append(list, wrapper), wrapper.Path
 	}
 	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
-		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))),
+		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))+
+			crioHandlers(in.Cluster.RuntimeOf(h).Handlers)),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, h, f)))
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = crioProxyPath

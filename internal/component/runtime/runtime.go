@@ -80,6 +80,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if len(lacking) > 0 {
 			return nil, lacking
 		}
+		problems = append(problems, handlerFindings(in, h)...)
 		if e.findings != nil {
 			problems = append(problems, e.findings(in, h)...)
 		}

@@ -146,6 +146,9 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 		k.RuntimeDown = unhealthy.Failed() || err != nil
 		k.Store = g.runtimeStore(k)
+		if !k.RuntimeDown { // errors are ignored, because a broken runtime must not block its own repair
+			k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
+		}
 	}
 	k.CollectedImages = collected.Recorded(g.env)
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {

@@ -29,7 +29,7 @@ type Claim struct {
 	Objects []kube.Ref `json:"objects"`
 
 	// The remaining fields find installations under other names. They apply only until the add-on is installed, so that
-	// software which the user adds later does not block repairs and upgrades.
+	// software which the user adds later does not block repairs and upgrades. Without Image, they are ignored.
 
 	// Conflicts lists objects that exist only in the user's installation.
 	Conflicts []kube.Ref `json:"conflicts,omitempty"`
@@ -55,7 +55,7 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{}, err
 	}
 	foreign, installed, err := k.foreignObjects(ctx, c, k.Objects)
-	if err == nil && !installed {
+	if err == nil && !installed && k.Image != "" {
 		var others []string
 		others, err = k.otherInstallations(ctx, c)
 		foreign = slices.DeleteFunc(foreign, func(name string) bool { return slices.Contains(others, name) })

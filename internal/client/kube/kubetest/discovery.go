@@ -16,6 +16,7 @@ var builtIn = []kube.Kind{
 	{APIVersion: "batch/v1", Kind: "Job", Plural: "jobs", Namespaced: true},
 	{APIVersion: "networking.k8s.io/v1", Kind: "Ingress", Plural: "ingresses", Namespaced: true},
 	{APIVersion: "networking.k8s.io/v1", Kind: "IngressClass", Plural: "ingressclasses"},
+	{APIVersion: "node.k8s.io/v1", Kind: "RuntimeClass", Plural: "runtimeclasses"},
 	{APIVersion: "storage.k8s.io/v1", Kind: "StorageClass", Plural: "storageclasses"},
 }
 

@@ -83,6 +83,9 @@ func (a Addon) lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 // RemovalStep is the name of the step that removes add-ons.
 const RemovalStep = "removed add-ons"
 
+// RuntimeClasses is the component label of the RuntimeClasses for runtime.handlers.
+const RuntimeClasses = "runtime-classes"
+
 // RemovalComponent returns the component that removes the add-ons that are turned off. They share one step.
 func RemovalComponent() component.Component {
 	return component.Component{Name: "removal of add-ons", Steps: removalSteps}
@@ -96,6 +99,11 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 			set.Warning = a.Warning
 			removed.Addons = append(removed.Addons, set)
 		}
+	}
+	if len(in.Cluster.RuntimeHandlers()) == 0 {
+		set := in.ObjectSet(RuntimeClasses, nil)
+		set.Warning = "new Pods that use a RuntimeClass from runtime.handlers are rejected"
+		removed.Addons = append(removed.Addons, set)
 	}
 	// A restore shows no plan that could announce the deletions.
 	if len(removed.Addons) == 0 || in.Restore != nil || in.Restored != nil {

@@ -1,0 +1,101 @@
+package runtime
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/addons"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// containerdHandlers returns the tables of config.toml for additional handlers.
+func containerdHandlers(handlers []v1alpha1.RuntimeHandler) string {
+	var b strings.Builder
+	for _, h := range handlers {
+		table := `plugins."io.containerd.cri.v1.runtime".containerd.runtimes.` + h.Name
+		fmt.Fprintf(&b, "\n%s\n[%s]\nruntime_type = %s\n", container.HandlerMark+h.Name, table,
+			quote(cmp.Or(h.Shim, "io.containerd.runc.v2")))
+		if h.Binary != "" {
+			fmt.Fprintf(&b, "[%s.options]\nBinaryName = %s\nSystemdCgroup = true\n", table, quote(h.Binary))
+		}
+	}
+	return b.String()
+}
+
+// crioHandlers returns the tables of crio.conf for additional handlers.
+func crioHandlers(handlers []v1alpha1.RuntimeHandler) string {
+	var b strings.Builder
+	for _, h := range handlers {
+		if h.Binary == "" { // validation allows a shim only if the host is not a node
+			continue
+		}
+		fmt.Fprintf(&b, `
+%s
+[crio.runtime.runtimes.%s]
+runtime_path = %s
+runtime_root = "/run/crio/handlers/%[2]s"
+monitor_path = %[4]s
+monitor_cgroup = "pod"
+`, container.HandlerMark+h.Name, h.Name, quote(h.Binary), quote(conmonDir+"/conmon"))
+	}
+	return b.String()
+}
+
+// handlerFindings blocks a host that would lose a handler which its Pods use, for example in another pool.
+func handlerFindings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
+	for _, name := range in.Hosts[h.Name].Kubernetes.HandlersInUse {
+		kept := func(handler v1alpha1.RuntimeHandler) bool { return handler.Name == name }
+		if !slices.ContainsFunc(in.Cluster.RuntimeOf(h).Handlers, kept) {
+			list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.HandlerInUse,
+				Message: "the host would lose the runtime handler " + name + ", which running Pods use",
+				Remedy:  "Keep the handler, or first run \"kubewright node drain " + h.Name + "\" and move DaemonSets that use it",
+				Loss:    "containers with the handler " + name + " on " + h.Name + " cannot restart, and may not stop"})
+		}
+	}
+	return list
+}
+
+// ClassesComponent returns the component that creates a RuntimeClass for each handler. When there are no handlers,
+// addons.RemovalComponent deletes the classes.
+func ClassesComponent() component.Component {
+	return component.Component{Name: "runtime classes", Steps: classSteps}
+}
+
+const classManifest = `apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata:
+  name: ${name}
+handler: ${name}
+scheduling:
+  nodeSelector: ${selector}
+`
+
+func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
+	var classes []kubeapi.Object
+	for _, name := range in.Cluster.RuntimeHandlers() {
+		class, err := kubeapi.ObjectsOf(in.API, addons.RuntimeClasses, classManifest,
+			map[string]any{"name": name, "selector": map[string]string{cluster.HandlerLabel(name): "true"}})
+		if err != nil {
+			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		}
+		classes = append(classes, class...)
+	}
+	if len(classes) == 0 {
+		return nil, nil
+	}
+	set := in.ObjectSet(addons.RuntimeClasses, classes)
+	claim := addon.Claim{API: in.API, Component: set.Name, Field: "that entry of runtime.handlers", Objects: set.Declared}
+	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: "runtime classes"},
+		Order:     plan.Order{Needs: []plan.Goal{component.Access}, Provides: []plan.Goal{component.AddonsReady}},
+		Resources: append([]resource.Resource{claim}, set.Around(in.API, component.AsResources(classes)...)...)}}, nil
+}
