@@ -13,6 +13,7 @@ import (
 func newNodeAdd(deps dependencies, file *string) *cobra.Command {
 	e := newNodeEdit(deps, file)
 	var roles []string
+	var pool string
 	c := &cobra.Command{
 		Use:   "add NAME ADDRESS [NAME ADDRESS]...",
 		Short: "Add hosts to the cluster file",
@@ -36,7 +37,7 @@ to a voting member once it has caught up.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var hosts []v1alpha1.Host
 			for i := 0; i < len(args); i += 2 {
-				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1]})
+				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1], Pool: pool})
 			}
 			var of []v1alpha1.Role
 			for _, r := range roles {
@@ -53,5 +54,6 @@ to a voting member once it has caught up.`,
 	e.add(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
 		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")
+	c.Flags().StringVar(&pool, "pool", "", "the entry of pools that the hosts belong to")
 	return c
 }

@@ -348,6 +348,9 @@ func (f *text) formatHost(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []
 	}
 	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address), "roles: [" + strings.Join(names,
 		", ") + "]"}
+	if h.Pool != "" {
+		fields = append(fields, "pool: "+quoted(h.Pool))
+	}
 	if like.node.Style&yaml.FlowStyle != 0 {
 		return []string{begin + "{" + strings.Join(fields, ", ") + "}" + end}
 	}
