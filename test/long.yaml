@@ -72,6 +72,8 @@ tests:
   # The benchmark fails if 5,000 hosts need too much memory.
   - name: fleet-memory
     run: go test -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
+  - name: fleet-pools
+    run: go test -count=1 -run '^$' -bench BenchmarkPools -benchtime 1x ./internal/operation
   - name: fuzz
     run: hack/fuzz.sh 1m
   - name: settings

@@ -43,8 +43,10 @@ import (
 )
 
 var (
-	hosts = flag.Int("hosts", 0, "number of hosts for TestScale to measure; used by BenchmarkScale")
-	serve = flag.String("serve", "", "socket at which TestScale serves the simulated hosts; used by BenchmarkScale")
+	hosts    = flag.Int("hosts", 0, "number of hosts for TestScale to measure; used by BenchmarkScale")
+	serve    = flag.String("serve", "", "socket at which TestScale serves the simulated hosts; used by BenchmarkScale")
+	pooled   = flag.Bool("pools", false, "put every 250 workers of TestScale in a pool; used by BenchmarkPools")
+	planOnly = flag.Bool("plan-only", false, "end TestScale after the first plan; used by BenchmarkPools")
 )
 
 // maxMemory is the memory limit of the controlling process with 5,000 hosts, in bytes.
@@ -85,6 +87,27 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
+// BenchmarkPools compares the first plan for 5,000 hosts in 20 pools with the same plan without pools. It judges the
+// controlling process by its CPU time and memory, which depend less on other load than the elapsed time does.
+func BenchmarkPools(b *testing.B) {
+	const maxRatio = 1.2
+	for b.Loop() {
+		without, with := measured(b, 5000, "-plan-only"), measured(b, 5000, "-plan-only", "-pools")
+		fmt.Printf("%-16s %10s %10s %6s\n", "", "no pools", "20 pools", "ratio")
+		compare := func(name string, without, with float64) float64 {
+			fmt.Printf("%-16s %10.1f %10.1f %6.2f\n", name, without, with, with/without)
+			return with / without
+		}
+		compare("time, s", without.Phases[0].Wall.Seconds(), with.Phases[0].Wall.Seconds())
+		cpu := compare("processor, s", without.Phases[0].CPU.Seconds(), with.Phases[0].CPU.Seconds())
+		peak := compare("memory, MiB", float64(without.Peak>>20), float64(with.Peak>>20))
+		if max(cpu, peak) > maxRatio {
+			b.Errorf("pools take %.2f times the CPU and %.2f times the memory, want at most %.2f", cpu, peak, maxRatio)
+		}
+		b.ReportMetric(cpu, "cpu-ratio")
+	}
+}
+
 // scale holds the time, CPU and memory that a run used.
 type scale struct {
 	Phases []phase
@@ -102,9 +125,10 @@ type phase struct {
 }
 
 // measured runs TestScale in a separate process, because memory that was freed earlier would distort the measurements.
-func measured(b *testing.B, n int) scale {
+func measured(b *testing.B, n int, flags ...string) scale {
 	b.Helper()
-	out, err := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n)).Output()
+	flags = append(flags, "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n))
+	out, err := exec.Command(os.Args[0], flags...).Output()
 	s, wrong := parseScale(out)
 	if err := errors.Join(err, wrong); err != nil {
 		b.Fatalf("%d hosts: %v", n, err)
@@ -153,6 +177,12 @@ func TestScale(t *testing.T) {
 		}
 		return err
 	})
+	if measures && *planOnly {
+		session.Close()
+		s.Hosts = others()
+		s.print(t)
+		return
+	}
 	measure("first apply", func() error { return session.Apply(t.Context(), ask) })
 	session.Close()
 	measure("plan, nothing to do", func() (err error) {
@@ -226,7 +256,8 @@ const nameSize = 64
 // usage.
 func (m *manyHosts) startHostProcess(t *testing.T, n int) func() *scale {
 	socket := filepath.Join(t.TempDir(), "hosts")
-	c := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n), "-serve="+socket)
+	c := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n), "-serve="+socket,
+		fmt.Sprintf("-pools=%t", *pooled))
 	stdin, err := c.StdinPipe()
 	must(t, err)
 	stdout, err := c.StdoutPipe()
@@ -293,6 +324,15 @@ type manyHost struct {
 	facts   facts.Host
 }
 
+// scalePool is the format of a pool whose settings depend on a number.
+const scalePool = `- name: p%d
+  labels: {size: "%[2]d"}
+  taints: [{key: size, value: "%[2]d", effect: NoSchedule}]
+  kubelet: {maxPods: %[2]d}
+  runtime: {maxConcurrentDownloads: %[2]d, handlers: [{name: crun, binary: /usr/bin/crun}]}
+  hostPreparation: {journalSize: %[2]dG, sysctls: {vm.swappiness: "%[2]d"}}
+`
+
 func newManyHosts(t *testing.T, n int) *manyHosts {
 	t.Helper()
 	file := `apiVersion: kubewright.dev/v1alpha1
@@ -301,12 +341,18 @@ name: many
 hosts:
 - {name: "c[1-3]", address: "10.0.0.[1-3]", roles: [control-plane]}
 `
+	pools := "pools:\n"
 	for block := 0; 3+250*block < n; block++ {
 		last := min(250, n-3-250*block)
-		file += fmt.Sprintf("- {name: \"w%02d-[001-%03d]\", address: \"10.1.%d.[1-%d]\", roles: [worker]}\n", block,
-			last, block, last)
+		pool := ""
+		if *pooled {
+			pool = fmt.Sprintf(", pool: p%d", block)
+			pools += fmt.Sprintf(scalePool, block, 10+block)
+		}
+		file += fmt.Sprintf("- {name: \"w%02d-[001-%03d]\", address: \"10.1.%d.[1-%d]\", roles: [worker]%s}\n", block,
+			last, block, last, pool)
 	}
-	file += "network: {podRanges: [10.128.0.0/11]}\n" // 8192 nodes
+	file += pools + "network: {podRanges: [10.128.0.0/11]}\n" // 8192 nodes
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
 	if err != nil {
 		t.Fatal(err)
