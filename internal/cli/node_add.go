@@ -14,6 +14,7 @@ import (
 func newNodeAdd(deps dependencies, file *string) *cobra.Command {
 	e := newNodeEdit(deps, file)
 	var roles []string
+	var pool string
 	c := &cobra.Command{
 		Use:   "add NAME ADDRESS [NAME ADDRESS]...",
 		Short: "Add hosts to the cluster file",
@@ -37,7 +38,7 @@ to a voting member once it has caught up.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var hosts []v1alpha1.Host
 			for i := 0; i < len(args); i += 2 {
-				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1]})
+				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1], Pool: pool})
 			}
 			of := lists.Map(roles, func(r string) v1alpha1.Role { return v1alpha1.Role(r) })
 			if len(of) == 0 {
@@ -51,5 +52,6 @@ to a voting member once it has caught up.`,
 	e.add(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
 		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")
+	c.Flags().StringVar(&pool, "pool", "", "the entry of pools that the hosts belong to")
 	return c
 }

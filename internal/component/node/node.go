@@ -26,6 +26,9 @@ func StepOf(host string) string { return "node " + host }
 // constants).
 const noBalancerLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
 
+// poolLabel holds the name of a node's pool.
+const poolLabel = "kubewright.dev/pool"
+
 // Component returns the component that manages Node objects and drains nodes.
 func Component() component.Component {
 	return component.Component{Name: "nodes", Steps: Steps}
@@ -40,6 +43,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		node := kubenode.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
+		for _, handler := range in.Cluster.RuntimeOf(h).Handlers {
+			node.Labels[cluster.HandlerLabel(handler.Name)] = "true"
+		}
 		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
@@ -89,6 +95,9 @@ func Labels(h v1alpha1.Host) map[string]string {
 		labels[cluster.ControlPlaneRole], labels[noBalancerLabel] = "", ""
 	}
 	maps.Copy(labels, h.Labels)
+	if h.Pool != "" {
+		labels[poolLabel] = h.Pool
+	}
 	return labels
 }
 

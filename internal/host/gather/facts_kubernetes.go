@@ -129,6 +129,10 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
+	if root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags))); known &&
+		(k.Joined || g.exists(facts.KubeletVersionFile)) {
+		k.KubeletRoot = root
+	}
 	k.Flannel = k.Joined && g.exists(facts.FlannelSubnetFile)
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
@@ -142,6 +146,9 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 		k.RuntimeDown = unhealthy.Failed() || err != nil
 		k.Store = g.runtimeStore(k)
+		if !k.RuntimeDown { // errors are ignored, because a broken runtime must not block its own repair
+			k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
+		}
 	}
 	k.CollectedImages = collected.Recorded(g.env)
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
