@@ -13,15 +13,15 @@ import (
 
 // IsFor reports whether a host receives the file.
 func (f File) IsFor(h v1alpha1.Host) bool {
-	if f.IsOfOtherPool(h) || slices.ContainsFunc(f.overrides, func(o File) bool { return o.IsFor(h) }) {
+	if f.InOtherPool(h) || slices.ContainsFunc(f.overrides, func(o File) bool { return o.IsFor(h) }) {
 		return false
 	}
 	return len(f.Roles) == 0 ||
 		slices.ContainsFunc(f.Roles, func(r v1alpha1.Role) bool { return slices.Contains(h.Roles, r) })
 }
 
-// IsOfOtherPool reports whether the file belongs to a pool that a host is not in.
-func (f File) IsOfOtherPool(h v1alpha1.Host) bool { return f.pool != "" && f.pool != h.Pool }
+// InOtherPool reports whether the file belongs to a pool that a host is not in.
+func (f File) InOtherPool(h v1alpha1.Host) bool { return f.pool != "" && f.pool != h.Pool }
 
 // FileOn returns the user-supplied file that a host receives at a path.
 func (c *Cluster) FileOn(h v1alpha1.Host, path string) (File, bool) {

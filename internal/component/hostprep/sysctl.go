@@ -212,7 +212,7 @@ func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Re
 // copiesSysctlConf reports whether the cluster file supplies /etc/sysctl.conf.
 func copiesSysctlConf(c *cluster.Cluster, h v1alpha1.Host) bool {
 	for _, f := range c.Files {
-		if f.Path == facts.SysctlConfPath && !f.IsOfOtherPool(h) {
+		if f.Path == facts.SysctlConfPath && !f.InOtherPool(h) {
 			return true
 		}
 	}

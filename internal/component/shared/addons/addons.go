@@ -102,7 +102,8 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	if len(in.Cluster.RuntimeHandlers()) == 0 {
 		set := in.ObjectSet(RuntimeClasses, nil)
-		set.Warning = "new Pods that use a RuntimeClass from runtime.handlers are rejected"
+		set.Warning = "RuntimeClasses will be removed because runtime.handlers is empty: new Pods that use them " +
+			"are rejected"
 		removed.Addons = append(removed.Addons, set)
 	}
 	// A restore shows no plan that could announce the deletions.
