@@ -307,8 +307,8 @@ type Kubelet struct {
 	// EvictionHard sets the hard eviction thresholds by signal, such as {memory.available: 500Mi, nodefs.available:
 	// 10%}. If it is unset, the kubelet's defaults apply.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`
-	// RootDir is a dedicated directory for Pod volumes, plugins and the kubelet's state; /var/lib/kubelet by default. It
-	// cannot be changed on a host that has joined.
+	// RootDir is a dedicated directory for Pod volumes, plugins and the kubelet's state; /var/lib/kubelet by default.
+	// It cannot be changed on a host that has joined.
 	RootDir string `json:"rootDir,omitempty"`
 	// Config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults.
 	// Nested objects are merged.

@@ -23,8 +23,8 @@ type Pool struct {
 	Kubelet Kubelet `json:"kubelet,omitempty,omitzero"`
 	// Runtime is merged over the top-level runtime. Handlers are added, and a proxy replaces the cluster's.
 	Runtime Runtime `json:"runtime,omitempty,omitzero"`
-	// HostPreparation is merged over the top-level hostPreparation. Packages, kernel modules and host aliases are added.
-	// shareBundle cannot differ between pools.
+	// HostPreparation is merged over the top-level hostPreparation. Packages, kernel modules and host aliases are
+	// added. shareBundle cannot differ between pools.
 	HostPreparation HostPreparation `json:"hostPreparation,omitempty,omitzero"`
 	// Files are copied to the pool's hosts in addition to the top-level files, and replace those with the same path.
 	Files []File `json:"files,omitempty"`

@@ -78,7 +78,8 @@ func (v *validation) below(prefix string, fields []string) *validation {
 	for _, field := range fields {
 		if rest, found := strings.CutPrefix(field, prefix); found {
 			inner.positions[rest] = inner.positions[""]
-			inner.empty[rest], inner.rejected[rest], inner.faulty[rest] = v.empty[field], v.rejected[field], v.faulty[field]
+			inner.empty[rest] = v.empty[field]
+			inner.rejected[rest], inner.faulty[rest] = v.rejected[field], v.faulty[field]
 		}
 	}
 	return inner

@@ -66,7 +66,8 @@ func TestAPoolSettingActsLikeTheClustersOnItsHostsOnly(t *testing.T) {
 		got := resourcesByHost(t, base, "pools: [{name: a, "+setting+"}]")
 		for host := range want {
 			if got[host] != want[host] {
-				t.Errorf("%s: %s differs:\n%.2000s", setting, host, strings.Join(resource.DiffLines(want[host], got[host]), "\n"))
+				t.Errorf("%s: %s differs:\n%.2000s", setting, host,
+					strings.Join(resource.DiffLines(want[host], got[host]), "\n"))
 			}
 		}
 	}
@@ -95,7 +96,8 @@ func TestAHostCannotLeaveWhatItsPodsUse(t *testing.T) {
 		has           facts.Kubernetes
 	}{
 		{"kubelet: {rootDir: /data/k}", "kubelet.rootDir", facts.Kubernetes{KubeletRoot: "/data/k"}},
-		{"runtime: {handlers: [{name: crun, binary: /a}]}", "handler crun", facts.Kubernetes{HandlersInUse: []string{"crun"}}},
+		{"runtime: {handlers: [{name: crun, binary: /a}]}", "handler crun",
+			facts.Kubernetes{HandlersInUse: []string{"crun"}}},
 	} {
 		in := alltest.InputFor(t, pooledHosts+"pools: [{name: a, "+c.pool+"}]", func(name string, f *facts.Host) {
 			if name == "w1" || name == "w2" { // both were in the pool

@@ -31,7 +31,8 @@ root -    nproc   655350
 root -    memlock 65536
 `, "[Manager]\nDefaultLimitNOFILE=1024:1048576\nDefaultLimitMEMLOCK=67108864\n"},
 	} {
-		written := limits(load(t, "hostPreparation: {ulimits: "+c.ulimits+"}\n").Cluster.HostPreparation, server("10.0.0.11"))
+		written := limits(load(t, "hostPreparation: {ulimits: "+c.ulimits+"}\n").Cluster.HostPreparation,
+			server("10.0.0.11"))
 		for i, want := range []string{c.sessions, c.services} {
 			f := written[i].(files.File)
 			if _, got, _ := strings.Cut(string(f.Content), "\n"); got != want {

@@ -174,7 +174,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(resource.KubeletFlags, environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit,
 			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
-		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective(h)),
+		private(systemd.KubeadmDropIn,
+			dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective(h)),
 	}
 	list := []resource.Resource{
 		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // same mode as kubeadm

@@ -58,8 +58,9 @@ func handlerFindings(in component.Context, h v1alpha1.Host) (list []plan.Finding
 		if !slices.ContainsFunc(in.Cluster.RuntimeOf(h).Handlers, kept) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.HandlerInUse,
 				Message: "the host would lose the runtime handler " + name + ", which running Pods use",
-				Remedy:  "Keep the handler, or first run \"kubewright node drain " + h.Name + "\" and move DaemonSets that use it",
-				Loss:    "containers with the handler " + name + " on " + h.Name + " cannot restart, and may not stop"})
+				Remedy: "Keep the handler, or first run \"kubewright node drain " + h.Name +
+					"\" and move DaemonSets that use it",
+				Loss: "containers with the handler " + name + " on " + h.Name + " cannot restart, and may not stop"})
 		}
 	}
 	return list
@@ -94,7 +95,8 @@ func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	set := in.ObjectSet(addons.RuntimeClasses, classes)
-	claim := addon.Claim{API: in.API, Component: set.Name, Field: "that entry of runtime.handlers", Objects: set.Declared}
+	claim := addon.Claim{API: in.API, Component: set.Name, Field: "that entry of runtime.handlers",
+		Objects: set.Declared}
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: "runtime classes"},
 		Order:     plan.Order{Needs: []plan.Goal{component.Access}, Provides: []plan.Goal{component.AddonsReady}},
 		Resources: append([]resource.Resource{claim}, set.Around(in.API, component.AsResources(classes)...)...)}}, nil

@@ -13,8 +13,8 @@ import (
 // their path and mode alone, because the records that earlier releases wrote on hosts hold nothing else.
 func (d Directory) ownEntries() []string {
 	if d.KubeletRoot {
-		return []string{"pods", "plugins", "plugins_registry", "pod-resources", "pods-api", "checkpoints", "image_manager",
-			"*_manager_state*", "*_pods_state*", "dra_health_state", "graceful_node_shutdown_state"}
+		return []string{"pods", "plugins", "plugins_registry", "pod-resources", "pods-api", "checkpoints",
+			"image_manager", "*_manager_state*", "*_pods_state*", "dra_health_state", "graceful_node_shutdown_state"}
 	}
 	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", "/var/lib/kubelet",
 		"/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
