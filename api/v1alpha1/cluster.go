@@ -81,6 +81,8 @@ type Cluster struct {
 	Backup Backup `json:"backup,omitempty"`
 	// Upgrade adds a pause to minor upgrades, during which you can still roll back.
 	Upgrade Upgrade `json:"upgrade,omitempty"`
+	// Rollout sets how many workers are changed at a time, and adds pauses, zones and commands that wait for storage.
+	Rollout Rollout `json:"rollout,omitempty,omitzero"`
 	// Addons configures CoreDNS and metrics-server, and turns on a DNS cache, local storage, LoadBalancer addresses and
 	// an ingress controller.
 	Addons Addons `json:"addons,omitempty"`

@@ -28,6 +28,8 @@ type Pool struct {
 	HostPreparation HostPreparation `json:"hostPreparation,omitempty,omitzero"`
 	// Files are copied to the pool's hosts in addition to the top-level files, and replace those with the same path.
 	Files []File `json:"files,omitempty"`
+	// Rollout is merged over the top-level rollout. A command replaces the cluster's, and [] turns it off.
+	Rollout Rollout `json:"rollout,omitempty,omitzero"`
 }
 
 // PoolOf returns the pool of a host, or nil if it has none. In a parsed cluster, the pool's Kubelet, Runtime and

@@ -506,10 +506,13 @@ func (v *validation) duration(field, value string, low, high time.Duration) (tim
 	return t, true
 }
 
-// shortDuration formats a duration in whole hours or minutes, such as "8h".
+// shortDuration formats a duration in whole hours, minutes or seconds, such as "8h".
 func shortDuration(d time.Duration) string {
 	if d%time.Hour == 0 {
 		return fmt.Sprintf("%dh", d/time.Hour)
+	}
+	if d < time.Minute {
+		return d.String()
 	}
 	return fmt.Sprintf("%dm", d/time.Minute)
 }

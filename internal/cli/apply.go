@@ -38,6 +38,9 @@ controller manager, and reminds you to do so.
 Manifests and charts are applied last. If one fails, only the entries that list it in "after" are skipped, and apply
 exits with 1.
 
+With --limit, apply changes only the selected hosts, and lists what is left. It removes nothing, and skips add-ons,
+manifests and charts.
+
 Some plans are refused, because they lose data or may break a host. If the refusal mentions --allow REASON, that flag
 overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster name (in scripts, pass
 --yes and --cluster NAME). --force overrides all such refusals at once.
@@ -79,6 +82,7 @@ resume.`,
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false,
 		"do not ask for confirmation; with --allow or --force, also requires --cluster")
 	f.addAllow(c)
+	f.addLimit(c)
 	c.Flags().StringVar(&f.consent.name, "cluster", "",
 		"cluster name, to confirm together with --yes; for --allow, --force and deletionProtection")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")

@@ -40,6 +40,8 @@ type clusterFlags struct {
 	inputs cluster.Selection
 	// fetchCharts downloads the remote charts that the store lacks.
 	fetchCharts bool
+	// limit holds the terms of --limit. It is nil without that flag.
+	limit []string
 	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -57,6 +58,9 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			}
 			defer w.Close()
 			w.hidesFailures = f.output == "text"
+			if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
+				timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
+			}
 			nothing := false
 			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 				if nothing = p.Empty(); nothing || f.output == "json" {
@@ -88,7 +92,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 	f.addHosts(c)
 	f.addLockTimeout(c)
 	c.Flags().DurationVar(&timeout, "timeout", drain.DefaultTimeout,
-		"how long to wait for Pods to be evicted; at least 1s")
+		"how long to wait for Pods to be evicted; at least 1s; overrides rollout.drainTimeout")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c
 }

@@ -40,7 +40,7 @@ is uncordoned when it is healthy again, unless you had cordoned it.
 
 etcd hosts go first, then control planes, load balancers and registries, one at a time, and only while enough of the
 others are healthy. Workers go last: the first one alone, then 10% at a time. The plan warns if a reboot causes an
-outage, as with a single control plane.
+outage, as with a single control plane. The rollout settings of the cluster file apply, including their commands.
 
 If a command fails or a host does not come back, no further host is started, and the node stays cordoned. After a
 failure or an interrupt, run the same command again: it resumes, and reboots no host twice. To give up instead, use
@@ -124,7 +124,8 @@ func (f *rebootFlags) validate(names []string, hasRun bool) error {
 // reboot runs the reboot, and returns the message about its success.
 func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string) (string, error) {
 	start := time.Now()
-	r := operation.Reboot{ID: w.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command, Timeout: f.timeout}
+	r := operation.Reboot{ID: w.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command, Timeout: f.timeout,
+		ExplicitTimeout: c.Flags().Changed("timeout"), Dir: w.apply.Dir}
 	if f.all {
 		r.Scope = facts.RebootAll
 	} else if f.needed {

@@ -80,6 +80,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				return err
 			}
 			if out != "" {
+				w.saved.Limit = w.apply.Limit
 				if err := savePlan(p, w.saved, out); err != nil {
 					return err
 				}
@@ -102,6 +103,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 	addOutOrOutput(c)
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
 	f.addAllow(c)
+	f.addLimit(c)
 	c.Flags().StringVar(&f.upgradeTo, "to", "",
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file

@@ -113,6 +113,13 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Allow: f.allow,
 		Version: versionFromBuildInfo(debug.ReadBuildInfo()).Version, AllowOlder: f.allowOlder}
 	w.apply.File = in.content
+	w.apply.Dir = in.dir
+	if w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts); err != nil {
+		return nil, err
+	}
+	if w.apply.Limit != nil {
+		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
+	}
 	var found *foundBundles
 	if f.store != "" {
 		found, err = f.openBundles(ctx, w, in, &o)

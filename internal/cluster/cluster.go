@@ -140,8 +140,8 @@ const (
 	RegistryHosts = "registries" // all registry hosts, which may also belong to another group
 )
 
-// GroupOf returns a host's primary disruption group, based on its most important role.
-func GroupOf(h v1alpha1.Host) string {
+// RoleGroupOf returns the disruption group of a host's most important role, regardless of its pool.
+func RoleGroupOf(h v1alpha1.Host) string {
 	switch {
 	case slices.Contains(h.Roles, v1alpha1.ControlPlane):
 		return ControlPlanes

@@ -55,6 +55,9 @@ func (x *Execution) converge(ctx context.Context) (last *plan.Plan, err error) {
 					return nil, err
 				}
 			}
+			if err := x.endOpenTurns(ctx); err != nil {
+				return nil, err
+			}
 			last = new(*p)
 			p.Steps = withoutStep(slices.Clone(p.Steps), c.Last)
 		}
@@ -112,6 +115,9 @@ func (x *Execution) nothingLeft() error {
 	for _, note := range x.latest.Complete.Reminders {
 		x.event(event.Event{Kind: event.Note, Message: note})
 	}
+	if p.Limited && x.ran {
+		x.event(event.Event{Kind: event.Note, Message: p.LeftSummary()})
+	}
 	if p.Empty() {
 		return nil
 	}
@@ -146,6 +152,9 @@ func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plann
 		return err
 	}
 	next.canRollBack = deferLast(next.plan, c.Last) && c.Reversible
+	if c.Limit != nil {
+		next.plan.Restrict(*c.Limit)
+	}
 	if c.Only != "" {
 		next.plan.Steps = slices.DeleteFunc(next.plan.Steps, func(s plan.StepChange) bool { return s.Name != c.Only })
 	}

@@ -161,7 +161,7 @@ func (x *Execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	o := x.loop.Steps
 	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
-		o.Prover = x.loop.Prover
+		o.Prover, o.Turns = x.loop.Prover, x.loop.Turns
 	}
 	x.stale, x.ran = true, true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)

@@ -23,6 +23,8 @@ type Round struct {
 	Steps    []plan.Step
 	Groups   []plan.Group
 	Findings []plan.Finding
+	// Pacing is nil if the round neither follows the rollout settings nor finishes the turns of earlier runs.
+	Pacing plan.Pacing
 	// Then is the operation that follows once this one has finished, or nil.
 	Then Operation
 	// Removes lists what the operation removes, as far as its steps do not show that. Deletion protection covers it.
@@ -69,6 +71,8 @@ type Complete struct {
 	Reversible bool
 	// Only, if not empty, names the only steps that may run in this round.
 	Only string
+	// Limit, if not nil, restricts the round to some hosts.
+	Limit *plan.Limit
 	// Advanced, if not nil, marks urgent work. The run continues despite failed steps, as long as Advanced reports
 	// progress in the snapshot after each round. That snapshot has no details.
 	Advanced func(Snapshot) bool
@@ -84,6 +88,8 @@ type Hooks struct {
 	Confirm func(*plan.Plan) error
 	// Prover tests hosts before and after they are changed, except in rounds that continue despite failures.
 	Prover run.Prover
+	// Turns serves the rounds that have Pacing.
+	Turns run.Turns
 	// Verify is called when a complete round has no changes left, with the hosts that the operation changed. An error
 	// fails the run. canRollBack is true if an earlier healthy state is on record and can be applied.
 	Verify func(ctx context.Context, changed map[string]bool, canRollBack bool) error

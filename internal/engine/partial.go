@@ -47,7 +47,7 @@ func (x *Execution) attempt(ctx context.Context) error {
 	}
 	p, refused := x.latest.plan, x.latest.Refused
 	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
-		return nil
+		return x.endOpenTurns(ctx)
 	}
 	if !x.latest.Minor {
 		x.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})

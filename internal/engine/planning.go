@@ -91,7 +91,7 @@ func checkOwnHosts(v Snapshot, steps []plan.Step) error {
 // plan compares the steps of the latest round with the hosts.
 func (x *Execution) plan(ctx context.Context) (err error) {
 	next := &x.latest
-	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Problems: next.Findings}
+	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Pacing: next.Pacing, Problems: next.Findings}
 	in.Problems = override(in.Problems, x.loop.Allow, x.agreed)
 	if next.Complete != nil {
 		return x.planComplete(ctx, in, next)
@@ -153,7 +153,12 @@ func (x *Execution) shown() *plan.Plan {
 			p.Steps = withoutStep(slices.Clone(p.Steps), x.latest.Complete.Last)
 		}
 	}
-	return x.latest.withSafeguards(p)
+	p = x.latest.withSafeguards(p)
+	p.Problems = slices.Concat(p.PacingWarnings(), p.Problems)
+	if p.Limited {
+		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Careful: true, Message: p.LeftSummary()})
+	}
+	return p
 }
 
 // countWork returns the number of steps that have work.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
@@ -24,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/applications"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
 // Apply makes the cluster match the cluster file.
@@ -36,6 +36,10 @@ type Apply struct {
 	Kubernetes string
 	// Bundles lists all available bundles, newest first.
 	Bundles []*bundle.Bundle
+	// Dir is the directory of the cluster file, in which the commands of its rollout settings run.
+	Dir string
+	// Limit, if not nil, names the only hosts to change. Nothing is removed then.
+	Limit []string
 
 	// A restore sets clusterID and backup, and restoring until the API servers run again, then restored.
 	clusterID string
@@ -73,6 +77,9 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		steps = append(steps, more...)
 	}
 	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
+	if a.Limit != nil {
+		massRemoval = nil
+	}
 	known, ofInventory := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
 	records, err := inventory.Steps(c, v.Hosts, v.Leaving, known, steps)
 	if err != nil {
@@ -102,6 +109,11 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	if d.keys.Compromised {
 		hurryRotation(r, v)
+	} else if a.restoring == nil && a.restored == nil {
+		rollout.Pace(&r, v)
+	}
+	if a.Limit != nil {
+		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
 	}
 	return r, nil
 }
@@ -113,9 +125,10 @@ func hurryRotation(r engine.Round, v engine.Snapshot) {
 		after, _ := keyring.State(v.Cluster, now.Hosts)
 		return after.Serial > before.Serial
 	}
+	tolerated := max(1, rollout.CountWorkers(r.Groups)/10)
 	for i, g := range r.Groups {
-		if g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers does
-			r.Groups[i].StopAfter = g.AtOnce + 1
+		if g.Canary { // tolerate as many failures as component.KeysOnWorkers does
+			r.Groups[i].StopAfter = tolerated + 1
 		}
 	}
 }
@@ -141,6 +154,7 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	if err == nil {
 		prover := newProver(s)
 		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Prover: prover,
+			Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 			Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
 				if failed := prover.Settle(ctx); len(failed) > 0 {
 					return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},

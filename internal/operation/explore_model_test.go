@@ -51,6 +51,8 @@ type clusterModel struct {
 	reachedByRecovery map[string]facts.Host
 	forcedAt          time.Duration
 
+	openTurns map[string]facts.OpenTurn
+
 	// gathered holds the facts of the reachable hosts, as of the last Refresh.
 	gathered map[string]facts.Host
 	// lockHosts lists the hosts of which the running command needs a majority.

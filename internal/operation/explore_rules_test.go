@@ -43,6 +43,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	if !w.round.applies() && !w.round.reboots() || !w.ready(host, service) {
 		return
 	}
+	w.checkTurn(step, host)
 	if !w.round.repairs[step] {
 		w.checkPrerequisites(step, "stops "+service)
 	}
@@ -88,6 +89,7 @@ func (w *clusterModel) checkDrained(step plan.StepID) {
 // for parallel drains. A node that an earlier run finished only has to be uncordoned, and does not count.
 func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	w.checkPrerequisites(step, "drains a node")
+	w.checkTurn(step, node)
 	h := w.input.Cluster.Host(node)
 	if h == nil || !w.round.applies() || !w.ready(node, systemd.KubeletUnit) {
 		return

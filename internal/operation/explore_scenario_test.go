@@ -92,7 +92,7 @@ func componentsVariant(op engine.Operation) string {
 		if op.restored != nil {
 			return "apply after " + op.restored.ID
 		}
-		return "apply"
+		return fmt.Sprint("apply", op.Limit)
 	case restoration:
 		if op.Needs().Details != nil {
 			return fmt.Sprint("stage ", op.stage, " of ", op.ID)

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // round holds the state that the test's safety rules need while one plan is running.
@@ -107,7 +108,7 @@ func (w *clusterModel) run(op engine.Operation) error {
 			defer cancel()
 		}
 	}
-	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover}}
+	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover, Turns: modelTurns{w}}}
 	_, err := loop.Run(ctx, modelledOperation{op, w})
 	w.note("the run ends: %v", err)
 	switch {
@@ -204,6 +205,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	if needs.Nodes {
 		for _, name := range w.nodes() {
 			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name,
+				Ready:    w.machines[name] != nil && w.ready(name, systemd.KubeletUnit),
 				Cordoned: w.machines[name] != nil && (w.machines[name].cordoned || w.machines[name].rebootCordon)})
 		}
 	}

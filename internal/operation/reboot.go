@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
 // Reboot reboots hosts without interrupting the cluster. Before its first change, it stores the request, with each
@@ -27,6 +28,10 @@ type Reboot struct {
 	Command string
 	// Timeout limits each wait for a host: the drain, the command, the boot, and the return to health.
 	Timeout time.Duration
+	// ExplicitTimeout is true if the user chose Timeout, which then overrides rollout.drainTimeout.
+	ExplicitTimeout bool
+	// Dir is the directory of the cluster file, in which the commands of its rollout settings run.
+	Dir string
 	// Indispensable holds, by host, the reason why the command itself cannot work while that host is down.
 	Indispensable map[string]string
 }
@@ -59,6 +64,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	round := p.round()
+	rollout.Pace(&round, v)
 	round.Findings, round.Then, round.Explain = append(findings, round.Findings...), settleReboot{}, explainReboot
 	return round, nil
 }

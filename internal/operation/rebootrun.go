@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
 // Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
@@ -40,7 +41,8 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		return nil, err
 	}
 	prover := newProver(s)
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover})
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover,
+		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,8 @@ type rebootPlanner struct {
 	record     *facts.RebootRequest
 	components component.List
 	groups     []plan.Group
+	// explicitTimeout is Reboot.ExplicitTimeout.
+	explicitTimeout bool
 	// executor makes the API requests for nodes that are not control planes.
 	executor string
 	nodes    map[string]kubenode.NodeFound
@@ -48,7 +50,8 @@ type rebootPlanner struct {
 
 func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) (rebootPlanner, error) {
 	p := rebootPlanner{Snapshot: v, command: r.Command, timeout: r.Timeout, record: record,
-		components: all.Declared(), groups: all.Groups(v.Cluster), nodes: map[string]kubenode.NodeFound{}}
+		explicitTimeout: r.ExplicitTimeout, components: all.Declared(), groups: all.Groups(v.Cluster),
+		nodes: map[string]kubenode.NodeFound{}}
 	for i := range p.groups {
 		p.groups[i].StopAfter = 1 // a broken OS update would break the next host too
 	}
@@ -80,7 +83,7 @@ func (p rebootPlanner) round() engine.Round {
 		if _, listed := p.record.Hosts[h.Name]; !listed {
 			continue
 		}
-		stage := cluster.GroupOf(h)
+		stage := cluster.RoleGroupOf(h)
 		if p.record.Rebooted(h.Name, p.Hosts[h.Name]) {
 			stage = rebooted
 		}
@@ -150,7 +153,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	_, registered := p.nodes[h.Name]
 	if registered {
 		s, api := p.nodeStep(h, "drain")
-		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.timeout, Returns: true,
+		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.drainTimeout(h), Returns: true,
 			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot)}}
 		s.Outages = outages // no node is drained for a reboot that would be refused
 		steps = append(steps, s)
@@ -182,6 +185,13 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		}
 	}
 	return steps
+}
+
+func (p rebootPlanner) drainTimeout(h v1alpha1.Host) time.Duration {
+	if p.explicitTimeout {
+		return p.timeout
+	}
+	return cmp.Or(p.Cluster.DrainTimeout(h), p.timeout)
 }
 
 // finishingSteps returns the steps of a host that has rebooted, in order. They have no work once it is back in service.
@@ -231,7 +241,7 @@ func (p rebootPlanner) whyNotDrained(h v1alpha1.Host) string {
 func (p rebootPlanner) assignGroups(s *plan.Step, h v1alpha1.Host) {
 	s.Group = cluster.GroupOf(h)
 	for _, g := range p.groups {
-		if g.Name != s.Group && g.Name != cluster.Workers && slices.Contains(g.Members, h.Name) {
+		if g.Name != s.Group && !g.Canary && slices.Contains(g.Members, h.Name) {
 			s.OtherGroups = append(s.OtherGroups, g.Name)
 		}
 	}

@@ -439,7 +439,8 @@ func (g generator) define(name string) error {
 		if value, ok := g.consts[f.Names[0].Name]; ok && field.Type == "string" && field.Enum == nil {
 			field.Const, field.alsoTypes = value, nil
 		}
-		if key == "value" || key == "passwordCommand" || key == "command" {
+		if key == "value" || key == "passwordCommand" || key == "command" ||
+			key == "beforeDrain" || key == "afterReady" {
 			field.acceptBooleans()
 		}
 		field.Description = lowerFirst(commentText(f.Doc), f.Names[0].Name, key)

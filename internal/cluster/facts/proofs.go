@@ -11,6 +11,13 @@ type Proofs struct {
 	// Serial grows with each write. An empty list is kept, so that it outranks the copy on a host that missed a write.
 	Serial  int                     `json:"serial"`
 	Pending map[string]PendingProof `json:"pending,omitempty"`
+	// Turns holds the hosts for which a rollout has run beforeDrain, and has yet to pause or to run afterReady.
+	Turns map[string]OpenTurn `json:"turns,omitempty"`
+}
+
+// OpenTurn describes a host's unfinished turn in a rollout. It is stored before the change starts.
+type OpenTurn struct {
+	Canary bool `json:"canary,omitempty"`
 }
 
 // PendingProof describes what worked on a host before a change. It is stored before the change starts.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -12,9 +13,13 @@ import (
 // Groups returns the host groups that limit how many hosts are disrupted at once.
 func Groups(c *cluster.Cluster) []plan.Group {
 	members := map[string][]string{}
+	rollouts := map[string]v1alpha1.Rollout{} // by group of workers
 	for _, h := range c.Hosts {
 		g := cluster.GroupOf(h)
 		members[g] = append(members[g], h.Name)
+		if cluster.RoleGroupOf(h) == cluster.Workers && len(members[g]) == 1 {
+			rollouts[g] = c.RolloutOf(h)
+		}
 		if cluster.IsRegistry(h) && g != cluster.RegistryHosts {
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
@@ -29,12 +34,9 @@ func Groups(c *cluster.Cluster) []plan.Group {
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		n := len(members[name])
 		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
-		switch name {
-		case cluster.Workers:
-			// Change a tenth of the workers at a time, the default in kOps and managed services. The first worker is
-			// changed alone, as a canary.
-			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
-		default:
+		if rollout, ofWorkers := rollouts[name]; ofWorkers {
+			g.AtOnce, g.Canary, g.StopAfter = rollout.AtOnce(n), true, max(1, n/20)
+		} else {
 			g.MinHealthy = min(quorum.Majority(n), n-1)
 		}
 		all = append(all, g)

@@ -85,7 +85,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 	// completion of the earlier removals; true for control plane and etcd hosts
 	lanes := map[bool][]plan.Condition{}
-	d := drain.Drain{API: in.API, Unreachable: in.Unreachable()}
+	d := drain.Drain{API: in.API, Unreachable: in.Unreachable(), Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
 	for _, l := range in.Leaving {
 		d.Together = append(d.Together, l.Name)
 	}

@@ -18,7 +18,8 @@ func drainStep(in component.Context, h v1alpha1.Host, unreachable []string) plan
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name},
 		Disruption: plan.Disruption{Group: cluster.GroupOf(h),
 			Until: plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}},
-		Resources: []resource.Resource{drain.Drain{API: in.API, Node: h.Name, Returns: true, Unreachable: unreachable}},
+		Resources: []resource.Resource{drain.Drain{API: in.API, Node: h.Name, Returns: true, Unreachable: unreachable,
+			Timeout: in.Cluster.DrainTimeout(h)}},
 		Order: plan.Order{
 			Needs: append(transition.Settled(in, h), component.Access, component.Networked,
 				component.Images(h.Name)),

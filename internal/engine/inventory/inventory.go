@@ -19,6 +19,9 @@ import (
 // inventoryStep is the name of the step that writes the inventory to a control plane.
 const inventoryStep = "inventory"
 
+// RecordSteps returns the names of the steps that store the inventory and the cluster file.
+func RecordSteps() []string { return []string{inventoryStep, fileStep, HealthyStep} }
+
 // Merged merges the host lists (inventories) stored on the hosts into one map by host name. The facts must have
 // passed through CredibleFacts, which removes the untrusted inventories.
 func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {

@@ -87,12 +87,17 @@ type Plan struct {
 	Hosts []string `json:"hosts"`
 	// Protected is true if deletion protection applies, so that running the plan needs the cluster's name.
 	Protected bool `json:"protected,omitempty"`
+	// Limited is true if the plan changes only some hosts. Left then lists the other steps that have work.
+	Limited bool     `json:"limited,omitempty"`
+	Left    []StepID `json:"left,omitempty"`
+	// Pacing holds the rollout settings, if they apply.
+	Pacing Pacing `json:"-"`
 	// Groups lists the disruption groups that the steps refer to.
 	Groups []Group `json:"-"`
 	// Graph holds all steps, including those without changes, because other steps depend on them.
 	Graph []Step `json:"-"`
 	// Failed holds the steps of Graph that count as failed without running, each with the reason to give for skipping
-	// its dependents. Only plans of applications have such steps.
+	// its dependents. Only limited plans and those of applications have such steps.
 	Failed map[StepID]error `json:"-"`
 }
 
@@ -100,6 +105,7 @@ type Plan struct {
 type Input struct {
 	Steps    []Step
 	Groups   []Group
+	Pacing   Pacing
 	Problems []Finding
 	Hosts    []string              // in display order
 	Found    map[string]Difference // by host: how it differs from the desired state
@@ -148,7 +154,7 @@ func Make(in Input) (*Plan, error) {
 		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
-		Groups: in.Groups, Graph: slices.Clone(in.Steps)}
+		Groups: in.Groups, Pacing: in.Pacing, Graph: slices.Clone(in.Steps)}
 	byHost := IndexByHost(in.Steps)
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {

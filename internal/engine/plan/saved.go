@@ -27,6 +27,8 @@ type Saved struct {
 	// Applications is the digest of the contents of applications. The plan's own digest misses changes that it
 	// does not show, such as those in Secrets.
 	Applications string `json:"applications,omitempty"`
+	// Limit names the hosts that --limit selected.
+	Limit []string `json:"limit,omitempty"`
 	// Digest is the result of Plan.Digest.
 	Digest string `json:"digest"`
 	Counts Counts `json:"counts"`

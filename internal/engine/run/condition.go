@@ -132,6 +132,8 @@ func (e *execution) considerWork(n, because *node) {
 		switch v, why := c.judge(c.tally(n.Host)); {
 		case v == pending:
 			return
+		case v == unsatisfiable && e.repairsDespiteStop(n, c):
+			taint = why
 		case v == unsatisfiable, v == tainted && !n.harmless():
 			e.skip(n, why)
 			return

@@ -51,6 +51,8 @@ type node struct {
 	// connection was last lost. While the step runs, only its goroutine uses these fields.
 	applied    map[resource.ID]bool
 	progressed bool
+	// beginTurn returns once the host's turn has begun, if the step needs one.
+	beginTurn func() error
 	// cancel aborts the step while it runs.
 	cancel context.CancelCauseFunc
 	// disrupts reports whether the step disrupts a host or service replica that was healthy before.
@@ -160,5 +162,6 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	}
 	e.leader = newLeader(e.order)
 	e.inheritProofs()
+	e.initPacer(p)
 	return e
 }

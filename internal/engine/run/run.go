@@ -37,6 +37,8 @@ type Options struct {
 	Host func(ctx context.Context, name string) (Host, error)
 	// Prover, if not nil, tests each host after the steps that take turns in disruption groups.
 	Prover Prover
+	// Turns, if not nil, makes the run follow the plan's Pacing.
+	Turns Turns
 	// Events receives the run's events.
 	Events event.Sink
 	// Waits, if not nil, is called with the hosts that are waiting and what they wait for, whenever that may have

@@ -28,6 +28,7 @@ type lab struct {
 	steps   []plan.Step
 	changes []plan.StepChange
 	groups  []plan.Group
+	pacing  plan.Pacing
 	missing map[string]string
 	blocked []plan.Finding
 	options run.Options
@@ -86,7 +87,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 		hosts[s.Host] = true
 	}
 	p := &plan.Plan{Steps: l.changes, Graph: l.steps, Groups: l.groups, Missing: l.missing, Problems: l.blocked,
-		Hosts: slices.Sorted(maps.Keys(hosts))}
+		Hosts: slices.Sorted(maps.Keys(hosts)), Pacing: l.pacing}
 	o := l.options
 	// tests that need a longer healthy period set it themselves
 	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond)

@@ -20,6 +20,7 @@ type execution struct {
 	groups    map[string]*group
 	leader    leader
 	gate      gate
+	pacer     pacer
 	lostHosts map[string]bool // hosts that were lost and are no longer retried
 	ready     []*node
 	result    Result
@@ -94,15 +95,18 @@ func (e *execution) run(ctx context.Context) error {
 				before := e.beginChange(n)
 				e.goroutines.Go(func() {
 					defer cut(nil)
-					before(ctx)
-					err := e.step(ctx, n)
+					err := n.beginTurn()
+					if err == nil {
+						before(ctx)
+						err = e.step(ctx, n)
+					}
 					if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
 						err = gone
 					}
 					e.updates <- stepUpdate{node: n, err: err}
 				})
 			}
-			active += e.startProofs()
+			active += e.startProofs() + e.startTurnEnds()
 		}
 		if active == 0 {
 			if e.stopping || ctx.Err() != nil || !e.resolveStall() {
@@ -125,6 +129,10 @@ func (e *execution) run(ctx context.Context) error {
 			active--
 			e.endProof(end)
 			changed = true
+		case end := <-e.pacer.ends:
+			active--
+			e.endTurn(end)
+			changed = true
 		case end := <-e.updates:
 			if end.lost {
 				e.setHealthy(end.node, false)
@@ -145,7 +153,7 @@ func (e *execution) run(ctx context.Context) error {
 		e.o.Waits(nil)
 	}
 	unstarted := func(n *node) bool { return n.state == waiting || n.state == ready }
-	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() {
+	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || e.stopping && len(e.pacer.turns) > 0 {
 		e.result.Interrupted = true
 	}
 	return ctx.Err()
@@ -155,7 +163,7 @@ func (e *execution) run(ctx context.Context) error {
 // holding back the etcd leader's restart; if that is not the cause, it skips the blocked steps. Repairs queued behind
 // those steps may then proceed, and the next round retries the skipped steps. It reports whether anything changed.
 func (e *execution) resolveStall() bool {
-	if e.leader.drop() || e.unblockProofs() {
+	if e.unblockTurns() || e.leader.drop() || e.unblockProofs() {
 		return true
 	}
 	refused := e.ready
@@ -256,6 +264,10 @@ func (e *execution) end(end stepUpdate) {
 	}
 	switch {
 	case e.endChange(n, end.err):
+	case errors.Is(end.err, errNotBegun):
+		e.pacer.turns[n.Member()].state = turnFailed
+		e.countTurns()
+		n.returnSlots()
 	case errors.Is(end.err, ErrUnsafe) && !n.admitted:
 		n.returnSlots()
 	case n.until != nil && n.until.state < done && end.err == nil:

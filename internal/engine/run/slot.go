@@ -4,16 +4,19 @@ import "slices"
 
 // next takes a step that may start from the ready list, and counts it against its groups' limits of disrupted hosts. It
 // returns nil if no step may start. It prefers drains left over from an earlier run, then steps that disrupt no
-// additional host, then steps on unhealthy hosts.
+// additional host, then steps on unhealthy hosts, then steps in the current zone.
 func (e *execution) next() *node {
+	e.countTurns()
 	anyStep := func(*node) bool { return true }
-	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, anyStep} {
+	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost,
+		e.inCurrentZone, anyStep} {
 		i := slices.IndexFunc(e.ready, func(n *node) bool { return inClass(n) && e.refusal(n) == "" })
 		if i < 0 {
 			continue
 		}
 		n := e.ready[i]
 		e.ready = slices.Delete(e.ready, i, i+1)
+		e.joinTurn(n)
 		if n.rollout != nil {
 			n.rollout.take(n)
 			n.disrupts = n.disruptive() && !n.wasUnhealthy
@@ -60,6 +63,13 @@ func (n *node) free() bool {
 
 // refusal returns why the limits of a step's disruption groups keep it from starting now, or "" if it may start.
 func (e *execution) refusal(n *node) string {
+	if why := e.groupRefusal(n); why != "" {
+		return why
+	}
+	return e.paceRefusal(n)
+}
+
+func (e *execution) groupRefusal(n *node) string {
 	if why := e.proofRefusal(n); why != "" {
 		return why
 	}

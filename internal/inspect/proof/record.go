@@ -22,13 +22,17 @@ func Stored(c *cluster.Cluster, hosts map[string]facts.Host) facts.Proofs {
 			newest = p
 		}
 	}
-	pending := map[string]facts.PendingProof{}
-	for name, p := range newest.Pending {
+	return facts.Proofs{Serial: newest.Serial, Pending: inFile(c, newest.Pending), Turns: inFile(c, newest.Turns)}
+}
+
+func inFile[T any](c *cluster.Cluster, byHost map[string]T) map[string]T {
+	kept := map[string]T{}
+	for name, entry := range byHost {
 		if c.Host(name) != nil {
-			pending[name] = p
+			kept[name] = entry
 		}
 	}
-	return facts.Proofs{Serial: newest.Serial, Pending: pending}
+	return kept
 }
 
 // record keeps the pending proofs on the control plane and etcd hosts. It is safe for concurrent use.
@@ -47,17 +51,24 @@ type record struct {
 func (r *record) current() facts.Proofs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return facts.Proofs{Serial: r.proofs.Serial, Pending: maps.Clone(r.proofs.Pending)}
+	return facts.Proofs{Serial: r.proofs.Serial, Pending: maps.Clone(r.proofs.Pending),
+		Turns: maps.Clone(r.proofs.Turns)}
 }
 
 // set stores a host's pending proof, or removes it if p is nil. It fails if no host took the record.
 func (r *record) set(ctx context.Context, host string, p *facts.PendingProof) error {
+	return r.update(ctx, func(proofs *facts.Proofs) {
+		if delete(proofs.Pending, host); p != nil {
+			proofs.Pending[host] = *p
+		}
+	})
+}
+
+func (r *record) update(ctx context.Context, change func(*facts.Proofs)) error {
 	r.mu.Lock()
 	r.proofs.Serial++
 	serial := r.proofs.Serial
-	if delete(r.proofs.Pending, host); p != nil {
-		r.proofs.Pending[host] = *p
-	}
+	change(&r.proofs)
 	r.mu.Unlock()
 
 	r.saving.Lock()

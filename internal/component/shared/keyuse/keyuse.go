@@ -28,7 +28,7 @@ func Request(c component.Context, r pki.Request) pki.Request {
 // Goal returns the goal to which a host's steps contribute when they switch the host's components to the keys of
 // the current key rotation stage.
 func Goal(c component.Context, h v1alpha1.Host) plan.Goal {
-	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
+	if c.Urgent && cluster.RoleGroupOf(h) == cluster.Workers && !c.Cluster.RunsStaticPods(h) {
 		return component.KeysOnWorkers
 	}
 	return component.KeysInUse

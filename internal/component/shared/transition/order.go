@@ -65,10 +65,10 @@ func Settled(c component.Context, h v1alpha1.Host) []plan.Goal {
 		carriers = slices.Concat(carriers, e.Hosts)
 	}
 	order := []string{cluster.ControlPlanes, cluster.EtcdHosts, cluster.Balancers, cluster.Workers}
-	earlier := order[:slices.Index(order, cluster.GroupOf(h))]
+	earlier := order[:slices.Index(order, cluster.RoleGroupOf(h))]
 	for _, m := range carriers {
 		g := component.PodsRestarted(m.Name)
-		if slices.Contains(earlier, cluster.GroupOf(m)) && !slices.Contains(list, g) {
+		if slices.Contains(earlier, cluster.RoleGroupOf(m)) && !slices.Contains(list, g) {
 			list = append(list, g)
 		}
 	}

@@ -1,0 +1,108 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Limit restricts a plan to some hosts.
+type Limit struct {
+	Hosts map[string]bool
+	// Records names the steps that store the state of the whole cluster. They neither run nor count as left.
+	Records []string
+}
+
+// ClusterWide reports whether the step's host only acts for the whole cluster. A step for one Node is named after it.
+func (s Step) ClusterWide() bool {
+	return s.Group == "" && !strings.HasSuffix(s.Name, " "+s.Member()) &&
+		slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return ofCluster(r.ID()) })
+}
+
+// deletes reports whether the step removes a host or orphaned resources, or deletes API objects.
+func (s *StepChange) deletes() bool {
+	return s.Leaves != "" || len(s.deletions()) > 0 || slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+		return r.Action == Remove || ofCluster(r.Resource) && s.destroys(r.Resource)
+	})
+}
+
+// Restrict takes removals, cluster-wide steps and the steps of other hosts out of the plan, and lists them in Left. It
+// blocks the plan if a remaining step needs one of their changes.
+func (p *Plan) Restrict(l Limit) {
+	p.Limited, p.Failed = true, map[StepID]error{}
+	withheld := map[StepID]bool{}
+	kept := []StepChange{}
+	for _, s := range p.Steps {
+		if slices.Contains(l.Records, s.Name) {
+			continue
+		}
+		if l.Hosts[s.Member()] && !s.ClusterWide() && !s.deletes() {
+			kept = append(kept, s)
+			continue
+		}
+		if s.HasWork() {
+			p.Left = append(p.Left, s.StepID)
+		}
+		withheld[s.StepID] = slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Action != Remove })
+		// A broken host must still count against quorums. A service that is not installed yet is not broken.
+		isNew := s.Group == "" && len(s.Changes) > 0
+		if faults := slices.Concat(s.Unhealthy, s.Unknown, s.Blocked); len(faults) > 0 && !isNew {
+			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(), faults[0].Text)
+		}
+	}
+	p.Steps = kept
+	for i := range p.Graph {
+		if s := &p.Graph[i]; s.Leaves != "" || s.Resets() { // Removals would count the host
+			s.Leaves, s.Action = "", nil
+		}
+	}
+	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
+		return f.Careful && f.Host != "" && !l.Hosts[f.Host]
+	})
+	p.Problems = append(p.Problems, unmetPrerequisite(kept, withheld)...)
+}
+
+// unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect
+// prerequisites do not count, because nearly every step has the preparation of a control plane among them.
+func unmetPrerequisite(steps []StepChange, withheld map[StepID]bool) []Finding {
+	for _, s := range steps {
+		for _, c := range s.Requires {
+			var lacks []string
+			for _, id := range c.Of {
+				if withheld[id] {
+					lacks = append(lacks, id.Display())
+				}
+			}
+			if len(s.Changes) > 0 && !c.Ended && len(c.Of)-len(lacks) < c.Needed() {
+				return []Finding{{Blocks: true, Message: fmt.Sprintf("--limit leaves out changes that %q needs: %s",
+					s.Display(), words.Join(lacks, maxNames)),
+					Remedy: "Apply those changes first, or apply without --limit"}}
+			}
+		}
+	}
+	return nil
+}
+
+// LeftSummary describes what a limited plan leaves undone.
+func (p *Plan) LeftSummary() string {
+	const unchecked = "--limit skips manifests and charts, and does not store the cluster file as healthy"
+	if len(p.Left) == 0 {
+		return "no other host has changes left. Apply once more without the limit: " + unchecked
+	}
+	hosts := map[string][]string{}
+	var steps []string
+	for _, id := range p.Left {
+		if hosts[id.Name] == nil {
+			steps = append(steps, id.Name)
+		}
+		hosts[id.Name] = append(hosts[id.Name], id.Host)
+	}
+	for i, name := range steps {
+		steps[i] = stepname.Display(name) + " on " + words.Join(hosts[name], maxNames)
+	}
+	return "left for a later apply: " + strings.Join(words.Truncate(steps, 10), "; ") + ". Also, " + unchecked
+}

@@ -1,0 +1,37 @@
+package plan_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
+	p := &plan.Plan{}
+	add := func(s plan.Step, verb plan.Verb, unhealthy ...plan.Remark) {
+		p.Graph = append(p.Graph, s)
+		p.Steps = append(p.Steps, plan.StepChange{Step: s, Changes: []plan.ResourceChange{{Action: verb}},
+			Unhealthy: unhealthy})
+	}
+	node := []resource.Resource{kubenode.Node{}}
+	add(plan.Step{StepID: id("m1", "kubelet")}, plan.Update)
+	add(plan.Step{StepID: id("m1", "node m1"), Resources: node}, plan.Update)
+	add(plan.Step{StepID: id("m1", "record")}, plan.Update)
+	add(plan.Step{StepID: id("m1", "node m2"), Resources: node, Disruption: plan.Disruption{About: "m2"}}, plan.Update)
+	add(plan.Step{StepID: id("m1", "DNS"), Resources: []resource.Resource{kubeapi.Object{}}}, plan.Update)
+	add(plan.Step{StepID: id("m1", "orphans")}, plan.Remove)
+	add(plan.Step{StepID: id("m1", "drain m9"), Disruption: plan.Disruption{Leaves: "m9"}}, plan.Update)
+	add(plan.Step{StepID: id("m2", "etcd"), Disruption: plan.Disruption{Group: "g"}}, plan.Update, plan.Remark{})
+	p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}, Records: []string{"record"}})
+	if left := fmt.Sprint(p.Left); len(p.Steps) != 2 || left != "[m1 node m2 m1 DNS m1 orphans m1 drain m9 m2 etcd]" {
+		t.Errorf("%d steps are kept, and these are left: %s", len(p.Steps), left)
+	}
+	if len(p.Removals()) > 0 || p.Failed[id("m2", "etcd")] == nil || !strings.Contains(p.LeftSummary(), "etcd on m2") {
+		t.Errorf("got the removals %v, the failed steps %v and the summary %q", p.Removals(), p.Failed, p.LeftSummary())
+	}
+}

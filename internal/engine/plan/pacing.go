@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Pacing holds, by host, the user's limits on a rollout. They apply in addition to those of groups.
+type Pacing map[string]Pace
+
+// Pace states when a host may take its turn in a rollout, and what surrounds that turn.
+type Pace struct {
+	// Group names the host's primary disruption group.
+	Group string
+	// MaxWorkers limits the turns of the workers of all pools together. It is 0 if the host is no worker.
+	MaxWorkers int
+	// Zone, if not empty, keeps the turn from overlapping with those in other zones.
+	Zone string
+	// Pause follows the turn of a canary.
+	Pause                   time.Duration
+	BeforeDrain, AfterReady Hook
+	// Down is true if the host is out of service already, so that changing it needs no turn.
+	Down bool
+}
+
+// Hook is a command of the user's that runs on the workstation. It does nothing if Command is empty.
+type Hook struct {
+	Name    string
+	Command []string
+	Timeout time.Duration
+}
+
+// IsSet reports whether the hook has a command.
+func (h Hook) IsSet() bool { return len(h.Command) > 0 }
+
+func (h Hook) String() string {
+	return fmt.Sprintf("rollout.%s runs on this workstation for each host, for up to %s: %q", h.Name, h.Timeout,
+		resource.Mask(strings.Join(h.Command, " ")))
+}
+
+// rules describes the settings that differ from the defaults.
+func (p Pace) rules() (lines []string) {
+	for _, h := range []Hook{p.BeforeDrain, p.AfterReady} {
+		if h.IsSet() {
+			lines = append(lines, h.String())
+		}
+	}
+	if p.Pause > 0 {
+		lines = append(lines, fmt.Sprintf("the rollout pauses for %s after each canary", p.Pause))
+	}
+	if p.Zone != "" {
+		lines = append(lines, "the rollout changes one zone at a time")
+	}
+	return lines
+}
+
+// PacingWarnings announces the commands and waits of the hosts that take turns in the plan.
+func (p *Plan) PacingWarnings() (warnings []Finding) {
+	hosts, seen := map[string][]string{}, map[string]bool{}
+	var rules []string
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		pace, paced := p.Pacing[s.Member()]
+		if !paced || seen[s.Member()] || !s.mayTakeTurn() {
+			continue
+		}
+		seen[s.Member()] = true
+		for _, rule := range pace.rules() {
+			if hosts[rule] = append(hosts[rule], s.Member()); !slices.Contains(rules, rule) {
+				rules = append(rules, rule)
+			}
+		}
+	}
+	for _, rule := range rules {
+		warnings = append(warnings, Finding{Careful: true, Message: words.Join(hosts[rule], maxNames) + ": " + rule})
+	}
+	return warnings
+}
+
+func (s *StepChange) mayTakeTurn() bool {
+	return s.Rolls() || s.Group != "" && s.Disturbs() || s.Until != StepID{}
+}

@@ -1,0 +1,81 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+	"unicode"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// An error quotes at most this much of the end of a command's output.
+const (
+	maxOutputBytes = 4096
+	maxOutputLines = 10
+)
+
+// Turns implements run.Turns.
+type Turns struct {
+	*proof.Prover
+	Cluster *cluster.Cluster
+	// Dir is the directory of the cluster file, in which commands run.
+	Dir string
+}
+
+// RunHook runs a command on the workstation, without input. A timeout or an interrupt also kills its child processes.
+func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
+	ctx, cancel := context.WithTimeout(ctx, hook.Timeout)
+	defer cancel()
+	h := t.Cluster.Host(host)
+	var output tail
+	cmd := exec.CommandContext(ctx, hook.Command[0], hook.Command[1:]...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = t.Dir, &output, &output
+	cmd.Env = append(cmd.Environ(), "KUBEWRIGHT_CLUSTER="+t.Cluster.Name, "KUBEWRIGHT_HOST="+host,
+		"KUBEWRIGHT_POOL="+h.Pool, "KUBEWRIGHT_ZONE="+h.Labels[v1alpha1.ZoneLabel])
+	// In a session of its own, a command that prompts on the terminal fails instead of hanging.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = time.Second
+	err := cmd.Run()
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // a background process may keep the output open
+		return nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		err = fmt.Errorf("it did not finish within %s (rollout.commandTimeout)", hook.Timeout)
+	}
+	return fmt.Errorf("rollout.%s failed for %s: %w. Fix the cause or change the command; the next run repeats it%s",
+		hook.Name, host, err, output.quote())
+}
+
+// tail keeps the end of what is written to it.
+type tail struct {
+	kept []byte
+	cut  bool
+}
+
+func (t *tail) Write(p []byte) (int, error) {
+	t.kept = append(t.kept, p...)
+	if excess := len(t.kept) - maxOutputBytes; excess > 0 {
+		t.kept, t.cut = t.kept[excess:], true
+	}
+	return len(p), nil
+}
+
+// quote returns the last lines, indented, and without secrets and control characters.
+func (t *tail) quote() string {
+	text := string(t.kept)
+	if t.cut { // part of a line could hold a secret without its name
+		_, text, _ = strings.Cut(text, "\n")
+	}
+	lines := strings.FieldsFunc(resource.Mask(strings.ReplaceAll(text, "\t", " ")), unicode.IsControl)
+	return strings.Join(append([]string{""}, lines[max(0, len(lines)-maxOutputLines):]...), "\n    | ")
+}

@@ -1,0 +1,84 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// Limit restricts the round of an apply to some hosts, and blocks it if the change needs more of them. The version is
+// the desired one of Kubernetes.
+func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, keys keyring.Keys) {
+	selected := map[string]bool{}
+	for _, name := range hosts {
+		selected[name] = true
+	}
+	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected, Records: inventory.RecordSteps()}, nil
+	why := cmp.Or(changedMembership(v, selected), changedEtcdMembers(r.Steps), versionSkew(v, selected, version))
+	if len(keys.Moves) > 0 || keys.Compromised {
+		why = "a key rotation must reach all hosts"
+	}
+	if why != "" {
+		r.Findings = append(r.Findings, plan.Finding{Blocks: true, Message: "--limit cannot be used, because " + why,
+			Remedy: "Apply without --limit"})
+	}
+}
+
+// changedMembership describes a host that joins, leaves or changes its place in the cluster, or returns "". Workers
+// outside the limit do not count, because no other host depends on them.
+func changedMembership(v engine.Snapshot, selected map[string]bool) string {
+	stored := inventory.Merged(v.Hosts)
+	desired, _ := inventory.Desired(v.Cluster, v.Hosts, nil, nil, nil)
+	serves := func(role string) bool { return role != string(v1alpha1.Worker) }
+	for _, h := range desired.Hosts {
+		was, known := stored[h.Name]
+		f, reachable := v.Hosts[h.Name]
+		switch {
+		case !selected[h.Name] && !slices.ContainsFunc(slices.Concat(h.Roles, was.Roles), serves), h.Left:
+		case v.Cluster.Host(h.Name) == nil:
+			return h.Name + " is leaving the cluster"
+		case !known, was.Left, reachable && f.Identity.Cluster == "":
+			return h.Name + " has not joined the cluster yet"
+		case !slices.Equal(slices.Sorted(slices.Values(h.Roles)), slices.Sorted(slices.Values(was.Roles))):
+			return "the roles of " + h.Name + " change"
+		case reachable && len(was.InternalAddresses) > 0 && !slices.Equal(h.InternalAddresses, was.InternalAddresses):
+			return "the address of " + h.Name + " changes"
+		}
+	}
+	return ""
+}
+
+func changedEtcdMembers(steps []plan.Step) string {
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			switch r.(type) {
+			case etcdmember.Member, etcdmember.Vote, etcdmember.Absent:
+				return "the members of etcd change"
+			}
+		}
+	}
+	return ""
+}
+
+// versionSkew describes an API server that must be upgraded before the selected hosts, or returns "".
+func versionSkew(v engine.Snapshot, selected map[string]bool, version string) string {
+	for _, s := range (upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts}).Servers() {
+		switch {
+		case version == "":
+		case s.EffectiveMinor != upgrade.Minor(version):
+			return fmt.Sprintf("the upgrade to %s must change all control planes and the add-ons first (version skew)",
+				version)
+		case s.Version != version && !selected[s.Host]:
+			return fmt.Sprintf("it leaves out %s, whose API server must run %s first (version skew)", s.Host, version)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,82 @@
+// Package rollout applies the user's controls over a rollout: the rollout settings of the cluster file, their commands,
+// and --limit. It schedules nothing itself; package run does.
+package rollout
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
+)
+
+const defaultCommandTimeout = 30 * time.Minute
+
+// Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open.
+func Pace(r *engine.Round, v engine.Snapshot) {
+	c, stored := v.Cluster, proof.Stored(v.Cluster, v.Hosts)
+	workers, atOnce := CountWorkers(r.Groups), map[string]int{}
+	for _, g := range r.Groups {
+		atOnce[g.Name] = g.AtOnce
+	}
+	notReady := map[string]bool{}
+	for _, n := range v.Nodes {
+		notReady[n.Name] = !n.Ready
+	}
+	// A command that fails also stops the hosts that have no settings.
+	anyHook := hasHook(c.Rollout) ||
+		slices.ContainsFunc(c.Pools, func(p v1alpha1.Pool) bool { return hasHook(p.Rollout) })
+	r.Pacing = plan.Pacing{}
+	for _, h := range c.Hosts {
+		p := paceOf(c, h)
+		if len(c.Pools) > 0 && cluster.RoleGroupOf(h) == cluster.Workers {
+			// Without a common limit, small pools could all be out of service at once.
+			p.MaxWorkers = max(c.Rollout.AtOnce(workers), atOnce[p.Group])
+		}
+		p.Down = notReady[h.Name] || stored.Pending[h.Name].Failure.Failed()
+		if p.MaxWorkers > 0 || p.Zone != "" || p.Pause > 0 || anyHook {
+			r.Pacing[h.Name] = p
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(stored.Turns)) {
+		if hook := r.Pacing[host].AfterReady; hook.IsSet() {
+			r.Findings = append(r.Findings, plan.Finding{Careful: true,
+				Message: "an earlier rollout has not finished on " + host + ", and other hosts wait for it. " +
+					hook.String()})
+		}
+	}
+}
+
+// CountWorkers returns the number of hosts in the groups of workers, which are the groups that have a canary.
+func CountWorkers(groups []plan.Group) (n int) {
+	for _, g := range groups {
+		if g.Canary {
+			n += len(g.Members)
+		}
+	}
+	return n
+}
+
+func hasHook(r v1alpha1.Rollout) bool { return len(r.BeforeDrain)+len(r.AfterReady) > 0 }
+
+func paceOf(c *cluster.Cluster, h v1alpha1.Host) plan.Pace {
+	settings := c.RolloutOf(h)
+	timeout := cmp.Or(duration(settings.CommandTimeout), defaultCommandTimeout)
+	p := plan.Pace{Group: cluster.GroupOf(h), Pause: duration(settings.CanaryPause),
+		BeforeDrain: plan.Hook{Name: "beforeDrain", Command: settings.BeforeDrain, Timeout: timeout},
+		AfterReady:  plan.Hook{Name: "afterReady", Command: settings.AfterReady, Timeout: timeout}}
+	if settings.OneZoneAtATime {
+		p.Zone = h.Labels[v1alpha1.ZoneLabel]
+	}
+	return p
+}
+
+func duration(text string) time.Duration {
+	d, _ := time.ParseDuration(text) // validated, or empty
+	return d
+}
