@@ -233,6 +233,8 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestFleet
+    bundle: newest
   - name: TestNodeTrouble
     bundle: newest
   - name: TestControlLoops
