@@ -17,6 +17,9 @@ type Cluster struct {
 	Kind string `json:"kind"`
 	// Name of the cluster, a DNS label. It appears in kubeconfigs, certificates and confirmation prompts.
 	Name string `json:"name"`
+	// Include lists local YAML or JSON files with further fields, relative to this file. They are merged in order, and
+	// this file's own values take precedence.
+	Include []string `json:"include,omitempty"`
 	// DeletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's
 	// name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
 	DeletionProtection *bool `json:"deletionProtection,omitempty"`

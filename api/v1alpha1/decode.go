@@ -36,6 +36,9 @@ type document struct {
 	values           int  // values visited in free-form fields
 	stopped          bool // decoding ended early at a limit
 	notYAML          bool
+	included         bool // the file is included by another
+	// parts lists the files whose merged tree is decoded. It is nil for a single file.
+	parts []Part
 	// chartValues converts the inline values of all charts, which share its limits.
 	chartValues kubeyaml.Converter
 }
@@ -222,7 +225,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
 		if v.Field(index).Kind() == reflect.String {
 			d.noteBoolean(join(field, k.Value), values[k.Value])
-			d.noteReference(join(field, k.Value), v.Field(index).String())
+			d.noteReference(join(field, k.Value), v.Field(index))
 		}
 	}
 }

@@ -1,17 +1,12 @@
 package v1alpha1
 
-import "reflect"
-
 // Locate turns errors that were found outside a valid cluster file, such as in the files that it names, into problems
 // at the lines of their fields. errs is keyed by field path, such as "manifests[0]".
 func Locate(name string, content []byte, errs map[string]error) []Problem {
-	d := newDocument(name)
-	if root := d.read(content); root != nil {
-		d.decode(root, "", reflect.ValueOf(&Cluster{}).Elem())
-	}
+	d := decodeFile(name, content)
 	var problems []Problem
 	for field, err := range errs {
 		problems = append(problems, d.problem(field, "", err.Error()))
 	}
-	return firstProblems(problems, "errors")
+	return d.report(problems, "errors")
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"reflect"
 
 	"go.yaml.in/yaml/v3"
 
@@ -12,7 +11,8 @@ import (
 )
 
 // Parse parses and validates a cluster file. name is used in messages. If the file is invalid, the error is an
-// InvalidError that lists all problems. The result has defaults filled in and host ranges expanded.
+// InvalidError that lists all problems. The result has defaults filled in and host ranges expanded. A file with
+// include must be packed first; see Pack.
 func Parse(name string, content []byte) (*Cluster, error) {
 	c, _, err := ParseWithWarnings(name, content)
 	return c, err
@@ -26,14 +26,9 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 // ParseOn is like ParseWithWarnings, but also warns about the files and environment variables that the cluster file
 // names and the workstation lacks. A nil workstation is not checked.
 func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
-	d := newDocument(name)
-	if !d.checkSize(content) {
-		return nil, nil, InvalidError{d.problems}
-	}
-	c := &Cluster{}
-	v := validation{document: d}
-	if root := d.read(content); root != nil {
-		d.decode(root, "", reflect.ValueOf(c).Elem())
+	d := decodeFile(name, content)
+	c, v := d.cluster, validation{document: d.document}
+	if d.root != nil {
 		if versionForm().MatchString("v" + c.KubernetesVersion) {
 			c.KubernetesVersion = "v" + c.KubernetesVersion
 		}
@@ -42,10 +37,10 @@ func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, e
 			v.warnAboutReferences(w)
 		}
 	}
-	d.blame(typos(name, content))
-	warnings := firstProblems(d.warnings, "warnings")
+	d.blame(typos(name, d.content))
+	warnings := d.report(d.warnings, "warnings")
 	if len(d.problems) > 0 {
-		return nil, warnings, InvalidError{firstProblems(d.problems, "errors")}
+		return nil, warnings, InvalidError{d.report(d.problems, "errors")}
 	}
 	c.Hosts = v.hosts
 	c.setDefaults()
@@ -58,7 +53,9 @@ func (d *document) read(content []byte) *yaml.Node {
 	var n, more yaml.Node
 	err := decoder.Decode(&n)
 	if errors.Is(err, io.EOF) || err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null") {
-		d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
+		if !d.included { // checkComplete has better advice
+			d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
+		}
 		return nil
 	}
 	if err == nil && d.foreign(n.Content[0]) {

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"reflect"
 	"strings"
 )
 
 // Workstation gives access to what a cluster file names on the computer that runs Kubewright.
 type Workstation interface {
-	// Stat describes a file. The path is as written in the cluster file.
+	// Stat describes a file. The path is absolute, relative to the cluster file, or starts with ~/.
 	Stat(path string) (fs.FileInfo, error)
 	// LookupEnv returns an environment variable, and reports whether it is set.
 	LookupEnv(name string) (string, bool)
@@ -23,10 +24,19 @@ var referenceField = lazyRegexp(`(\.(ca|certificate|passwordFile|passwordEnv|cor
 	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|sessionToken\.(file|env)|` +
 	`^files\[\d+\]\.source|^audit\.policy)$`)
 
-func (d *document) noteReference(field, value string) {
-	if value != "" && referenceField().MatchString(withoutPool(field)) {
-		d.references = append(d.references, reference{field, value})
+// noteReference records a string field if it is a reference, and makes its path relative to the cluster file.
+func (d *document) noteReference(field string, value reflect.Value) {
+	if value.String() == "" || !referenceField().MatchString(withoutPool(field)) {
+		return
 	}
+	if !namesVariable(field) {
+		value.SetString(d.localPath(field, value.String()))
+	}
+	d.references = append(d.references, reference{field, value.String()})
+}
+
+func namesVariable(field string) bool {
+	return strings.HasSuffix(field, ".passwordEnv") || strings.HasSuffix(field, ".sessionToken.env")
 }
 
 // warnAboutReferences warns once about each missing file and environment variable. They are not errors, because a
@@ -43,7 +53,7 @@ func (v *validation) warnAboutReferences(w Workstation) {
 		checked[r.name] = true
 		switch {
 		// The values of the first two cases may be misplaced secrets, so they are not quoted.
-		case strings.HasSuffix(r.field, ".passwordEnv") || strings.HasSuffix(r.field, ".sessionToken.env"):
+		case namesVariable(r.field):
 			if _, set := w.LookupEnv(r.name); !set {
 				v.warn(r.field, "", "the environment variable is not set")
 			}

@@ -133,6 +133,7 @@ Exit codes:
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
+	walk(root, countFileFlag)
 	walk(root, explainArguments)
 	if deps.goos != "" && deps.goos != "linux" {
 		rejectLinuxCommands(root, deps.goos)

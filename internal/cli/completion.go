@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -97,6 +98,9 @@ func hostsInFile(c *cobra.Command) []v1alpha1.Host {
 		name = f.Value.String()
 	}
 	content, err := limited.ReadFile(name, v1alpha1.MaxFileSize)
+	if err == nil {
+		content, err = cluster.ReadIncludes(name, content, filepath.Dir(name))
+	}
 	if err != nil {
 		return nil
 	}

@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
+	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/explain"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -37,7 +40,7 @@ set there.`,
 				path = args[0]
 			}
 			if content, err := readClusterFile(c, file, v1alpha1.MaxFileSize); err == nil {
-				s.File, _ = clusterfile.Values(content) // reporting errors is left to "kubewright validate"
+				s.File, _ = clusterfile.Values(mergedText(file, content)) // "kubewright validate" reports errors
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)
 			}
@@ -93,4 +96,18 @@ func completeField(_ *cobra.Command, args []string, begun string) ([]string, cob
 		}
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+}
+
+// mergedText returns the output of "validate --print" for a valid file with includes, and otherwise the file itself.
+func mergedText(file string, content []byte) []byte {
+	packed, err := cluster.ReadIncludes(file, content, filepath.Dir(file))
+	if err != nil || len(v1alpha1.SplitParts(packed)) == 1 {
+		return content
+	}
+	if spec, err := v1alpha1.Parse(file, packed); err == nil {
+		if text, err := draft.Complete(spec); err == nil {
+			return []byte(text)
+		}
+	}
+	return content
 }

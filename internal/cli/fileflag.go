@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
@@ -24,5 +25,36 @@ func addFileFlag(c *cobra.Command) {
 				*file)
 		}
 		return run(c, args)
+	}
+}
+
+// countedValue counts how often a flag is given.
+type countedValue struct {
+	pflag.Value
+	count int
+}
+
+func (v *countedValue) Set(value string) error {
+	v.count++
+	return v.Value.Set(value)
+}
+
+// countFileFlag prepares a command for warnAboutRepeatedFile.
+func countFileFlag(c *cobra.Command) {
+	if f := c.Flag("file"); f != nil {
+		if _, inherited := f.Value.(*countedValue); !inherited {
+			f.Value = &countedValue{Value: f.Value}
+		}
+	}
+}
+
+// warnAboutRepeatedFile warns once if --file is repeated, because users of Helm expect the files to be merged.
+func warnAboutRepeatedFile(c *cobra.Command) {
+	if f := c.Flag("file"); f != nil {
+		if v, counted := f.Value.(*countedValue); counted && v.count > 1 {
+			v.count = 1
+			warningsOf(c).warn("--file is repeated, and only the last one, " + v.String() +
+				", is read; to merge files, list them under include in the cluster file")
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -19,10 +20,11 @@ const clusterFile = "cluster.yaml"
 
 // input is a cluster file, or a saved plan that contains one.
 type input struct {
-	name    string // name is the file name shown in messages.
-	dir     string // base directory for relative paths in the file
-	content []byte
-	saved   *plan.Saved
+	name string // name is the file name shown in messages.
+	dir  string // base directory for relative paths in the file
+	// raw is the file as it was read, and content also has the files that it includes.
+	raw, content []byte
+	saved        *plan.Saved
 }
 
 // readInput reads the cluster file named on the command line, or cluster.yaml. If the plans argument is true, the file
@@ -37,7 +39,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		limit = maxSavedPlan
 	}
 	var err error
-	if in.content, err = readClusterFile(c, in.name, limit); err != nil {
+	if in.raw, err = readClusterFile(c, in.name, limit); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
 			return in, cmdline.Usagef("%s not found in the current directory; "+
 				"specify a cluster file, or create one with \"kubewright init\"",
@@ -50,7 +52,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		return in, err
 	}
 	in.dir = filepath.Dir(path)
-	saved, ok, err := plan.ParseSaved(in.content)
+	saved, ok, err := plan.ParseSaved(in.raw)
 	switch {
 	case err != nil:
 		return in, cmdline.Usagef("%s: %w", in.name, err)
@@ -58,8 +60,13 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		return in, cmdline.Usagef("%s is a saved plan; this command needs a cluster file", in.name)
 	case ok:
 		in.saved, in.content, in.dir = &saved, saved.Content, filepath.Dir(saved.File)
+		return in, nil
+	case len(v1alpha1.SplitParts(in.raw)) > 1:
+		warningsOf(c).warn(in.name + " contains copies of its included files, so the files on disk are not read; " +
+			`to read those, delete everything from the first line "--- # kubewright include"`)
 	}
-	return in, nil
+	in.content, err = cluster.ReadIncludes(in.name, in.raw, in.dir)
+	return in, err
 }
 
 // maxSavedPlan is the size limit of a saved plan, which holds its cluster file in base64.
@@ -67,6 +74,7 @@ const maxSavedPlan = v1alpha1.MaxFileSize/3*4 + limited.MiB
 
 // readClusterFile reads a cluster file or a saved plan, or standard input for -. It stops at the limit.
 func readClusterFile(c *cobra.Command, name string, limit limited.Size) (content []byte, err error) {
+	warnAboutRepeatedFile(c)
 	if name == "-" {
 		content, err = limited.ReadAll(c.InOrStdin(), limit)
 	} else {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -82,16 +84,20 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err != nil {
 		return err
 	}
-	before, _ := v1alpha1.Text(in.content)
-	after, _ := v1alpha1.Text(content)
+	raw := in.raw
+	if !bytes.Equal(content, in.content) {
+		raw = clusterfile.OnDisk(in.raw, content)
+	}
+	before, _ := v1alpha1.Text(in.raw)
+	after, _ := v1alpha1.Text(raw)
 	done := report.EditResult{File: in.name, Changed: before != after,
 		Diff: udiff.Unified(in.name, in.name, resource.MaskChartValues(before), resource.MaskChartValues(after))}
 	if done.Changed {
-		if err := replaceFile(in.name, content); err != nil {
+		if err := replaceFile(in.name, raw); err != nil {
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
-	in.content = content
+	in.raw, in.content = raw, content
 	switch {
 	case e.plans && !e.apply:
 		return e.showWithPlan(c, in, done)

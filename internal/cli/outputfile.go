@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
 // contentKind names a kind of file that may be replaced only by another of its kind.
@@ -55,7 +56,7 @@ func readStart(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, v1alpha1.MaxFileSize))
 }
 
-// classifyContent recognizes a file without parsing it, because a cluster file with a mistake is worth keeping too.
+// classifyContent recognizes a file without validating it, because a cluster file with a mistake is worth keeping too.
 func classifyContent(content []byte) contentKind {
 	text, _ := v1alpha1.Text(content)
 	text = strings.TrimPrefix(text, "\ufeff")
@@ -74,6 +75,8 @@ func classifyContent(content []byte) contentKind {
 		return keyContent
 	case hasField("kind", `Config\b`):
 		return kubeconfigContent
+	case clusterfile.IsFragment(text):
+		return clusterFileContent
 	}
 	return otherContent
 }

@@ -30,7 +30,10 @@ stores a copy on the control plane nodes, so SSH access to one of them (--from) 
 overwritten, and no configuration is changed on the host. Afterwards, run "kubewright plan" to verify that the
 cluster matches the file.
 
-Files that the cluster file refers to are not recovered, such as keys, registry CAs and passwords, and user-supplied
+Included files are recovered too. If one of them has other content here, or is outside this directory, all are kept
+inside the recovered file, which you can apply as it is.
+
+Other files that the cluster file names are not recovered, such as keys, registry CAs and passwords, and user-supplied
 files. Each missing file is listed, along with any place on the hosts that has its content. Paths are relative to
 the cluster file.
 
@@ -141,7 +144,7 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 		if _, err := c.OutOrStdout().Write(r.File); err != nil {
 			return err
 		}
-	} else if err := writeNew(out, r.File); err != nil {
+	} else if err := writeParts(c, out, r.File); err != nil {
 		return err
 	}
 	spec, err := v1alpha1.Parse(out, r.File)

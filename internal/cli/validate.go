@@ -29,8 +29,8 @@ connects to no host. Exits with 2 if there are errors, and with 0 if there are o
 It reads no password, and does not check the size or content of other files. "kubewright plan" does both before it
 connects.
 
-With --print, it prints the file with defaults filled in and ranges expanded to one entry for each host. With
---output json, that result is in the field "cluster".`,
+With --print, it prints the file with included files merged, defaults filled in, and ranges expanded to one entry
+for each host. With --output json, that result is in the field "cluster".`,
 		Example: "  kubewright validate\n  kubewright validate prod.yaml --output json\n" +
 			"  kubewright validate --print\n  generate | kubewright validate -",
 		Args: cobra.MaximumNArgs(1),
@@ -38,11 +38,12 @@ With --print, it prints the file with defaults filled in and ranges expanded to 
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
+			var spec *v1alpha1.Cluster
+			var warnings []v1alpha1.Problem
 			in, err := readInput(c, args, false)
-			if err != nil {
-				return err
+			if err == nil {
+				spec, warnings, err = v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
 			}
-			spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
 			if err == nil {
 				err = checkApplications(in, spec)
 			}

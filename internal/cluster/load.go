@@ -165,7 +165,11 @@ func (l *loader) publicFiles() {
 
 // readFile reads a file that the cluster file refers to.
 func readFile(dir, name string) ([]byte, error) {
-	path := Resolve(dir, name)
+	return readRegular(Resolve(dir, name), MaxFile)
+}
+
+// readRegular reads a regular file. Opening anything else, such as a named pipe, could block.
+func readRegular(path string, limit limited.Size) ([]byte, error) {
 	i, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -173,10 +177,10 @@ func readFile(dir, name string) ([]byte, error) {
 	if !i.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	if i.Size() > MaxFile {
-		return nil, fmt.Errorf("%s has %d bytes; expected at most %d", path, i.Size(), MaxFile)
+	if i.Size() > int64(limit) {
+		return nil, fmt.Errorf("%s has %d bytes; expected at most %d", path, i.Size(), limit)
 	}
-	return limited.ReadFile(path, MaxFile)
+	return limited.ReadFile(path, limit)
 }
 
 // readCertificates reads a file that must contain a PEM certificate.

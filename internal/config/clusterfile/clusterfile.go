@@ -54,7 +54,7 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 
 // Remove deletes the named hosts. If a host is part of a range, the range is split.
 func Remove(file string, content []byte, names ...string) ([]byte, error) {
-	f, err := read(file, content)
+	f, err := read(file, content, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 
 // Replace changes the address of a host and, if as is not empty, its name. The host's other settings are kept.
 func Replace(file string, content []byte, name, address, as string) ([]byte, error) {
-	f, err := read(file, content)
+	f, err := read(file, content, name)
 	if err != nil {
 		return nil, err
 	}
@@ -166,21 +166,27 @@ type item struct {
 // errByHand reports that the hosts list uses YAML syntax that this package cannot edit.
 var errByHand = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
 
-func read(file string, content []byte) (*text, error) {
+// read prepares a file for editing. changed names the existing hosts that the edit affects.
+func read(file string, content []byte, changed ...string) (*text, error) {
 	spec, err := v1alpha1.Parse(file, content)
 	if err != nil {
 		return nil, err
 	}
-	body, save, err := editable(file, content)
+	if err := refuseIncluded(content, func(name string) bool { return slices.Contains(changed, name) }); err != nil {
+		return nil, err
+	}
+	own, repack := splitOwn(content)
+	body, save, err := editable(file, own)
 	if err != nil {
 		return nil, err
 	}
-	f := &text{file: file, lines: slices.Collect(strings.Lines(body)), save: save, hosts: map[string]v1alpha1.Host{}}
+	f := &text{file: file, lines: slices.Collect(strings.Lines(body)), hosts: map[string]v1alpha1.Host{},
+		save: func(edited string) []byte { return repack(save(edited)) }}
 	for _, h := range spec.Hosts {
 		f.hosts[h.Name] = h
 	}
 	var document yaml.Node
-	if err := yaml.Unmarshal(content, &document); err != nil {
+	if err := yaml.Unmarshal(own, &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	root := document.Content[0]
@@ -196,6 +202,11 @@ func read(file string, content []byte) (*text, error) {
 			list = root.Content[i+1]
 		case list != nil:
 			end = min(end, root.Content[i].Line-1)
+		}
+	}
+	if list == nil || len(list.Content) == 0 {
+		if err := refuseIncluded(content, func(string) bool { return true }); err != nil {
+			return nil, fmt.Errorf("%s lists no hosts itself: %w", file, err)
 		}
 	}
 	if root.Style&yaml.FlowStyle != 0 || list == nil || list.Kind != yaml.SequenceNode ||

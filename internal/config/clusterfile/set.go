@@ -13,12 +13,13 @@ import (
 )
 
 // Set sets the numeric field at a path such as "encryption.generation". Missing parent keys are added in the style of
-// the surrounding YAML.
+// the surrounding YAML. A value from an included file is overridden.
 func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if _, err := v1alpha1.Parse(file, content); err != nil {
 		return nil, err
 	}
-	whole, save, err := editable(file, content)
+	own, repack := splitOwn(content)
+	whole, save, err := editable(file, own)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +36,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 		return nil, fmt.Errorf("this command cannot edit the YAML syntax used in %s: set %s to %d manually",
 			file, path, number)
 	}
+	made = repack(made)
 	if _, err := v1alpha1.Parse(file, made); err != nil {
 		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", file, err)
 	}

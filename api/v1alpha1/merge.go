@@ -1,0 +1,84 @@
+package v1alpha1
+
+import (
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+)
+
+// combinedLists has the lists to which every file can add entries, with the field by which entries are merged. Hosts
+// are never merged: two generated lists that share a name must be an error, and not one host less.
+var combinedLists = map[string]string{
+	"hosts": "", "files": "", "pools": "name", "manifests": "name", "charts": "name", "registries": "host",
+}
+
+// merge returns the value of a field that an earlier file sets to base, which may be nil, and a later file to over. It
+// returns nil if the field is removed. It changes neither node, because aliases may refer to them.
+func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
+	if base == nil {
+		return over
+	}
+	earlier, later := kubeyaml.Dereference(base), kubeyaml.Dereference(over)
+	key, combined := combinedLists[field]
+	merged := *later
+	switch {
+	case later.Tag == "!!null" && later.Value == "": // for example, a section whose lines are all commented out
+		return base
+	case later.Tag == "!!null" && !strings.HasPrefix(field, "charts[].values."): // Helm needs the null
+		return nil
+	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
+		merged.Content = d.mergeFields(earlier, later, field)
+	case combined && earlier.Kind == yaml.SequenceNode && later.Kind == yaml.SequenceNode:
+		merged.Content = d.mergeEntries(earlier.Content, later.Content, field, key)
+	default:
+		return over
+	}
+	return &merged
+}
+
+func (d *document) mergeFields(earlier, later *yaml.Node, field string) (content []*yaml.Node) {
+	keys, values := d.pairs(earlier, field, 0)
+	laterKeys, laterValues := d.pairs(later, field, 0)
+	for _, k := range laterKeys {
+		if values[k.Value] == nil {
+			keys = append(keys, k)
+		}
+		values[k.Value] = d.merge(values[k.Value], laterValues[k.Value], join(field, k.Value))
+	}
+	for _, k := range keys {
+		if value := values[k.Value]; value != nil {
+			content = append(content, k, value)
+		}
+	}
+	return content
+}
+
+// mergeEntries appends the later entries to the earlier ones, and merges those that have the same value for key.
+func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) []*yaml.Node {
+	if key == "" {
+		return slices.Concat(earlier, later)
+	}
+	nameOf := func(entry *yaml.Node) string {
+		if _, values := d.pairs(kubeyaml.Dereference(entry), field, 0); values[key] != nil {
+			return kubeyaml.Dereference(values[key]).Value
+		}
+		return ""
+	}
+	merged, index := slices.Clone(earlier), map[string]int{}
+	for i, entry := range earlier {
+		index[nameOf(entry)] = i
+	}
+	for _, entry := range later {
+		name := nameOf(entry)
+		if i, found := index[name]; found && name != "" {
+			merged[i] = d.merge(merged[i], entry, field+"[]")
+			delete(index, name) // a name that one file repeats stays an error
+		} else {
+			merged = append(merged, entry)
+		}
+	}
+	return merged
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// writeParts writes a recovered cluster file, and those of its included files that are missing. If one cannot be put in
+// its place, it writes only the packed file, which is complete by itself.
+func writeParts(c *cobra.Command, out string, packed []byte) error {
+	parts := v1alpha1.SplitParts(packed)
+	var missing []v1alpha1.Part
+	for _, p := range parts[1:] {
+		path := cluster.Resolve(filepath.Dir(out), p.Path)
+		info, err := os.Stat(path)
+		switch {
+		case err == nil && info.Mode().IsRegular() && holdsPart(path, p):
+		case errors.Is(err, fs.ErrNotExist) && path != filepath.Clean(out) && (mayCreate(p.Path) || mayCreate(path)):
+			missing = append(missing, v1alpha1.Part{Path: path, Content: p.Content})
+		default:
+			warningsOf(c).warn("the included files are recovered inside " + out + ", because " + ui.Printable(path) +
+				" has other content, or is not a YAML or JSON file below this directory")
+			return writeNew(out, packed)
+		}
+	}
+	for _, p := range missing {
+		if err := os.MkdirAll(filepath.Dir(p.Path), 0o755); err != nil {
+			return err
+		}
+		if err := writeNew(p.Path, p.Content); err != nil {
+			return err
+		}
+		c.PrintErrln("Recovered the included file", ui.Printable(p.Path))
+	}
+	return writeNew(out, parts[0].Content) // last, so that a failed command can be repeated
+}
+
+// mayCreate reports whether a path that came from a host is safe to create: a relative path of a YAML or JSON file,
+// without parent or hidden directories.
+func mayCreate(path string) bool {
+	return regexp.MustCompile(`^([^./~][^/]*/)*[^./~][^/]*\.(ya?ml|json)$`).MatchString(path)
+}
+
+// holdsPart reports whether a file has the text of a part, in any encoding.
+func holdsPart(path string, p v1alpha1.Part) bool {
+	packed := func(content []byte) []byte { return v1alpha1.JoinParts([]v1alpha1.Part{{}, {Content: content}}) }
+	content, err := limited.ReadFile(path, v1alpha1.MaxFileSize)
+	return err == nil && bytes.Equal(packed(content), packed(p.Content))
+}

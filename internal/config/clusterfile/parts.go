@@ -1,0 +1,78 @@
+package clusterfile
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+)
+
+// splitOwn returns a packed cluster file without its included files, and a function that adds them to an edited version.
+// Included files are never edited, because other clusters may share them, or a program may write them.
+func splitOwn(content []byte) (own []byte, repack func([]byte) []byte) {
+	parts := v1alpha1.SplitParts(content)
+	return parts[0].Content, func(edited []byte) []byte {
+		parts[0].Content = edited
+		return v1alpha1.JoinParts(parts)
+	}
+}
+
+// OnDisk returns the new content of a cluster file that holds raw, after its packed form was edited. It keeps the
+// file's encoding, and omits the included files unless raw has them too.
+func OnDisk(raw, edited []byte) []byte {
+	own, _ := splitOwn(edited)
+	if bytes.Equal(own, edited) {
+		return edited
+	}
+	if len(v1alpha1.SplitParts(raw)) > 1 {
+		own = edited
+	}
+	text, save := v1alpha1.Text(raw)
+	if strings.HasPrefix(text, "\ufeff") {
+		return save("\ufeff" + string(own))
+	}
+	return save(string(own))
+}
+
+// refuseIncluded returns an error if an included file lists a host whose name matches.
+func refuseIncluded(content []byte, matches func(name string) bool) error {
+	for _, p := range v1alpha1.SplitParts(content)[1:] {
+		var listed struct{ Hosts []struct{ Name string } }
+		_ = yaml.Unmarshal(p.Content, &listed) // the file is valid
+		for _, h := range listed.Hosts {
+			names, _ := v1alpha1.Names(h.Name)
+			if i := slices.IndexFunc(names, matches); i >= 0 {
+				return fmt.Errorf("%s is listed in the included file %q, which this command does not edit; change "+
+					`that file, or the program that writes it, and run "kubewright apply"`, names[i], p.Path)
+			}
+		}
+	}
+	return nil
+}
+
+// IsFragment reports whether a text looks like a file for include: at least half of its top-level keys are settings of a
+// cluster file.
+func IsFragment(text string) bool {
+	documents, _ := kubeyaml.Documents(text) // other files need not be YAML
+	if len(documents) != 1 || documents[0].Kind != yaml.MappingNode {
+		return false
+	}
+	settings := map[string]bool{}
+	for field := range reflect.TypeFor[v1alpha1.Cluster]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		settings[name] = name != "apiVersion" && name != "kind"
+	}
+	known, keys := 0, len(documents[0].Content)/2
+	for i := range keys {
+		if settings[documents[0].Content[2*i].Value] {
+			known++
+		}
+	}
+	return known > 0 && 2*known >= keys
+}
