@@ -94,6 +94,9 @@ type Cluster struct {
 	Manifests []Manifest `json:"manifests,omitempty"`
 	// Charts lists Helm charts. A chart that is removed from this list is uninstalled.
 	Charts []Chart `json:"charts,omitempty"`
+	// Decryption sets the command that decrypts values files, manifests, private keys, password files and entries of
+	// files, such as those that SOPS encrypted.
+	Decryption Decryption `json:"decryption,omitempty,omitzero"`
 	// CloudProvider is external for clusters with an external cloud controller manager; none by default.
 	CloudProvider string `json:"cloudProvider,omitempty"`
 }

@@ -16,7 +16,7 @@ func (d *document) noteControlCharacter(field, value string) {
 	case strings.Contains(field, ".passwordCommand["),
 		strings.HasPrefix(withoutPool(field), "files[") && strings.HasSuffix(field, ".source"):
 		return // these are used only on the workstation, and a command may be a script
-	case isRolloutCommand(field):
+	case isRolloutCommand(field), strings.HasPrefix(field, "decryption.command["):
 		allowed = "\t\r\n"
 	case field == "addons.coreDNS.corefile":
 		allowed = "\t\r\n"

@@ -69,6 +69,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkRollouts(c)
 	v.checkOwnRegistry(c)
 	v.checkApplications(c)
+	v.checkDecryption(c.Decryption)
 	v.warnAboutAPINames(c)
 	v.checkControlCharacters()
 	v.checkBooleans()

@@ -131,7 +131,8 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	}
 	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
 	loaded, err := cluster.Load(c.Context(),
-		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts}, in.dir)
+		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
+			Decryption: spec.Decryption}, in.dir)
 	if err != nil {
 		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}

@@ -157,7 +157,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	}
 	user := spec.Registry.Users[0]
 	to = push.Target{Host: spec.Registry.Host(), Username: user.Username}
-	if to.Password, err = cluster.ReadPassword(c.Context(), user, in.dir); err != nil {
+	if to.Password, err = cluster.ReadPassword(c.Context(), user, spec.Decryption, in.dir); err != nil {
 		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)
 	}
 	w, err := f.hosts.open(c, in, "bundle push")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 )
 
@@ -22,6 +23,7 @@ const (
 	keyContent         contentKind = "a private key"
 	kubeconfigContent  contentKind = "a kubeconfig"
 	encryptedContent   contentKind = "a backup or an encrypted key"
+	sopsContent        contentKind = "encrypted with SOPS"
 )
 
 // checkOverwrite returns a usage error if writing content of the given kind to path would destroy a cluster file, a key
@@ -75,6 +77,8 @@ func classifyContent(content []byte) contentKind {
 		return keyContent
 	case hasField("kind", `Config\b`):
 		return kubeconfigContent
+	case decrypt.IsSOPS(content):
+		return sopsContent
 	case clusterfile.IsFragment(text):
 		return clusterFileContent
 	}

@@ -170,8 +170,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, ou
 		return err
 	}
 	if len(keys.Signers) == 0 {
-		warning += fmt.Sprintf(". Review %s first: every passwordCommand in it runs on this workstation, as do "+
-			"the commands under rollout", to)
+		warning += fmt.Sprintf(". Review %s first: every command in it runs on this workstation", to)
 	}
 	result := fmt.Sprintf("Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.", to,
 		ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))

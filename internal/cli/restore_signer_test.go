@@ -38,7 +38,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 	}{
 		{"signed", ours, true, "the cluster file of prod as of"},
 		{"unsigned", ours, true, "Warning: backup prod-20261220T130000Z-m1 is unsigned"},
-		{"signed", oldKey, true, "every passwordCommand in it runs"},
+		{"signed", oldKey, true, "every command in it runs"},
 		{"unsigned", oldKey, true, "cannot be verified"},
 		{"signed", other, false, "m1 rejected"},
 		{"unsigned", other, false, "m1 rejected"},

@@ -26,8 +26,8 @@ column, reason and expected value. It also warns about missing files, and about 
 probably mistakes. It reads the local files of manifests and charts, and reports the first error in each entry. It
 connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
 
-It reads no password, and does not check the size or content of other files. "kubewright plan" does both before it
-connects.
+It reads no password, decrypts nothing, and does not check the size or content of other files. "kubewright plan"
+does all of that before it connects.
 
 With --print, it prints the file with included files merged, defaults filled in, and ranges expanded to one entry
 for each host. With --output json, that result is in the field "cluster".`,
@@ -92,7 +92,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 
 // checkApplications returns a v1alpha1.InvalidError if the local files of a manifest or chart are missing or invalid.
 func checkApplications(in input, spec *v1alpha1.Cluster) error {
-	loaded, errs := cluster.LoadApplications(spec, in.dir), map[string]error{}
+	loaded, errs := cluster.CheckApplications(spec, in.dir), map[string]error{}
 	for i, m := range loaded.Manifests {
 		if m.Err != nil {
 			errs[fmt.Sprintf("manifests[%d]", i)] = m.Err

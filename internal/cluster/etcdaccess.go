@@ -16,16 +16,16 @@ type EtcdAccess struct {
 }
 
 // readEtcdAccess reads the credentials for an external etcd, and checks that the certificate matches the key.
-func readEtcdAccess(dir string, e v1alpha1.ExternalEtcd) (EtcdAccess, error) {
+func readEtcdAccess(s secretFiles, e v1alpha1.ExternalEtcd) (EtcdAccess, error) {
 	var a EtcdAccess
 	var err error
-	if a.CA, err = readCertificates(dir, e.CA); err != nil {
+	if a.CA, err = readCertificates(s.dir, e.CA); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.ca: %w", err)
 	}
-	if a.Certificate, err = readCertificates(dir, e.Certificate); err != nil {
+	if a.Certificate, err = readCertificates(s.dir, e.Certificate); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.certificate: %w", err)
 	}
-	if a.Key, err = readFile(dir, e.Key); err != nil {
+	if a.Key, _, err = s.read(e.Key); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.key: %w", err)
 	}
 	if _, err := tls.X509KeyPair(a.Certificate, a.Key); err != nil {

@@ -59,19 +59,19 @@ func (c *Cluster) WithEncryption(encrypts bool) *Cluster {
 // ownCAs reads the CAs that the user supplies. A CA whose key is not read is like one whose key the cluster file omits.
 func (l *loader) ownCAs() {
 	var err error
-	if l.c.OwnCAs, err = l.c.readOwnCAs(l.dir, false); err != nil {
+	if l.c.OwnCAs, err = l.c.readOwnCAs(l.secrets, false); err != nil {
 		l.errs = append(l.errs, err)
 		return
 	}
 	l.read(CAKeys, func() error {
-		withKeys, err := l.c.readOwnCAs(l.dir, true)
+		withKeys, err := l.c.readOwnCAs(l.secrets, true)
 		maps.Copy(l.c.OwnCAs, withKeys)
 		return err
 	})
 }
 
 // readOwnCAs reads and validates the CAs that the user supplies, with or without their keys.
-func (c *Cluster) readOwnCAs(dir string, keys bool) (map[rotation.Name]pki.KeyPair, error) {
+func (c *Cluster) readOwnCAs(s secretFiles, keys bool) (map[rotation.Name]pki.KeyPair, error) {
 	all, purpose := map[rotation.Name]pki.KeyPair{}, map[string]rotation.Name{}
 	for _, name := range rotation.Names() {
 		a := c.authorities()[name]
@@ -81,7 +81,7 @@ func (c *Cluster) readOwnCAs(dir string, keys bool) (map[rotation.Name]pki.KeyPa
 		if !keys {
 			a.Key = ""
 		}
-		pair, err := readOwnCA(dir, a)
+		pair, err := readOwnCA(s, a)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name.Field(), err)
 		}
@@ -95,12 +95,12 @@ func (c *Cluster) readOwnCAs(dir string, keys bool) (map[rotation.Name]pki.KeyPa
 	return all, nil
 }
 
-func readOwnCA(dir string, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
-	if pair.Certificate, err = readCertificates(dir, a.Certificate); err != nil {
+func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
+	if pair.Certificate, err = readCertificates(s.dir, a.Certificate); err != nil {
 		return pair, err
 	}
 	if a.Key != "" {
-		if pair.Key, err = readFile(dir, a.Key); err != nil {
+		if pair.Key, _, err = s.read(a.Key); err != nil {
 			return pair, fmt.Errorf("%w; omit key if the cluster already has this CA", err)
 		}
 	}

@@ -55,9 +55,10 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	return c, err
 }
 
-// LoadApplications reads the local files of manifests and charts, and no other file or password.
-func LoadApplications(spec *v1alpha1.Cluster, dir string) application.Set {
-	return application.Load(spec, func(name string) string { return Resolve(dir, name) })
+// CheckApplications reads the local files of manifests and charts to find their errors. It runs no command, so the
+// result lacks the content of encrypted files, and must not be applied.
+func CheckApplications(spec *v1alpha1.Cluster, dir string) application.Set {
+	return application.Load(spec, func(name string) string { return Resolve(dir, name) }, nil)
 }
 
 // Selection states which inputs a command reads. An input that is in both sets is required.
@@ -71,7 +72,8 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	if s.Required&EtcdFiles != 0 && c.etcdReadsUserFiles() {
 		s.Required |= UserFiles
 	}
-	l := &loader{Selection: s, c: c, dir: dir, passwords: map[string]func() (string, error){}}
+	l := &loader{Selection: s, c: c, dir: dir, passwords: map[string]func() (string, error){},
+		secrets: newSecretFiles(ctx, spec.Decryption, dir)}
 	l.registries(ctx)
 	l.ownRegistry(ctx)
 	l.userFiles()
@@ -80,7 +82,7 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	}
 	if spec.Etcd.External.Wanted() {
 		l.read(ExternalEtcdKey, func() (err error) {
-			c.EtcdAccess, err = readEtcdAccess(dir, spec.Etcd.External)
+			c.EtcdAccess, err = readEtcdAccess(l.secrets, spec.Etcd.External)
 			return err
 		})
 	}
@@ -95,7 +97,7 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	l.publicFiles()
 	l.ownCAs()
 	l.read(ApplicationFiles, func() error {
-		c.Applications = LoadApplications(spec, dir)
+		c.Applications = application.Load(spec, func(name string) string { return Resolve(dir, name) }, l.secrets.Run)
 		return nil
 	})
 	return c, l.warnings, errors.Join(l.errs...)
@@ -106,6 +108,7 @@ type loader struct {
 	Selection
 	c              *Cluster
 	dir            string
+	secrets        secretFiles
 	errs, warnings []error
 	// passwords holds the result of each source, so that a command that several fields name runs once.
 	passwords map[string]func() (string, error)
@@ -163,9 +166,9 @@ func (l *loader) publicFiles() {
 	c.CalicoManifest = l.publicFile("network.calico.manifest", c.Network.Calico.Manifest, readNonEmpty)
 }
 
-// readFile reads a file that the cluster file refers to.
+// readFile reads a plain file that the cluster file refers to.
 func readFile(dir, name string) ([]byte, error) {
-	return readRegular(Resolve(dir, name), MaxFile)
+	return readPlain(Resolve(dir, name), MaxFile)
 }
 
 // readRegular reads a regular file. Opening anything else, such as a named pipe, could block.

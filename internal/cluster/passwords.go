@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
@@ -33,7 +31,7 @@ func (c *Cluster) Passwords() []string {
 func (l *loader) password(ctx context.Context, input Inputs, field string, c v1alpha1.Credentials) (password string) {
 	source := fmt.Sprintf("%q %q %q", c.PasswordFile, c.PasswordEnv, c.PasswordCommand)
 	if l.passwords[source] == nil {
-		l.passwords[source] = sync.OnceValues(func() (string, error) { return ReadPassword(ctx, c, l.dir) })
+		l.passwords[source] = sync.OnceValues(func() (string, error) { return l.secrets.password(ctx, c) })
 	}
 	l.read(input, func() (err error) {
 		password, err = l.passwords[source]()
@@ -42,16 +40,17 @@ func (l *loader) password(ctx context.Context, input Inputs, field string, c v1a
 	return password
 }
 
-// commandTime is the timeout for a command that prints a password.
-const commandTime = time.Minute
-
 // ReadPassword reads a password from the file, environment variable or command that c specifies. Errors never include
 // the password.
-func ReadPassword(ctx context.Context, c v1alpha1.Credentials, dir string) (string, error) {
+func ReadPassword(ctx context.Context, c v1alpha1.Credentials, d v1alpha1.Decryption, dir string) (string, error) {
+	return newSecretFiles(ctx, d, dir).password(ctx, c)
+}
+
+func (s secretFiles) password(ctx context.Context, c v1alpha1.Credentials) (string, error) {
 	var secret []byte
 	switch {
 	case c.PasswordFile != "":
-		content, err := readFile(dir, c.PasswordFile)
+		content, _, err := s.read(c.PasswordFile)
 		if err != nil {
 			return "", err
 		}
@@ -63,22 +62,15 @@ func ReadPassword(ctx context.Context, c v1alpha1.Credentials, dir string) (stri
 		}
 		secret = []byte(value)
 	case len(c.PasswordCommand) > 0:
-		ctx, cancel := context.WithTimeout(ctx, commandTime)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, c.PasswordCommand[0], c.PasswordCommand[1:]...)
-		cmd.Dir = dir
-		cmd.Stderr = os.Stderr // the command may prompt the user
-		// A child of the command may keep its output open.
-		cmd.WaitDelay = 5 * time.Second
-		out, err := cmd.Output()
+		out, err := commandOutput(ctx, c.PasswordCommand, s.dir)
 		if err != nil {
-			return "", fmt.Errorf("running %s: %w", c.PasswordCommand[0], err)
+			return "", err
 		}
 		secret = out
 	}
-	s := strings.TrimRight(string(secret), "\r\n")
-	if s == "" {
+	password := strings.TrimRight(string(secret), "\r\n")
+	if password == "" {
 		return "", errors.New("the password is empty")
 	}
-	return s, nil
+	return password, nil
 }

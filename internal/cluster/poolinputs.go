@@ -12,7 +12,7 @@ func (l *loader) userFiles() {
 		for i, f := range p.Files {
 			loaded := File{File: f, pool: p.Name}
 			loaded.Unread = !l.read(UserFiles, func() (err error) {
-				loaded.Content, err = readFile(l.dir, f.Source)
+				loaded.Content, err = l.secrets.userFile(loaded)
 				return inField(fmt.Sprintf("%sfiles[%d].source", prefix, i), err)
 			})
 			l.c.Files = append(l.c.Files, loaded)

@@ -65,3 +65,17 @@ func ReadFile(path string, limit Size) ([]byte, error) {
 	}
 	return content, err
 }
+
+// Buffer collects the output of a program. It discards the writes that exceed its limit, and then sets Full.
+type Buffer struct {
+	Content []byte
+	Limit   Size
+	Full    bool
+}
+
+func (b *Buffer) Write(p []byte) (int, error) {
+	if b.Full = b.Full || Size(len(b.Content)+len(p)) > b.Limit; !b.Full {
+		b.Content = append(b.Content, p...)
+	}
+	return len(p), nil
+}

@@ -148,7 +148,8 @@ func inputs(set application.Set) map[string]string {
 		add(m.Name, m.Err == nil, slices.Compact(uses))
 	}
 	for _, c := range set.Charts {
-		add(c.Name, c.Err == nil && c.Archive != nil, sha256.Sum256(c.Archive), string(c.MergedValues), c.Images)
+		add(c.Name, c.Err == nil && c.Archive != nil, sha256.Sum256(c.Archive), string(c.ValuesForDigest()),
+			c.Images)
 	}
 	return digests
 }

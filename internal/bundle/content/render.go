@@ -96,17 +96,17 @@ func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte
 	cmd := exec.CommandContext(ctx, r.helm, args...)
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+r.dir, "HELM_CONFIG_HOME="+r.dir, "HELM_DATA_HOME="+r.dir,
 		"HELM_DEBUG=false", "KUBECONFIG="+filepath.Join(r.dir, "no-kubeconfig"))
-	stdout, stderr := &boundedBuffer{limit: maxRendered}, &boundedBuffer{limit: limited.MiB}
+	stdout, stderr := &limited.Buffer{Limit: maxRendered}, &limited.Buffer{Limit: limited.MiB}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(values), stdout, stderr, time.Second
 	err := cmd.Run()
 	switch {
-	case stdout.full:
+	case stdout.Full:
 		return nil, fmt.Errorf("the output of helm template is %w", limited.TooLargeError{Limit: maxRendered})
 	case err != nil:
 		return nil, remoteError{fmt.Errorf("helm template failed (%w): %s", cmp.Or(ctx.Err(), err),
-			r.hideValues(string(stderr.content), values))}
+			r.hideValues(string(stderr.Content), values))}
 	}
-	return stdout.content, nil
+	return stdout.Content, nil
 }
 
 func renderedUses(rendered []byte) (uses []imageUse, err error) {
@@ -120,18 +120,4 @@ func renderedUses(rendered []byte) (uses []imageUse, err error) {
 		}
 		uses = append(uses, findUses(object)...)
 	}
-}
-
-// boundedBuffer discards the writes that exceed its limit.
-type boundedBuffer struct {
-	content []byte
-	limit   limited.Size
-	full    bool
-}
-
-func (b *boundedBuffer) Write(p []byte) (int, error) {
-	if b.full = b.full || limited.Size(len(b.content)+len(p)) > b.limit; !b.full {
-		b.content = append(b.content, p...)
-	}
-	return len(p), nil
 }

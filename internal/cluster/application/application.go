@@ -38,6 +38,8 @@ type Object struct {
 	// File is the path relative to the cluster file, and Line is the object's first line in it.
 	File string
 	Line int
+	// EncryptedSum is the SHA-256 of the file if it is encrypted. No value of the object may then be shown.
+	EncryptedSum []byte
 }
 
 // Chart is an entry of charts, with its archive and values.
@@ -50,6 +52,8 @@ type Chart struct {
 	Archive []byte
 	// MergedValues is the JSON result of merging ValuesFiles and Values as Helm does. It may hold secrets.
 	MergedValues json.RawMessage
+	// encryptedSources holds the inline values and the hashes of the values files, if any file is encrypted.
+	encryptedSources []byte
 	// Err reports why the entry could not be read or fetched. The release may then be neither changed nor uninstalled.
 	Err error
 }

@@ -18,15 +18,28 @@ func (s Set) Digest() string {
 	for _, m := range s.Manifests {
 		add("manifest", []byte(m.Name))
 		for _, o := range m.Objects {
-			add("object", o.JSON)
+			if o.EncryptedSum != nil {
+				add("encrypted", o.EncryptedSum)
+			} else {
+				add("object", o.JSON)
+			}
 		}
 	}
 	for _, c := range s.Charts {
 		add("chart", []byte(c.Name))
-		add("values", c.MergedValues)
+		add("values", c.ValuesForDigest())
 		if !c.IsRemote() {
 			add("archive", c.Archive)
 		}
 	}
 	return fmt.Sprintf("sha256:%x", h.Sum(nil))
+}
+
+// ValuesForDigest returns bytes that change with the chart's values. They contain nothing that was decrypted, because a
+// digest in a saved plan or a bundle would let a reader verify guesses of a password.
+func (c Chart) ValuesForDigest() []byte {
+	if c.encryptedSources != nil {
+		return c.encryptedSources
+	}
+	return c.MergedValues
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
 // Limits of one entry. docs/reference/limits.md lists them.
@@ -83,14 +84,16 @@ func (f file) read() ([]byte, error) {
 	return content, nil
 }
 
-// documents parses the file's content, which may be in UTF-16.
-func (f file) documents(content []byte) ([]*yaml.Node, error) {
-	text, _ := v1alpha1.Text(content)
-	documents, err := kubeyaml.Documents(text)
-	if err != nil {
-		return nil, f.wrap(err)
+// documents parses the file's content, which may be in UTF-16, and reports whether it is encrypted.
+func (f file) documents(content []byte, d decrypt.Decrypter) (documents []*yaml.Node, encrypted bool, err error) {
+	if content, encrypted, err = d.Open(f.path, content); err != nil {
+		return nil, encrypted, f.errorAt(0, "%v", err) // wrap would mistake a missing command for a missing file
 	}
-	return documents, nil
+	text, _ := v1alpha1.Text(content)
+	if documents, err = kubeyaml.Documents(text); err != nil {
+		return nil, encrypted, f.wrap(err)
+	}
+	return documents, encrypted, nil
 }
 
 // walker reads the files below a directory, depth first and sorted by name. It follows symbolic links.

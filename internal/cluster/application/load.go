@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
 // ErrNotLoaded is the error of every entry in the result of Declared.
@@ -26,23 +27,24 @@ func Declared(spec *v1alpha1.Cluster) Set {
 }
 
 // Load returns the entries of a cluster file with the contents of their local files. resolve converts a path in the
-// cluster file to a path on this computer. A failure is recorded in the Err of its entry.
-func Load(spec *v1alpha1.Cluster, resolve func(string) string) Set {
-	s := Declared(spec)
+// cluster file to a path on this computer. A failure is recorded in the Err of its entry. For run, see
+// decrypt.Decrypter.Run.
+func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(path string) ([]byte, error)) Set {
+	s, d := Declared(spec), decrypt.Decrypter{Decryption: spec.Decryption, Run: run}
 	for i := range s.Manifests {
 		m := &s.Manifests[i]
-		m.Err = m.load(file{m.Path, resolve(m.Path)})
+		m.Err = m.load(file{m.Path, resolve(m.Path)}, d)
 	}
 	for i := range s.Charts {
-		s.Charts[i].Err = s.Charts[i].load(resolve)
+		s.Charts[i].Err = s.Charts[i].load(resolve, d)
 	}
 	return s
 }
 
-func (c *Chart) load(resolve func(string) string) (err error) {
-	if c.MergedValues, err = mergeValues(c.Chart, resolve); err != nil || c.IsRemote() {
+func (c *Chart) load(resolve func(string) string, d decrypt.Decrypter) (err error) {
+	if err = c.mergeValues(resolve, d); err != nil || c.IsRemote() {
 		return err
 	}
-	c.Archive, err = readChart(file{c.Chart.Chart, resolve(c.Chart.Chart)})
+	c.Archive, err = readChart(file{c.Chart.Chart, resolve(c.Chart.Chart)}, d.Skip)
 	return err
 }

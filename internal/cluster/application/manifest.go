@@ -2,6 +2,7 @@ package application
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"os"
 	"path"
@@ -11,18 +12,20 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
 const kustomizeAdvice = `Kustomize is not supported; write the output of "kubectl kustomize" to a file, ` +
 	"and use that file as the path"
 
 // load reads the objects in a file or directory. It keeps none if there is any error.
-func (m *Manifest) load(root file) error {
+func (m *Manifest) load(root file, d decrypt.Decrypter) error {
 	p := newManifestParser(m.Namespace)
+	p.decrypter = d
 	if err := p.read(root); err != nil {
 		return err
 	}
-	if len(p.objects) == 0 {
+	if len(p.objects) == 0 && !p.incomplete {
 		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
 	}
@@ -31,11 +34,11 @@ func (m *Manifest) load(root file) error {
 }
 
 // isManifestFile reports whether a file or subdirectory belongs to a manifest.
-func isManifestFile(f file, relative string, isDir bool) (bool, error) {
+func (p *manifestParser) isManifestFile(f file, relative string, isDir bool) (bool, error) {
 	switch name := path.Base(relative); {
 	case strings.HasPrefix(name, "."):
 		return false, nil
-	case isDir:
+	case isDir, decrypt.HasSuffix(f.path, p.decrypter.Suffixes):
 		return true, nil
 	case name == "kustomization.yaml" || name == "kustomization.yml" || name == "Kustomization":
 		return false, f.errorAt(0, kustomizeAdvice)
@@ -56,6 +59,8 @@ type manifestParser struct {
 	objects    []Object
 	emptyFiles []string
 	defined    map[identity]Object
+	decrypter  decrypt.Decrypter
+	incomplete bool // an encrypted file was left unread
 }
 
 func newManifestParser(namespace string) *manifestParser {
@@ -64,7 +69,7 @@ func newManifestParser(namespace string) *manifestParser {
 
 func (p *manifestParser) read(root file) error {
 	if info, err := os.Stat(root.path); err == nil && info.IsDir() {
-		w := walker{root: root, include: isManifestFile,
+		w := walker{root: root, include: p.isManifestFile,
 			visit: func(f file, _ string, content []byte) error { return p.parse(f, content) }}
 		return w.walk("")
 	}
@@ -76,7 +81,7 @@ func (p *manifestParser) read(root file) error {
 }
 
 func (p *manifestParser) parse(f file, content []byte) error {
-	documents, err := f.documents(content)
+	documents, encrypted, err := f.documents(content, p.decrypter)
 	if err != nil {
 		return err
 	}
@@ -88,6 +93,13 @@ func (p *manifestParser) parse(f file, content []byte) error {
 		}
 		if err := p.add(f, n, value); err != nil {
 			return err
+		}
+	}
+	if encrypted {
+		p.incomplete = p.decrypter.Run == nil
+		sum := sha256.Sum256(content)
+		for i := before; i < len(p.objects); i++ {
+			p.objects[i].EncryptedSum = sum[:]
 		}
 	}
 	if len(p.objects) == before {

@@ -70,7 +70,7 @@ func TestManifestObjects(t *testing.T) {
 			"web/.hidden.yaml": "[", "web/.git/x.json": "[", "web/.#b.yml": "-> gone", "web/b.yml~": "["},
 			"web/a/z.YAML:1 a, web/b.yml:1 b, web/c.json:1 c, web/d/d.yaml:1 d"},
 	} {
-		m := Load(webManifest(), c.files.write(t)).Manifests[0]
+		m := Load(webManifest(), c.files.write(t), nil).Manifests[0]
 		var got []string
 		for _, o := range m.Objects {
 			var object struct{ Metadata struct{ Name string } }
@@ -115,7 +115,7 @@ func TestManifestErrors(t *testing.T) {
 		{tree{"web/a\x1b.yaml": "a: b: c"}, "web/a\ufffd.yaml:1: invalid YAML"},
 		{tree{"web": many.String()}, "web:5001: the manifest has more than 5000 objects"},
 	} {
-		m := Load(webManifest(), c.files.write(t)).Manifests[0]
+		m := Load(webManifest(), c.files.write(t), nil).Manifests[0]
 		got := fmt.Sprint(m.Err)
 		if !strings.HasPrefix(got, c.want) || strings.Contains(got, "tiger") || m.Objects != nil {
 			t.Errorf("got %d objects and %s, want %s", len(m.Objects), got, c.want)
@@ -134,14 +134,16 @@ func TestUnreadableFiles(t *testing.T) {
 		if err := create(resolve("web")); err != nil {
 			t.Fatal(err)
 		}
-		if err := Load(webManifest(), resolve).Manifests[0].Err; fmt.Sprint(err) != want {
+		if err := Load(webManifest(), resolve, nil).Manifests[0].Err; fmt.Sprint(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
 }
 
 func TestDigest(t *testing.T) {
-	digest := func(content string) string { return Load(webManifest(), tree{"web": content}.write(t)).Digest() }
+	digest := func(content string) string {
+		return Load(webManifest(), tree{"web": content}.write(t), nil).Digest()
+	}
 	if digest(secret("a")) != digest("# comment\n"+secret("a")) {
 		t.Error("a comment changes the digest")
 	}

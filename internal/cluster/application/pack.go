@@ -10,16 +10,17 @@ import (
 	"path/filepath"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-// readChart returns the archive of a chart that is a directory or an archive.
-func readChart(f file) (archive []byte, err error) {
+// readChart returns the archive of a chart that is a directory or an archive. skip is decryption.skip.
+func readChart(f file, skip []string) (archive []byte, err error) {
 	switch info, statErr := os.Stat(f.path); {
 	case errors.Is(statErr, fs.ErrNotExist):
 		return nil, f.errorAt(0, "no such file or directory; paths are relative to the cluster file. "+
 			"For a chart from a repository, set repository and version")
 	case statErr == nil && info.IsDir():
-		archive, err = pack(f)
+		archive, err = pack(f, skip)
 	default:
 		archive, err = f.read()
 	}
@@ -33,7 +34,7 @@ func readChart(f file) (archive []byte, err error) {
 }
 
 // pack returns a chart's directory as an archive that depends only on the names and contents of its files.
-func pack(dir file) ([]byte, error) {
+func pack(dir file, skip []string) ([]byte, error) {
 	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {
 		return nil, dir.errorAt(0, "the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
 	}
@@ -55,7 +56,11 @@ func pack(dir file) ([]byte, error) {
 		}
 		return true, checkInside(root, f)
 	}
-	w.visit = func(_ file, relative string, content []byte) error {
+	w.visit = func(f file, relative string, content []byte) error {
+		if filepath.Base(relative) == "values.yaml" && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
+			return f.errorAt(0, "a chart's defaults cannot be encrypted with SOPS; move the file out of the chart, "+
+				"and list it in valuesFiles")
+		}
 		// Helm ignores the name of the top directory.
 		err := files.WriteHeader(&tar.Header{Name: "chart/" + relative, Mode: 0o644, Size: int64(len(content))})
 		if err == nil {

@@ -1,37 +1,46 @@
 package application
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-// mergeValues returns a JSON object with the values of all documents in a chart's values files, and its inline values.
-func mergeValues(c v1alpha1.Chart, resolve func(string) string) (json.RawMessage, error) {
+// mergeValues sets MergedValues from all documents in the chart's values files, and from its inline values.
+func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (err error) {
+	sources, anyEncrypted := []any{c.Values}, false
 	var converter kubeyaml.Converter
 	var merged map[string]any
 	for _, name := range c.ValuesFiles {
 		f := file{name, resolve(name)}
 		content, err := f.read()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		documents, err := f.documents(content)
+		documents, encrypted, err := f.documents(content, d)
 		if err != nil {
-			return nil, err
+			return err
 		}
+		sources, anyEncrypted = append(sources, sha256.Sum256(content)), anyEncrypted || encrypted
 		for _, n := range documents {
 			value, err := converter.Value(n)
 			if err != nil {
-				return nil, f.wrap(err)
+				return f.wrap(err)
 			}
 			values, ok := value.(map[string]any)
 			if !ok {
-				return nil, f.errorAt(n.Line, "expected a map of values, such as replicas: 2")
+				return f.errorAt(n.Line, "expected a map of values, such as replicas: 2")
 			}
 			merged = kubeyaml.Merge(merged, values)
 		}
 	}
-	return json.Marshal(kubeyaml.Merge(merged, c.Values))
+	if anyEncrypted {
+		if c.encryptedSources, err = json.Marshal(sources); err != nil {
+			return err
+		}
+	}
+	c.MergedValues, err = json.Marshal(kubeyaml.Merge(merged, c.Values))
+	return err
 }

@@ -202,3 +202,16 @@ func TestRecordFormat(t *testing.T) {
 	s.wantFailure("is corrupt")
 	s.wantPresent(configMap("a", ""))
 }
+
+func TestPlanHidesAllValuesOfAnEncryptedFile(t *testing.T) {
+	for name, shown := range map[string]bool{"plain": true, "encrypted": false} {
+		s, _ := fakeSite(t)
+		s.list(name, configMap("a", "tulip"))
+		s.apply()
+		s.list(name, configMap("a", "orchid"))
+		if p := s.plan(); !strings.Contains(p, "ConfigMap ns/a") || strings.Contains(p, "tulip") != shown ||
+			strings.Contains(p, "orchid") != shown {
+			t.Errorf("plan for the %s file:\n%s", name, p)
+		}
+	}
+}

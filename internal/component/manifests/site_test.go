@@ -68,8 +68,10 @@ func (s *site) unlist(name string) {
 }
 
 func (s *site) context() component.Context {
-	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Manifests: s.entries}}
-	c.Applications = application.Load(c.Cluster, func(path string) string { return filepath.Join(s.dir, path) })
+	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Manifests: s.entries,
+		Decryption: v1alpha1.Decryption{Command: []string{"cat"}, Suffixes: []string{"/encrypted.yaml"}}}}
+	c.Applications = application.Load(c.Cluster, func(path string) string { return filepath.Join(s.dir, path) },
+		os.ReadFile)
 	return component.Context{Cluster: c, Executor: "cp1", API: s.api}
 }
 

@@ -281,6 +281,9 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 		if adopts(t.live) && (strings.Contains(c.What, Label) || strings.Contains(c.What, AdoptedAnnotation)) {
 			continue
 		}
+		if t.Encrypted {
+			c.Old, c.New, c.Lines = resource.Hidden, "(changed, not shown)", nil
+		}
 		c.What, c.Disturbs = name+": "+c.What, false // replacing a user's Pods disrupts no cluster service
 		v.changes = append(v.changes, c)
 	}

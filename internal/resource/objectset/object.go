@@ -31,6 +31,8 @@ type Object struct {
 	Source string `json:"source"`
 	// JSON is the whole object. It may hold secrets.
 	JSON json.RawMessage `json:"json,omitempty"`
+	// Encrypted is true if the object comes from an encrypted file. Any of its values may then be a secret.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // ObjectsOf returns the objects of an entry, or the reason why they are not all known.
@@ -58,7 +60,7 @@ func ObjectsOf(m application.Manifest) ([]Object, error) {
 		if k, err := kube.KindOf(r.APIVersion, r.Kind); err == nil && !k.Namespaced {
 			r.Namespace = ""
 		}
-		objects = append(objects, Object{Ref: r, Source: source, JSON: o.JSON})
+		objects = append(objects, Object{Ref: r, Source: source, JSON: o.JSON, Encrypted: o.EncryptedSum != nil})
 	}
 	return objects, nil
 }

@@ -64,6 +64,12 @@ func (t target) message(err error) string {
 	if t.want == nil {
 		return kube.OneLine(err.Error())
 	}
+	const notShown = "; the response is not shown because it may quote the encrypted file"
+	if r := kube.RefusalOf(err); t.Encrypted && r != nil && !r.Unreachable {
+		return "it is rejected by " + r.By() + notShown
+	} else if t.Encrypted && r == nil && (kube.QuotesObject(err) || apierrors.IsForbidden(err)) {
+		return "the API server rejected it" + notShown + `. To see it, use "kubectl apply --dry-run=server"`
+	}
 	return kubeapi.SafeMessage(err, t.want)
 }
 
