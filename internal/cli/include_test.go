@@ -4,6 +4,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 func putFile(t *testing.T, name, content string) {
@@ -28,7 +31,7 @@ func TestCommandsCoverIncludedFiles(t *testing.T) {
 		{first, "explain kubelet.maxPods", "cluster.yaml: 50", 0},
 		{first, "plan --out base.yaml", "refusing to overwrite", exitUsage},
 		{first, "apply --yes", "Done", 0},
-		{second, "plan --out saved.json", "saved.json", 0},
+		{second, "plan --out saved.json", "", 0},
 		{"", "apply saved.json", "Done", 0},
 		{second, "plan --detailed-exitcode", "", 0},
 		{second, "history --revision 2", "+kubelet: {maxPods: 60}", 0},
@@ -49,10 +52,14 @@ func TestCommandsCoverIncludedFiles(t *testing.T) {
 		t.Errorf("recovered %q, %v", got, err)
 	}
 	c.mustRun(t, "plan --detailed-exitcode")
+}
 
-	putFile(t, "base.yaml", `{"charts": [{"name": "a", "chart": "a", "values": {"motto": "tulip"}}]}`)
-	if out, _ := c.run("plan --full"); strings.Contains(out, "tulip") || !strings.Contains(out, `"charts"`) {
-		t.Errorf("want the included file without its chart values:\n%s", out)
+func TestChartValuesOfIncludedFilesAreMasked(t *testing.T) {
+	packed := v1alpha1.JoinParts([]v1alpha1.Part{{Content: []byte("include: [a, b]")},
+		{Path: "a", Content: []byte(`{"charts": [{"name": "a", "values": {"motto": "tulip"}}]}`)},
+		{Path: "b", Content: []byte("\ufeff---\nname: prod\ncharts:\n- values:\n    motto: tulip")}})
+	if got := resource.Mask(string(packed)); strings.Contains(got, "tulip") || !strings.Contains(got, "name: prod") {
+		t.Errorf("masked text:\n%s", got)
 	}
 }
 

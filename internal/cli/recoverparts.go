@@ -20,6 +20,9 @@ import (
 // its place, it writes only the packed file, which is complete by itself.
 func writeParts(c *cobra.Command, out string, packed []byte) error {
 	parts := v1alpha1.SplitParts(packed)
+	if len(parts) == 1 {
+		return writeNew(out, packed)
+	}
 	var missing []v1alpha1.Part
 	for _, p := range parts[1:] {
 		path := cluster.Resolve(filepath.Dir(out), p.Path)
@@ -34,16 +37,19 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 			return writeNew(out, packed)
 		}
 	}
-	for _, p := range missing {
+	// The cluster file comes last, so that a failed command can be repeated.
+	for _, p := range append(missing, v1alpha1.Part{Path: out, Content: parts[0].Content}) {
 		if err := os.MkdirAll(filepath.Dir(p.Path), 0o755); err != nil {
 			return err
 		}
 		if err := writeNew(p.Path, p.Content); err != nil {
 			return err
 		}
-		c.PrintErrln("Recovered the included file", ui.Printable(p.Path))
+		if p.Path != out {
+			c.PrintErrln("Recovered the included file", ui.Printable(p.Path))
+		}
 	}
-	return writeNew(out, parts[0].Content) // last, so that a failed command can be repeated
+	return nil
 }
 
 // mayCreate reports whether a path that came from a host is safe to create: a relative path of a YAML or JSON file,
