@@ -32,6 +32,8 @@ setups:
     --store "${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles-arm64"
   qemu-aarch64: hack/install-packages.sh qemu-user-static
   minio: micromamba create -y -q -p "$PWD/bin/minio" -c conda-forge minio-server
+  opentofu: micromamba create -y -q -p "$PWD/bin/opentofu" -c conda-forge opentofu
+  sops: micromamba create -y -q -p "$PWD/bin/sops" -c conda-forge go-sops
   rpm: hack/install-packages.sh rpm
   release: make release TARGETS="linux/amd64 linux/arm64"
 
@@ -113,6 +115,10 @@ tests:
     gate: true
     run: go test -count=1 -tags=programs ./internal/client/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
     needs: [minio]
+  - name: sops
+    gate: true
+    run: PATH="$PWD/bin/sops/bin:$PATH" go test -count=1 -tags=programs ./internal/cluster -run TestRealSOPS
+    needs: [sops]
 
   # Local machines, SSH and packages
   - name: TestMachines

@@ -13,7 +13,8 @@ import (
 
 // programs lists the other programs that examples in the manual may call.
 var programs = []string{"apt-get", "cd", "cp", "crictl", "curl", "export", "git", "journalctl", "jq", "kubeadm",
-	"kubectl", "make", "mv", "rm", "scp", "sha256sum", "ssh", "ssh-keygen", "systemctl", "systemd-machine-id-setup"}
+	"kubectl", "make", "mv", "rm", "scp", "sha256sum", "ssh", "ssh-keygen", "systemctl", "systemd-machine-id-setup",
+	"tofu"}
 
 // isKubewright reports whether a shell word invokes kubewright.
 func isKubewright(word string) bool { return word == "kubewright" || word == "bin/kubewright" }
