@@ -4,8 +4,8 @@ import "fmt"
 
 // Decryption configures how encrypted files on the workstation are read.
 type Decryption struct {
-	// Command is a program and its arguments, such as [sops, -d]. It gets a file's path as its last argument, and prints
-	// the plain text. It runs in the directory of the cluster file.
+	// Command is a program and its arguments, such as [sops, -d]. It gets a file's path as its last argument, and
+	// prints the plain text. It runs in the directory of the cluster file.
 	Command []string `json:"command,omitempty"`
 	// Suffixes lists the endings of paths that need the command, such as .age. SOPS files need no entry, because they
 	// are recognized by their content.

@@ -310,9 +310,8 @@ func TestExpand(t *testing.T) {
 // Every field has a JSON name and a doc comment.
 func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
-		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go", "ownregistry.go",
-		"admission.go", "mount.go", "addons.go", "applications.go", "hostaliases.go", "ulimits.go"} {
+	files, _ := filepath.Glob("*.go") // the pattern is valid
+	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ type Part struct {
 // YAML document separator, so that diffs and masking need not know about it.
 const partMarker = "--- # kubewright include: "
 
-// SplitParts returns the parts of a result of Pack, with the cluster file first. Any other content is returned unchanged,
+// SplitParts returns the parts of a result of Pack, with the cluster file first. Other content is returned unchanged,
 // as the only part.
 func SplitParts(content []byte) []Part {
 	text, _ := Text(content)

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
-// splitOwn returns a packed cluster file without its included files, and a function that adds them to an edited version.
+// splitOwn returns a packed cluster file without its included files, and a function that adds them to an edited text.
 // Included files are never edited, because other clusters may share them, or a program may write them.
 func splitOwn(content []byte) (own []byte, repack func([]byte) []byte) {
 	parts := v1alpha1.SplitParts(content)
@@ -56,8 +56,8 @@ func refuseIncluded(content []byte, matches func(name string) bool) error {
 	return nil
 }
 
-// IsFragment reports whether a text looks like a file for include: at least half of its top-level keys are settings of a
-// cluster file.
+// IsFragment reports whether a text looks like a file for include: at least half of its top-level keys are settings of
+// a cluster file.
 func IsFragment(text string) bool {
 	documents, _ := kubeyaml.Documents(text) // other files need not be YAML
 	if len(documents) != 1 || documents[0].Kind != yaml.MappingNode {
