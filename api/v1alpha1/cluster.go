@@ -89,6 +89,9 @@ type Cluster struct {
 	// Addons configures CoreDNS and metrics-server, and turns on a DNS cache, local storage, LoadBalancer addresses and
 	// an ingress controller.
 	Addons Addons `json:"addons,omitempty"`
+	// Patches change the objects of built-in add-ons, kube-proxy and the network plugin, or leave fields to an
+	// autoscaler. They apply in order.
+	Patches []Patch `json:"patches,omitempty"`
 	// Manifests lists your own Kubernetes objects. Objects that are removed from an entry are deleted, except
 	// Namespaces, CustomResourceDefinitions and volumes.
 	Manifests []Manifest `json:"manifests,omitempty"`

@@ -18,7 +18,8 @@ func (d *document) noteControlCharacter(field, value string) {
 		return // these are used only on the workstation, and a command may be a script
 	case isRolloutCommand(field), strings.HasPrefix(field, "decryption.command["):
 		allowed = "\t\r\n"
-	case field == "addons.coreDNS.corefile":
+	case field == "addons.coreDNS.corefile",
+		strings.HasPrefix(field, "addons.coreDNS.") && strings.HasSuffix(field, ".extraLines"):
 		allowed = "\t\r\n"
 	case strings.HasPrefix(withoutPool(field), "hostPreparation.sysctls."):
 		allowed = "\t" // sysctl(8) prints tabs between numbers

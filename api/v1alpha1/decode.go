@@ -39,7 +39,7 @@ type document struct {
 	included         bool // the file is included by another
 	// parts lists the files whose merged tree is decoded. It is nil for a single file.
 	parts []Part
-	// chartValues converts the inline values of all charts, which share its limits.
+	// chartValues converts the inline values of all charts and patches, which share its limits.
 	chartValues kubeyaml.Converter
 }
 
@@ -245,7 +245,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		d.reject(field, "a map", "it is %s", kindOf(n))
 		return
 	}
-	if isChartValues(field) {
+	if isChartValues(field) || patchContent().MatchString(field) {
 		v.Set(reflect.ValueOf(d.decodeChartValues(n, field)))
 		return
 	}

@@ -15,7 +15,7 @@ func isChartValues(field string) bool {
 }
 
 // decodeChartValues decodes a mapping as Helm would read it from a values file. Unlike in the rest of the cluster file,
-// null is a value, and yes and no are booleans.
+// null is a value, and yes and no are booleans. kubectl reads a patch in the same way.
 func (d *document) decodeChartValues(n *yaml.Node, field string) map[string]any {
 	value, err := d.chartValues.Value(n)
 	if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {

@@ -389,6 +389,10 @@ type CoreDNS struct {
 	// Upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's
 	// /etc/resolv.conf.
 	Upstream []string `json:"upstream,omitempty"`
+	// ExtraLines holds lines that are added to the Corefile's main server block, such as rewrite rules.
+	ExtraLines string `json:"extraLines,omitempty"`
+	// Zones lists the domains that have their own name servers or records.
+	Zones []DNSZone `json:"zones,omitempty"`
 }
 
 // MetricsServer configures metrics-server.

@@ -12,7 +12,8 @@ import (
 // combinedLists has the lists to which every file can add entries, with the field by which entries are merged. Hosts
 // are never merged: two generated lists that share a name must be an error, and not one host less.
 var combinedLists = map[string]string{
-	"hosts": "", "files": "", "pools": "name", "manifests": "name", "charts": "name", "registries": "host",
+	"hosts": "", "files": "", "patches": "",
+	"pools": "name", "manifests": "name", "charts": "name", "registries": "host",
 }
 
 // merge returns the value of a field that an earlier file sets to base, which may be nil, and a later file to over. It

@@ -79,12 +79,7 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 				"%s forwards to these addresses, and adds its own address automatically", field)
 		}
 	}
-	for i, s := range c.Addons.CoreDNS.Upstream {
-		if server, err := netip.ParseAddr(s); err == nil && server == a {
-			v.reject(fmt.Sprintf("addons.coreDNS.upstream[%d]", i), "a name server outside of the cluster",
-				"%s is the DNS cache, which forwards to CoreDNS and would create a loop", a)
-		}
-	}
+	v.checkNoCacheLoop(c.Addons.CoreDNS, a)
 	v.checkPortsFree(c, field, DNSCachePort, DNSCacheHealthPort, DNSCacheMetricsPort)
 }
 

@@ -68,6 +68,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkKubernetes(c)
 	v.checkRollouts(c)
 	v.checkOwnRegistry(c)
+	v.checkPatches(c.Patches)
 	v.checkApplications(c)
 	v.checkDecryption(c.Decryption)
 	v.warnAboutAPINames(c)

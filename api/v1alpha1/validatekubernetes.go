@@ -61,7 +61,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkKeys(c)
 	v.checkBackup(stated.Backup)
 	v.duration("upgrade.soak", c.Upgrade.Soak, 0, maxSoak)
-	v.checkAddons(c.Addons)
+	v.checkCoreDNS(c)
 	v.checkNodeLocalDNS(c)
 	v.checkOptionalAddons(c)
 	v.checkMonitoring(c)
@@ -454,31 +454,6 @@ func (v *validation) checkOverlap(at, name, group string, before []string) {
 		}
 	}
 }
-
-func (v *validation) checkAddons(a Addons) {
-	const dns = "addons.coreDNS"
-	if a.CoreDNS.Corefile != "" && len(a.CoreDNS.Upstream) > 0 {
-		v.reject(dns+".upstream", "either corefile or upstream, not both", "a custom Corefile sets its own upstream servers")
-	}
-	if len(a.CoreDNS.Upstream) > maxUpstreams {
-		v.reject(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses",
-			len(a.CoreDNS.Upstream))
-	}
-	for i, s := range a.CoreDNS.Upstream {
-		ip, err := netip.ParseAddr(s)
-		switch at := fmt.Sprintf("%s.upstream[%d]", dns, i); {
-		case s == "":
-			v.wrongOrMissing(at, s, "an IP address")
-		case err != nil || ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast():
-			v.reject(at, "an IP address", "%q is invalid", s)
-		case ip.IsLoopback():
-			v.reject(at, "an address that Pods can reach", "%s is a loopback address, which would refer to the CoreDNS Pod itself", s)
-		}
-	}
-}
-
-// maxUpstreams is the maximum number of servers in CoreDNS's forward plugin.
-const maxUpstreams = 15
 
 // quantity parses a Kubernetes quantity. On failure, it records a problem and returns false.
 func (v *validation) quantity(field, value, want string) (resource.Quantity, bool) {

@@ -22,7 +22,11 @@ func (d *document) warnAboutInlinePasswords(field string, value any) {
 				name, _ = value["name"].(string)
 			}
 			if isPassword(name, item) {
-				d.warn(join(field, key), "a file in valuesFiles that is outside version control",
+				want := "a file in valuesFiles that is outside version control"
+				if strings.HasPrefix(field, "patches[") {
+					want = "a reference to a Secret"
+				}
+				d.warn(join(field, key), want,
 					"a password seems to be written inline, and control planes store the cluster file unencrypted")
 			}
 			d.warnAboutInlinePasswords(shorten(join(field, key)), item)

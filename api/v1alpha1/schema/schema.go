@@ -435,8 +435,9 @@ func (g generator) define(name string) error {
 			wrong = append(wrong, fmt.Errorf("%s.%s: %w", name, key, err))
 			continue
 		}
-		// A field named like a constant, such as Kind, must have that constant's value.
-		if value, ok := g.consts[f.Names[0].Name]; ok && field.Type == "string" && field.Enum == nil {
+		// A top-level field named like a constant, such as Kind, must have that constant's value.
+		if value, ok := g.consts[f.Names[0].Name]; ok && name == "Cluster" && field.Type == "string" &&
+			field.Enum == nil {
 			field.Const, field.alsoTypes = value, nil
 		}
 		if key == "value" || key == "passwordCommand" || key == "command" ||

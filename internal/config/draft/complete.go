@@ -39,7 +39,7 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 }
 
 // tidy converts JSON style to YAML block style and, if prune is true, removes empty sections. It keeps them below
-// "config" and "values", because Kubernetes and Helm distinguish an empty section from a missing one.
+// "config", "values" and "patches", because Kubernetes and Helm distinguish an empty section from a missing one.
 func tidy(n *yaml.Node, prune bool) {
 	if _, isBoolean := kubeyaml.OldBoolean(n.Value); prune || !isBoolean { // among a chart's values, "no" needs quotes
 		n.Style = 0
@@ -54,7 +54,7 @@ func tidy(n *yaml.Node, prune bool) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		tidy(key, prune)
-		tidy(value, prune && key.Value != "config" && key.Value != "values")
+		tidy(value, prune && key.Value != "config" && key.Value != "values" && key.Value != "patches")
 		if !prune || value.Kind != yaml.MappingNode || len(value.Content) > 0 {
 			kept = append(kept, key, value)
 		}
