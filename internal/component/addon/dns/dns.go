@@ -46,7 +46,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 	corefile, problems := corefile(in)
-	problems = append(problems, checkPlugins(in, corefile)...)
+	problems = append(problems, checkPlugins(in)...)
 	values := map[string]any{
 		"image": image.Name, "corefile": corefile, "annotations": annotations(in),
 		"replicas": replicas(in.Cluster.Addons.CoreDNS, len(in.Cluster.Nodes())),
@@ -65,15 +65,17 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{step}, problems
 }
 
-// annotations returns the Pod annotations that trigger a rolling restart when a user-supplied Corefile changes. Such a
-// Corefile may lack the reload plugin. Also, without a restart, an invalid Corefile would go unnoticed until the last
-// Pod with the previous configuration is gone, and cluster DNS would then be down. The generated Corefile is reloaded
+// annotations returns the Pod annotations that trigger a rolling restart when the user's part of the Corefile changes.
+// A custom Corefile may lack the reload plugin. Also, without a restart, an invalid line would go unnoticed until the
+// last Pod with the previous configuration is gone, and cluster DNS would then be down. The generated part is reloaded
 // without a restart.
 func annotations(in component.Context) any {
-	if len(in.Cluster.Corefile) == 0 {
+	settings := in.Cluster.Addons.CoreDNS
+	custom := string(in.Cluster.Corefile) + indented(settings.ExtraLines) + zoneBlocks(settings.Zones)
+	if custom == "" {
 		return nil
 	}
-	return map[string]string{"kubewright.dev/corefile": resource.DigestOf(in.Cluster.Corefile)}
+	return map[string]string{"kubewright.dev/corefile": resource.DigestOf([]byte(custom))}
 }
 
 // addService adds the addresses of the DNS Service to the template values. kubeadm uses only an address of the primary

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -17,13 +18,13 @@ func omittedPlugins() []string {
 
 // checkPlugins returns findings about plugins that CoreDNS lacks. A pulled image is the upstream image and has all
 // plugins. If only another platform's image is built, the findings concern only the nodes of that platform.
-func checkPlugins(in component.Context, corefile string) (list []plan.Finding) {
+func checkPlugins(in component.Context) (list []plan.Finding) {
 	if !in.Bundle.Pulled() {
-		return missingPlugins(corefile, in.Bundle.Request())
+		return missingPlugins(in.Cluster, in.Bundle.Request())
 	}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if b := in.BundleOf(h); !b.Pulled() {
-			for _, f := range missingPlugins(corefile, b.Request()) {
+			for _, f := range missingPlugins(in.Cluster, b.Request()) {
 				f.Host = h.Name
 				list = append(list, f)
 			}
@@ -34,10 +35,18 @@ func checkPlugins(in component.Context, corefile string) (list []plan.Finding) {
 
 // missingPlugins returns a blocking finding for each use of a plugin that a built image lacks, because CoreDNS would
 // fail to start. The request describes the built bundle.
-func missingPlugins(corefile string, pull bundle.Request) []plan.Finding {
+func missingPlugins(c *cluster.Cluster, pull bundle.Request) []plan.Finding {
 	pull.Build = false
-	var problems []plan.Finding
-	depth := 0
+	problems := slices.Concat(missingPluginsIn("corefile", string(c.Corefile), 0, pull),
+		missingPluginsIn("extraLines", c.Addons.CoreDNS.ExtraLines, 1, pull))
+	for i, z := range c.Addons.CoreDNS.Zones {
+		problems = append(problems, missingPluginsIn(fmt.Sprintf("zones[%d].extraLines", i), z.ExtraLines, 1, pull)...)
+	}
+	return problems
+}
+
+// missingPluginsIn checks one field of addons.coreDNS, whose lines start inside depth braces.
+func missingPluginsIn(field, corefile string, depth int, pull bundle.Request) (problems []plan.Finding) {
 	for i, line := range strings.Split(corefile, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		for n, word := range strings.Fields(line) {
@@ -48,8 +57,8 @@ func missingPlugins(corefile string, pull bundle.Request) []plan.Finding {
 				depth--
 			case n == 0 && depth == 1 && slices.Contains(omittedPlugins(), word):
 				problems = append(problems, plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("addons.coreDNS.corefile, line %d: CoreDNS in this bundle does not include "+
-						"the plugin %s", i+1, word),
+					Message: fmt.Sprintf("addons.coreDNS.%s, line %d: CoreDNS in this bundle does not include "+
+						"the plugin %s", field, i+1, word),
 					Remedy: "Remove the plugin, or use the upstream CoreDNS image from " + pull.String()})
 			}
 		}
