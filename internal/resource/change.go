@@ -24,6 +24,8 @@ type Change struct {
 	Action Action `json:"action,omitempty"`
 	// Removes lists the parts of the cluster whose removal causes the change, or that are lost with it.
 	Removes []Subject `json:"removes,omitempty"`
+	// Reverts lists the field managers, such as kubectl-edit, whose value in an API object the change overwrites.
+	Reverts []string `json:"reverts,omitempty"`
 	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
 }
@@ -51,6 +53,9 @@ func (c Change) String() string {
 	}
 	if c.Why != "" {
 		fmt.Fprintf(&s, " (%s)", c.Why)
+	}
+	if len(c.Reverts) > 0 {
+		fmt.Fprintf(&s, " (reverts a change by %s)", strings.Join(c.Reverts, ", "))
 	}
 	return s.String()
 }

@@ -82,6 +82,12 @@ type Bounded interface {
 	Bound(planned []Change) Resource
 }
 
+// Configurable is a resource that can name the setting behind a property that was changed manually.
+type Configurable interface {
+	// HowToKeep completes the sentence "To keep it, " for a Change.What.
+	HowToKeep(what string) string
+}
+
 // Remembered reports whether a host records a resource, either to undo it or to apply it again when one of its inputs
 // is removed.
 func Remembered(r Resource) bool {

@@ -162,6 +162,9 @@ const (
 	Blocked  Reason = "Blocked"  // a change is refused or impossible
 	Risky    Reason = "Risky"    // a change may cause a loss or an outage
 	Advisory Reason = "Advisory" // a remark that does not stop the plan
+
+	InvalidPatch Reason = "InvalidPatch" // an entry of patches has no target, or its result is not allowed
+	ManualChange Reason = "ManualChange" // the plan overwrites a value that kubectl or another program has set
 )
 
 // Errors of other programs.

@@ -135,6 +135,7 @@ func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference 
 	dropRestartsOfNewServices(compared)
 	for _, c := range compared {
 		c.Changes = all.pool.share(c.Name, c.Changes)
+		d.warnings = append(d.warnings, c.revertWarnings()...)
 		if c.HasWork() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
 			d.steps = append(d.steps, c)
 		}
@@ -366,7 +367,7 @@ func displayed(changes []ResourceChange) []ResourceChange {
 	for i := range changes {
 		details := slices.Clone(changes[i].Changes)
 		for j := range details {
-			details[j].Action, details[j].Removes = "", nil
+			details[j].Action, details[j].Removes, details[j].Reverts = "", nil, nil
 		}
 		changes[i].Changes = details
 	}

@@ -63,7 +63,9 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 	if err != nil {
 		return kubeapi.Object{}, err
 	}
-	return kubeapi.NewObject(k.API, want.Object)
+	o := k.Object
+	o.Object, err = want.MarshalJSON()
+	return o, err
 }
 
 func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, own kube.Ref) (found bool, err error) {

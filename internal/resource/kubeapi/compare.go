@@ -83,7 +83,7 @@ type Comparison struct {
 // kube.Client.Kind says that it needs one. If the dry run fails, the result still has Live. The error may quote the
 // object, so show it only through SafeMessage.
 func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string) (Comparison, error) {
-	live, trial, err := tryApply(ctx, c, want, manager, func() (*unstructured.Unstructured, error) {
+	live, trial, err := tryApply(ctx, c, want, manager, nil, func() (*unstructured.Unstructured, error) {
 		return c.ApplyStrict(ctx, want, manager, true)
 	})
 	if err != nil || trial == live {
@@ -97,15 +97,19 @@ func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructure
 const compareAttempts = 10
 
 // tryApply returns an object before and after an apply. Both are nil if it does not exist. They are the same pointer
-// if no dry run was needed. If the dry run fails, live is still set.
-func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string,
+// if no dry run was needed. If the dry run fails, live is still set. The ignored fields of want get their live values.
+func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string, ignored []string,
 	dryRun func() (*unstructured.Unstructured, error)) (live, trial *unstructured.Unstructured, err error) {
 	for range compareAttempts {
 		switch live, err = c.Get(ctx, kube.RefOf(want)); {
 		case kube.IsNotFound(err):
 			return nil, nil, nil
-		case err != nil || AppliedBy(manager, live, want):
+		case err != nil:
 			return live, live, err
+		}
+		keepLiveValues(want, live, ignored)
+		if AppliedBy(manager, live, want) {
+			return live, live, nil
 		}
 		// A dry run returns the resource version that it started from.
 		if trial, err = dryRun(); err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {

@@ -24,6 +24,10 @@ type Object struct {
 	API `json:"api"`
 	// Object is the object as JSON, including apiVersion, kind and metadata.
 	Object json.RawMessage `json:"object"`
+	// Ignored lists the fields that keep their live values once the object exists, as JSON pointers.
+	Ignored []string `json:"ignored,omitempty"`
+	// Patches names the user's patches that Object includes, for error messages.
+	Patches []string `json:"patches,omitempty"`
 }
 
 // kubeMeta holds the fields that identify an object.
@@ -42,7 +46,21 @@ func NewObject(api API, object any) (Object, error) {
 	if err != nil {
 		return Object{}, fmt.Errorf("encoding a Kubernetes object as JSON: %w", err)
 	}
-	return Object{api, b}, nil
+	return Object{API: api, Object: b}, nil
+}
+
+// WithPodAnnotation returns a Deployment or DaemonSet with an annotation in its Pod template, and true. It returns
+// other objects unchanged.
+func (k Object) WithPodAnnotation(name, value string) (_ Object, isWorkload bool) {
+	var u unstructured.Unstructured
+	if u.UnmarshalJSON(k.Object) != nil || u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet" {
+		return k, false
+	}
+	// Neither call can fail for a workload without null fields that was decoded from JSON.
+	withoutNulls(u.Object)
+	_ = unstructured.SetNestedField(u.Object, value, "spec", "template", "metadata", "annotations", name)
+	k.Object, _ = json.Marshal(u.Object)
+	return k, true
 }
 
 func (k Object) meta() kubeMeta {
@@ -99,9 +117,8 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
 	resource.Observed, error,
 ) {
-	live, trial, err := tryApply(ctx, c, want, kube.FieldManager, func() (*unstructured.Unstructured, error) {
-		return c.Apply(ctx, want, true)
-	})
+	dryRun := func() (*unstructured.Unstructured, error) { return c.Apply(ctx, want, true) }
+	live, trial, err := tryApply(ctx, c, want, kube.FieldManager, k.Ignored, dryRun)
 	o := resource.Observed{State: resource.Present}
 	switch refusal := kube.RefusalOf(err); {
 	case live == nil && err != nil:
@@ -112,6 +129,9 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 		return observeDeletion(ctx, c, live, now), nil
 	case refusal != nil:
 		return k.refused(ctx, c, o, refusal), nil
+	case k.hasInvalidPatch(err):
+		o.Blocked = k.patchRejection(err, want) + "; to change an immutable field, delete the object with kubectl first"
+		return o, nil
 	case kube.IsInvalid(err):
 		o.Blocked = fmt.Sprintf("%v; to change an immutable field, delete the object with kubectl first",
 			k.failed("dry run of applying", err))
@@ -159,7 +179,7 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err := AwaitKind(ctx, env, c, kube.RefOf(want), establishTime); err != nil {
 		return k.failed("applying", err)
 	}
-	now, err := c.Apply(ctx, want, false)
+	now, err := k.applyKeepingIgnored(ctx, c, want)
 	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
 		return resource.TransientError{Err: k.failed("applying", err)}
 	}
@@ -167,6 +187,8 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		deleted = kube.NamespaceRef(want.GetNamespace())
+	case k.hasInvalidPatch(err):
+		return resource.BlockedError{Reason: k.patchRejection(err, want)}
 	case err != nil:
 		return k.failed("applying", err)
 	case now.GetDeletionTimestamp() == nil:

@@ -34,12 +34,24 @@ func (k Object) observeAbsent(ctx context.Context, c *kube.Client, want *unstruc
 		return o, nil
 	}
 	// Other errors are expected: the object's namespace or kind may be created earlier in the same run.
-	_, err = c.Apply(ctx, want, true)
-	if r := kube.RefusalOf(err); r != nil {
+	_, rejection := c.Apply(ctx, want, true)
+	if r := kube.RefusalOf(rejection); r != nil {
 		return k.refused(ctx, c, o, r), nil
 	}
-	o.Blocked, err = conflict(ctx, c, want)
+	if o.Blocked, err = conflict(ctx, c, want); err == nil && o.Blocked == "" && k.hasInvalidPatch(rejection) {
+		o.Blocked = k.patchRejection(rejection, want)
+	}
 	return o, err
+}
+
+// hasInvalidPatch reports whether the object is patched, and an error means that the API server finds it invalid.
+func (k Object) hasInvalidPatch(err error) bool {
+	return len(k.Patches) > 0 && kube.RefusalOf(err) == nil && (kube.IsInvalid(err) || kube.IsSchemaViolation(err))
+}
+
+func (k Object) patchRejection(err error, want *unstructured.Unstructured) string {
+	return fmt.Sprintf("%s: the API server rejects the patched object: %s. Correct or remove the patch",
+		strings.Join(k.Patches, ", "), SafeMessage(err, want))
 }
 
 // refused blocks an object that admission control rejects.

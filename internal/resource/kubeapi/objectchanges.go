@@ -44,6 +44,7 @@ func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
 			New: yamlOf(d.secrets.masked("", becomes)), InOld: true, InNew: true})
 	}
 	slices.SortStableFunc(changed, func(a, b fieldDiff) int { return strings.Compare(a.Path, b.Path) })
+	markReverts(changed, live, trial)
 	return changed
 }
 
@@ -70,6 +71,8 @@ type fieldDiff struct {
 	// InOld and InNew tell whether the field exists in each version.
 	InOld bool `json:"inOld,omitempty"`
 	InNew bool `json:"inNew,omitempty"`
+	// Reverts lists the other field managers that had set the old value.
+	Reverts []string `json:"reverts,omitempty"`
 
 	secret bool
 }
@@ -276,7 +279,7 @@ func (s secrets) masked(path string, v any) any {
 
 // change describes the difference. A change to a Pod template is disruptive.
 func (f fieldDiff) change() resource.Change {
-	c := resource.Change{What: f.Path, Disturbs: f.inPodTemplate()}
+	c := resource.Change{What: f.Path, Disturbs: f.inPodTemplate(), Reverts: f.Reverts}
 	switch {
 	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
 		c.Lines = resource.DiffLines(f.Old, f.New)

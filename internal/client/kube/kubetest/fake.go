@@ -328,7 +328,7 @@ func setOwner(o, applied map[string]any, manager string) {
 	named := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
 	// These fields have no owner.
 	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"},
-		{"metadata", "uid"}} {
+		{"metadata", "uid"}, {"metadata", "resourceVersion"}} {
 		unstructured.RemoveNestedField(named, path...)
 	}
 	if m, _ := named["metadata"].(map[string]any); len(m) == 0 {

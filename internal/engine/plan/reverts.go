@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// revertWarnings returns a warning for each resource whose changes overwrite values that another program has set.
+func (s *StepChange) revertWarnings() (warnings []Finding) {
+	for _, r := range s.Changes {
+		var fields, managers, remedies []string
+		for _, c := range r.Changes {
+			if len(c.Reverts) > 0 {
+				fields, managers = append(fields, c.What), lists.AppendNew(managers, c.Reverts...)
+				remedies = lists.AppendNew(remedies, s.howToKeep(r.Resource, c.What))
+			}
+		}
+		if len(fields) > 0 {
+			warnings = append(warnings, Finding{Reason: condition.ManualChange, Subject: r.Resource.Name,
+				Message: fmt.Sprintf("apply reverts a manual change to %s: %s, set by %s", r.Resource.Name,
+					words.Join(fields, 3), words.Join(managers, 3)),
+				Remedy: "To keep it, " + strings.Join(remedies, "; ")})
+		}
+	}
+	return warnings
+}
+
+func (s *StepChange) howToKeep(id resource.ID, field string) string {
+	for _, r := range s.Resources {
+		if c, ok := r.(resource.Configurable); ok && r.ID() == id {
+			return c.HowToKeep(field)
+		}
+	}
+	return "make the same change in the manifest, or in the chart's values"
+}

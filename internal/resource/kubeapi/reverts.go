@@ -1,0 +1,83 @@
+package kubeapi
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// ownedField is a value with one of its field managers. The path has the format of fieldDiff.Path.
+type ownedField struct{ manager, path string }
+
+// markReverts records in each difference the other field managers whose values an apply overwrites.
+//
+// A manager that changes a value becomes its only owner, and loses it in the dry run that changes it back. A value that
+// an installer still owns was therefore not edited. Kubernetes keeps no record of a field that was deleted.
+func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
+	before, after, installed := ownedFields(live), ownedFields(trial), map[string]bool{}
+	for f := range before {
+		installed[f.path] = installed[f.path] || isInstaller(f.manager)
+	}
+	for f := range before {
+		if after[f] || installed[f.path] {
+			continue
+		}
+		for i, d := range diffs {
+			related := d.Path == wholeObject || isWithin(d.Path, f.path) || isWithin(f.path, d.Path)
+			if at, listed := slices.BinarySearch(d.Reverts, f.manager); related && !listed {
+				diffs[i].Reverts = slices.Insert(d.Reverts, at, f.manager)
+			}
+		}
+	}
+}
+
+// isInstaller reports whether a field manager is Kubewright, or a program whose objects Kubewright maintains. The API
+// server attributes fields of unknown origin to before-first-apply.
+func isInstaller(manager string) bool {
+	return strings.HasPrefix(manager, kube.FieldManager) ||
+		slices.Contains([]string{"helm", "kubeadm", "before-first-apply"}, manager)
+}
+
+// isWithin reports whether a path is the same as parent, or below it.
+func isWithin(path, parent string) bool {
+	rest, found := strings.CutPrefix(path, parent)
+	// The dots in the keys of a ConfigMap or Secret are not separators.
+	return found && (rest == "" || rest[0] == '[' || rest[0] == '.' && !strings.HasPrefix(parent, "data."))
+}
+
+// ownedFields returns the leaves of an object's metadata.managedFields.
+func ownedFields(u *unstructured.Unstructured) map[ownedField]bool {
+	owned := map[ownedField]bool{}
+	entries, _, _ := unstructured.NestedFieldNoCopy(u.Object, "metadata", "managedFields")
+	list, _ := entries.([]any)
+	for _, item := range list {
+		entry, _ := item.(map[string]any)
+		manager, _ := entry["manager"].(string)
+		visitOwned(entry["fieldsV1"], u.Object, "", func(path string) {
+			owned[ownedField{printable(manager), path}] = true
+		})
+	}
+	return owned
+}
+
+// visitOwned calls visit for each leaf of a field set. See fieldApplied for the format.
+func visitOwned(set, value any, path string, visit func(path string)) {
+	children, _ := set.(map[string]any)
+	if len(children) == 0 {
+		visit(path)
+		return
+	}
+	fields, _ := value.(map[string]any)
+	items, _ := value.([]any)
+	names := itemNames(items)
+	for key, below := range children {
+		if name, isField := strings.CutPrefix(key, "f:"); isField {
+			visitOwned(below, fields[name], childPath(path, name), visit)
+		} else if i := itemAt(items, key); i >= 0 {
+			visitOwned(below, items[i], path+"["+names[i]+"]", visit)
+		}
+	}
+}
