@@ -89,7 +89,7 @@ tests:
     run: go test -count=1 -tags=programs ./internal/component/shared/addons -run TestUpstream
   - name: add-on-objects
     gate: true
-    run: hack/with-programs.sh ./internal/component/all -run TestAddonsWithAPIServer
+    run: hack/with-programs.sh ./internal/component/all -run 'TestAddonsWithAPIServer|TestPatchedAddonsWithAPIServer'
     bundle: newest
   - name: cross-build
     run: go test -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild

@@ -100,6 +100,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if w.cluster, err = f.load(c, spec, name, in.dir); err != nil {
 		return nil, err
 	}
+	w.cluster.LocatePatches(name, in.content)
 	if !w.cluster.Has(cluster.PlanInputs) {
 		w.noPlan = "a file in files or etcd.external cannot be read"
 	}

@@ -57,6 +57,8 @@ type Cluster struct {
 	encrypts *bool
 	// lacks holds the inputs that were not requested or could not be read.
 	lacks Inputs
+	// patchLines holds the file and line of each patch, by field.
+	patchLines map[string]string
 }
 
 type differsByHost struct{}

@@ -18,6 +18,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/shared/addons"
 	"github.com/kubewright/kubewright/internal/component/shared/addons/addonstest"
+	"github.com/kubewright/kubewright/internal/component/shared/patches"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -52,6 +54,8 @@ type addonCluster struct {
 	inherited string
 	// handlers holds the entries of runtime.handlers.
 	handlers string
+	// patches holds the entries of patches.
+	patches string
 }
 
 // checkLifecycle turns the add-ons on, switches Traefik between its modes, and turns them off.
@@ -102,7 +106,8 @@ func (c addonCluster) checkLifecycle() {
 // resources returns the add-ons' resources as the agent receives them.
 func (c addonCluster) resources(fields string) (list []resource.Resource) {
 	c.Helper()
-	in := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+fields+"}\nruntime: {handlers: ["+c.handlers+"]}")
+	in := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+fields+"}\nruntime: {handlers: ["+c.handlers+"]}"+
+		"\npatches: ["+c.patches+"]")
 	in.API = c.api
 	if c.inherited != "" {
 		old := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+c.inherited+"}")
@@ -113,22 +118,27 @@ func (c addonCluster) resources(fields string) (list []resource.Resource) {
 	if c.withDNS {
 		all = append(all, dns.Component())
 	}
+	var steps []plan.Step
 	for _, one := range all {
-		steps, findings := one.Steps(in)
+		more, findings := one.Steps(in)
 		if len(findings) > 0 {
 			c.Fatal(findings)
 		}
-		for _, s := range steps {
-			for _, r := range s.Resources {
-				e, err := resource.Encode(r)
-				if err == nil {
-					r, err = kinds.Decode(e)
-				}
-				if err != nil {
-					c.Fatal(err)
-				}
-				list = append(list, r)
+		steps = append(steps, more...)
+	}
+	if findings := patches.Apply(in.Cluster, steps, nil); len(findings) > 0 {
+		c.Fatal(findings)
+	}
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			e, err := resource.Encode(r)
+			if err == nil {
+				r, err = kinds.Decode(e)
 			}
+			if err != nil {
+				c.Fatal(err)
+			}
+			list = append(list, r)
 		}
 	}
 	return list

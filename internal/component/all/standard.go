@@ -32,6 +32,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/shared/addons"
+	"github.com/kubewright/kubewright/internal/component/shared/patches"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -106,6 +107,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
 	c.Keys, c.Moves, c.Cluster = keys.State, keys.Moves, c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false, omitted)
+	wrong = append(wrong, patches.Apply(c.Cluster, more, wrong)...)
 	authority.MarkWorkloads(c, more)
 	runtime.AwaitCollectedImages(more)
 	timers, failed := renewals.StepsAfter(c, more)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -120,14 +118,13 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 		s := &steps[i]
 		for j, r := range s.Resources {
 			o, is := r.(kubeapi.Object)
-			var u unstructured.Unstructured
-			if !is || u.UnmarshalJSON(o.Object) != nil || u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet" {
+			if is {
+				o, is = o.WithPodAnnotation(facts.KeysAnnotation, mark)
+			}
+			if !is {
 				continue
 			}
-			// Neither call can fail for a workload that was decoded from JSON.
-			_ = unstructured.SetNestedField(u.Object, mark, "spec", "template", "metadata", "annotations",
-				facts.KeysAnnotation)
-			s.Resources[j], _ = kubeapi.NewObject(o.API, u.Object)
+			s.Resources[j] = o
 			// An expired CA is replaced without intermediate stages, so the new CA is not published until this round.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
 				published := plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep})

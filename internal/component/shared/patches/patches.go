@@ -1,0 +1,142 @@
+// Package patches applies the cluster file's patches to the objects of built-in add-ons. It performs no I/O, and runs
+// only on the workstation: agents receive the patched objects.
+package patches
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// target is an object that patches may change.
+type target struct {
+	kubeapi.Object
+	ref       kube.Ref
+	unpatched []byte
+	// slot is the object's place in its step.
+	slot *resource.Resource
+}
+
+// Apply patches the objects in the steps, in place, and returns a blocking finding for each patch that fails. The
+// argument findings holds those of the components.
+func Apply(c *cluster.Cluster, steps []plan.Step, findings []plan.Finding) (failures []plan.Finding) {
+	if len(c.Patches) == 0 {
+		return nil
+	}
+	// A component that blocks the cluster may have omitted its objects.
+	incomplete := slices.ContainsFunc(findings, func(f plan.Finding) bool {
+		return f.Blocks && f.Host == "" && f.Loss == "" && f.Application == ""
+	})
+	targets := targetsIn(steps)
+	for i, p := range c.Patches {
+		t, err := find(targets, p.Target)
+		if err == nil {
+			err = t.patch(p, c.PatchName(i))
+		} else if incomplete {
+			continue
+		}
+		if err != nil {
+			failures = append(failures, plan.Finding{Blocks: true, Reason: condition.InvalidPatch,
+				Message: c.PatchName(i) + ": " + kube.OneLine(err.Error()), Remedy: "Correct or remove the patch"})
+		}
+	}
+	markConfiguration(targets)
+	for _, t := range targets {
+		t.store()
+	}
+	return failures
+}
+
+func targetsIn(steps []plan.Step) (targets []*target) {
+	for _, s := range steps {
+		for i, r := range s.Resources {
+			if class, ok := r.(addon.Class); ok {
+				r = class.Object
+			}
+			if o, ok := r.(kubeapi.Object); ok && o.Patchable() {
+				targets = append(targets, &target{Object: o, ref: o.Ref(), unpatched: o.Object, slot: &s.Resources[i]})
+			}
+		}
+	}
+	return targets
+}
+
+// store writes the object back to its step.
+func (t *target) store() {
+	if class, ok := (*t.slot).(addon.Class); ok {
+		class.Object = t.Object
+		*t.slot = class
+		return
+	}
+	*t.slot = t.Object
+}
+
+// find returns the only target that matches. Its error lists the alternatives.
+func find(targets []*target, want v1alpha1.PatchTarget) (*target, error) {
+	ofKind := lists.Filter(targets, func(t *target) bool { return t.ref.Kind == want.Kind })
+	matches := lists.Filter(ofKind, func(t *target) bool {
+		return t.ref.Name == want.Name && (want.Namespace == "" || t.ref.Namespace == want.Namespace)
+	})
+	ref := kube.Ref{Kind: want.Kind, Namespace: want.Namespace, Name: want.Name}
+	switch {
+	case len(matches) == 1:
+		return matches[0], nil
+	case len(matches) > 1:
+		return nil, fmt.Errorf("%s exists in %d namespaces; set target.namespace", ref, len(matches))
+	}
+	choices := lists.Map(ofKind, func(t *target) string { return strings.TrimPrefix(t.ref.String(), want.Kind+" ") })
+	if len(choices) == 0 {
+		choices = lists.Map(targets, func(t *target) string { return t.ref.Kind })
+	}
+	slices.Sort(choices)
+	return nil, fmt.Errorf("no enabled add-on has a patchable %s; the choices are %s", ref,
+		words.Join(slices.Compact(choices), 20))
+}
+
+func (t *target) patch(p v1alpha1.Patch, name string) error {
+	content, err := patched(t.ref.Kind, t.Object.Object, p)
+	if err != nil {
+		return fmt.Errorf("cannot patch %s: %s", t.ref,
+			kubeapi.SafeMessage(err, &unstructured.Unstructured{Object: p.Patch}))
+	}
+	t.Object.Object, t.Ignored, t.Patches = content, append(t.Ignored, p.Ignore...), append(t.Patches, name)
+	return nil
+}
+
+// configurationAnnotation holds the digest of an add-on's patched ConfigMaps.
+const configurationAnnotation = "kubewright.dev/patched-config"
+
+// markConfiguration annotates the Pod templates of add-ons with a patched ConfigMap. The rolling restart makes the
+// patch take effect, and exposes an invalid one while other Pods still run.
+func markConfiguration(targets []*target) {
+	configuration := map[string][]byte{}
+	for _, t := range targets {
+		if t.ref.Kind != "ConfigMap" {
+			continue
+		}
+		before, _ := decode(t.unpatched)["data"].(map[string]any)
+		after, _ := decode(t.Object.Object)["data"].(map[string]any)
+		if !reflect.DeepEqual(before, after) {
+			configuration[t.Component()] = fmt.Appendf(configuration[t.Component()], "%q", after)
+		}
+	}
+	for _, t := range targets {
+		if data := configuration[t.Component()]; data != nil {
+			t.Object, _ = t.WithPodAnnotation(configurationAnnotation, resource.DigestOf(data))
+		}
+	}
+}
