@@ -35,6 +35,14 @@ const (
 	WhatRestart = "restart"
 )
 
+// ChangeIf returns the difference of a resource that has only one possible change.
+func ChangeIf(needed bool, c Change) []Change {
+	if !needed {
+		return nil
+	}
+	return []Change{c}
+}
+
 // Creation returns the change that creates a whole resource.
 func Creation() Change { return Change{What: WhatPresent, Old: "absent", New: "present"} }
 

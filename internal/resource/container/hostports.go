@@ -146,10 +146,8 @@ func (HostPorts) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // Diff lists the Pods whose rules are missing.
 func (HostPorts) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "rules", Why: "the hostPort rules of " + o.Value("pods") + " were flushed"}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: "rules", Why: "the hostPort rules of " + o.Value("pods") + " were flushed"})
 }
 
 // Apply calls portmap to write the missing rules.

@@ -92,10 +92,8 @@ func fullName(short string) string {
 
 // Diff does not list the images: nodes pull images all the time, which would make a saved plan stale.
 func (ImagesCopied) Diff(o resource.Observed) []resource.Change {
-	if len(o.Values) == 0 {
-		return nil
-	}
-	return []resource.Change{{What: "images", Old: "in Docker", New: "copied to containerd"}}
+	return resource.ChangeIf(len(o.Values) > 0,
+		resource.Change{What: "images", Old: "in Docker", New: "copied to containerd"})
 }
 
 // Apply copies the missing images, and then any that were pulled in the meantime.

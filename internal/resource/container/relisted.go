@@ -31,10 +31,8 @@ func (r Relisted) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 
 // Diff reports the restart if the host has not handled the event yet.
 func (r Relisted) Diff(o resource.Observed) []resource.Change {
-	if len(r.marker().Diff(o)) == 0 {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart, Why: r.Since, Disturbs: true}}
+	return resource.ChangeIf(len(r.marker().Diff(o)) > 0,
+		resource.Change{What: resource.WhatRestart, Why: r.Since, Disturbs: true})
 }
 
 // Apply stops the containers. It restarts the kubelet last, which resets the back-off of containers that crashed while

@@ -84,12 +84,9 @@ func (r ResolverCopies) Observe(ctx context.Context, env *resource.Env) (resourc
 
 // Diff reports the restart.
 func (r ResolverCopies) Diff(o resource.Observed) []resource.Change {
-	if o.Value("stale") == "" {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart,
+	return resource.ChangeIf(o.Value("stale") != "", resource.Change{What: resource.WhatRestart,
 		Why:      "the name servers in " + r.Path + " changed after it started",
-		Disturbs: true}}
+		Disturbs: true})
 }
 
 // Apply stops one Pod at a time, and waits until the kubelet has started it in a new sandbox.

@@ -94,11 +94,9 @@ func holdsData(env *resource.Env, dir string) (bool, error) {
 
 // Diff reports the move.
 func (r RootMoved) Diff(o resource.Observed) []resource.Change {
-	if o.Value("from") == "" {
-		return nil
-	}
-	return []resource.Change{{What: "directory", Old: o.Value("from"), New: r.To, Why: "all Pods restart",
-		Disturbs: true}}
+	return resource.ChangeIf(o.Value("from") != "",
+		resource.Change{What: "directory", Old: o.Value("from"), New: r.To, Why: "all Pods restart",
+			Disturbs: true})
 }
 
 // Apply moves the data. The runtime and the kubelet are started again even after an error.

@@ -41,11 +41,9 @@ func (RuntimeSwitch) Observe(_ context.Context, env *resource.Env) (resource.Obs
 
 // Diff reports the switch if the old runtime is still in use.
 func (r RuntimeSwitch) Diff(o resource.Observed) []resource.Change {
-	if o.Value("runtime") != r.From {
-		return nil
-	}
-	return []resource.Change{{What: "container runtime", Old: r.From, New: r.To,
-		Why: "all remaining Pods restart", Disturbs: true}}
+	return resource.ChangeIf(o.Value("runtime") == r.From,
+		resource.Change{What: "container runtime", Old: r.From, New: r.To,
+			Why: "all remaining Pods restart", Disturbs: true})
 }
 
 // Apply removes the Pods and reconfigures the kubelet to start them with the new runtime.

@@ -44,10 +44,7 @@ func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resou
 
 // Diff reports the renewal.
 func (k KubeletCertificate) Diff(o resource.Observed) []resource.Change {
-	if o.Value("outdated") == "" {
-		return nil
-	}
-	return []resource.Change{{What: "renewed", Why: pki.Superseded}}
+	return resource.ChangeIf(o.Value("outdated") != "", resource.Change{What: "renewed", Why: pki.Superseded})
 }
 
 // Apply issues a new certificate.

@@ -25,11 +25,9 @@ func (n NoCAKey) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // Diff reports the removal of the key.
 func (NoCAKey) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "key", Old: "present", New: "absent", Action: resource.Delete,
-		Why: "only control plane nodes keep CA keys"}}
+	return resource.ChangeIf(o.State != resource.Absent,
+		resource.Change{What: "key", Old: "present", New: "absent", Action: resource.Delete,
+			Why: "only control plane nodes keep CA keys"})
 }
 
 // Apply removes the key.

@@ -55,10 +55,8 @@ func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.
 
 // Diff reports that a backup must be taken.
 func (b BackupBefore) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Present {
-		return nil
-	}
-	return []resource.Change{{What: "tested backup", Old: "absent", New: "present"}}
+	return resource.ChangeIf(o.State != resource.Present,
+		resource.Change{What: "tested backup", Old: "absent", New: "present"})
 }
 
 // Apply takes a backup and tests it.

@@ -35,10 +35,8 @@ func (b BackupTaken) Observe(ctx context.Context, env *resource.Env) (resource.O
 
 // Diff reports that a backup must be taken.
 func (BackupTaken) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Present {
-		return nil
-	}
-	return []resource.Change{{What: "backup", Old: "absent", New: "present"}}
+	return resource.ChangeIf(o.State != resource.Present,
+		resource.Change{What: "backup", Old: "absent", New: "present"})
 }
 
 // Apply takes a backup.

@@ -60,11 +60,9 @@ func (d Defragmented) Observe(ctx context.Context, env *resource.Env) (resource.
 
 // Diff reports the compaction and defragmentation.
 func (Defragmented) Diff(o resource.Observed) []resource.Change {
-	if o.Value("full") == "" {
-		return nil
-	}
-	return []resource.Change{{What: "database", Old: o.Value("full"), New: "compacted and defragmented",
-		Why: "the member is unavailable meanwhile", Disturbs: true}}
+	return resource.ChangeIf(o.Value("full") != "",
+		resource.Change{What: "database", Old: o.Value("full"), New: "compacted and defragmented",
+			Why: "the member is unavailable meanwhile", Disturbs: true})
 }
 
 // Apply compacts, and defragments if all members are healthy and the disk has space for a copy of the database.

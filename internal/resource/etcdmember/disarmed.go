@@ -28,11 +28,8 @@ func (d Disarmed) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 
 // Diff reports that the alarm is disarmed.
 func (Disarmed) Diff(o resource.Observed) []resource.Change {
-	if o.Value("raised") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "alarm", Old: "raised", New: "disarmed",
-		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)}}
+	return resource.ChangeIf(o.Value("raised") == "yes", resource.Change{What: "alarm", Old: "raised", New: "disarmed",
+		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)})
 }
 
 // Apply checks every member first, because a member that is still full would raise the alarm again on the next write.

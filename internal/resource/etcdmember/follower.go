@@ -35,10 +35,7 @@ func (f Follower) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 
 // Diff reports the transfer.
 func (Follower) Diff(o resource.Observed) []resource.Change {
-	if o.Value("leader") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "leader", Old: "yes", New: "no"}}
+	return resource.ChangeIf(o.Value("leader") == "yes", resource.Change{What: "leader", Old: "yes", New: "no"})
 }
 
 // Apply transfers leadership.

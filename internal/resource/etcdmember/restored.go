@@ -57,10 +57,8 @@ func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observ
 
 // Diff reports that the data must be restored.
 func (r Restored) Diff(o resource.Observed) []resource.Change {
-	if o.Value("restore") == r.Restore {
-		return nil
-	}
-	return []resource.Change{{What: "data", Old: "absent", New: "restored from " + r.Backup.Name}}
+	return resource.ChangeIf(o.Value("restore") != r.Restore,
+		resource.Change{What: "data", Old: "absent", New: "restored from " + r.Backup.Name})
 }
 
 // Apply restores into a temporary directory and moves the result into place atomically.

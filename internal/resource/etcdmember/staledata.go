@@ -50,11 +50,9 @@ func (s StaleData) Observe(_ context.Context, env *resource.Env) (resource.Obser
 
 // Diff shows where the data goes.
 func (s StaleData) Diff(o resource.Observed) []resource.Change {
-	if o.Value("stale") != resource.YesNo(true) {
-		return nil
-	}
-	return []resource.Change{{What: "data", Old: s.memberDir(), New: s.memberDir() + files.Aside + "TIME",
-		Why: "the data of member " + s.MemberID + " is stale"}}
+	return resource.ChangeIf(o.Value("stale") == resource.YesNo(true),
+		resource.Change{What: "data", Old: s.memberDir(), New: s.memberDir() + files.Aside + "TIME",
+			Why: "the data of member " + s.MemberID + " is stale"})
 }
 
 // Apply changes nothing unless a quorum of the other members confirms that the member is not listed. It leaves the Pod

@@ -27,10 +27,7 @@ func (n EventMarker) Observe(ctx context.Context, env *resource.Env) (resource.O
 
 // Diff reports the event if it has not been recorded yet.
 func (n EventMarker) Diff(o resource.Observed) []resource.Change {
-	if len(n.file().Diff(o)) == 0 {
-		return nil
-	}
-	return []resource.Change{{What: "changed", Why: n.Event}}
+	return resource.ChangeIf(len(n.file().Diff(o)) > 0, resource.Change{What: "changed", Why: n.Event})
 }
 
 // Apply records the event.

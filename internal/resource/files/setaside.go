@@ -61,11 +61,9 @@ func isNonEmptyDir(env *resource.Env, dir string) (bool, error) {
 
 // Diff reports the new name.
 func (d SetAside) Diff(o resource.Observed) []resource.Change {
-	if o.Value("there") == "" {
-		return nil
-	}
-	return []resource.Change{{What: "data", Old: d.Path, New: d.Path + Aside + "TIME",
-		Why: "the data must no longer be used, but is kept"}}
+	return resource.ChangeIf(o.Value("there") != "",
+		resource.Change{What: "data", Old: d.Path, New: d.Path + Aside + "TIME",
+			Why: "the data must no longer be used, but is kept"})
 }
 
 // Apply renames the directory or file.

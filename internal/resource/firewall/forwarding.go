@@ -57,11 +57,9 @@ func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 
 // Diff reports that the packets will be accepted.
 func (f Forwarding) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "Pod traffic", Old: "dropped", New: "accepted",
-		Why: "the FORWARD chain of " + f.program() + " has the policy DROP, which Docker sets"}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: "Pod traffic", Old: "dropped", New: "accepted",
+			Why: "the FORWARD chain of " + f.program() + " has the policy DROP, which Docker sets"})
 }
 
 // Apply appends the rules.

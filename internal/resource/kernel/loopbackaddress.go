@@ -37,11 +37,9 @@ func (a LoopbackAddress) Observe(ctx context.Context, env *resource.Env) (resour
 
 // Diff reports that the address will be restored.
 func (a LoopbackAddress) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatPresent, Old: "absent", New: "present",
-		Why: "the address was deleted"}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: resource.WhatPresent, Old: "absent", New: "present",
+			Why: "the address was deleted"})
 }
 
 // Apply reloads the unit.

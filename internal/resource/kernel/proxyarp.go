@@ -30,10 +30,7 @@ func (p ProxyARP) Observe(_ context.Context, env *resource.Env) (resource.Observ
 
 // Diff reports that proxy ARP will be enabled.
 func (ProxyARP) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "proxy ARP", Old: "off", New: "on"}}
+	return resource.ChangeIf(o.State == resource.Absent, resource.Change{What: "proxy ARP", Old: "off", New: "on"})
 }
 
 // Apply enables proxy ARP.

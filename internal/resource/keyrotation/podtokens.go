@@ -44,11 +44,9 @@ func (p PodTokens) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 
 // Diff reports the kubelet restart.
 func (p PodTokens) Diff(o resource.Observed) []resource.Change {
-	if o.Value("due") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "tokens", Old: "old key", New: "current key", Disturbs: true,
-		Why: "the kubelet restarts to fetch them; Pods keep running"}}
+	return resource.ChangeIf(o.Value("due") == "yes",
+		resource.Change{What: "tokens", Old: "old key", New: "current key", Disturbs: true,
+			Why: "the kubelet restarts to fetch them; Pods keep running"})
 }
 
 // Apply restarts the kubelet and waits for new tokens. Remaining old tokens are not an error, because a terminating Pod

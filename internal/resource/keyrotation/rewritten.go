@@ -65,11 +65,8 @@ func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 
 // Diff does not list individual objects, because they change constantly.
 func (r Rewritten) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Present {
-		return nil
-	}
-	return []resource.Change{{What: "rewritten", Old: "no", New: "yes",
-		Why: "so that all objects are stored with the current encryption settings"}}
+	return resource.ChangeIf(o.State != resource.Present, resource.Change{What: "rewritten", Old: "no", New: "yes",
+		Why: "so that all objects are stored with the current encryption settings"})
 }
 
 // Apply rewrites the stale objects and then reads etcd again, which is the only way to verify the result.

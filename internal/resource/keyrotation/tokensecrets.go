@@ -45,10 +45,8 @@ func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.
 
 // Diff reports the replacement of the tokens.
 func (s TokenSecrets) Diff(o resource.Observed) []resource.Change {
-	if o.Value("old") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "tokens", Old: "old key", New: "current key"}}
+	return resource.ChangeIf(o.Value("old") == "yes",
+		resource.Change{What: "tokens", Old: "old key", New: "current key"})
 }
 
 // Apply removes the old tokens, and the controller manager fills in new ones. If the update of one Secret is rejected,

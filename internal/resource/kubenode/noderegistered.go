@@ -40,14 +40,11 @@ func (n Registered) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 
 // Diff reports the kubelet restart and its effect on Pods.
 func (n Registered) Diff(o resource.Observed) []resource.Change {
-	if o.Value("registered") != "no" {
-		return nil
-	}
-	return []resource.Change{{
+	return resource.ChangeIf(o.Value("registered") == "no", resource.Change{
 		What: "registered", Old: "no", New: "yes", Disturbs: true,
 		Why: "the kubelet is restarted: this host's Node object was deleted, and a kubelet registers its node only " +
 			"at startup. The node gets a different Pod CIDR, so its Pods are re-created",
-	}}
+	})
 }
 
 // Apply restarts the kubelet, unless it registers the node by itself, and waits for the node.

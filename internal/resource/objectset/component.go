@@ -100,10 +100,7 @@ func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 
 // Diff reports whether names are added to the record.
 func (k Recorded) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{resource.Creation()}
+	return resource.ChangeIf(o.State == resource.Absent, resource.Creation())
 }
 
 // Apply writes the record.

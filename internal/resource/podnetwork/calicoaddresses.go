@@ -41,11 +41,9 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 
 // Diff lists the Pods to restart.
 func (CalicoAddresses) Diff(o resource.Observed) []resource.Change {
-	if len(o.Values) == 0 {
-		return nil
-	}
-	return []resource.Change{{What: "restart of " + strings.Join(slices.Sorted(maps.Values(o.Values)), ", "),
-		Why: "their addresses were assigned after the backup, so Calico considers them free", Disturbs: true}}
+	return resource.ChangeIf(len(o.Values) > 0,
+		resource.Change{What: "restart of " + strings.Join(slices.Sorted(maps.Values(o.Values)), ", "),
+			Why: "their addresses were assigned after the backup, so Calico considers them free", Disturbs: true})
 }
 
 // Apply stops the affected sandboxes. The kubelet creates new ones.

@@ -80,11 +80,9 @@ func (f FlannelRoutes) Observe(ctx context.Context, env *resource.Env) (resource
 
 // Diff reports a restart of flannel.
 func (FlannelRoutes) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "direct routes to other nodes", Old: "missing", New: "restored",
-		Why: "flannel is restarted: it adds these routes only at startup"}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: "direct routes to other nodes", Old: "missing", New: "restored",
+			Why: "flannel is restarted: it adds these routes only at startup"})
 }
 
 // Apply restarts flanneld, and waits for the routes.

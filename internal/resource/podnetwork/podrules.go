@@ -94,10 +94,8 @@ func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 // Diff reports the restart. It is marked as disruptive, so that the group's rollout limit applies in case the Pods are
 // merely slow to start.
 func (r PodRules) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: "restart of " + r.App, Why: "its nftables rules are missing", Disturbs: true}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: "restart of " + r.App, Why: "its nftables rules are missing", Disturbs: true})
 }
 
 // Apply stops the containers of the affected Pods.

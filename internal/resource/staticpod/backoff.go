@@ -73,10 +73,8 @@ func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *c
 
 // Diff reports the retry.
 func (r BackOffEnded) Diff(o resource.Observed) []resource.Change {
-	if o.Value("file") == "" {
-		return nil
-	}
-	return []resource.Change{{What: "start", Why: o.Value("file") + " changed after its last attempt"}}
+	return resource.ChangeIf(o.Value("file") != "",
+		resource.Change{What: "start", Why: o.Value("file") + " changed after its last attempt"})
 }
 
 // Apply removes the sandboxes. The kubelet backs off only while it finds an exited container (doBackOff in

@@ -76,10 +76,8 @@ func (r HungPodRestarted) silent(ctx context.Context, env *resource.Env) bool {
 
 // Diff reports the restart if the process hangs.
 func (r HungPodRestarted) Diff(o resource.Observed) []resource.Change {
-	if o.Value("container") == "" {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart, Why: "its process hangs", Disturbs: true}}
+	return resource.ChangeIf(o.Value("container") != "",
+		resource.Change{What: resource.WhatRestart, Why: "its process hangs", Disturbs: true})
 }
 
 // Apply kills the container, and waits for its replacement so that hosts restart one after another. If none starts, the

@@ -169,10 +169,8 @@ func writtenFiles(env *resource.Env, p resource.Process) []string {
 
 // Diff reports the restart if the Pod uses stale files.
 func (r Inputs) Diff(o resource.Observed) []resource.Change {
-	if o.Value("stale") == "" {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart, Why: o.Value("stale"), Disturbs: true}}
+	return resource.ChangeIf(o.Value("stale") != "",
+		resource.Change{What: resource.WhatRestart, Why: o.Value("stale"), Disturbs: true})
 }
 
 // Apply stops the container, and the kubelet starts a new one with new mounts.

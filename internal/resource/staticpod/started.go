@@ -65,11 +65,9 @@ func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSan
 
 // Diff reports a kubelet restart if the Pod has not started.
 func (p Started) Diff(o resource.Observed) []resource.Change {
-	if o.Value("started") != "" {
-		return nil
-	}
-	return []resource.Change{{What: "restart of " + systemd.KubeletUnit, New: "it has not started " + p.Name,
-		Disturbs: true}}
+	return resource.ChangeIf(o.Value("started") == "",
+		resource.Change{What: "restart of " + systemd.KubeletUnit, New: "it has not started " + p.Name,
+			Disturbs: true})
 }
 
 // Apply stops the containers of older manifests, restarts the kubelet, and waits until it has started the Pod.

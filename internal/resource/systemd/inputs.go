@@ -48,11 +48,9 @@ func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 
 // Diff reports the restart if a file is newer than the process.
 func (r Inputs) Diff(o resource.Observed) []resource.Change {
-	if o.Value("modified") == "" {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart, Why: o.Value("modified") + " changed after it started",
-		Disturbs: true}}
+	return resource.ChangeIf(o.Value("modified") != "",
+		resource.Change{What: resource.WhatRestart, Why: o.Value("modified") + " changed after it started",
+			Disturbs: true})
 }
 
 // Apply restarts the service.

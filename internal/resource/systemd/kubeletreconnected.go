@@ -43,11 +43,8 @@ func (k KubeletReconnected) Observe(ctx context.Context, env *resource.Env) (res
 
 // Diff reports the restart. It disturbs nothing, because the node does not run workloads yet.
 func (KubeletReconnected) Diff(o resource.Observed) []resource.Change {
-	if o.Value("early") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "connected", Old: "no", New: "yes",
-		Why: "the new kubelet is restarted if it waited long for its API server"}}
+	return resource.ChangeIf(o.Value("early") == "yes", resource.Change{What: "connected", Old: "no", New: "yes",
+		Why: "the new kubelet is restarted if it waited long for its API server"})
 }
 
 // Apply restarts the kubelet.

@@ -62,10 +62,8 @@ func (r Restarted) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 
 // Diff reports the restart if it is due.
 func (r Restarted) Diff(o resource.Observed) []resource.Change {
-	if o.State != resource.Absent {
-		return nil
-	}
-	return []resource.Change{{What: resource.WhatRestart, Why: "it does not respond", Disturbs: true}}
+	return resource.ChangeIf(o.State == resource.Absent,
+		resource.Change{What: resource.WhatRestart, Why: "it does not respond", Disturbs: true})
 }
 
 // Apply restarts the service.

@@ -52,10 +52,8 @@ func (r RolloutRetried) backingOff(ctx context.Context, env *resource.Env) (*kub
 
 // Diff reports the retry.
 func (r RolloutRetried) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Present {
-		return nil
-	}
-	return []resource.Change{{What: "Pods", Old: "missing", New: "created", Why: "their controller is backing off"}}
+	return resource.ChangeIf(o.State != resource.Present,
+		resource.Change{What: "Pods", Old: "missing", New: "created", Why: "their controller is backing off"})
 }
 
 // Apply touches the objects that own the Pods, and waits for the Pods to be created.

@@ -34,10 +34,8 @@ func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (reso
 
 // Diff reports the replacement of outdated Pods.
 func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
-	if o.State == resource.Present {
-		return nil
-	}
-	return []resource.Change{{What: "Pods", Old: "outdated", New: "replaced", Why: "dead nodes stall the rollout"}}
+	return resource.ChangeIf(o.State != resource.Present,
+		resource.Change{What: "Pods", Old: "outdated", New: "replaced", Why: "dead nodes stall the rollout"})
 }
 
 // Apply replaces the Pods in batches, and stops if the replacements do not stay ready.

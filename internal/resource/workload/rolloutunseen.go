@@ -43,10 +43,8 @@ func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource
 
 // Diff reports the reset of the status.
 func (r RolloutUnseen) Diff(o resource.Observed) []resource.Change {
-	if o.Value("seen") != "yes" {
-		return nil
-	}
-	return []resource.Change{{What: "status", Old: "from the backup", New: "unknown"}}
+	return resource.ChangeIf(o.Value("seen") == "yes",
+		resource.Change{What: "status", Old: "from the backup", New: "unknown"})
 }
 
 // Apply resets the status of the workload, and that of a Deployment's ReplicaSets, from which its counts are derived.
