@@ -121,10 +121,8 @@ func hurryRotation(r engine.Round, v engine.Snapshot) {
 }
 
 // coveredHosts returns the hosts in the cluster file, and the departing hosts that have steps.
-func coveredHosts(v engine.Snapshot, steps []plan.Step) (names []string) {
-	for _, h := range v.Cluster.Hosts {
-		names = append(names, h.Name)
-	}
+func coveredHosts(v engine.Snapshot, steps []plan.Step) []string {
+	names := cluster.Names(v.Cluster.Hosts)
 	for _, l := range v.Leaving {
 		if l.Host != nil && slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Host == l.Name }) {
 			names = append(names, l.Name)

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -296,7 +297,7 @@ func (a *action) write(f files.File) error {
 	k := &a.m.facts.Kubernetes
 	a.m.files[f.Path] = f.Digest
 	switch f.Path {
-	case agent.InventoryFile:
+	case protocol.InventoryFile:
 		var stored facts.Inventory
 		err := json.Unmarshal(a.contents[f.Digest], &stored)
 		a.checkForgotten(a.m.facts.Inventory, stored)

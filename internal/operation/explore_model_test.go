@@ -13,13 +13,13 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -220,7 +220,7 @@ func (w *clusterModel) install(step plan.Step) {
 			outdated = w.rollout || info.image != k.Manifests[pod+".yaml"]
 		case f.Path == checkpoint.Config:
 			outdated = w.rollout || k.Checkpoints != facts.Checkpoints{}
-		case f.Path == agent.InventoryFile:
+		case f.Path == protocol.InventoryFile:
 			outdated = len(w.input.Leaving) > 0 || len(m.facts.Inventory.Hosts) != len(w.input.Cluster.Hosts)
 		case step.Name == hostprep.Step:
 			outdated = w.prepares

@@ -12,10 +12,10 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -147,7 +147,7 @@ func (c forgetCommand) run(w *clusterModel) error {
 }
 
 func (a *action) checkForgetChanges(r resource.Resource) {
-	if r.ID() != (files.File{Path: agent.InventoryFile}).ID() || a.m.wasReset {
+	if r.ID() != (files.File{Path: protocol.InventoryFile}).ID() || a.m.wasReset {
 		a.violation("%s changes %s, which is not the inventory of a remaining host", a.step, r.ID())
 	}
 }

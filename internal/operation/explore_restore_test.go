@@ -15,10 +15,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
@@ -76,7 +76,7 @@ func (restoreCommand) run(w *clusterModel) error {
 		return err
 	}
 	opened := openedBackup{Archive: &backup.Archive{Info: backup.Info{Name: "nightly", ClusterID: modelClusterID},
-		Files: map[string]backup.File{agent.InventoryFile: {Content: content}}}}
+		Files: map[string]backup.File{protocol.InventoryFile: {Content: content}}}}
 	w.restored.attempts++
 	op, _ := Restore{Apply: w.applyOperation()}.begin(w.snapshot(engine.Needs{Leaving: true}), opened,
 		fmt.Sprint("restore-", w.restored.attempts))

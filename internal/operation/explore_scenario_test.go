@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -24,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -204,7 +204,7 @@ func modelledResources(step plan.Step) []resource.Resource {
 
 func modelledFiles() []string {
 	return []string{checkpoint.Config, container.ConfigPath, facts.KubeletVersionFile, facts.FormedFile,
-		facts.EventsFormedFile, facts.ExternalFile, agent.InventoryFile}
+		facts.EventsFormedFile, facts.ExternalFile, protocol.InventoryFile}
 }
 
 // podOf returns the name of the static Pod if the resource is its manifest, or "".

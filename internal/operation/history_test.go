@@ -15,7 +15,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -139,7 +138,7 @@ func TestControlPlanesCatchUpOnTheHistory(t *testing.T) {
 		_ = apply(f.operator("bob").withFile("deletionProtection: true\n"))
 		f.hosts["c0"].rise(false)
 		damaged := f.hosts["c1"]
-		damaged.must(damaged.machine.Env(nil).Files.Write(agent.HistoryLogFile, resource.Attributes{},
+		damaged.must(damaged.machine.Env(nil).Files.Write(protocol.HistoryLogFile, resource.Attributes{},
 			strings.NewReader("{")))
 		f.spec.Hosts[3].Roles = []v1alpha1.Role{v1alpha1.ControlPlane}
 		f.spec.Hosts[4].Roles = f.spec.Hosts[3].Roles

@@ -9,9 +9,9 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // withResets returns the simulation's components, plus a step that resets each host being removed.
@@ -63,7 +63,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				if got := f.hosts[to].config(); got != "version 1 of "+to+"\n" {
 					t.Errorf("the service's configuration is %q", got)
 				}
-				r, err := f.hosts["c0"].machine.Env(nil).Files.Open(agent.InventoryFile)
+				r, err := f.hosts["c0"].machine.Env(nil).Files.Open(protocol.InventoryFile)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -28,6 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // RestorePreview describes the effects of a restore.
@@ -173,7 +174,7 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},
 	}}
 	op.apply.clusterID = a.ClusterID
-	op.apply.backup = history.Backup{Log: a.Files[agent.HistoryLogFile].Content,
+	op.apply.backup = history.Backup{Log: a.Files[protocol.HistoryLogFile].Content,
 		ClusterFile: a.Files[files.ClusterFilePath].Content, Time: a.Time}
 	preview := RestorePreview{Backup: a.Info}
 	for _, f := range v.Hosts {
@@ -243,7 +244,7 @@ func revisionBump(revision int64, now time.Time) int64 {
 
 // backupInventory returns the inventory stored in a backup, or an empty one if there is none.
 func backupInventory(a *backup.Archive) (i facts.Inventory) {
-	_ = json.Unmarshal(a.Files[agent.InventoryFile].Content, &i)
+	_ = json.Unmarshal(a.Files[protocol.InventoryFile].Content, &i)
 	return i
 }
 

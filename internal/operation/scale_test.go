@@ -40,6 +40,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 var (
@@ -442,7 +443,7 @@ func (h *manyHost) look(_ context.Context, env *resource.Env) (facts.Host, error
 	f := h.facts
 	f.Clock = env.Kernel.Now()
 	var i facts.Inventory
-	for file, v := range map[string]any{files.IdentityPath: &f.Identity, agent.InventoryFile: &i} {
+	for file, v := range map[string]any{files.IdentityPath: &f.Identity, protocol.InventoryFile: &i} {
 		r, err := env.Files.Open(file)
 		if err != nil {
 			continue // the file does not exist yet

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // simHost is a simulated machine. Its state outlives its agents and their connections.
@@ -198,7 +199,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
 	f := facts.Host{Hostname: h.name, Clock: env.Kernel.Now()}
 	f.Inventory = new(facts.Inventory)
-	for file, v := range map[string]any{files.IdentityPath: &f.Identity, agent.InventoryFile: f.Inventory} {
+	for file, v := range map[string]any{files.IdentityPath: &f.Identity, protocol.InventoryFile: f.Inventory} {
 		r, err := env.Files.Open(file)
 		if err != nil {
 			continue // the file does not exist yet
@@ -307,7 +308,7 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	if !locked {
 		h.fleet.violated("%s: %s, but the agent of %s does not hold the lock", h.name, what, a.operator.id)
 	}
-	if own := strings.HasPrefix(id.Name, agent.Dir); !own && id.Kind != "" {
+	if own := strings.HasPrefix(id.Name, resource.Dir); !own && id.Kind != "" {
 		if id.Kind != "directory" && !h.owns(id) {
 			h.fleet.violated("%s: %s, but the resource is not recorded in owned.json", h.name, what)
 		}
@@ -352,7 +353,7 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 
 // owns reports whether the machine records that Kubewright manages a resource.
 func (h *simHost) owns(id resource.ID) bool {
-	r, err := h.machine.Env(nil).Files.Open(agent.Dir + "/owned.json")
+	r, err := h.machine.Env(nil).Files.Open(resource.Dir + "/owned.json")
 	if err != nil {
 		return false
 	}

@@ -11,19 +11,11 @@ type Encoded struct {
 	Spec json.RawMessage `json:"spec"`
 }
 
-// Encode serializes a resource.
-func Encode(r Resource) (Encoded, error) { return encode(r.ID().Kind, r) }
-
-// EncodeProbe serializes a probe.
-func EncodeProbe(p Probe) (Encoded, error) { return encode(p.ID().Kind, p) }
-
-// EncodeReport serializes a report.
-func EncodeReport(r Report) (Encoded, error) { return encode(r.ID().Kind, r) }
-
-func encode(kind string, v any) (Encoded, error) {
+// Encode serializes a resource, probe or report.
+func Encode[T interface{ ID() ID }](v T) (Encoded, error) {
 	spec, err := json.Marshal(v)
 	if err != nil {
-		return Encoded{}, fmt.Errorf("encoding %s: %w", kind, err)
+		return Encoded{}, fmt.Errorf("encoding %s: %w", v.ID().Kind, err)
 	}
-	return Encoded{kind, spec}, nil
+	return Encoded{v.ID().Kind, spec}, nil
 }

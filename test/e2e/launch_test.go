@@ -14,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -176,7 +177,7 @@ func (r launched) uploaded() bool {
 }
 
 // uncache removes the cached agent binary.
-func (l *launcher) uncache() { l.f.on(l.t, l.machine, "rm -rf "+agent.Home) }
+func (l *launcher) uncache() { l.f.on(l.t, l.machine, "rm -rf "+protocol.Home) }
 
 // TestLaunch starts agents on a machine as different kinds of users, and with various obstacles.
 func TestLaunch(t *testing.T) {
@@ -341,11 +342,11 @@ func TestLaunch(t *testing.T) {
 	t.Run("cached binary", func(t *testing.T) {
 		l, on := l.with(t)
 		l.works("root", "")
-		file := agent.Home + "/" + l.binary.Digest
+		file := protocol.Home + "/" + l.binary.Digest
 		for what, command := range map[string]string{
 			"truncated": "truncate --size 1000 " + file, "not root's": "chown admin " + file,
 			"others may write":                  "chmod 777 " + file,
-			"others may write to the directory": "chmod 777 " + agent.Home,
+			"others may write to the directory": "chmod 777 " + protocol.Home,
 			"a link":                            "mv FILE /opt/x && ln -s /opt/x FILE",
 			"broken": "cp FILE /tmp/x && dd if=/dev/zero of=/tmp/x bs=4k count=1 " +
 				"conv=notrunc && mv /tmp/x FILE",
@@ -354,7 +355,7 @@ func TestLaunch(t *testing.T) {
 			if r := l.works("admin", ""); !r.uploaded() {
 				t.Errorf("%s: the cached binary was used: %q", what, r.progress)
 			}
-			on("chmod 755 " + agent.Home)
+			on("chmod 755 " + protocol.Home)
 			if r := l.works("admin", ""); r.uploaded() {
 				t.Errorf("%s: the cached binary was not repaired", what)
 			}
@@ -364,9 +365,9 @@ func TestLaunch(t *testing.T) {
 			t.Error("the cached binary was not used through a symbolic link to its directory")
 		}
 		on("rm /var/lib/kubewright && mv /opt/kubewright /var/lib/")
-		on("touch " + agent.Home + "/" + strings.Repeat("0", 64) + " " + agent.Home + "/.new-123")
+		on("touch " + protocol.Home + "/" + strings.Repeat("0", 64) + " " + protocol.Home + "/.new-123")
 		l.works("ops", "ops")
-		if there := on("ls -A " + agent.Home); there != l.binary.Digest {
+		if there := on("ls -A " + protocol.Home); there != l.binary.Digest {
 			t.Errorf("the cache contains other versions: %s", there)
 		}
 	})

@@ -19,12 +19,8 @@ func Groups(c *cluster.Cluster) []plan.Group {
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
 	}
-	for _, h := range c.EtcdHosts() {
-		members[cluster.MainMembers] = append(members[cluster.MainMembers], h.Name)
-	}
-	for _, h := range c.EventsEtcd().Hosts {
-		members[cluster.EventsMembers] = append(members[cluster.EventsMembers], h.Name)
-	}
+	members[cluster.MainMembers] = append(members[cluster.MainMembers], cluster.Names(c.EtcdHosts())...)
+	members[cluster.EventsMembers] = append(members[cluster.EventsMembers], cluster.Names(c.EventsEtcd().Hosts)...)
 	var all []plan.Group
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		n := len(members[name])

@@ -9,12 +9,12 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 func TestOwnFilesAreNotTheUsers(t *testing.T) {
@@ -32,8 +32,8 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 		{"/etc/a", kernel.SysctlFile{Path: "/etc/a"}, false},
 		{"/opt/cni", files.Program{Name: "cni", Path: "/opt/cni", Commands: []string{"bridge"}}, false},
 		{"/opt/bridge", files.Program{Name: "cni", Path: "/opt/cni", Commands: []string{"bridge"}}, false},
-		{agent.InventoryFile, files.NewFile("/etc/b", "ours"), false},
-		{agent.Dir + "/x", files.NewFile("/etc/b", "ours"), false},
+		{protocol.InventoryFile, files.NewFile("/etc/b", "ours"), false},
+		{resource.Dir + "/x", files.NewFile("/etc/b", "ours"), false},
 	} {
 		for _, first := range []bool{true, false} {
 			m := clustertest.Model(t)

@@ -23,13 +23,13 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/mount"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // Step is the name of the step on each control plane node.
@@ -277,6 +277,6 @@ func Files() []string {
 	}
 	list = append(list, credential.SharedFiles()...)
 	list = append(list, rotation.RecordPath)
-	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, agent.InventoryFile,
-		agent.HistoryLogFile)
+	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, protocol.InventoryFile,
+		protocol.HistoryLogFile)
 }

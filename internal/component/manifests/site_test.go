@@ -183,7 +183,7 @@ func (s *site) wantText(text string, parts ...string) {
 // status returns the phase and reason of each entry, one per line.
 func (s *site) status() string {
 	s.Helper()
-	encoded, err := resource.EncodeReport(manifests.Component().Applications(s.context().Cluster, s.api)[0])
+	encoded, err := resource.Encode(manifests.Component().Applications(s.context().Cluster, s.api)[0])
 	if err != nil {
 		s.Fatal(err)
 	}

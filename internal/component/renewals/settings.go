@@ -52,7 +52,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 		// skip registries: they are only reloaded, and replication may lag for other reasons
 		for _, p := range step.Ensures {
 			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest && step.Group != cluster.RegistryHosts {
-				s.Probes = append(s.Probes, encoded(resource.EncodeProbe(p)))
+				s.Probes = append(s.Probes, encoded(resource.Encode(p)))
 			}
 		}
 	}

@@ -389,14 +389,14 @@ func (c *Client) Observe(ctx context.Context, steps []plan.Step) (resource.Obser
 
 func encodeStep(s plan.Step) (protocol.StepSpec, error) {
 	resources, err := lists.TryMap(s.Resources, resource.Encode)
-	probes, probesErr := lists.TryMap(s.Ensures, resource.EncodeProbe)
+	probes, probesErr := lists.TryMap(s.Ensures, resource.Encode)
 	return protocol.StepSpec{Name: s.Name, Resources: resources, Ensures: probes}, cmp.Or(err, probesErr)
 }
 
 // Check runs probes, and returns the reason for each failing one by resource.ID.String. It also returns an error if a
 // probe failed in a way that waiting cannot fix.
 func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.Set, error) {
-	encoded, err := lists.TryMap(probes, resource.EncodeProbe)
+	encoded, err := lists.TryMap(probes, resource.Encode)
 	if err != nil {
 		return nil, err
 	}
@@ -412,7 +412,7 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 
 // Look collects the given reports. It changes nothing.
 func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.Found, error) {
-	encoded, err := lists.TryMap(reports, resource.EncodeReport)
+	encoded, err := lists.TryMap(reports, resource.Encode)
 	if err != nil {
 		return resource.Found{}, err
 	}

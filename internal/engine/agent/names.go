@@ -1,9 +1,6 @@
 package agent
 
-import (
-	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/protocol"
-)
+import "github.com/kubewright/kubewright/internal/resource/protocol"
 
 // The types of the protocol that appear in the client's methods.
 type (
@@ -17,18 +14,4 @@ const (
 	Begin = protocol.Begin
 	At    = protocol.At
 	End   = protocol.End
-)
-
-// An agent that has lost its client exits after at most the sum of these.
-const (
-	BeatTimeout = protocol.BeatTimeout
-	Grace       = protocol.Grace
-)
-
-// Paths on a host.
-const (
-	Dir            = resource.Dir
-	Home           = protocol.Home
-	InventoryFile  = protocol.InventoryFile
-	HistoryLogFile = protocol.HistoryDir + "/" + protocol.HistoryLog
 )

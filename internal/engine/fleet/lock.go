@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // LockMajority takes the locks of a majority of the given hosts, and then those of all other reachable hosts.
@@ -150,7 +151,7 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 }
 
 // agentExitTime is the longest time that an agent keeps working after its run has ended.
-const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
+const agentExitTime = protocol.BeatTimeout + protocol.Grace + 10*time.Second
 
 // lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost
 // may still be finishing its work, and lock waits for it. This includes agents of another run: that run must have

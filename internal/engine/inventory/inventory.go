@@ -10,10 +10,10 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // inventoryStep is the name of the step that writes the inventory to a control plane.
@@ -104,7 +104,7 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 	var steps []plan.Step
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if _, ok := hosts[h.Name]; ok {
-			f := files.NewFile(agent.InventoryFile, string(content)+"\n")
+			f := files.NewFile(protocol.InventoryFile, string(content)+"\n")
 			f.Mode, f.ShowMasked = 0o600, true
 			steps = append(steps, plan.Step{
 				StepID:    plan.StepID{Host: h.Name, Name: inventoryStep},

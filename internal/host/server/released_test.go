@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -63,7 +62,7 @@ func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	resources := asReleased(t, h)
 	before := h.State()
 	mustApply(t, h.session(t), step(resources...))
-	if err := h.env.Files.RemoveAll(agent.Dir); err != nil {
+	if err := h.env.Files.RemoveAll(resource.Dir); err != nil {
 		t.Fatal(err)
 	}
 	for name, content := range contents {

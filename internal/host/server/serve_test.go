@@ -299,8 +299,8 @@ func TestThereAndBack(t *testing.T) {
 	before := h.State()
 	// Each file must be recorded before it is written.
 	h.Before = func(op string) error {
-		if what, path, _ := strings.Cut(op, " "); what == "write" && !strings.HasPrefix(path, agent.Dir) {
-			if !strings.Contains(h.text(agent.Dir+"/owned.json"), `"name":"`+path+`"`) {
+		if what, path, _ := strings.Cut(op, " "); what == "write" && !strings.HasPrefix(path, resource.Dir) {
+			if !strings.Contains(h.text(resource.Dir+"/owned.json"), `"name":"`+path+`"`) {
 				t.Errorf("%s happened before it was recorded", op)
 			}
 		}
@@ -493,7 +493,7 @@ func TestLostList(t *testing.T) {
 	h := newHost(t)
 	a, b := h.file("/etc/a", "a\n"), h.file("/etc/b", "b\n")
 	mustApply(t, h.session(t), step(a, b))
-	if err := h.env.Files.RemoveAll(agent.Dir); err != nil {
+	if err := h.env.Files.RemoveAll(resource.Dir); err != nil {
 		t.Fatal(err)
 	}
 	c := h.session(t)
@@ -503,8 +503,8 @@ func TestLostList(t *testing.T) {
 	if changed := mustApply(t, c, step(a)); len(changed) > 0 {
 		t.Errorf("with the list lost, %q are applied", changed)
 	}
-	if !strings.Contains(h.text(agent.Dir+"/owned.json"), `"found":true`) {
-		t.Errorf("the up-to-date file was not adopted: %s", h.text(agent.Dir+"/owned.json"))
+	if !strings.Contains(h.text(resource.Dir+"/owned.json"), `"found":true`) {
+		t.Errorf("the up-to-date file was not adopted: %s", h.text(resource.Dir+"/owned.json"))
 	}
 	reset(t, c)
 	if h.text("/etc/a") != "a\n" || h.text("/etc/b") != "b\n" {
@@ -514,10 +514,10 @@ func TestLostList(t *testing.T) {
 
 func TestDamagedListIsLeftAlone(t *testing.T) {
 	h := newHost(t)
-	h.write(t, agent.Dir+"/owned.json", "{")
+	h.write(t, resource.Dir+"/owned.json", "{")
 	before := h.State()
 	_, _, err := applied(t, h.session(t), step(h.file("/etc/a", "a\n")))
-	if err == nil || !strings.Contains(err.Error(), "cannot parse "+agent.Dir+"/owned.json") ||
+	if err == nil || !strings.Contains(err.Error(), "cannot parse "+resource.Dir+"/owned.json") ||
 		len(differences(before, h.State())) > 0 {
 		t.Errorf("%v: %q", err, differences(before, h.State()))
 	}

@@ -26,7 +26,7 @@ func (p Pods) withPodsRemoved(ctx context.Context, env *resource.Env, do func() 
 			return err
 		}
 	}
-	stopGracefully(ctx, env)
+	StopAll(ctx, env)
 	if err := p.stop(ctx, env); err != nil {
 		return err
 	}
@@ -36,9 +36,10 @@ func (p Pods) withPodsRemoved(ctx context.Context, env *resource.Env, do func() 
 // maxGrace caps a container's grace period, during which all other containers on the host are down.
 const maxGrace = 2 * time.Minute
 
-// stopGracefully stops all containers with their grace periods. etcd stops last, because an API server hangs without
-// it. Errors are ignored: the caller removes the remaining containers by force and checks the result.
-func stopGracefully(ctx context.Context, env *resource.Env) {
+// StopAll stops all containers with their grace periods. etcd stops last, because an API server hangs without it. The
+// kubelet must be stopped, or it restarts the containers. Errors are ignored: the caller reboots the host, or removes
+// the remaining containers by force and checks the result.
+func StopAll(ctx context.Context, env *resource.Env) {
 	env.ReportProgress("stopping Pods")
 	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
 	defer cancel()

@@ -131,8 +131,5 @@ func (a membership) observe(m etcd.Member) resource.Observed {
 
 // displayName returns a member's name for messages. A member that has never started has no name.
 func displayName(m etcd.Member) string {
-	if m.Name == "" {
-		return "the unstarted member at " + strings.Join(m.PeerURLs, " or ")
-	}
-	return m.Name
+	return cmp.Or(m.Name, "the unstarted member at "+strings.Join(m.PeerURLs, " or "))
 }

@@ -81,6 +81,10 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 
 // AddAddress adds an address to a network interface.
 func (Local) AddAddress(link string, address netip.Prefix) error {
+	return changeAddress(netlink.AddrReplace, link, address)
+}
+
+func changeAddress(change func(netlink.Link, *netlink.Addr) error, link string, address netip.Prefix) error {
 	l, err := netlink.LinkByName(link)
 	if err != nil {
 		return err
@@ -89,20 +93,12 @@ func (Local) AddAddress(link string, address netip.Prefix) error {
 	if err != nil {
 		return err
 	}
-	return netlink.AddrReplace(l, a)
+	return change(l, a)
 }
 
 // RemoveAddress removes an address from an interface. A missing address is not an error.
 func (Local) RemoveAddress(link string, address netip.Prefix) error {
-	l, err := netlink.LinkByName(link)
-	if err != nil {
-		return err
-	}
-	a, err := netlink.ParseAddr(address.String())
-	if err != nil {
-		return err
-	}
-	err = netlink.AddrDel(l, a)
+	err := changeAddress(netlink.AddrDel, link, address)
 	if errors.Is(err, unix.EADDRNOTAVAIL) {
 		return nil
 	}

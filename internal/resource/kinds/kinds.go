@@ -85,8 +85,8 @@ var reportKinds = kindsOf[resource.Report](
 // Decode returns the resource that resource.Encode serialized.
 func Decode(e resource.Encoded) (resource.Resource, error) { return resourceKinds.decode(e) }
 
-// DecodeProbe returns the probe that resource.EncodeProbe serialized.
+// DecodeProbe returns the probe that resource.Encode serialized.
 func DecodeProbe(e resource.Encoded) (resource.Probe, error) { return probeKinds.decode(e) }
 
-// DecodeReport returns the report that resource.EncodeReport serialized.
+// DecodeReport returns the report that resource.Encode serialized.
 func DecodeReport(e resource.Encoded) (resource.Report, error) { return reportKinds.decode(e) }

@@ -76,7 +76,7 @@ func TestReportsTravel(t *testing.T) {
 			Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
 				Name: "a.", IPv6: true}}},
 	} {
-		e, err := resource.EncodeReport(r)
+		e, err := resource.Encode(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +120,7 @@ func TestAPITravels(t *testing.T) {
 		systemd.HTTPAnswers{Name: "etcd", URL: "https://x", CA: "/ca"}, staticpod.Runs{Name: "etcd",
 			Digest: "d"}, container.RuntimeAnswers{Name: "r", Socket: "unix:///s"},
 	} {
-		e, err := resource.EncodeProbe(p)
+		e, err := resource.Encode(p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +133,7 @@ func TestAPITravels(t *testing.T) {
 func TestProbesTravel(t *testing.T) {
 	for _, p := range []resource.Probe{systemd.UnitActive{Name: "a.service"},
 		systemd.Answers{Name: "x", Command: []string{"a", "b"}}} {
-		e, err := resource.EncodeProbe(p)
+		e, err := resource.Encode(p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +208,7 @@ func TestStoredProbesKeepTheirEncoding(t *testing.T) {
 		if err != nil {
 			t.Fatalf("decoding %s: %v", kind, err)
 		}
-		if e, err := resource.EncodeProbe(p); err != nil || string(e.Spec) != spec {
+		if e, err := resource.Encode(p); err != nil || string(e.Spec) != spec {
 			t.Errorf("%s is encoded as %s, %v; want %s", kind, e.Spec, err, spec)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -37,7 +38,7 @@ func New(root string) (*Machine, error) {
 // Env returns the environment through which resources act on the host. The caller must set Blob and Kept.
 func (m *Machine) Env() *resource.Env {
 	return &resource.Env{Files: m.Files, Systemd: m.Systemd, Kernel: m.Kernel, Exec: m.Exec, CRI: m.CRI,
-		Containerd: containerd.Local{CRI: m.CRI}, Measure: Measure{},
+		Containerd: containerd.Local{CRI: m.CRI}, Measure: measure.Local{},
 		Program: func() (io.ReadCloser, error) { return os.Open("/proc/self/exe") }}
 }
 

@@ -20,7 +20,7 @@ import (
 // Conflicts sends ARP probes (RFC 5227) or neighbor solicitations for addresses that this machine has or will have, and
 // waits for replies for the given time. It skips addresses outside this machine's networks, and assigned IPv6
 // addresses, for which the kernel detects duplicates itself. keepalived disables that detection for a virtual IP.
-func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
+func (Local) Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
 	cards := localMACs()
 	for _, a := range own {

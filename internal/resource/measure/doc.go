@@ -3,3 +3,6 @@
 //
 // Most probes exist only on Linux. The types of their results are portable, because the workstation reads them.
 package measure
+
+// Local measures the host on which the program runs.
+type Local struct{}

@@ -25,8 +25,9 @@ type Listener struct {
 	PID     int    `json:"pid,omitempty"`
 }
 
-// Listeners returns all ports in use on the machine. proc is the mount point of procfs, normally /proc.
-func Listeners(proc string) ([]Listener, error) {
+// Listeners returns all ports in use on the machine.
+func (Local) Listeners() ([]Listener, error) {
+	const proc = "/proc"
 	var sockets []socket
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		f, err := os.Open(filepath.Join(proc, "net", table))

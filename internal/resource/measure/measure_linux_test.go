@@ -15,16 +15,18 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
+var local Local
+
 func TestSync(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Sync(t.Context(), filepath.Join(dir, "not/there"), 50*time.Millisecond)
+	s, err := local.Sync(t.Context(), filepath.Join(dir, "not/there"), 50*time.Millisecond)
 	if err != nil || s.Dir != dir || s.Size == 0 || s.Count == 0 || s.P50 <= 0 || s.P50 > s.P99 || s.P99 > s.Most {
 		t.Errorf("%+v, %v", s, err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
-	if _, err := Sync(t.Context(), "/proc", time.Millisecond); err == nil {
+	if _, err := local.Sync(t.Context(), "/proc", time.Millisecond); err == nil {
 		t.Error("Sync succeeded in an unwritable directory")
 	}
 	took := make([]time.Duration, 200)
@@ -41,7 +43,7 @@ func TestRooms(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "below"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	list, err := Rooms(filepath.Join(dir, "not there"), dir, filepath.Join(dir, "below"), "/proc")
+	list, err := local.Rooms(filepath.Join(dir, "not there"), dir, filepath.Join(dir, "below"), "/proc")
 	if err != nil || len(list) != 2 || list[0].Dir != dir || list[0].Size < list[0].Free || list[0].Free == 0 ||
 		list[0].ReadOnly || list[1].Dir != "/proc" {
 		t.Errorf("%+v, %v", list, err)
@@ -59,7 +61,7 @@ func TestListeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = udp.Close() }()
-	list, err := Listeners("/proc")
+	list, err := local.Listeners()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,10 +131,10 @@ func TestNameServers(t *testing.T) {
 	defer func() { _ = deaf.Close() }()
 	servers := []string{answer(dnsmessage.RCodeSuccess), answer(dnsmessage.RCodeNameError),
 		answer(dnsmessage.RCodeServerFailure), answer(dnsmessage.RCodeRefused)}
-	found := AskNameServers(t.Context(), servers, "example.org.", 20*time.Second)
+	found := local.NameServers(t.Context(), servers, "example.org.", 20*time.Second)
 	dead := []string{deaf.LocalAddr().String(), "127.0.0.1:1"}
 	servers = append(servers, dead...)
-	for i, n := range append(found, AskNameServers(t.Context(), dead, "example.org.", 300*time.Millisecond)...) {
+	for i, n := range append(found, local.NameServers(t.Context(), dead, "example.org.", 300*time.Millisecond)...) {
 		if answers := i < 4; n.Address != servers[i] || (n.Why == "") != answers || (n.Took > 0) != answers {
 			t.Errorf("%d: %+v", i, n)
 		}
@@ -143,7 +145,7 @@ func TestPaths(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("opening an ICMP socket requires root")
 	}
-	list := Paths(t.Context(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("::1")})
+	list := local.Paths(t.Context(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("::1")})
 	for _, p := range list {
 		if !p.Answers || p.Took <= 0 || p.Sends < 1500 || p.Carries < 1500 || p.Why != "" {
 			t.Errorf("%+v", p)
@@ -185,7 +187,7 @@ func TestConflict(t *testing.T) {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
 		}
 	}
-	if got := Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("127.0.0.1"),
+	if got := local.Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("127.0.0.1"),
 		netip.MustParseAddr("::1")}, time.Millisecond); len(got) > 0 {
 		t.Errorf("probed addresses outside this machine's networks: %+v", got)
 	}

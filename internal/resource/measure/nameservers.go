@@ -18,9 +18,9 @@ type NameServer struct {
 	Why string `json:"why,omitempty"`
 }
 
-// AskNameServers queries all servers concurrently for a name and waits at most limit. A server is an IP address with an
+// NameServers queries all servers concurrently for a name and waits at most limit. A server is an IP address with an
 // optional port: "192.0.2.1", "192.0.2.1:5353".
-func AskNameServers(ctx context.Context, servers []string, name string, limit time.Duration) []NameServer {
+func (Local) NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []NameServer {
 	list := make([]NameServer, len(servers))
 	var all sync.WaitGroup
 	for i, s := range servers {
@@ -55,7 +55,7 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 
 // Resolves reports whether the machine's resolver finds an address for a name. It returns an error if the lookup has no
 // definite result.
-func Resolves(ctx context.Context, name string) (bool, error) {
+func (Local) Resolves(ctx context.Context, name string) (bool, error) {
 	_, err := (&net.Resolver{PreferGo: true}).LookupHost(ctx, name)
 	if failed, ok := errors.AsType[*net.DNSError](err); ok && failed.IsNotFound {
 		return false, nil

@@ -22,7 +22,7 @@ import (
 )
 
 // Paths measures the paths to several addresses concurrently.
-func Paths(ctx context.Context, to []netip.Addr) []Path {
+func (Local) Paths(ctx context.Context, to []netip.Addr) []Path {
 	list := make([]Path, len(to))
 	var all sync.WaitGroup
 	for i, a := range to {

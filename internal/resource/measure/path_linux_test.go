@@ -16,7 +16,7 @@ const pathTargetEnv = "MEASURE_PATH_TO"
 // A router connects two networks, the second with a smaller MTU. Its ICMP errors first arrive and are then dropped.
 func TestPathsThroughARouter(t *testing.T) {
 	if to := os.Getenv(pathTargetEnv); to != "" {
-		if err := json.NewEncoder(os.Stdout).Encode(Paths(t.Context(), []netip.Addr{netip.MustParseAddr(to),
+		if err := json.NewEncoder(os.Stdout).Encode(local.Paths(t.Context(), []netip.Addr{netip.MustParseAddr(to),
 			netip.MustParseAddr("192.0.2.129")})); err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ var attemptTimeouts = []time.Duration{500 * time.Millisecond, time.Second, 2 * t
 
 // Reach probes targets concurrently from the network namespace at the given path, or from the host's own network if
 // the path is empty. A TCP target that refuses the connection (RST) counts as reached.
-func Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, error) {
+func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, error) {
 	var f *os.File
 	if namespace != "" {
 		var err error

@@ -163,7 +163,7 @@ func TestReach(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := Reach(t.Context(), fmt.Sprintf("/proc/self/fd/%d", own.Fd()), targets)
+	got, err := local.Reach(t.Context(), fmt.Sprintf("/proc/self/fd/%d", own.Fd()), targets)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,13 +213,13 @@ func TestReachEnds(t *testing.T) {
 	path := fmt.Sprintf("/proc/self/fd/%d", own.Fd())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Reach(ctx, path, []Target{{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: "a."}}); err == nil {
+	if _, err := local.Reach(ctx, path, []Target{{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: "a."}}); err == nil {
 		t.Error("Reach succeeded with a canceled context")
 	}
-	if _, err := Reach(t.Context(), "/no/such/namespace", nil); err == nil {
+	if _, err := local.Reach(t.Context(), "/no/such/namespace", nil); err == nil {
 		t.Error("Reach succeeded with a missing namespace")
 	}
-	_, err := Reach(t.Context(), "/dev/null", []Target{{At: netip.MustParseAddrPort("127.0.0.1:2")}})
+	_, err := local.Reach(t.Context(), "/dev/null", []Target{{At: netip.MustParseAddrPort("127.0.0.1:2")}})
 	if err == nil || !strings.Contains(err.Error(), "/dev/null") {
 		t.Errorf("with a file that is not a namespace: %v", err)
 	}
@@ -231,7 +231,7 @@ func TestReachFromHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
-	got, err := Reach(t.Context(), "", []Target{{At: netip.MustParseAddrPort(l.Addr().String())}})
+	got, err := local.Reach(t.Context(), "", []Target{{At: netip.MustParseAddrPort(l.Addr().String())}})
 	if err != nil || len(got) != 1 || got[0].Obstacle != "" {
 		t.Errorf("got %+v, %v", got, err)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Rooms returns the disk space of the file systems that contain dirs. It skips missing directories, and lists each file
 // system once, under its first directory.
-func Rooms(dirs ...string) ([]Room, error) {
+func (Local) Rooms(dirs ...string) ([]Room, error) {
 	var list []Room
 	seen := map[uint64]bool{}
 	for _, dir := range dirs {

@@ -22,7 +22,7 @@ const (
 
 // Sync measures the latency of synced writes in a directory. It stops after limit or after 22 MiB. The test file is
 // unlinked, so nothing remains even after a crash.
-func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
+func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 	for {
 		_, err := os.Stat(dir)
 		if err == nil {

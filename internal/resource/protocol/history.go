@@ -15,6 +15,9 @@ const (
 	HistoryLastRun = "last-run.json"
 )
 
+// HistoryLogFile is the path of the log on a host.
+const HistoryLogFile = HistoryDir + "/" + HistoryLog
+
 // ReadHistoryRequest asks for files in HistoryDir. The last applied cluster file counts as one of them.
 type ReadHistoryRequest struct {
 	Names []string `json:"names"`

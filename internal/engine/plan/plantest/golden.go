@@ -94,7 +94,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 			}
 		}
 		for _, p := range s.Ensures {
-			e, err := resource.EncodeProbe(p)
+			e, err := resource.Encode(p)
 			if err != nil {
 				t.Fatal(err)
 			}
