@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -100,12 +101,9 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 
 // validate checks the combination of flags and names. The argument hasRun reports whether --run was given.
 func (f *rebootFlags) validate(names []string, hasRun bool) error {
-	selections := 0
-	for _, given := range []bool{len(names) > 0, f.needed, f.all, f.cancel} {
-		if given {
-			selections++
-		}
-	}
+	selections := lists.Count([]bool{len(names) > 0, f.needed, f.all, f.cancel}, func(given bool) bool {
+		return given
+	})
 	switch {
 	case selections != 1:
 		return cmdline.Usagef("expected exactly one of: host names, --needed, --all, --cancel")

@@ -34,6 +34,16 @@ func Filter[T any](items []T, matches func(T) bool) (kept []T) {
 	return kept
 }
 
+// Count returns the number of items that match.
+func Count[T any](items []T, matches func(T) bool) (n int) {
+	for _, item := range items {
+		if matches(item) {
+			n++
+		}
+	}
+	return n
+}
+
 // Find returns the first item that matches.
 func Find[T any](items []T, matches func(T) bool) (item T, found bool) {
 	if i := slices.IndexFunc(items, matches); i >= 0 {

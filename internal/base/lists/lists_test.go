@@ -17,6 +17,7 @@ func TestResultsKeepOrderAndLeaveTheInputUnchanged(t *testing.T) {
 		"Map of nothing":       {Map([]int{}, strconv.Itoa), []string(nil)},
 		"Filter":               {Filter(items, even), []int{4, 2}},
 		"Filter without match": {Filter(items, negative), []int(nil)},
+		"Count":                {Count(items, even), 2},
 		"First":                {First(items, even), 4},
 		"First without match":  {First(items, negative), 0},
 		"AppendNew":            {AppendNew([]int{1}, items...), []int{1, 3, 4, 2}},

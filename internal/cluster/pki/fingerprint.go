@@ -36,11 +36,9 @@ func Pins(text []byte) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var pins []string
-	for _, c := range all {
-		pins = append(pins, fmt.Sprintf("sha256:%x", sha256.Sum256(c.RawSubjectPublicKeyInfo)))
-	}
-	return pins, nil
+	return lists.Map(all, func(c *x509.Certificate) string {
+		return fmt.Sprintf("sha256:%x", sha256.Sum256(c.RawSubjectPublicKeyInfo))
+	}), nil
 }
 
 // Same reports whether two PEM texts contain the same certificates, ignoring formatting.

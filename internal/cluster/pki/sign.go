@@ -122,11 +122,7 @@ func (r Request) addresses() []netip.Addr {
 }
 
 func addresses(list []netip.Addr) []net.IP {
-	var ips []net.IP
-	for _, a := range list {
-		ips = append(ips, a.AsSlice())
-	}
-	return ips
+	return lists.Map(list, func(a netip.Addr) net.IP { return a.AsSlice() })
 }
 
 func (r Request) usages() []x509.ExtKeyUsage {

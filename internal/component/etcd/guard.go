@@ -91,13 +91,9 @@ func (g guard) hasCA() bool {
 
 // withData returns the hosts whose members have data, in the order of the cluster file.
 func (g guard) withData() []string {
-	var list []string
-	for _, h := range g.members {
-		if g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name).Data {
-			list = append(list, h.Name)
-		}
-	}
-	return list
+	return cluster.Names(lists.Filter(g.members, func(h v1alpha1.Host) bool {
+		return g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name).Data
+	}))
 }
 
 // initial returns the sorted names of the founding members, according to the members that have data. It returns nil if
@@ -162,13 +158,8 @@ func (g guard) checkBootstrapped() []plan.Finding {
 // candidateHosts returns all hosts that may have a member: the etcd hosts in the order of the cluster file, followed by
 // all other reachable hosts sorted by name, because members may be moving off those.
 func (g guard) candidateHosts() []string {
-	list := cluster.Names(g.members)
-	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
-		if !g.etcd.HasHost(name) {
-			list = append(list, name)
-		}
-	}
-	return list
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(g.hosts)), g.etcd.HasHost)
+	return append(cluster.Names(g.members), others...)
 }
 
 // movesData reports whether a member's data directory differs from the one in the cluster file.

@@ -53,9 +53,7 @@ func InOrder(c component.Context) []facts.Leaver {
 // MembersOf plans the membership changes of one etcd cluster.
 func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
 	in := MembershipInput{Cluster: c.Cluster, Etcd: e, Hosts: c.AllFacts()}
-	for _, l := range c.Leaving {
-		in.Left = append(in.Left, l.Name)
-	}
+	in.Left = lists.Map(c.Leaving, func(l facts.Leaver) string { return l.Name })
 	m := Members(in)
 	if c.Restore != nil && !e.Events() { // a restore replaces the data of every member, stale or not
 		m.Problems = slices.DeleteFunc(m.Problems,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -121,12 +122,7 @@ const checksPerSecond = 250
 // checkEvery returns the health check interval: 1 s for up to 250 load balancers, doubling each time their number
 // doubles. Adding a worker therefore changes other hosts only when the count crosses such a threshold.
 func checkEvery(c *cluster.Cluster) time.Duration {
-	balancers := 0
-	for _, h := range c.Hosts {
-		if c.Balancer(h) {
-			balancers++
-		}
-	}
+	balancers := lists.Count(c.Hosts, c.Balancer)
 	every := time.Second
 	for most := checksPerSecond; balancers > most; most *= 2 {
 		every *= 2

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -60,12 +61,7 @@ func routesDirectly(c *cluster.Cluster) bool {
 // FlannelPeers returns the least number of other nodes to which a running flannel has routes. Unreachable nodes are not
 // counted.
 func FlannelPeers(c *cluster.Cluster, hosts map[string]facts.Host) int {
-	started := 0
-	for _, h := range c.Nodes() {
-		if hosts[h.Name].Kubernetes.Flannel {
-			started++
-		}
-	}
+	started := lists.Count(c.Nodes(), func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Flannel })
 	return max(0, started-1)
 }
 

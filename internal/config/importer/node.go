@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 type kind int
@@ -62,11 +64,7 @@ func (n *node) empty() bool { return n == nil || n.raw == "" && len(n.kids) == 0
 // children returns the keys or items of a node, except for ignored ones.
 func (n *node) children() (kids []*node) {
 	if n != nil {
-		for _, k := range n.kids {
-			if !k.ignored {
-				kids = append(kids, k)
-			}
-		}
+		kids = lists.Filter(n.kids, func(k *node) bool { return !k.ignored })
 	}
 	return kids
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Outcome is the result of importing one source key.
@@ -172,13 +173,8 @@ func anyCarried(n *node, fields func(*node) []string) bool {
 }
 
 // Count returns the number of keys with outcome o.
-func (r *Report) Count(o Outcome) (n int) {
-	for _, k := range r.Keys {
-		if k.Outcome == o {
-			n++
-		}
-	}
-	return n
+func (r *Report) Count(o Outcome) int {
+	return lists.Count(r.Keys, func(k Key) bool { return k.Outcome == o })
 }
 
 // Summary returns the notes and the keys that were not carried over, formatted as text.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -103,12 +104,7 @@ func (f *Fleet) holds(host string, c *agent.Client) bool {
 func (f *Fleet) holdsMajority() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := 0
-	for _, name := range f.coreHosts {
-		if c := f.locked[name]; c != nil && c.Alive() {
-			n++
-		}
-	}
+	n := lists.Count(f.coreHosts, func(name string) bool { return f.locked[name] != nil && f.locked[name].Alive() })
 	return n >= quorum.Majority(len(f.coreHosts))
 }
 

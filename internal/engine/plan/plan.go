@@ -300,13 +300,7 @@ func (p *Plan) Blocked() bool {
 
 // Overridden returns the findings that would block the plan without --force.
 func (p *Plan) Overridden() []Finding {
-	var list []Finding
-	for _, q := range p.Problems {
-		if q.Overridden() {
-			list = append(list, q)
-		}
-	}
-	return list
+	return lists.Filter(p.Problems, Finding.Overridden)
 }
 
 // BlockedHosts returns the first blocking reason for each host that must not be changed. The key "" stands for the

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -67,11 +68,7 @@ func (g *gatherer) dropIns(dir string) []string {
 			}
 		}
 	}
-	var list []string
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		list = append(list, byName[name])
-	}
-	return list
+	return lists.Map(slices.Sorted(maps.Keys(byName)), func(name string) string { return byName[name] })
 }
 
 // linksToSysctlConf reports whether file is a symbolic link to /etc/sysctl.conf, as 99-sysctl.conf usually is.

@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -32,11 +33,7 @@ type record struct {
 func (r revision) fingerprint() string { return labelDigest([]byte(string(r.UID) + " " + r.digest)) }
 
 func (h history) fingerprints() []string {
-	var all []string
-	for _, r := range h {
-		all = append(all, r.fingerprint())
-	}
-	return all
+	return lists.Map(h, revision.fingerprint)
 }
 
 // lacks reports whether a revision is not in the record. A new revision is recorded before its Secret has a UID, and

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -102,11 +103,7 @@ func (a applier) run(ctx context.Context, d difference) error {
 }
 
 func (a applier) at(indexes []int) []Object {
-	var objects []Object
-	for _, i := range indexes {
-		objects = append(objects, a.Objects[i])
-	}
-	return objects
+	return lists.Map(indexes, func(i int) Object { return a.Objects[i] })
 }
 
 // applyAll applies objects in order. An object that fails for a reason that may end, such as a webhook that does not

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 const (
@@ -134,11 +136,8 @@ func assignable(r netip.Prefix) int {
 }
 
 // countAssignable returns how many of the addresses host-local could have leased in a CIDR.
-func countAssignable(r netip.Prefix, addresses []netip.Addr) (n int) {
-	for _, a := range addresses {
-		if r.Contains(a) && r.Addr().Next().Less(a) && (a.Is6() || r.Contains(a.Next())) {
-			n++
-		}
-	}
-	return n
+func countAssignable(r netip.Prefix, addresses []netip.Addr) int {
+	return lists.Count(addresses, func(a netip.Addr) bool {
+		return r.Contains(a) && r.Addr().Next().Less(a) && (a.Is6() || r.Contains(a.Next()))
+	})
 }

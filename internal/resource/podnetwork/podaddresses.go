@@ -189,10 +189,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	d := strayDetails{Gateways: found.gateways}
-	for _, r := range found.ranges {
-		d.Ranges = append(d.Ranges, r.String())
-	}
+	d := strayDetails{Gateways: found.gateways, Ranges: words.Strings(found.ranges)}
 	for _, a := range found.addresses {
 		d.Bridge = append(d.Bridge, a.Masked().String())
 	}

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
@@ -100,12 +101,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		case network == "":
 			continue
 		}
-		missed := 0
-		for _, t := range reached {
-			if t.Obstacle != "" {
-				missed++
-			}
-		}
+		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
 		if missed < fewest {
 			of := p.GetMetadata()
 			fewest, best = missed, PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}

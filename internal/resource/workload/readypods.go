@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
@@ -25,12 +26,7 @@ func correctReadyCounts(ctx context.Context, c *kube.Client, u *unstructured.Uns
 	if err != nil {
 		return fmt.Errorf("listing the Pods of %s %s: %w", u.GetKind(), kube.NameOf(u), err)
 	}
-	var ready int64
-	for _, pod := range pods {
-		if kube.IsPodReady(pod) {
-			ready++
-		}
-	}
+	ready := int64(lists.Count(pods, kube.IsPodReady))
 	for _, field := range availabilityFields(u) {
 		n, _, _ := unstructured.NestedInt64(u.Object, "status", field)
 		if err := unstructured.SetNestedField(u.Object, min(n, ready), "status", field); err != nil {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -179,25 +180,17 @@ func (p Rollout) recentCrash(
 
 // toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
 func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int64 {
-	n := int64(0)
 	if kind == "DaemonSet" {
-		for _, node := range nodes {
-			if !kube.IsNodeReady(node) {
-				n++
-			}
-		}
-		return n
+		return int64(len(nodes) - lists.Count(nodes, kube.IsNodeReady))
 	}
 	unreachable := map[string]bool{}
 	for _, node := range nodes {
 		unreachable[node.Name] = kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
 	}
-	for _, pod := range pods {
-		if unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil {
-			n++
-		}
-	}
-	return min(n, int64(len(pods))-1)
+	n := lists.Count(pods, func(pod *corev1.Pod) bool {
+		return unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil
+	})
+	return int64(min(n, len(pods)-1))
 }
 
 // rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status

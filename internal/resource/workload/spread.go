@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
@@ -18,11 +19,7 @@ func awaitingNodes(nodes []*corev1.Node, pods []*corev1.Pod) int64 {
 	if !slices.ContainsFunc(nodes, away) || !slices.ContainsFunc(pods, serves) {
 		return 0
 	}
-	n := int64(0)
-	for _, pod := range pods {
-		if kube.PodCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable {
-			n++
-		}
-	}
-	return n
+	return int64(lists.Count(pods, func(pod *corev1.Pod) bool {
+		return kube.PodCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable
+	}))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -69,11 +70,7 @@ func ended(h *run.HostTimeline) time.Duration {
 
 // failed returns the number of a host's failed steps and connection attempts.
 func failed(h *run.HostTimeline) int {
-	n := 0
-	for _, s := range slices.Concat(h.Connecting, h.Steps) {
-		if s.State == run.Failed {
-			n++
-		}
-	}
-	return n
+	return lists.Count(slices.Concat(h.Connecting, h.Steps), func(s *run.Span) bool {
+		return s.State == run.Failed
+	})
 }
