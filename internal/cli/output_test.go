@@ -99,7 +99,8 @@ func (*memoryCluster) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 
 func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
 	host := facts.Host{Hostname: "c1", Arch: c.arch, Clock: env.Kernel.Now()}
-	for path, into := range map[string]any{files.IdentityPath: &host.Identity, protocol.InventoryFile: &host.Inventory} {
+	for path, into := range map[string]any{files.IdentityPath: &host.Identity,
+		protocol.InventoryFile: &host.Inventory} {
 		r, err := env.Files.Open(path)
 		if err != nil {
 			continue // The file does not exist until the first apply creates it.

@@ -41,7 +41,8 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 	for i := range steps {
 		s := &steps[i]
 		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r resource.Resource) bool {
-			if !ofUser(*s, r) || !ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/") {
+			if !ofUser(*s, r) ||
+				!ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/") {
 				return false
 			}
 			problems = append(problems,

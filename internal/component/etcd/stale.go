@@ -204,7 +204,8 @@ func splitBrain(in MembershipInput) []plan.Finding {
 	for _, a := range sides {
 		for _, b := range sides {
 			x, y := in.etcdOn(a.Name), in.etcdOn(b.Name)
-			if !x.Quorum || !y.Quorum || len(x.Members) == 0 || listsMember(x.Members, y.ID) && !differentClusters(x, y) {
+			if !x.Quorum || !y.Quorum || len(x.Members) == 0 ||
+				listsMember(x.Members, y.ID) && !differentClusters(x, y) {
 				continue
 			}
 			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,

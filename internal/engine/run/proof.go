@@ -226,7 +226,9 @@ func (e *execution) unblockProofs() bool {
 		if !p.awaitsRemedies() {
 			continue
 		}
-		corrects := func(n *node) bool { return n.state < running && n.until == nil && slices.Contains(p.steps, n.trial()) }
+		corrects := func(n *node) bool {
+			return n.state < running && n.until == nil && slices.Contains(p.steps, n.trial())
+		}
 		if !p.yields && slices.ContainsFunc(p.remedies, corrects) {
 			p.yields = true
 		} else {

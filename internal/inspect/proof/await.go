@@ -97,7 +97,8 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingP
 		}
 		for _, pod := range state.Unready {
 			if s.expectsReady(pod, pending, state.BootID) && len(o.unready) < maxStored {
-				r[facts.CheckReadyPods], o.unready = cmp.Or(r[facts.CheckReadyPods], pod.Why), append(o.unready, pod.UID)
+				r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
+				o.unready = append(o.unready, pod.UID)
 			}
 		}
 	}

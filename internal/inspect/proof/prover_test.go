@@ -165,7 +165,8 @@ func TestOnlyARegressionFails(t *testing.T) {
 			if (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
 				t.Errorf("%s: got the error %v, want %q", name, err, c.failure)
 			}
-			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") || !strings.Contains(got, c.warning) {
+			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") ||
+				!strings.Contains(got, c.warning) {
 				t.Errorf("%s: got the warnings %q, want %q", name, got, c.warning)
 			}
 			if again := f.command(t, false).Settle(t.Context()); (len(again) == 0) != (err == nil) {

@@ -42,7 +42,8 @@ type evictor struct {
 	remaining []remainingPod
 	// pollErr is the error of the last attempt to list the remaining Pods.
 	pollErr error
-	// patient is true if the drain waits for a kubelet that stops reporting, so that an upgrade outlasts a short outage.
+	// patient is true if the drain waits for a kubelet that stops reporting, so that an upgrade outlasts a short
+	// outage.
 	patient bool
 	// down is true if no kubelet or controller will confirm the termination of the remaining Pods.
 	down bool

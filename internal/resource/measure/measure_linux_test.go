@@ -187,7 +187,8 @@ func TestConflict(t *testing.T) {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
 		}
 	}
-	if got := local.Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("127.0.0.1"),
+	if got := local.Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"),
+		netip.MustParseAddr("127.0.0.1"),
 		netip.MustParseAddr("::1")}, time.Millisecond); len(got) > 0 {
 		t.Errorf("probed addresses outside this machine's networks: %+v", got)
 	}

@@ -213,7 +213,8 @@ func TestReachEnds(t *testing.T) {
 	path := fmt.Sprintf("/proc/self/fd/%d", own.Fd())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := local.Reach(ctx, path, []Target{{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: "a."}}); err == nil {
+	if _, err := local.Reach(ctx, path,
+		[]Target{{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: "a."}}); err == nil {
 		t.Error("Reach succeeded with a canceled context")
 	}
 	if _, err := local.Reach(t.Context(), "/no/such/namespace", nil); err == nil {

@@ -37,7 +37,8 @@ func neighborRulesOf(pod *corev1.Pod) neighborRules {
 	for _, c := range pod.Spec.Containers {
 		for _, port := range c.Ports {
 			if port.HostPort > 0 {
-				r.hostPorts = append(r.hostPorts, corev1.ContainerPort{HostPort: port.HostPort, Protocol: port.Protocol})
+				r.hostPorts = append(r.hostPorts,
+					corev1.ContainerPort{HostPort: port.HostPort, Protocol: port.Protocol})
 			}
 		}
 	}
