@@ -3,7 +3,6 @@ package operation
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -61,9 +60,6 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 			if w.Kind == "DaemonSet" && !w.SkipsNodes {
 				p.rejoined.DaemonSets = append(p.rejoined.DaemonSets, w.Namespace+"/"+w.Name)
 			}
-		}
-		if api := v.Cluster.ServiceAddress(1); !v.Cluster.KubeProxy.Disabled && len(api) > 0 {
-			p.rejoined.Service = netip.AddrPortFrom(api[0], 443).String()
 		}
 	}
 	var err error

@@ -2,12 +2,9 @@ package kubenode
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
-	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Rejoined checks, on a host that has rebooted, that its node is Ready and its network works. The API keeps showing the
+// Rejoined checks, on a host that has rebooted, that its node and its network Pods are ready. The API keeps showing the
 // state from before the reboot for a while, so the probe compares that state with the host.
 type Rejoined struct {
 	API  kubeapi.API `json:"api"`
@@ -27,8 +24,6 @@ type Rejoined struct {
 	// DaemonSets lists the DaemonSets that must have a ready Pod on the node: "kube-system/kube-proxy". The node's
 	// other network Pods, such as those of the user's own plugin, must be ready too.
 	DaemonSets []string `json:"daemonSets,omitempty"`
-	// Service, if not empty, is the address of a Service that the host must reach through kube-proxy's rules.
-	Service string `json:"service,omitempty"`
 }
 
 // ID is named after the node.
@@ -76,7 +71,7 @@ func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condi
 	if why := p.checkPods(ctx, env, pods); why != "" {
 		return condition.New(condition.NotReady, p.Node, why), nil
 	}
-	return p.checkService(ctx), nil
+	return condition.Condition{}, nil
 }
 
 // checkPods returns the reason why a network Pod is missing or not ready. It ignores the Pods that the shutdown
@@ -118,20 +113,4 @@ func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string 
 		}
 	}
 	return ""
-}
-
-// checkService connects to the Service. A host without a default route cannot do that, although its Pods can.
-func (p Rejoined) checkService(ctx context.Context) condition.Condition {
-	if p.Service == "" {
-		return condition.Condition{}
-	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Service)
-	switch {
-	case err == nil:
-		_ = conn.Close() // nothing was sent
-	case !errors.Is(err, syscall.ENETUNREACH):
-		return condition.Newf(condition.ServicesUnreachable, p.Node,
-			"Services do not work on the node: %v", err)
-	}
-	return condition.Condition{}
 }
