@@ -2,6 +2,8 @@ package resource
 
 import (
 	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 // Escalation is the response to a failing probe. Plans show it, apply runs it, and status derives its remedy from it.
@@ -46,4 +48,14 @@ func (e Escalation) Remedy() string {
 		remedy += "; " + e.Advice
 	}
 	return remedy
+}
+
+// WorkloadAdvice returns the advice for a user's workload that is not ready: the general advice, unless an image cannot
+// be pulled.
+func WorkloadAdvice(c condition.Condition, general string) string {
+	if !c.Is(condition.ImagePullFailed, condition.ImageNotPullable) {
+		return general
+	}
+	return "Check the image's name, and the mirrors and credentials under registries in the cluster file. If nodes " +
+		`cannot reach the registry, "kubewright bundle collect" stores the images for them`
 }

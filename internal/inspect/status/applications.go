@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -92,6 +93,7 @@ func (c *checker) addApplicationFindings() {
 		default:
 			w.Reason, w.Message, w.Remedy = condition.NotChecked, "could not be checked", "Run the command again"
 		}
+		w.Remedy = resource.WorkloadAdvice(w.Condition(), w.Remedy)
 		if w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message); a.Why != "" {
 			w.Message += ": " + a.Why
 		}

@@ -3,7 +3,6 @@ package helm
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -107,9 +106,10 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Conditio
 }
 
 // Escalation only gives advice, because the workloads are the user's.
-func (p Ready) Escalation(condition.Condition) resource.Escalation {
-	return resource.Escalation{Advice: fmt.Sprintf("Check the values of chart %s, or raise its timeout. For details, "+
-		"run: kubectl --namespace %s get pods,events", p.Name, p.Namespace)}
+func (p Ready) Escalation(c condition.Condition) resource.Escalation {
+	advice := resource.WorkloadAdvice(c, "Check the values of chart "+p.Name+", or raise its timeout")
+	return resource.Escalation{Advice: advice + ". For details, run: kubectl --namespace " + p.Namespace +
+		" get pods,events"}
 }
 
 // Report describes the releases of the cluster file, as a list of application.State.

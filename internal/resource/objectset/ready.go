@@ -65,8 +65,9 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Conditio
 }
 
 // Escalation gives advice, because Kubewright never restarts a user's workloads.
-func (p Ready) Escalation(condition.Condition) resource.Escalation {
-	return resource.Escalation{Advice: "Correct manifest " + p.Entry + ", or raise its timeout if it is only slow"}
+func (p Ready) Escalation(c condition.Condition) resource.Escalation {
+	return resource.Escalation{Advice: resource.WorkloadAdvice(c,
+		"Correct manifest "+p.Entry+", or raise its timeout if it is only slow")}
 }
 
 // Report returns the state of each named entry as a []application.State. It reads the records, not the files.
