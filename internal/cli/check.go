@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
@@ -50,7 +48,7 @@ value, reason, message, remedy). An outcome is pass, warn, fail or unknown.`,
 				return err
 			}
 			w.Close()
-			return f.printResult(c, s, s.Ready, func(out io.Writer) error { return report.Checks(out, s) })
+			return f.printResult(c, s, s.Ready, report.Fitted(c.OutOrStdout(), report.Checks, s))
 		},
 	}
 	f.add(c, "o")

@@ -23,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // Exit codes of every command.
@@ -69,7 +70,7 @@ func Main(args []string, components Components, agents fs.FS) int {
 	case errors.As(err, &v1alpha1.InvalidError{}):
 		fmt.Fprintln(os.Stderr, err)
 	default:
-		fmt.Fprintln(os.Stderr, "Error:", err)
+		fmt.Fprintln(os.Stderr, ui.Fit(os.Stderr, "Error: "+err.Error()))
 	}
 	if code := exitCode(err); code != exitFailed || ctx.Err() == nil {
 		return code

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -56,7 +54,7 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 				return err
 			}
 			w.Close()
-			return f.printResult(c, d, d.Healthy, func(out io.Writer) error { return report.Diagnosis(out, d) })
+			return f.printResult(c, d, d.Healthy, report.Fitted(c.OutOrStdout(), report.Diagnosis, d))
 		},
 	}
 	f.add(c, "o")

@@ -56,7 +56,6 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return err
 			}
 			defer w.Close()
-			w.hidesFailures = f.output == "text"
 			nothing := false
 			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 				if nothing = p.Empty(); nothing || f.output == "json" {

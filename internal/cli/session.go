@@ -50,8 +50,6 @@ type clusterSession struct {
 	dialer *ssh.Dialer
 	// consent holds the confirmation that the user has given so far.
 	consent nameConfirmation
-	// hidesFailures is for a command with one step, whose final error would repeat the step's failure.
-	hidesFailures bool
 
 	events event.Sink
 	close  []func()
@@ -220,9 +218,7 @@ func (w *clusterSession) record(warnings io.Writer) error {
 	})
 	w.events = func(v event.Event) {
 		journal.Record(v)
-		if v.Kind != event.StepFailed || !w.hidesFailures {
-			w.view.Event(v)
-		}
+		w.view.Event(v)
 	}
 	return nil
 }

@@ -21,9 +21,10 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	var lines []string
+	var lines, stated []string
 	for _, name := range e.Plan.Hosts {
 		if why, ok := e.Plan.Missing[name]; ok {
+			stated = append(stated, why)
 			if !strings.HasPrefix(why, name) {
 				why = name + ": " + why
 			}
@@ -32,13 +33,11 @@ func (e *IncompleteError) Error() string {
 	}
 	for _, p := range e.Plan.Problems {
 		if p.Blocks {
-			lines = append(lines, p.String())
+			lines, stated = append(lines, p.String()), append(stated, p.Message)
 		}
 	}
-	for _, f := range e.Result.Failed {
-		lines = append(lines, fmt.Sprintf("%s: %s: %v", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
-	}
-	lines = append(lines, describeSkipped(e.Result.Skipped)...)
+	lines = append(lines, describeFailed(e.Result.Failed)...)
+	lines = append(lines, describeSkipped(e.Result.Skipped, stated)...)
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}
@@ -46,8 +45,24 @@ func (e *IncompleteError) Error() string {
 	return "the run did not complete:\n  " + strings.Join(lines, "\n  ")
 }
 
-// describeSkipped returns one line for each reason why steps were skipped.
-func describeSkipped(all []run.Failure) []string {
+// describeFailed returns one line for each failed step. It states a long cause only once.
+func describeFailed(all []run.Failure) (lines []string) {
+	const long = 100
+	first := map[string]plan.StepID{}
+	for _, f := range all {
+		cause := strings.TrimPrefix(f.Err.Error(), f.Step.Host+": ")
+		if step, stated := first[cause]; stated {
+			cause = "the same error as " + step.Display()
+		} else if len(cause) > long {
+			first[cause] = f.Step
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", f.Step.Host, stepname.Display(f.Step.Name), cause))
+	}
+	return lines
+}
+
+// describeSkipped returns one line for each reason why steps were skipped, without the causes already stated.
+func describeSkipped(all []run.Failure, stated []string) []string {
 	var reasons []string
 	steps := map[string][]string{}
 	for _, f := range all {
@@ -59,6 +74,9 @@ func describeSkipped(all []run.Failure) []string {
 	}
 	for i, why := range reasons {
 		names := words.Truncate(steps[why], 10)
+		for _, cause := range stated {
+			why = strings.TrimSuffix(why, ": "+cause)
+		}
 		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
 	}
 	return reasons

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
@@ -25,6 +26,7 @@ type terminal struct {
 	// mu guards the fields below. It is never held during a write, because a terminal can block.
 	mu      sync.Mutex
 	board   *board
+	causes  heldCauses
 	content Content // content replaces the run's progress in the live display, unless it is nil.
 	stays   []Row   // stays holds the lines to print into the scrollback before the next frame.
 	changed bool
@@ -59,7 +61,9 @@ func (t *terminal) Event(v event.Event) {
 		t.mu.Unlock()
 		return
 	}
-	t.stays = append(t.stays, permanentRows(v)...)
+	for _, printed := range t.causes.filter(v) {
+		t.stays = append(t.stays, permanentRows(printed)...)
+	}
 	t.board.event(v)
 	t.changed = true
 	t.mu.Unlock()
@@ -101,7 +105,11 @@ func (t *terminal) draw() {
 	rows, below, stays := content(now, width, height), t.board.interrupted, t.stays
 	t.stays = nil
 	t.mu.Unlock()
-	t.write(t.region.frame(stays, rows, width, height, below))
+	t.write(t.region.frame(wrapRows(stays, width), rows, width, height, below))
+}
+
+func wrapRows(rows []Row, width int) []Row {
+	return lists.Map(rows, func(r Row) Row { return Row{wrapMessages(r.Text, width), r.Red} })
 }
 
 // write writes a frame. It ignores errors, because a broken terminal is no reason to stop the run.
@@ -118,7 +126,7 @@ func (t *terminal) clear() {
 	stays := t.stays
 	t.stays = nil
 	t.mu.Unlock()
-	t.write(t.region.frame(stays, nil, width, height, false))
+	t.write(t.region.frame(wrapRows(stays, width), nil, width, height, false))
 }
 
 func (t *terminal) Pause() {

@@ -19,7 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
-// View displays the events of a run.
+// View displays the events of a run. A run with steps must end with event.RunDone, which holds the error that the
+// caller prints.
 type View interface {
 	// Event displays one event. It is safe for concurrent use.
 	Event(v event.Event)
@@ -62,9 +63,12 @@ func New(w io.Writer, jsonLines bool) View {
 		})
 	}
 	start := time.Now()
+	var causes heldCauses
 	return newLines(func(v event.Event) { // Without a terminal, print plain lines that are suitable for a log.
-		if line := Line(v); line != "" {
-			_, _ = fmt.Fprintf(w, "%6.1fs  %s\n", time.Since(start).Seconds(), line)
+		for _, printed := range causes.filter(v) {
+			if line := Line(printed); line != "" {
+				_, _ = fmt.Fprintf(w, "%6.1fs  %s\n", time.Since(start).Seconds(), line)
+			}
 		}
 	})
 }
@@ -98,11 +102,11 @@ func Line(v event.Event) string {
 	case event.StepDone:
 		return fmt.Sprintf("%s: done in %s", where, Seconds(v.Elapsed))
 	case event.StepFailed:
-		return fmt.Sprintf("%s: FAILED: %s", where, v.Error)
+		return strings.TrimSuffix(where+": FAILED: "+v.Error, ": ")
 	case event.StepRetried:
 		return fmt.Sprintf("%s: retrying: %s", where, v.Message)
 	case event.StepSkipped:
-		return fmt.Sprintf("%s: skipped: %s", where, v.Message)
+		return strings.TrimSuffix(where+": skipped: "+v.Message, ": ")
 	case event.RunInterrupted:
 		return "interrupted: " + v.Message
 	}

@@ -19,6 +19,8 @@ func TestPlainAndJSON(t *testing.T) {
 		{Kind: event.ResourceProgress, Host: "m1", Step: "runtime", Resource: "program runc", Message: "10 %"},
 		{Kind: event.StepFailed, Host: "m1", Step: "runtime", Error: "no room"},
 		{Kind: event.StepSkipped, Host: "m1", Step: "images", Message: "m1 runtime: no room"},
+		{Kind: event.StepFailed, Host: "m2", Step: "runtime", Error: "m2: timeout"},
+		{Kind: event.RunDone, Error: "m1 runtime: no room"},
 	}
 	var plain, lines bytes.Buffer
 	p, j := New(&plain, false), New(&lines, true)
@@ -33,7 +35,8 @@ func TestPlainAndJSON(t *testing.T) {
 		_, text, _ := strings.Cut(strings.TrimSpace(line), "  ")
 		said = append(said, text)
 	}
-	want := "m1: runtime|m1: runtime: FAILED: no room|m1: images: skipped: m1 runtime: no room"
+	// The caller prints the final error, so only the cause that it lacks appears.
+	want := "m1: runtime|m1: runtime: FAILED|m1: images: skipped|m2: runtime: FAILED|m2: runtime failed earlier: timeout"
 	if got := strings.Join(said, "|"); got != want {
 		t.Errorf("plain lines are %q, not %q", got, want)
 	}
@@ -88,4 +91,15 @@ func TestLongWaits(t *testing.T) {
 			t.Errorf("JSON output:\n%s", lines.String())
 		}
 	})
+}
+
+func TestCausesAreNotHeldThroughALongOrInterruptedRun(t *testing.T) {
+	start := time.Now()
+	for _, next := range []event.Event{{Kind: event.RunInterrupted}, {Time: start.Add(2 * holdTime)}} {
+		var h heldCauses
+		h.filter(event.Event{Time: start, Kind: event.StepFailed, Host: "m1", Step: "a", Error: "no room"})
+		if got := Line(h.filter(next)[0]); got != "m1: a failed earlier: no room" || len(h.filter(next)) != 1 {
+			t.Errorf("after %+v: got %q, want the cause once", next, got)
+		}
+	}
 }

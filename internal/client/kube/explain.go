@@ -188,7 +188,7 @@ func (quotes Quotes) AppendTo(why string) string {
 	for _, q := range quotes {
 		// Without this prefix of controllers, the message is the one that a dry run returns.
 		message := OneLine(strings.TrimPrefix(q.message, "Error creating: "))
-		if added == maxQuotes || strings.Contains(why, message) || strings.Contains(why, q.message) {
+		if added == maxQuotes || repeats(why, message) || repeats(why, q.message) {
 			continue
 		}
 		if why != "" {
@@ -201,6 +201,18 @@ func (quotes Quotes) AppendTo(why string) string {
 		added++
 	}
 	return why
+}
+
+// repeats reports whether why contains a message, or the error that makes up most of it. A Pod's status and its events
+// wrap the same error in different words.
+func repeats(why, message string) bool {
+	enough := min(len(message)/2, maxQuote/4)
+	for wrapped := true; wrapped && len(message) >= enough; _, message, wrapped = strings.Cut(message, ": ") {
+		if strings.Contains(why, message) {
+			return true
+		}
+	}
+	return false
 }
 
 // OneLine makes text from the cluster safe to show: one line of at most 500 printable characters. It shortens long text

@@ -20,6 +20,18 @@ func Printable(out io.Writer, show func(io.Writer) error) error {
 	return err
 }
 
+// Fitted returns a callback that renders a result with its messages wrapped for a terminal; see ui.Fit.
+func Fitted[T any](terminal io.Writer, render func(io.Writer, T) error, result T) func(io.Writer) error {
+	return func(out io.Writer) error {
+		var text bytes.Buffer
+		err := render(&text, result)
+		if err == nil {
+			_, err = io.WriteString(out, ui.Fit(terminal, text.String()))
+		}
+		return err
+	}
+}
+
 // JSON prints a value as indented JSON.
 func JSON(w io.Writer, value any) error {
 	e := json.NewEncoder(w)

@@ -1,0 +1,74 @@
+package ui
+
+import (
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"golang.org/x/term"
+)
+
+// Fit wraps messages to the width of w if that is a terminal. Logs and pipes keep whole lines, which can be searched.
+func Fit(w io.Writer, text string) string {
+	if f, ok := w.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return wrapMessages(text, width)
+		}
+	}
+	return text
+}
+
+// wrapMessages breaks long lines at spaces, and indents their continuations. It never breaks a row of a table or a
+// command: the terminal wraps those, so they are still copied as one line.
+func wrapMessages(text string, width int) string {
+	var lines []string
+	for line := range strings.SplitSeq(text, "\n") {
+		content := strings.TrimLeft(line, " ")
+		if columns(line) <= width || strings.Contains(content, "  ") || strings.Contains(content, "\t") {
+			lines = append(lines, line)
+			continue
+		}
+		indent, parts := line[:len(line)-len(content)], unbreakableParts(content)
+		line = indent + parts[0]
+		for _, part := range parts[1:] {
+			if columns(line)+1+columns(part) <= width {
+				line += " " + part
+			} else {
+				lines, line = append(lines, line), indent+"  "+part
+			}
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+var (
+	openingQuote = regexp.MustCompile(`(^|[(\[{=:,])\\?"[^"]`)
+	// shellWord matches the words that reveal a command without quotes.
+	shellWord = regexp.MustCompile(`^(--?[a-zA-Z].*|&&|\||[a-z]+ctl|kubewright|sudo)$`)
+	clauseEnd = regexp.MustCompile(`[.:]$`)
+)
+
+// unbreakableParts splits a line at the spaces outside double quotes. The extent of a command without quotes is
+// unknown, so its whole clause is one part, up to the end of the sentence.
+func unbreakableParts(line string) (parts []string) {
+	depth, clause, inCommand := 0, 0, false
+	for word := range strings.SplitSeq(line, " ") {
+		switch {
+		case depth > 0, inCommand:
+			parts[len(parts)-1] += " " + word
+		case shellWord.MatchString(word):
+			command := strings.Join(append(parts[clause:], word), " ")
+			parts, inCommand = append(parts[:clause], command), true
+		default:
+			parts = append(parts, word)
+		}
+		depth = max(0, depth+2*len(openingQuote.FindAllString(word, -1))-strings.Count(word, `"`))
+		inCommand = inCommand && (depth > 0 || word == "." || !strings.HasSuffix(word, "."))
+		if depth == 0 && !inCommand && clauseEnd.MatchString(word) {
+			clause = len(parts)
+		}
+	}
+	return parts
+}
