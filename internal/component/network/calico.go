@@ -30,7 +30,8 @@ const felixHealthPort = 9099
 
 // calico returns the plugin for Calico networking, which assigns Pod addresses with its own IPAM.
 func calico(c *cluster.Cluster) plugin {
-	p := plugin{ownAddresses: true, hint: "check that calico-node is running on both nodes and that "}
+	p := plugin{ownAddresses: true, hint: "check that calico-node is running on both nodes and that ",
+		nodePods: "-n kube-system -l k8s-app=calico-node"}
 	switch kind, _ := c.Network.Calico.Tunnel(); kind {
 	case v1alpha1.VXLAN:
 		p.overhead4, p.overhead6 = overhead, overhead+20

@@ -46,7 +46,8 @@ func calicoGuard(in component.Context) []plan.Finding {
 		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
 			return []plan.Finding{{Careful: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
 				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s. "+
-				"Afterwards, reboot the nodes one at a time to clear old routes", had.Tunnel, kind, Hint(in.Cluster))}}
+				"Afterwards, reboot the nodes one at a time to clear old routes", had.Tunnel, kind,
+				pluginOf(in.Cluster).hint)}}
 		}
 	case n.Policy && had == nil:
 		return []plan.Finding{{Careful: true,

@@ -24,7 +24,7 @@ func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, syncPodCIDR: flannelSubnet,
 		rollouts: flannelRollouts, nodeSteps: flannelNodeSteps, problems: flannelFindings,
-		hint: "check that flannel is running on both nodes",
+		hint: "check that flannel is running on both nodes", nodePods: "-n kube-flannel -l app=flannel",
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}

@@ -70,6 +70,8 @@ type plugin struct {
 	hint string
 	// ports are the plugin's ports on each node.
 	ports []component.Port
+	// nodePods holds the kubectl flags that select the plugin's Pods on nodes, if it has any.
+	nodePods string
 	// problems returns the plugin's findings. It may be nil.
 	problems func(in component.Context) []plan.Finding
 }
@@ -88,8 +90,16 @@ func pluginOf(c *cluster.Cluster) plugin {
 	return plugin{hint: "check the logs of your network plugin on both nodes"}
 }
 
-// Hint returns troubleshooting advice for when Pods on different nodes cannot reach each other.
-func Hint(c *cluster.Cluster) string { return pluginOf(c).hint }
+// Hint returns troubleshooting advice for when Pods on two nodes cannot reach each other.
+func Hint(c *cluster.Cluster, node, peer string) string {
+	p := pluginOf(c)
+	if p.nodePods == "" {
+		return p.hint
+	}
+	restart := `"kubectl delete pod ` + p.nodePods + " --field-selector spec.nodeName="
+	return p.hint + ". If so, restart the network Pods of both nodes, which publish their addresses again: " +
+		restart + node + `" and ` + restart + peer + `"`
+}
 
 // OffloadHint returns advice for when packets to a Pod address are lost between hosts, one of which is a VMware virtual
 // machine. Some drivers for its vmxnet3 adapter send VXLAN packets with wrong checksums. It returns "" for other hosts,

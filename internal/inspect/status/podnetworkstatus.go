@@ -299,11 +299,12 @@ func (v *statusData) otherFamilyResolves(n NodeReachStatus) bool {
 
 // hint returns the network plugin's advice for a Pod that a node cannot reach.
 func (v *statusData) hint(node string, m MissedTarget) string {
+	hint := network.Hint(v.cluster, node, m.Node)
 	offload := network.OffloadHint(v.cluster, m.Address.Addr(), v.hosts[node], v.hosts[m.Node])
 	if m.Obstacle != measure.NoAnswer || offload == "" {
-		return network.Hint(v.cluster)
+		return hint
 	}
-	return network.Hint(v.cluster) + ". " + offload
+	return hint + ". " + offload
 }
 
 // mayLackEndpoints reports whether kube-proxy may know no endpoint of the API's Service. The last API server removes
