@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"time"
 
@@ -18,7 +17,7 @@ import (
 
 func newStatus(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
-	var watch bool
+	var watch, probe bool
 	var interval time.Duration
 	c := &cobra.Command{
 		Use:   "status [FILE]",
@@ -32,6 +31,10 @@ It also checks that the controller manager and the scheduler have leaders, that 
 server-side dry run), and that Pods are scheduled, start and have unique addresses. It reports webhooks and
 APIServices that are not available, and namespaces that are stuck in Terminating. Manifests and charts that are not
 ready, and LoadBalancer Services without an address, are warnings.
+
+On nodes, it checks that API servers reach the kubelet, that the paths that Pods need exist and are writable, and
+that name servers respond. With --probe, it also starts a small Pod on every reachable node, checks its network, DNS
+and log, and deletes it.
 
 It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
 when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
@@ -56,16 +59,20 @@ With --output json, it prints one object (with --watch, one per line) with these
   checks (name, state, why)
   ingress (addresses, hostPorts)
   applications (kind, name, phase, why)
+  probe (nodes, passed, failed; only with --probe)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
-			"  kubewright status --watch\n" +
+			"  kubewright status --probe\n  kubewright status --watch\n" +
 			"  kubewright status --watch --interval 30s --output json |\n" +
 			"    jq --unbuffered -r '.time + \" \" + .findings[].message'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkInterval(c, watch, interval); err != nil {
 				return err
+			}
+			if watch && probe {
+				return cmdline.Usagef("--probe cannot be used with --watch, because every update would start Pods")
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {
@@ -82,16 +89,21 @@ more.`,
 			if watch {
 				return watchStatus(c, f.output, w, interval)
 			}
-			s, err := status.Collect(c.Context(), w.Session)
+			collect := status.Collect
+			if probe {
+				collect = status.Probe
+			}
+			s, err := collect(c.Context(), w.Session)
 			if err != nil {
 				return err
 			}
 			w.Close()
-			return f.printResult(c, s, s.Healthy, func(out io.Writer) error { return report.Status(out, s) })
+			return f.printResult(c, s, s.Healthy, report.Fitted(c.OutOrStdout(), report.Status, s))
 		},
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
+	c.Flags().BoolVar(&probe, "probe", false, "test every node with a short-lived Pod")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
 	c.Flags().DurationVar(&interval, "interval", defaultInterval,
 		"pause between updates with --watch; at least 1s")

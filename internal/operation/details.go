@@ -76,7 +76,8 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	d.toInstall = o.checkPrerequisites(ctx)
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
-		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx))
+		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx),
+			o.checkEnvironment(ctx))
 	}
 	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
 	return d, nil

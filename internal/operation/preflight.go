@@ -22,6 +22,8 @@ const (
 	endpointProbeTime = 10 * time.Second
 	// previewTime is the time limit for a host's pre-upgrade reports. Audit logs are typically 100 MB.
 	previewTime = 20 * time.Second
+	// dnsTime is the time limit for name servers, and so the delay that dead ones add to a plan.
+	dnsTime = time.Second
 )
 
 // upgradeProblems returns the problems that an upgrade will run into. If no upgrade is pending, it queries no host.
@@ -77,6 +79,17 @@ func (o observer) checkPrerequisites(ctx context.Context) []plan.Finding {
 	defer cancel()
 	nodes, _ := o.session.Nodes(limited) // ignore the error: the plan's steps report an unreachable API
 	return preflight.ToInstall(o.Cluster, o.Hosts, left.Missing(nodes))
+}
+
+// checkEnvironment warns about the paths and name servers that Pods need.
+func (o observer) checkEnvironment(ctx context.Context) []plan.Finding {
+	reports := preflight.EnvironmentReports(o.Cluster, o.Hosts, dnsTime)
+	found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host's steps report the error
+	findings := preflight.EnvironmentFindings(o.Cluster, found)
+	for i := range findings {
+		findings[i].Severity = "" // in a plan, only a finding that blocks is an error
+	}
+	return findings
 }
 
 // checkNetworkPolicies warns about NetworkPolicies that are not enforced.

@@ -6,7 +6,6 @@ package kube
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -184,9 +183,7 @@ func (c *Client) Log(ctx context.Context, namespace, pod, container string, prev
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
-		failure := metav1.Status{Message: answer.Status}
-		_ = json.NewDecoder(io.LimitReader(answer.Body, maxLog)).Decode(&failure) // a proxy may send plain text
-		return nil, fmt.Errorf("reading the log of %s/%s: %s", namespace, pod, OneLine(failure.Message))
+		return nil, fmt.Errorf("reading the log of %s/%s: %s", namespace, pod, failureOf(answer))
 	}
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxLog))
 	return strings.Split(strings.TrimSpace(string(text)), "\n"), err

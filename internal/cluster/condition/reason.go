@@ -47,6 +47,7 @@ const (
 	NotProcessed      Reason = "NotProcessed"      // the scheduler or a controller leaves an object unprocessed
 	NoSchedulableNode Reason = "NoSchedulableNode" // cordons and taints leave no node for new Pods
 	PodStartFailed    Reason = "PodStartFailed"    // a node cannot create a Pod's sandbox or containers
+	PodStuckCreating  Reason = "PodStuckCreating"  // a scheduled Pod has waited too long for its containers
 	NodeLacksImage    Reason = "NodeLacksImage"    // one node cannot pull or unpack an image
 	NamespaceStuck    Reason = "NamespaceStuck"    // a namespace is stuck in Terminating
 )
@@ -89,6 +90,8 @@ const (
 	PodsUnreachable      Reason = "PodsUnreachable"      // the Pods on the peer node do not respond
 	ClusterIPUnreachable Reason = "ClusterIPUnreachable" // Pods do not reach the Service of the API or of DNS
 	DNSCacheDown         Reason = "DNSCacheDown"         // a node's DNS cache does not respond to Pods
+	KubeletUnreachable   Reason = "KubeletUnreachable"   // the API servers on the peers cannot reach a kubelet
+	UpstreamDNSDown      Reason = "UpstreamDNSDown"      // a server in addons.coreDNS.upstream does not respond
 	ClusterDNSDown       Reason = "ClusterDNSDown"       // the cluster DNS does not respond to Pods
 	NoPodRoute           Reason = "NoPodRoute"           // there is no route to the Pods on another node
 	FlannelRoutesMissing Reason = "FlannelRoutesMissing" // flannel's direct routes were removed
@@ -142,6 +145,7 @@ const (
 	Undersized       Reason = "Undersized"       // a host has less CPU, memory or disk than recommended
 	DiskNotMounted   Reason = "DiskNotMounted"   // the disk of etcd, the runtime or the kubelet is not mounted
 	StoreNotMounted  Reason = "StoreNotMounted"  // the disk of the backups or the registry is not mounted
+	PathMissing      Reason = "PathMissing"      // a path that Pods need is missing or a dangling link
 	SlowDisk         Reason = "SlowDisk"         // a disk is too slow for etcd
 	OutOfMemory      Reason = "OutOfMemory"      // the kernel has killed processes for lack of memory
 	KernelStalled    Reason = "KernelStalled"    // the kernel reports hung tasks or stalled CPUs

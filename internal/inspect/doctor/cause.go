@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
@@ -69,12 +70,13 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	cause := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Explains: explained}
 	observation := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
 	for i, e := range evidence {
+		withRemedy := r.remedy == "" || slices.Contains(r.specific, e.Reason)
 		switch {
 		case linked[i]:
-			cause.addEvidence(e, r.remedy == "")
+			cause.addEvidence(e, withRemedy)
 			reported[e] = true
 		case e.Severity == "": // a warning of the status stays a warning
-			observation.addEvidence(e, r.remedy == "")
+			observation.addEvidence(e, withRemedy)
 		}
 	}
 	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return reported[f] })
@@ -132,5 +134,5 @@ func (c *Cause) addEvidence(e plan.Finding, withRemedy bool) {
 	if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
 		c.Hosts = append(c.Hosts, e.Host)
 	}
-	c.Evidence = append(c.Evidence, Evidence{e.Host, e.Reason, e.Message})
+	c.Evidence = lists.AppendNew(c.Evidence, Evidence{e.Host, e.Reason, e.Message})
 }

@@ -71,6 +71,8 @@ func problemChecks(problems []plan.Finding) []Check {
 		switch p.Reason {
 		case condition.ClockSkew, condition.NoTimeSync:
 			c.Name = checkClock
+		case condition.LookupFailed: // the check of name servers reports this for each host
+			continue
 		case condition.PortInUse:
 			c.Name = checkPorts
 		case condition.NetworkOverlap:

@@ -209,8 +209,8 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
 		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
-			list = append(list, fail(condition.DiskError, value, 0, "the file system of "+r.Dir+" is read-only",
-				"Check \"dmesg\" for disk errors, then remount the file system")...)
+			fault, remount := preflight.Unwritable(r)
+			list = append(list, fail(fault.Reason, value, 0, fault.Message, remount)...)
 		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
 			list = append(list, fail(condition.DiskFull, value, 0,
 				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles,
@@ -225,7 +225,8 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
 				"Free disk space, or give the host a larger disk")...)
 		case r.Free < minFreeBytes && !r.ReadOnly:
-			list = append(list, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail", remedy)...)
+			list = append(list, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail",
+				preflight.FreeSpace(r.Dir))...)
 		case fullest.Value == "" || -free > fullest.Worse:
 			fullest.Value, fullest.Worse = value, -free
 		}

@@ -26,6 +26,8 @@ type rule struct {
 	explains link
 	// remedy is empty if the evidence has its own.
 	remedy string
+	// specific lists the reasons of the evidence whose own remedy replaces that of the rule.
+	specific reasons
 }
 
 // rules returns all diagnosis rules, root causes first. A finding belongs to the first rule that accounts for it.
@@ -56,6 +58,9 @@ func (v *surveyResult) hostRules() []rule {
 			name:   "there is no cluster",
 			errors: reasons{condition.NoCluster},
 		}, {
+			name:   "a rollout has stopped",
+			errors: reasons{condition.Regression},
+		}, {
 			name:     "a disk is not mounted",
 			findings: reasons{condition.DiskNotMounted, condition.StoreNotMounted},
 			explains: both(evidenceIs(condition.DiskNotMounted), either(needsRuntime, program(facts.MainEtcd))),
@@ -70,10 +75,16 @@ func (v *surveyResult) hostRules() []rule {
 		}, {
 			name: "a disk is full, or takes nothing", title: "a disk is full or read-only",
 			measured: reasons{condition.DiskFull, condition.DiskError},
-			errors:   reasons{condition.DiskFull},
+			errors:   reasons{condition.DiskFull, condition.DiskError},
+			// A program that quotes such an error may have written to a read-only volume.
+			only:     func(f plan.Finding) bool { return f.Cause != condition.DiskError },
 			explains: onHost(condition.DiskFull, condition.DiskError, condition.DiskPressure),
-			remedy: "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files. " +
-				"Everything else then recovers automatically",
+			specific: reasons{condition.DiskFull, condition.DiskError},
+			remedy:   `Look for a full file system with "df -h" and "df -i", and for disk errors with "dmesg"`,
+		}, {
+			name:     "a path that Pods need is missing",
+			errors:   reasons{condition.PathMissing},
+			explains: changedInput,
 		}, {
 			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or kernel stalls",
 			measured: reasons{condition.OutOfMemory, condition.KernelStalled},
@@ -304,6 +315,12 @@ func networkRules(onPath link) []rule {
 			findings: reasons{condition.ClusterDNSDown},
 			remedy: "Check that CoreDNS is running, and read its log (\"kubectl -n kube-system logs -l " +
 				"k8s-app=kube-dns\"). Pods can reach the rest of the network",
+		}, {
+			name:   "the upstream name servers do not respond",
+			errors: reasons{condition.UpstreamDNSDown},
+		}, {
+			name:   "API servers cannot reach a kubelet",
+			errors: reasons{condition.KubeletUnreachable},
 		},
 	}
 }

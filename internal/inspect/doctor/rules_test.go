@@ -42,6 +42,14 @@ func TestCausesThatStatusNames(t *testing.T) {
 			failure(condition.PodStartFailed, "w1", "",
 				"the node cannot start Pods: no IP addresses available in range set"),
 		}, []string{"leases of Pod addresses are leaked or lost [w1] explains 1", "0 unknown"}},
+		"a read-only directory": {[]plan.Finding{
+			failure(condition.DiskError, "w1", "/var/lib/kubelet", "it is read-only"),
+			failure(condition.PodStartFailed, "w1", "", "mkdir: read-only file system"),
+		}, []string{"a disk is full, or takes nothing [w1] explains 1", "0 unknown"}},
+		"a dangling link": {[]plan.Finding{
+			failure(condition.PathMissing, "w1", "/etc/resolv.conf", "it dangles"),
+			failure(condition.PodStartFailed, "w1", "", "open /etc/resolv.conf: no such file or directory"),
+		}, []string{"a path that Pods need is missing [w1] explains 1", "0 unknown"}},
 		"lost leases": {[]plan.Finding{
 			failure(condition.DuplicatePodAddress, "w1", "", "2 Pods have the same IP address"),
 			warning(condition.LeasesLost, "w1", "", "running Pods have lost their address leases"),

@@ -213,3 +213,21 @@ func TestRegressionEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestSurveyBlamesOnlyConclusiveFailures(t *testing.T) {
+	for start, want := range map[condition.Reason]string{
+		"":                 "1 of 4 nodes passed, 3 could not be tested",
+		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 wrong",
+		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 warning",
+	} {
+		f := newFleet(faults{start: start})
+		s := f.command(t, false).tester.Survey(t.Context(), []string{"w1"})
+		got := s.Text()
+		for _, finding := range s.Findings {
+			got += "; " + finding.Host + " " + string(finding.Severity)
+		}
+		if got != want || len(f.pods) > 0 {
+			t.Errorf("%q: got %q and the Pods %v, want %q and none", start, got, f.pods, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -13,8 +14,10 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -51,14 +54,26 @@ type statusData struct {
 	// noAPI is the reason why the API could not be queried.
 	noAPI  string
 	probes podProbes
+	// environment holds the reports on paths and name servers by host, and kubelets those on kubelets by control plane.
+	environment, kubelets map[string]resource.Found
+	// survey is nil unless the nodes were tested with Pods.
+	survey *proof.Survey
 }
 
-// queryTime is the time limit for a host to report its status.
-const queryTime = 40 * time.Second
+// queryTime is the time limit for a host to report its status, and dnsTime for a name server to respond.
+const queryTime, dnsTime = 40 * time.Second, 3 * time.Second
 
 // Collect collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
 // reports everything else.
 func Collect(ctx context.Context, s *engine.Session) (Status, error) {
+	v, err := collect(ctx, s)
+	if err != nil {
+		return Status{}, err
+	}
+	return v.status(), ctx.Err()
+}
+
+func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]condition.Set{},
 		lost: map[string]string{}, all: all.Declared()}
 	v.hosts, v.missing = s.Facts()
@@ -78,7 +93,7 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 		}
 	})
 	if err != nil {
-		return Status{}, err
+		return nil, err
 	}
 	queryAPI(ctx, s, &v)
 	var checking sync.WaitGroup
@@ -86,12 +101,13 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 	checking.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
 	checking.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
 	checking.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
+	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)
+	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
+	checking.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
+	checking.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
 	err = probePodNetwork(ctx, s, &v, nil)
 	checking.Wait()
-	if err != nil {
-		return Status{}, err
-	}
-	return v.status(), ctx.Err()
+	return &v, err
 }
 
 // queryHost collects the health reports and probe results of the components on a host.

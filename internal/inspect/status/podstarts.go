@@ -68,6 +68,11 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		message = "the sandbox of " + pods + " cannot be created: " + f.Message
 		remedy = fmt.Sprintf("Check the Pod's own settings with \"kubectl -n %s describe pod %s\"; %s", f.Namespace,
 			f.Name, runtimeLog)
+	case f.Stage == kubehealth.Creating:
+		reason = condition.PodStuckCreating
+		message = fmt.Sprintf("the creation of %s has taken over %s: %s", pods, kubehealth.CreationTime, f.Message)
+		remedy = fmt.Sprintf(`"kubectl -n %s describe pod %s" shows what it waits for; "kubewright status --probe" `+
+			"tests whether the node can start other Pods", f.Namespace, f.Name)
 	case f.Stage == kubehealth.Image:
 		reason, message = condition.NodeLacksImage, "the image of "+pods+" is not available on this node: "+f.Message
 		remedy = "Check this node's access to the registry, or load the image on it; " + runtimeLog

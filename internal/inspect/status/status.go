@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -89,13 +90,15 @@ type Status struct {
 	Ingress *IngressStatus `json:"ingress,omitempty"`
 	// Applications lists the manifests and then the charts of the cluster file.
 	Applications []ApplicationStatus `json:"applications,omitempty"`
+	// Probe counts the nodes that passed the test with a Pod. It is nil unless that test was requested.
+	Probe *proof.Survey `json:"probe,omitempty"`
 }
 
 // status computes the Status from the collected data. It has no side effects.
 func (v *statusData) status() Status {
 	s := Status{
 		Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Certificates: []CertificateStatus{},
-		Requests: []kubeapi.RequestFound{},
+		Requests: []kubeapi.RequestFound{}, Probe: v.survey,
 	}
 	s.ControlPlanes = v.controlPlanes()
 	s.Nodes = v.nodes()

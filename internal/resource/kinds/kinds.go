@@ -74,7 +74,7 @@ var reportKinds = kindsOf[resource.Report](
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
-	podnetwork.FlannelRoutesReport{},
+	podnetwork.FlannelRoutesReport{}, kubenode.PathsReport{}, kubehealth.KubeletsReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},

@@ -15,7 +15,7 @@ import (
 )
 
 // PodsReport finds Pods that the cluster fails to schedule or start, and Pods that share an address. Its result is a
-// Pods. It omits Pods that wait for a reason of their own, such as a mistyped image or a missing volume.
+// Pods. It omits Pods that crash, fit on no node, or have a mistyped image.
 type PodsReport struct {
 	API kubeapi.API `json:"api"`
 }
@@ -57,7 +57,7 @@ const (
 // ID is the same on every host.
 func (PodsReport) ID() resource.ID { return resource.ID{Kind: "stuck-pods", Name: "cluster"} }
 
-// Look reads all Pods that have not finished. It reads events only if a Pod has no sandbox.
+// Look reads all Pods that have not finished. It reads events only if a Pod has no sandbox or is overdue.
 func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime+eventsTime, func(ctx context.Context, c *kube.Client) (Pods, error) {
 		s := newPodSurvey(env.Kernel.Now())
@@ -85,6 +85,7 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 			}
 		}
 		result.StartFailures = s.starts.failures(s.starting)
+		explainCreations(ctx, c, s.starts.now, result.StartFailures)
 		return result, nil
 	})
 }

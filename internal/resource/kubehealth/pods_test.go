@@ -90,6 +90,14 @@ func TestStuckPods(t *testing.T) {
 		"missing ResourceClaim": {func(a *kubetest.API) {
 			putPod(a, "p", "resourceClaims: [{name: gpu}]", "phase: Pending")
 		}, Pods{}},
+		"unknown delay": {func(a *kubetest.API) { waiting(a, "ContainerCreating", `""`) },
+			failure(Creating, false, "ContainerCreating")},
+		"missing Secret": {func(a *kubetest.API) { waiting(a, "CreateContainerConfigError", "not found") },
+			failure(Creating, false, "CreateContainerConfigError: not found")},
+		"long init container": {func(a *kubetest.API) {
+			putPod(a, "p", node, started("Pending", "initContainerStatuses: [{state: {running: {}}}], "+
+				"containerStatuses: [{state: {waiting: {reason: PodInitializing}}}]"))
+		}, Pods{}},
 		"mistyped image": {func(a *kubetest.API) { waiting(a, "ErrImagePull", "not found") }, Pods{}},
 		"image that runs elsewhere": {func(a *kubetest.API) {
 			waiting(a, "ErrImagePull", "timeout")

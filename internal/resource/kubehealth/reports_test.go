@@ -228,3 +228,15 @@ func TestWorkloads(t *testing.T) {
 func webhookFailure() condition.Condition {
 	return condition.New(condition.WebhookFailed, "", failedCall).WithPeers("dead.example.com")
 }
+
+func TestKubeletsThatTheAPIServerCannotReach(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		if r.URL.Path == "/api/v1/nodes/w2/proxy/healthz" {
+			return &kubetest.Failure{Code: http.StatusServiceUnavailable, Message: "refused"}
+		}
+		return &kubetest.Failure{Code: http.StatusOK}
+	})
+	equal(t, look[map[string]string](t, a, env, KubeletsReport{API: api, Nodes: []string{"w1", "w2"}}),
+		map[string]string{"w2": "refused"})
+}

@@ -23,6 +23,8 @@ const (
 	Sandbox   Stage = "sandbox"
 	Image     Stage = "image"
 	Container Stage = "container"
+	// Creating means that the Pod is overdue, and that no other stage describes the cause.
+	Creating Stage = "creating"
 )
 
 // StartFailure describes the Pods on one node that are stuck at the same stage.
@@ -106,7 +108,7 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 	var list []StartFailure
 	index := map[StartFailure]int{}
 	for _, p := range pods {
-		v := a.judge(p)
+		v := cmp.Or(a.judge(p), a.judgeCreation(p))
 		if v.stage == "" {
 			continue
 		}

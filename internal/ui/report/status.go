@@ -49,6 +49,9 @@ func statusSummary(s status.Status) []string {
 		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
 			versionsText(s.Versions)))
+	if s.Probe != nil {
+		list = append(list, fmt.Sprintf("Test Pods: %s.", s.Probe.Text()))
+	}
 	if s.Ingress != nil {
 		list = append(list, fmt.Sprintf("Ingress: %s.", s.Ingress.Text()))
 	}

@@ -1,0 +1,41 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// PingKubelet returns the reason why the API server cannot use a node's kubelet before the context's deadline, or "".
+// An error means that the API server itself was not reached.
+func (c *Client) PingKubelet(ctx context.Context, node string) (why string, err error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		"https://"+c.Server+"/api/v1/nodes/"+url.PathEscape(node)+"/proxy/healthz", nil)
+	if err != nil {
+		return "", err
+	}
+	answer, err := c.http.Do(r)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "the request timed out", nil
+	} else if err != nil {
+		return "", err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	switch answer.StatusCode {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusUnauthorized, http.StatusForbidden:
+		return failureOf(answer), nil
+	}
+	return "", nil
+}
+
+// failureOf returns the message of a failed request that the API server forwarded to a kubelet.
+func failureOf(answer *http.Response) string {
+	failure := metav1.Status{Message: answer.Status}
+	_ = json.NewDecoder(io.LimitReader(answer.Body, maxLog)).Decode(&failure) // a proxy may send plain text
+	return OneLine(failure.Message)
+}

@@ -1,0 +1,160 @@
+package preflight
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+const (
+	// A file system with fewer free bytes or inodes counts as full.
+	minFreeBytes, minFreeInodes = 1 << 20, 64
+	// nodesPerNameServer is the number of nodes that query each name server.
+	nodesPerNameServer = 3
+	// localName is a name that servers answer without the Internet (RFC 6303).
+	localName = "1.0.0.127.in-addr.arpa."
+)
+
+// EnvironmentReports returns, by host, the reports on what Pods need but apply cannot repair: paths and name servers. A
+// name server has dnsTime to respond.
+func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime time.Duration,
+) map[string][]resource.Report {
+	reports, users, etcd := map[string][]resource.Report{}, map[string][]string{}, c.EtcdClusters()
+	for _, h := range c.Hosts {
+		f, reachable := hosts[h.Name]
+		if f.Identity.Cluster != "" && c.HasKubelet(h) {
+			paths := kubenode.PathsReport{Dirs: []string{f.Kubernetes.RuntimeRoot}}
+			for _, e := range etcd {
+				if e.HasHost(h.Name) {
+					paths.Dirs = append(paths.Dirs, e.DataDir)
+				}
+			}
+			reports[h.Name] = []resource.Report{paths}
+		}
+		if reachable && c.IsNode(h) {
+			for _, server := range lists.AppendNew(f.DNS.Reachable(), upstreams(c)...) {
+				users[server] = append(users[server], h.Name)
+			}
+		}
+	}
+	queries := map[string][]string{}
+	for server, nodes := range users {
+		n := min(len(nodes), nodesPerNameServer)
+		for i := range n { // from the first node to the last, which are often in different networks
+			node := nodes[i*(len(nodes)-1)/max(1, n-1)]
+			queries[node] = append(queries[node], server)
+		}
+	}
+	for node, servers := range queries {
+		reports[node] = append(reports[node],
+			kernel.NameServersReport{Servers: servers, Name: localName, Limit: dnsTime})
+	}
+	return reports
+}
+
+func upstreams(c *cluster.Cluster) []string {
+	if c.Addons.CoreDNS.Disabled {
+		return nil
+	}
+	return c.Addons.CoreDNS.Upstream
+}
+
+// EnvironmentFindings evaluates the results of EnvironmentReports. No finding blocks a plan, which may be a repair.
+func EnvironmentFindings(c *cluster.Cluster, found map[string]resource.Found) (findings []plan.Finding) {
+	for _, h := range c.Hosts {
+		findings = append(findings, pathFindings(h.Name, found[h.Name])...)
+	}
+	return append(findings, nameServerFindings(c, found)...)
+}
+
+func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
+	id := kubenode.PathsReport{}.ID()
+	if why := found.Failed[id.String()]; why != "" {
+		return []plan.Finding{plan.NewFinding(plan.SeverityWarning, host, condition.New(condition.NotChecked, "",
+			"could not check the paths that Pods need: "+why), "Check that path on the host")}
+	}
+	var paths kubenode.Paths
+	_ = found.Get(id, &paths) // an unreachable host has its own finding
+	for _, m := range paths.Missing {
+		state, remedy := "does not exist", "Restore the file, or correct the setting that names it"
+		if m.Target != "" {
+			state, remedy = "is a dangling symbolic link to "+m.Target, "Restore the link's target, or replace the link"
+		}
+		findings = append(findings, plan.NewFinding(plan.SeverityError, host,
+			condition.Newf(condition.PathMissing, m.Path, "%s %s, so new Pods cannot start", m.Path, state), remedy))
+	}
+	for _, r := range paths.Rooms {
+		if fault, remedy := Unwritable(r); fault.Failed() {
+			findings = append(findings, plan.NewFinding(plan.SeverityError, host, fault, remedy))
+		}
+	}
+	return findings
+}
+
+// Unwritable returns the reason, if any, why a file system accepts no writes, and its remedy.
+func Unwritable(r measure.Room) (fault condition.Condition, remedy string) {
+	reason, state := condition.DiskFull, "is full"
+	switch {
+	case r.ReadOnly:
+		reason, state = condition.DiskError, "is read-only"
+		remedy = `Check "dmesg" for disk errors, then remount the file system`
+	case r.Size > 0 && r.Free < minFreeBytes:
+		remedy = FreeSpace(r.Dir)
+	case r.Files > 0 && r.FreeFiles < minFreeInodes:
+		state = "has run out of inodes"
+		remedy = `Find the directory with the most files ("du --inodes") and clean it up`
+	default:
+		return fault, ""
+	}
+	return condition.Newf(reason, r.Dir, "the file system of %s %s", r.Dir, state), remedy
+}
+
+// FreeSpace returns the remedy for a directory whose file system is full.
+func FreeSpace(dir string) string {
+	return fmt.Sprintf(`Delete files from that file system ("df -h %s" shows it), or enlarge it`, dir)
+}
+
+// nameServerFindings reports the servers that responded to none of the nodes that queried them.
+func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (findings []plan.Finding) {
+	silent, responded := map[string]condition.Condition{}, map[string]bool{}
+	for _, h := range c.Hosts {
+		var results []measure.NameServer
+		_ = found[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
+		for _, r := range results {
+			fault := silent[r.Address].WithPeers(h.Name)
+			fault.Subject, fault.Message = r.Address, r.Why
+			silent[r.Address], responded[r.Address] = fault, responded[r.Address] || r.Why == ""
+		}
+	}
+	resolves := slices.ContainsFunc(upstreams(c), func(server string) bool { return responded[server] })
+	for _, server := range slices.Sorted(maps.Keys(silent)) {
+		if responded[server] {
+			continue
+		}
+		fault, severity, source, effect := silent[server], plan.SeverityWarning, "the hosts' resolver settings", ""
+		fault.Reason = condition.LookupFailed
+		if slices.Contains(upstreams(c), server) {
+			fault.Reason, source = condition.UpstreamDNSDown, "addons.coreDNS.upstream"
+			if !resolves {
+				severity, effect = plan.SeverityError, ", so Pods cannot resolve external names"
+			}
+		}
+		fault = fault.Prefixed(fmt.Sprintf("name server %s does not respond to %s%s: ", server,
+			strings.Join(fault.Peers(), ", "), effect))
+		findings = append(findings, plan.NewFinding(severity, "", fault,
+			"Repair the server, allow UDP port 53 to it, or remove it from "+source))
+	}
+	return findings
+}

@@ -1,0 +1,62 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// maxParallelTests limits the test Pods that a survey runs at the same time.
+const maxParallelTests = 16
+
+// Survey is the result of testing all nodes. Its JSON fields are stable.
+type Survey struct {
+	// Nodes counts the nodes in the cluster file. Those that neither passed nor failed could not be tested.
+	Nodes    int            `json:"nodes"`
+	Passed   int            `json:"passed"`
+	Failed   int            `json:"failed"`
+	Findings []plan.Finding `json:"-"`
+}
+
+// Survey tests the given nodes. A failure is an error, or a warning if it says nothing about the node.
+func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
+	verdicts := make([]Verdict, len(nodes))
+	var tests errgroup.Group
+	tests.SetLimit(maxParallelTests)
+	for i, node := range nodes {
+		tests.Go(func() error {
+			verdicts[i] = t.Test(ctx, node).Verdict()
+			return nil
+		})
+	}
+	_ = tests.Wait() // the verdicts hold the failures
+	s := Survey{Nodes: len(t.cluster.Nodes())}
+	for i, v := range verdicts {
+		switch node := nodes[i]; {
+		case !v.Failed():
+			s.Passed++
+		case v.Inconclusive:
+			s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, node,
+				v.Prefixed("the node could not be tested: "), "Remove that obstacle, then run the command again"))
+		default:
+			s.Failed++
+			s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, node,
+				v.Prefixed("the node failed its test: "), `Run "kubewright doctor" to look for the cause; `+
+					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
+		}
+	}
+	return s
+}
+
+// Text returns a summary, such as "3 of 5 nodes passed, 1 could not be tested".
+func (s Survey) Text() string {
+	text := fmt.Sprintf("%d of %s passed", s.Passed, words.Count(s.Nodes, "node"))
+	if untested := s.Nodes - s.Passed - s.Failed; untested > 0 {
+		text += fmt.Sprintf(", %d could not be tested", untested)
+	}
+	return text
+}

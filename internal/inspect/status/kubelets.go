@@ -1,0 +1,63 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+)
+
+// kubeletReports returns, by control plane, the report on a sample of the kubelets that seem healthy.
+func (v *statusData) kubeletReports() map[string][]resource.Report {
+	var nodes []string
+	for _, n := range v.apiNodes() {
+		if h := v.cluster.Host(n.Name); h != nil && n.Ready && !n.Uninitialized && v.unreachable(n.Name) == "" &&
+			v.probed(n.Name, kubelet.Component().Probes(v.cluster, *h)...).State == Healthy {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	nodes = sampleNodes(nodes, nil, int(v.now.Unix()))
+	reports := map[string][]resource.Report{}
+	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
+		if len(nodes) > 0 && v.unreachable(h.Name) == "" {
+			own := kubeapi.API{Servers: []string{v.cluster.APIServer(h)}}
+			reports[h.Name] = []resource.Report{kubehealth.KubeletsReport{API: own, Nodes: nodes}}
+		}
+	}
+	return reports
+}
+
+// addKubeletFindings reports the kubelets that API servers cannot reach. addCSRFindings covers those that wait for
+// their serving certificate.
+func (c *checker) addKubeletFindings() {
+	faults := map[string]condition.Condition{}
+	for _, h := range c.cluster.CoreHosts() {
+		var unreached map[string]string
+		found, queried := c.kubelets[h.Name]
+		if why := found.Get(kubehealth.KubeletsReport{}.ID(), &unreached); queried && why != "" {
+			c.unchecked.add(why, "the access to kubelets from "+h.Name)
+		}
+		for node, why := range unreached {
+			peers := append(faults[node].Peers(), h.Name)
+			faults[node] = condition.Newf(condition.KubeletUnreachable, "kubelet",
+				"the API server on %s cannot reach the kubelet on TCP port 10250, so logs and exec fail: %s",
+				strings.Join(peers, ", "), why).WithPeers(peers...)
+		}
+	}
+	for _, h := range c.cluster.Nodes() {
+		pending := func(r kubeapi.RequestFound) bool {
+			return r.Signer == servingSigner && r.User == "system:node:"+h.Name
+		}
+		if fault := faults[h.Name]; fault.Failed() && !slices.ContainsFunc(c.parts.Requests, pending) {
+			c.failWith(h.Name, fault, fmt.Sprintf("Allow that port from the control planes in all firewalls "+
+				`("nft list ruleset" on the host). For a TLS or authorization error, see "kubewright logs %s kubelet"`,
+				h.Name))
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package kubenode
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+// PathsReport examines the files and directories without which a host cannot start Pods. It writes nothing. Its result
+// is a Paths, which is empty until the kubelet is configured.
+type PathsReport struct {
+	// Dirs lists the directories that must be writable besides the kubelet's. They need not exist yet.
+	Dirs []string `json:"dirs,omitempty"`
+}
+
+// Paths is the result of PathsReport.
+type Paths struct {
+	Missing []MissingPath  `json:"missing,omitempty"`
+	Rooms   []measure.Room `json:"rooms,omitempty"`
+}
+
+// MissingPath is a file that does not exist or, if it has a Target, a dangling symbolic link.
+type MissingPath struct {
+	Path   string `json:"path"`
+	Target string `json:"target,omitempty"`
+}
+
+// ID is the same on every host.
+func (PathsReport) ID() resource.ID { return resource.ID{Kind: "node-paths", Name: "machine"} }
+
+// Look reads the kubelet's configuration on the host, because the cluster file may not be applied yet.
+func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
+	const kubeletDir = "/var/lib/kubelet"
+	config := struct {
+		ResolvConf string `json:"resolvConf"`
+		PodLogsDir string `json:"podLogsDir"`
+	}{"/etc/resolv.conf", "/var/log/pods"}
+	content, err := resource.ReadIfExists(env, kubeletDir+"/config.yaml")
+	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
+		return Paths{}, err
+	}
+	var result Paths
+	files := []string{config.ResolvConf, "/etc/hosts"}
+	dirs := append([]string{kubeletDir, kubeletDir + "/pods", config.PodLogsDir, "/run", "/var/lib/cni"}, r.Dirs...)
+	for _, path := range slices.Concat(files, dirs) {
+		if path == "" {
+			continue
+		}
+		info, err := env.Files.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) && slices.Contains(files, path) || info.Link != "" && dangles(env, path) {
+			result.Missing = append(result.Missing, MissingPath{path, info.Link})
+		}
+	}
+	result.Rooms, err = env.Measure.Rooms(dirs...)
+	return result, err
+}
+
+func dangles(env *resource.Env, link string) bool {
+	f, err := env.Files.Open(link)
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}

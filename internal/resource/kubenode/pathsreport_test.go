@@ -1,0 +1,33 @@
+package kubenode_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+func TestPathsReportFollowsTheKubeletConfiguration(t *testing.T) {
+	for config, want := range map[string][]kubenode.MissingPath{
+		"maxPods: 9":            {{Path: "/etc/resolv.conf", Target: "/run/gone"}},
+		"resolvConf: /etc/own":  {{Path: "/etc/own"}},
+		"resolvConf: /etc/link": nil,
+		`resolvConf: ""`:        nil,
+	} {
+		_, env, _ := kubeapitest.Start(t)
+		a := resource.Attributes{Mode: 0o644}
+		if err := errors.Join(env.Files.Write("/var/lib/kubelet/config.yaml", a, strings.NewReader(config)),
+			env.Files.Write("/etc/hosts", a, strings.NewReader("")), env.Files.Link("/etc/hosts", "/etc/link"),
+			env.Files.Link("/run/gone", "/etc/resolv.conf")); err != nil {
+			t.Fatal(err)
+		}
+		got, err := kubenode.PathsReport{}.Look(t.Context(), env)
+		if err != nil || !slices.Equal(got.(kubenode.Paths).Missing, want) {
+			t.Errorf("%s: got %+v, %v; want %+v", config, got, err, want)
+		}
+	}
+}
