@@ -323,6 +323,9 @@ tests:
     bundle: newest
   - name: TestSingleSignOn
     bundle: newest
+  - name: TestBadChanges
+    gate: true
+    bundle: newest
   - name: TestBadSettings
     bundle: newest
     realTimes: true
