@@ -57,6 +57,8 @@ type proof struct {
 	// inherited is true if an earlier run left the proof pending. Other hosts then wait with the same steps, so that
 	// repeating a command does not spread a bad change.
 	inherited bool
+	// regressed is true if that run found a regression. Otherwise unhealthy hosts need not wait with their repairs.
+	regressed bool
 	// remedies lists the host's steps in this plan, which may undo the change. The test waits for them.
 	remedies []*node
 	// yields is true if the other hosts go first after all, because the remedies depend on them.
@@ -78,7 +80,7 @@ func (e *execution) inheritProofs() {
 	for host, pending := range e.o.Prover.Pending() {
 		if e.o.Prover.Covers(host) {
 			e.proofs[host] = &proof{host: host, steps: slices.Clone(pending.Steps), canary: pending.Canary, due: true,
-				inherited: true}
+				inherited: true, regressed: pending.Failure.Failed()}
 		}
 	}
 	for _, n := range e.order {
@@ -202,7 +204,8 @@ func (e *execution) proofRefusal(n *node) string {
 	}
 	var unproven []*proof
 	for _, p := range e.proofs {
-		if p != own && (p.failed || p.inherited && !p.yields) && slices.Contains(p.steps, n.trial()) {
+		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
+		if p != own && holds && slices.Contains(p.steps, n.trial()) {
 			unproven = append(unproven, p)
 		}
 	}

@@ -123,6 +123,10 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) er
 	targets := targetsOf(c, node, peers.Pods)
 	reach := testpod.Reach{UID: uid, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Kubelet.ClusterDNS) > 0,
 		IPv6: c.ServiceAddress(1)[0].Is6()}
+	if len(peers.Pods) == 0 && !c.Addons.CoreDNS.Disabled { // after a drain, CoreDNS may be waiting for the uncordon
+		reach.Resolve = false
+		r[facts.CheckDNS] = condition.New(condition.DependencyMissing, "", "no CoreDNS Pod is ready")
+	}
 	for _, to := range targets {
 		reach.Targets = append(reach.Targets, measure.Target{At: to.at})
 	}
