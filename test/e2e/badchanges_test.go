@@ -45,7 +45,7 @@ func TestBadChanges(t *testing.T) {
 			console: ": >/etc/hosts.deny"})},
 		{"policy", func(t *testing.T) { o.changesDespitePolicy(t, good) }},
 		{"killed command", o.killDuringTest},
-	}, o.fieldReports(), []part{
+	}, o.fieldReports(), o.drainOutageParts(), []part{
 		{"Pods of the killed command expire", func(t *testing.T) {
 			o.eventually(t, "the test Pods to expire", "echo [$("+kubectl+testObjects+" 2>&1)]", "[]")
 		}},
