@@ -173,7 +173,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // configuration returns the step that writes the CNI configuration on a node.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep},
-		Disruption: plan.Disruption{Rollout: in.Rollout(h)},
+		// Pods of different plugins may not reach each other.
+		Disruption: plan.Disruption{Rollout: in.Rollout(h), Together: files.Link{Path: first}.ID()},
 		Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 	if p.needsNodeObject {
 		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)

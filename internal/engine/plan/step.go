@@ -65,6 +65,8 @@ type Disruption struct {
 	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
 	// unreachable.
 	About string
+	// Together names a resource that hosts must change together to keep working. The step does not roll if it changes.
+	Together resource.ID
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
 	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
