@@ -35,14 +35,14 @@ func (p *passingProver) Before(_ context.Context, host string, c run.Change) {
 	p.pending[host] = facts.PendingProof{Steps: append(slices.Clip(p.pending[host].Steps), c.Step), Canary: c.Canary}
 }
 
-func (p *passingProver) After(ctx context.Context, host string) error {
+func (p *passingProver) After(ctx context.Context, host string) (bool, error) {
 	select {
 	case <-time.After(2 * time.Second):
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.pending, host)
-	return nil
+	return true, nil
 }

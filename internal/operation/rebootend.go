@@ -78,5 +78,9 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 
 // Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
 func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
-	return lockAndRun(ctx, s, c, engine.Hooks{Confirm: ask})
+	if err := lockAndRun(ctx, s, c, engine.Hooks{Confirm: ask}); err != nil {
+		return err
+	}
+	newProver(s).ForgetUntested(ctx, "drain", commandStep, rebootStep)
+	return nil
 }

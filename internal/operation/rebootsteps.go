@@ -197,6 +197,7 @@ func (p rebootPlanner) finishingSteps(h v1alpha1.Host) []plan.Step {
 func (p rebootPlanner) uncordon(h v1alpha1.Host, request string) plan.Step {
 	s, api := p.nodeStep(h, "uncordon")
 	s.Resources = []resource.Resource{drain.BackInService{API: api, Node: h.Name, Request: request}}
+	s.Uncordons = transition.PodsCanMove(p.Cluster, h)
 	return s
 }
 

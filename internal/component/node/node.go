@@ -58,6 +58,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
 		}
+		s.Uncordons = true
 		if becomesNode(in, h) {
 			s.Provides = []plan.Goal{component.PlanesAreNodes}
 		}

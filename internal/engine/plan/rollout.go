@@ -24,6 +24,12 @@ func (s *StepChange) Rolls() bool {
 	return slices.ContainsFunc(s.Changes, ResourceChange.affectsHost)
 }
 
+// Installs reports whether the step only puts something on its own host, and so waits for no other host.
+func (s *StepChange) Installs() bool {
+	return s.About == "" && len(s.Probes()) == 0 &&
+		!slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return ofCluster(c.Resource) })
+}
+
 // affectsHost reports whether a change could break Pods or logins. An orphan in Kubewright's own directory cannot,
 // because only other resources refer to it.
 func (r ResourceChange) affectsHost() bool {

@@ -72,6 +72,8 @@ type Disruption struct {
 	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
 	// node is uncordoned.
 	Until StepID
+	// Uncordons marks a step that may end the drain of an earlier run. It waits until the host has passed its test.
+	Uncordons bool
 	// Stops and Restarts list the services on the step's own host that the step interrupts, each identified by its
 	// goal. The step waits for those in Restarts to become healthy again. Wire replaces both with Step.Inherited.
 	Stops, Restarts []Goal

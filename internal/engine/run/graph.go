@@ -32,8 +32,10 @@ type node struct {
 	rollout *group
 	// wasUnhealthy reports whether the plan found the host of a rolling step unhealthy in any group.
 	wasUnhealthy bool
-	state        state
-	err          error
+	// unproven reports whether no Pod could test the step's host.
+	unproven bool
+	state    state
+	err      error
 	// taint is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run, despite
 	// that failure.
 	taint *becauseError

@@ -23,6 +23,8 @@ type group struct {
 	succeeded bool            // whether any host in the group has recovered from a disruption
 	passed    map[string]bool // like succeeded, but by step name
 	trials    *trials         // outcomes of steps, shared by all host groups
+	// unproven counts the hosts that no Pod could test.
+	unproven int
 	// restarts holds a token for each escalation that is restarting a service. Unlike the other fields, it is used by
 	// the goroutines of steps.
 	restarts chan struct{}

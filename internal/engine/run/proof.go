@@ -19,8 +19,8 @@ type Prover interface {
 	// Before records what works on a host, unless its proof is already pending. It never prevents the change.
 	Before(ctx context.Context, host string, c Change)
 	// After returns an error if something that worked before no longer does. The proof then stays pending, as it does
-	// if ctx is canceled.
-	After(ctx context.Context, host string) error
+	// if ctx is canceled. The result proven is true if a Pod ran on the host.
+	After(ctx context.Context, host string) (proven bool, err error)
 	// Pending returns the hosts that have not passed since they were changed, also by earlier commands.
 	Pending() map[string]facts.PendingProof
 }
@@ -37,6 +37,10 @@ type Change struct {
 // ProofStep names a host's proof in events and failures.
 const ProofStep = "test after the change"
 
+// maxUnproven is the number of hosts in a group that can pass without a Pod before one counts as the canary anyway.
+// Otherwise a policy that denies test Pods would make every host a canary.
+const maxUnproven = 3
+
 // proof is the state of a changed host that has not passed yet. The host keeps its places in its groups until then. It
 // is tested only when none of its steps runs, because a node need not work between two steps of one change.
 type proof struct {
@@ -48,6 +52,8 @@ type proof struct {
 	stopAfter int
 	// running lists the steps that are changing the host, and finished those that keep their slots for the proof.
 	running, finished []*node
+	// awaited lists the other steps that the test waits for while they run, such as the one that loads images.
+	awaited []*node
 	// due is true if the host has changed since its last test began.
 	due bool
 	// cancel is not nil while the host is being tested.
@@ -59,7 +65,7 @@ type proof struct {
 	inherited bool
 	// regressed is true if that run found a regression. Otherwise unhealthy hosts need not wait with their repairs.
 	regressed bool
-	// remedies lists the host's steps in this plan, which may undo the change. The test waits for them.
+	// remedies lists the host's steps in this plan, which may undo the change or await its effect.
 	remedies []*node
 	// yields is true if the other hosts go first after all, because the remedies depend on them.
 	yields bool
@@ -67,13 +73,14 @@ type proof struct {
 
 // proofEnd is the result of testing a host.
 type proofEnd struct {
-	proof *proof
-	err   error
+	proof  *proof
+	proven bool
+	err    error
 }
 
 // inheritProofs takes over the pending proofs, if the plan has a step that could depend on their results.
 func (e *execution) inheritProofs() {
-	hasTurn := func(n *node) bool { return n.state == waiting && (n.uncordons || len(n.groups) > 0) }
+	hasTurn := func(n *node) bool { return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0) }
 	if e.o.Prover == nil || !slices.ContainsFunc(e.order, hasTurn) {
 		return
 	}
@@ -86,7 +93,7 @@ func (e *execution) inheritProofs() {
 	for _, n := range e.order {
 		if p := e.proofs[n.Member()]; p != nil && len(n.groups) > 0 {
 			p.stopAfter = n.groups[0].StopAfter
-			if n.state == waiting && n.change != nil && len(n.change.Changes) > 0 {
+			if n.state == waiting && n.change != nil {
 				p.remedies = append(p.remedies, n)
 			}
 		}
@@ -98,7 +105,11 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 	host := n.Member()
 	p := e.proofs[host]
 	remedy := p != nil && slices.Contains(p.remedies, n)
-	if e.o.Prover == nil || len(n.slots) == 0 && !remedy || n.Leaves != "" || !e.o.Prover.Covers(host) {
+	changes := len(n.slots) > 0 || remedy && len(n.change.Changes) > 0
+	if e.o.Prover == nil || !changes || n.Leaves != "" || !e.o.Prover.Covers(host) {
+		if p != nil && (remedy || n.change.Installs()) {
+			p.awaited = append(p.awaited, n)
+		}
 		return func(context.Context) {}
 	}
 	if g := n.groups[0]; p == nil {
@@ -140,6 +151,9 @@ func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
 	return keepsSlots
 }
 
+// undecided reports whether the host has changed, and has not passed since.
+func (p *proof) undecided() bool { return p.due || p.cancel != nil || p.failed }
+
 func (p *proof) holdsSlots() bool { return p != nil && len(p.finished) > 0 }
 
 func (p *proof) awaitsRemedies() bool {
@@ -149,14 +163,18 @@ func (p *proof) awaitsRemedies() bool {
 // startProofs starts the tests that are due, and returns their number.
 func (e *execution) startProofs() (started int) {
 	for _, p := range e.proofs {
-		if !p.due || p.cancel != nil || len(p.running) > 0 || p.awaitsRemedies() {
+		if !p.due || p.cancel != nil || len(p.running) > 0 || p.awaitsRemedies() ||
+			slices.ContainsFunc(p.awaited, func(n *node) bool { return n.state == running }) {
 			continue
 		}
 		var ctx context.Context
 		ctx, p.cancel = context.WithCancel(e.connecting)
 		p.due = false
 		started++
-		e.goroutines.Go(func() { e.proofEnds <- proofEnd{p, e.o.Prover.After(ctx, p.host)} })
+		e.goroutines.Go(func() {
+			proven, err := e.o.Prover.After(ctx, p.host)
+			e.proofEnds <- proofEnd{p, proven, err}
+		})
 	}
 	return started
 }
@@ -171,7 +189,12 @@ func (e *execution) endProof(end proofEnd) {
 		p.due, e.stopping = true, true
 		return
 	}
+	unproven := err == nil && !end.proven && len(p.finished) > 0 && p.finished[0].groups[0].unproven < maxUnproven
+	if unproven {
+		p.finished[0].groups[0].unproven++
+	}
 	for _, n := range p.finished {
+		n.unproven = unproven
 		n.releaseSlots(err == nil)
 	}
 	p.finished, p.failed = nil, err != nil
@@ -195,8 +218,8 @@ func (e *execution) endProof(end proofEnd) {
 func (e *execution) proofRefusal(n *node) string {
 	own := e.proofs[n.Member()]
 	switch {
-	case own != nil && n.uncordons && len(n.groups) == 0 && (own.due || own.cancel != nil || own.failed):
-		return own.host + " has not passed its test, and stays cordoned"
+	case own != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && own.undecided():
+		return own.host + " has not passed its test"
 	case len(e.proofs) == 0, !n.takesTurn(), n.resumed():
 		return ""
 	case own != nil && (own.inherited || slices.Contains(own.steps, n.trial())):
@@ -230,7 +253,8 @@ func (e *execution) unblockProofs() bool {
 			continue
 		}
 		corrects := func(n *node) bool {
-			return n.state < running && n.until == nil && slices.Contains(p.steps, n.trial())
+			return n.state < running && n.until == nil && len(n.change.Changes) > 0 &&
+				slices.Contains(p.steps, n.trial())
 		}
 		if !p.yields && slices.ContainsFunc(p.remedies, corrects) {
 			p.yields = true

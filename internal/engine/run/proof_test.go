@@ -15,11 +15,15 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // prover takes three seconds for a test, which fails on the hosts for which broken returns true.
 type prover struct {
 	broken func(host string) bool
+	// full names a host on which no test Pod fits.
+	full string
 
 	mu      sync.Mutex
 	pending map[string]facts.PendingProof
@@ -36,19 +40,19 @@ func (p *prover) Before(_ context.Context, host string, c run.Change) {
 	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
 }
 
-func (p *prover) After(ctx context.Context, host string) error {
+func (p *prover) After(ctx context.Context, host string) (bool, error) {
 	select {
 	case <-time.After(3 * time.Second):
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tests++; p.broken(host) {
-		return errors.New("no Pod starts")
+		return false, errors.New("no Pod starts")
 	}
 	delete(p.pending, host)
-	return nil
+	return host != p.full, nil
 }
 
 // provenLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
@@ -177,6 +181,7 @@ func TestRepairDoesNotDelayTheProofOfItsHost(t *testing.T) {
 	for _, host := range []string{"c1", "c2"} {
 		l.turn(host, "a", disrupts)
 		l.turn(host, "etcd", repairs, id(host, "a"))
+		l.changes[len(l.changes)-1].Ensures = []resource.Probe{systemd.UnitActive{}}
 	}
 	l.apply = func(_ context.Context, s plan.StepID) error {
 		time.Sleep(map[string]time.Duration{"a": time.Second, "etcd": time.Minute}[s.Name])
@@ -198,4 +203,31 @@ func TestInterruptLeavesTheProofPending(t *testing.T) {
 			t.Errorf("got %+v with the pending proofs %v, want an interrupt with one", r, p.pending)
 		}
 	})
+}
+
+func TestUntestedHostIsNoCanary(t *testing.T) {
+	l, p := provenLab(func(host string) bool { return host != "w1" })
+	p.full = "w1"
+	for _, host := range l.groups[1].Members {
+		l.turn(host, "a", disrupts)
+	}
+	steps, _ := l.begun(t)
+	checkLines(t, "steps", steps, "w1 a", "w2 a")
+}
+
+func TestProofWaitsForTheHostsImages(t *testing.T) {
+	l, _ := provenLab(nowhere)
+	l.turn("c1", "a", disrupts)
+	l.step(plan.Step{StepID: id("c1", "images"), Order: plan.Order{Requires: after(id("c1", "a"))}}, adds)
+	l.turn("c2", "a", disrupts)
+	if l.begun(t); l.at("begin c2 a") != 5 {
+		t.Errorf("c2 did not begin after 5 s:\n%s", strings.Join(l.log, "\n"))
+	}
+}
+
+func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
+	l, _ := provenLab(everywhere, "w1")
+	l.step(plan.Step{StepID: id("w1", "uncordon"), Disruption: plan.Disruption{Uncordons: true}}, adds)
+	steps, _ := l.begun(t)
+	checkLines(t, "steps", steps)
 }

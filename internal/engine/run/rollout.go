@@ -50,5 +50,8 @@ func (n *node) rolloutRefusal() string {
 // tests reports whether the outcome of a step that holds a slot shows if its change is good. On a host that was
 // unhealthy already, a rolling step shows nothing, unless it cut the connection.
 func (n *node) tests(success bool) bool {
+	if n.unproven {
+		return false
+	}
 	return !n.wasUnhealthy || !success && n.rollout.unhealthy[n.Member()][reasonUnreachable]
 }

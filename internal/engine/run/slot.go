@@ -108,6 +108,8 @@ func (e *execution) drainRefusal(drain *node) string {
 func (e *execution) refusalBy(g *group, n *node) string {
 	host := n.Member()
 	switch {
+	case e.proofs[host].holdsSlots() && !n.repairs() && g.trials.canaryInOtherGroup(n.trial(), n.Group):
+		return "the canary host must finish this step first"
 	case g.isDisrupted(host) && len(n.Restores)+len(n.Inherited.Probes) > 0:
 		return g.tooFew(host) // another host may have been lost during the drain
 	case g.isDisrupted(host), n.repairs():

@@ -142,30 +142,34 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 		v.Condition = v.Prefixed("even before it, ")
 		p.warnUnproven(s, v)
 	}
+	if v := judge(r, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {
+		// The API shows a node and its Pods as ready for a while after its kubelet or runtime has died.
+		r = Result{facts.CheckLogin: r[facts.CheckLogin]}
+	}
 	pending.Passed = r.Passed()
 	return pending
 }
 
 // After implements run.Prover.
-func (p *Prover) After(ctx context.Context, host string) error {
+func (p *Prover) After(ctx context.Context, host string) (proven bool, err error) {
 	s := p.hosts[host]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pending, exists := p.Pending()[host]
 	if !exists {
-		return nil
+		return false, nil
 	}
 	start := time.Now()
 	o := p.await(ctx, s, pending)
 	if ctx.Err() != nil {
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	changed := !s.changed.IsZero()
 	s.changed, s.passed = time.Time{}, time.Time{}
 	failure := &RegressionError{Host: host, PendingProof: pending}
 	switch {
 	case o.lost != nil && !changed && !pending.Canary && !pending.Failure.Failed():
-		return nil // the change works on other hosts, so this one is only tested when it is back
+		return false, nil // the change works on other hosts, so this one is only tested when it is back
 	case o.lost != nil:
 		failure.lost = o.lost
 	case o.Failed() && !o.Inconclusive:
@@ -185,13 +189,13 @@ func (p *Prover) After(ctx context.Context, host string) error {
 	}
 	if failure != nil && !p.accept {
 		p.store(ctx, host, &failure.PendingProof)
-		return failure
+		return false, failure
 	}
 	if failure != nil {
 		p.events(event.Event{Kind: event.Warning, Host: host, Message: "continuing although " + failure.summary()})
 	}
 	p.store(ctx, host, nil)
-	return nil
+	return o.result.passed(facts.CheckStart), nil
 }
 
 // Settle tests the hosts whose proof is still pending when no changes remain, so that a broken host never counts as
@@ -206,11 +210,22 @@ func (p *Prover) Settle(ctx context.Context) []run.Failure {
 			continue
 		}
 		tests.Go(func() {
-			failures[i] = run.Failure{Step: plan.StepID{Host: host, Name: run.ProofStep}, Err: p.After(ctx, host)}
+			failures[i].Step = plan.StepID{Host: host, Name: run.ProofStep}
+			_, failures[i].Err = p.After(ctx, host)
 		})
 	}
 	tests.Wait()
 	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
+}
+
+// ForgetUntested drops the pending proofs of the given steps, which were canceled. Known regressions stay.
+func (p *Prover) ForgetUntested(ctx context.Context, steps ...string) {
+	other := func(step string) bool { return !slices.Contains(steps, step) }
+	for host, pending := range p.Pending() {
+		if !pending.Failure.Failed() && !slices.ContainsFunc(pending.Steps, other) {
+			p.store(ctx, host, nil)
+		}
+	}
 }
 
 // login tries a new SSH login. The error is not nil if the host is unreachable altogether.

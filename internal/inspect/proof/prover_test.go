@@ -121,7 +121,8 @@ func (f *fakeFleet) change(t *testing.T, host string, after faults) error {
 	p := f.command(t, false)
 	p.Before(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
 	f.faults = after
-	return p.After(t.Context(), host)
+	_, err := p.After(t.Context(), host)
+	return err
 }
 
 func newFleet(before faults) *fakeFleet {
