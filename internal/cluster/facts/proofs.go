@@ -40,6 +40,7 @@ const (
 	CheckStart     ProofCheck = "start"
 	CheckPeerIPv4  ProofCheck = "peer-ipv4"
 	CheckPeerIPv6  ProofCheck = "peer-ipv6"
+	CheckInbound   ProofCheck = "inbound"
 	CheckService   ProofCheck = "service"
 	CheckDNS       ProofCheck = "dns"
 	CheckLog       ProofCheck = "log"

@@ -29,6 +29,8 @@ type outcome struct {
 	result Result
 	// unready holds the UIDs of some Pods that are no longer ready.
 	unready []string
+	// probeTime is how long the Pods on the node need to report a failure.
+	probeTime time.Duration
 	// lost is set if the host is unreachable.
 	lost error
 }
@@ -45,7 +47,7 @@ func (p *Prover) await(ctx context.Context, s *subject, pending facts.PendingPro
 			return o
 		case !o.Failed():
 			// Kubelets notice failing Pods and a shortage of resources only at their next periodic check.
-			wait = timing.Hold - time.Since(s.changed)
+			wait = min(max(o.probeTime, timing.Hold), 3*timing.Hold) - time.Since(s.changed)
 			if wait <= 0 || !pending.Canary || !o.result.passed(facts.CheckReadyPods) {
 				return o
 			}
@@ -90,7 +92,7 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingP
 	}
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, r, s.name, slices.Concat(s.stable, pending.Pods))
-		e.shrunk = state.MaxPods < pending.MaxPods
+		e.shrunk, o.probeTime = state.MaxPods < pending.MaxPods, state.ProbeTime
 		r[facts.CheckReadyPods] = condition.Condition{}
 		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
 			p.tester.testPod(ctx, r, s.name)

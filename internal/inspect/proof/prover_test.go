@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -65,7 +66,14 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 				{UID: "web", Terminated: f.evicted, Why: condition.New(condition.NotReady, "", "web is down")}}
 		}
 		*result.(*testpod.NodeState) = s
+	case podnetwork.PodReachReport:
+		got := measure.Reached{}
+		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) {
+			got.Obstacle = measure.NoAnswer
+		}
+		result.(*podnetwork.PodReachFound).Reached = []measure.Reached{got}
 	case testpod.Start:
+		result.(*testpod.Started).Address = netip.MustParseAddr("10.244.0.9")
 		if f.pods[r.Name] = true; f.start != "" {
 			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
 		}
@@ -145,6 +153,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"DNS":                   {host: "w1", after: noDNS, failure: "cannot resolve"},
 		"one peer":              {host: "w1", after: faults{deadPorts: []uint16{1}}},
 		"all peers":             {host: "w1", after: faults{deadPorts: []uint16{1, 2}}, failure: "reach a on c2"},
+		"inbound":               {host: "w1", after: faults{deadPorts: []uint16{8080}}, failure: "reach a new Pod"},
 		"Services":              {host: "w1", after: faults{deadPorts: []uint16{443, 9153}}, failure: "Service"},
 		"login":                 {host: "w1", after: faults{login: down}, failure: "from its console"},
 		"host lost":             {host: "w1", after: faults{login: &agent.LostError{Err: down}}, failure: "unreach"},

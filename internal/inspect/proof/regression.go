@@ -27,6 +27,10 @@ func (e *RegressionError) Error() string {
 	if len(e.Resources) > 0 {
 		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
 	}
+	if namespace, pod, is := strings.Cut(e.Failure.Subject, "/"); is && e.Failure.Reason == condition.Crashed {
+		lines = append(lines, fmt.Sprintf(`If you repair the host by hand, also run "kubectl -n %s delete pod %s"`,
+			namespace, pod))
+	}
 	if e.lost != nil || e.Failure.Reason == condition.LoginFailed {
 		lines = append(lines, "Restore SSH access to "+e.Host+", for example from its console")
 	}

@@ -12,7 +12,7 @@ import (
 // checks lists the checks so that a cause precedes its effects.
 func checks() []facts.ProofCheck {
 	return []facts.ProofCheck{facts.CheckLogin, facts.CheckNode, facts.CheckPressure, facts.CheckStart,
-		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckService, facts.CheckDNS, facts.CheckLog,
+		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService, facts.CheckDNS, facts.CheckLog,
 		facts.CheckReadyPods}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -45,6 +46,7 @@ const (
 type Tester struct {
 	fleet   Fleet
 	cluster *cluster.Cluster
+	hosts   map[string]facts.Host
 
 	mu sync.Mutex
 	// controlPlanes lists the hosts that make API requests. A host that fails moves to the end.
@@ -53,7 +55,7 @@ type Tester struct {
 
 // NewTester returns a tester for a cluster whose hosts have internal addresses.
 func NewTester(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host) *Tester {
-	t := &Tester{fleet: f, cluster: c}
+	t := &Tester{fleet: f, cluster: c, hosts: hosts}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if component.HasAPIServer(hosts[h.Name]) {
 			t.controlPlanes = append(t.controlPlanes, h.Name)
@@ -106,13 +108,13 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 		return
 	}
 	r[facts.CheckLog] = pod.Log
-	if err := t.testNetwork(ctx, r, node, pod.UID); err != nil {
+	if err := t.testNetwork(ctx, r, node, pod); err != nil {
 		r[facts.CheckService] = notChecked(err)
 	}
 }
 
 // testNetwork adds the checks of a running Pod's network to a result.
-func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) error {
+func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod testpod.Started) error {
 	var peers kubeapi.PodTargets
 	if err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api}
@@ -121,7 +123,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) er
 	}
 	c := t.cluster
 	targets := targetsOf(c, node, peers.Pods)
-	reach := testpod.Reach{UID: uid, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Kubelet.ClusterDNS) > 0,
+	reach := testpod.Reach{UID: pod.UID, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Kubelet.ClusterDNS) > 0,
 		IPv6: c.ServiceAddress(1)[0].Is6()}
 	if len(peers.Pods) == 0 && !c.Addons.CoreDNS.Disabled { // after a drain, CoreDNS may be waiting for the uncordon
 		reach.Resolve = false
@@ -138,7 +140,33 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node, uid string) er
 		r[facts.CheckDNS] = condition.New(condition.LookupFailed, "", "a new Pod gets no name server")
 	}
 	r.addReached(targets, reached)
+	if pod.Address.IsValid() && (r.passed(facts.CheckPeerIPv4) || r.passed(facts.CheckPeerIPv6)) {
+		t.testInbound(ctx, r, node, pod.Address, peers)
+	}
 	return nil
+}
+
+// testInbound adds whether a Pod on another node reaches the test Pod. A refused connection counts, because the test
+// Pod listens on no port. The check is not made where a NetworkPolicy in its namespace may forbid that.
+func (t *Tester) testInbound(ctx context.Context, r Result, node string, to netip.Addr, peers kubeapi.PodTargets) {
+	if slices.ContainsFunc(peers.Policies, func(name string) bool { return strings.HasPrefix(name, "kube-system/") }) {
+		return
+	}
+	report := podnetwork.PodReachReport{Restricted: peers.Restricted,
+		Targets: []measure.Target{{At: netip.AddrPortFrom(to, 8080)}}}
+	for _, p := range peers.Pods[:min(len(peers.Pods), maxPeers)] {
+		var found podnetwork.PodReachFound
+		if p.Node == node || t.hosts[p.Node].Identity.Cluster == "" ||
+			t.query(ctx, p.Node, queryTime, report, &found) != nil || len(found.Reached) == 0 {
+			continue
+		}
+		if found.Reached[0].Obstacle == "" {
+			r[facts.CheckInbound] = condition.Condition{}
+			return
+		}
+		r[facts.CheckInbound] = condition.Newf(condition.ConnectionFailed, "",
+			"Pods on %s cannot reach a new Pod (%s): %s", p.Node, to, found.Reached[0].Why)
+	}
 }
 
 // target is an address that a test Pod should reach.

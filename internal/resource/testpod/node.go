@@ -31,6 +31,8 @@ type NodeState struct {
 	MaxPods   int64               `json:"maxPods,omitempty"`
 	// Stable holds the UIDs of the Pods that are ready and can be expected to stay so.
 	Stable []string `json:"stable,omitempty"`
+	// ProbeTime is the longest time that a readiness probe of the user's stable Pods needs to report a failure.
+	ProbeTime time.Duration `json:"probeTime,omitempty"`
 	// Unready lists the watched Pods that are not ready, without those that are being deleted.
 	Unready []UnreadyPod `json:"unready,omitempty"`
 }
@@ -68,7 +70,7 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		switch uid := string(pod.UID); {
 		case pod.DeletionTimestamp != nil:
 		case isStable(pod, now):
-			state.Stable = append(state.Stable, uid)
+			state.Stable, state.ProbeTime = append(state.Stable, uid), max(state.ProbeTime, probeTime(pod))
 		case !kube.IsPodReady(pod) && slices.Contains(n.Watched, uid):
 			unready := unreadyPod(pod)
 			if len(state.Unready) == 0 { // only the first is shown
@@ -108,6 +110,16 @@ func isStable(pod *corev1.Pod, now time.Time) bool {
 			last := s.LastTerminationState.Terminated
 			return last != nil && now.Sub(last.FinishedAt.Time) < crashLoopTime
 		})
+}
+
+func probeTime(pod *corev1.Pod) (longest time.Duration) {
+	for _, c := range pod.Spec.Containers {
+		if p := c.ReadinessProbe; p != nil && pod.Namespace != "kube-system" {
+			seconds := int64(p.PeriodSeconds)*int64(p.FailureThreshold) + int64(p.TimeoutSeconds) + 2 // to report it
+			longest = max(longest, time.Duration(seconds)*time.Second)
+		}
+	}
+	return longest
 }
 
 func unreadyPod(pod *corev1.Pod) UnreadyPod {

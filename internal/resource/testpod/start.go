@@ -5,6 +5,7 @@ package testpod
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -38,6 +39,7 @@ type Start struct {
 type Started struct {
 	Failure condition.Condition `json:"failure,omitzero"`
 	UID     string              `json:"uid,omitempty"`
+	Address netip.Addr          `json:"address,omitzero"`
 	// Log is the reason why the API server cannot read the Pod's log.
 	Log condition.Condition `json:"log,omitzero"`
 }
@@ -66,6 +68,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return Started{Failure: failure}, err
 	}
 	started := Started{UID: string(pod.UID)}
+	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // without one, nothing connects to the Pod
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	if _, err := c.Log(ctx, pod.Namespace, pod.Name, containerName, false, 1); err != nil {
