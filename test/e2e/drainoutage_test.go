@@ -3,7 +3,6 @@ package e2e
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // drainOutageParts returns tests for a cluster with the workers m4 and m5. Each leaves the cluster healthy.
@@ -91,11 +90,10 @@ func (o operator) drainPoweredOffNode(t *testing.T) {
 	o.kube(t, "uncordon m4")
 	o.machines(t, "kill", "m5")
 	o.reportSilent(t, "m5")
-	start := time.Now()
-	r := o.run(t, "node", "drain", "m5", "--yes", "--timeout", "90s")
+	r := o.run(t, "node", "drain", "m5", "--yes", "--timeout", "2h") // longer than the test may take
 	said := strings.Join(strings.Fields(r.stdout+r.stderr), " ")
-	if r.code != 1 || time.Since(start) > time.Minute || strings.Count(said, "kubectl "+taint) != 1 {
-		t.Errorf("the drain exits with %d after %s:\n%s%s", r.code, time.Since(start), r.stdout, r.stderr)
+	if r.code != 1 || strings.Count(said, "kubectl "+taint) != 1 {
+		t.Errorf("the drain exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	o.kube(t, taint)
 	o.must(t, "node", "drain", "m5", "--yes", "--timeout", "90s")
