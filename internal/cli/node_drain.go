@@ -57,7 +57,6 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return err
 			}
 			defer w.Close()
-			w.hidesFailures = f.output == "text"
 			if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
 				timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
 			}

@@ -3,7 +3,6 @@ package operation
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -64,9 +63,6 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 			if w.Kind == "DaemonSet" && !w.SkipsNodes {
 				p.rejoined.DaemonSets = append(p.rejoined.DaemonSets, w.Namespace+"/"+w.Name)
 			}
-		}
-		if api := v.Cluster.ServiceAddress(1); !v.Cluster.KubeProxy.Disabled && len(api) > 0 {
-			p.rejoined.Service = netip.AddrPortFrom(api[0], 443).String()
 		}
 	}
 	var err error
@@ -211,6 +207,7 @@ func (p rebootPlanner) finishingSteps(h v1alpha1.Host) []plan.Step {
 func (p rebootPlanner) uncordon(h v1alpha1.Host, request string) plan.Step {
 	s, api := p.nodeStep(h, "uncordon")
 	s.Resources = []resource.Resource{drain.BackInService{API: api, Node: h.Name, Request: request}}
+	s.Uncordons = transition.PodsCanMove(p.Cluster, h)
 	return s
 }
 

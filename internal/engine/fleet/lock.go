@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // LockMajority takes the locks of a majority of the given hosts, and then those of all other reachable hosts.
@@ -102,12 +104,7 @@ func (f *Fleet) holds(host string, c *agent.Client) bool {
 func (f *Fleet) holdsMajority() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := 0
-	for _, name := range f.coreHosts {
-		if c := f.locked[name]; c != nil && c.Alive() {
-			n++
-		}
-	}
+	n := lists.Count(f.coreHosts, func(name string) bool { return f.locked[name] != nil && f.locked[name].Alive() })
 	return n >= quorum.Majority(len(f.coreHosts))
 }
 
@@ -150,7 +147,7 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 }
 
 // agentExitTime is the longest time that an agent keeps working after its run has ended.
-const agentExitTime = agent.BeatTimeout + agent.Grace + 10*time.Second
+const agentExitTime = protocol.BeatTimeout + protocol.Grace + 10*time.Second
 
 // lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost
 // may still be finishing its work, and lock waits for it. This includes agents of another run: that run must have

@@ -13,7 +13,7 @@ import (
 // service, so it needs no minimum of healthy hosts. A step that does stop one obeys the stricter limits of Group.
 func (s *StepChange) Rolls() bool {
 	switch {
-	case s.Rollout == "":
+	case s.Rollout == "", slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == s.Together }):
 		return false
 	case s.Repairs():
 		// Replicas that are down may recover only together. The outage checks stop healthy ones one at a time.
@@ -22,6 +22,12 @@ func (s *StepChange) Rolls() bool {
 		return false
 	}
 	return slices.ContainsFunc(s.Changes, ResourceChange.affectsHost)
+}
+
+// Installs reports whether the step only puts something on its own host, and so waits for no other host.
+func (s *StepChange) Installs() bool {
+	return s.About == "" && len(s.Probes()) == 0 &&
+		!slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return ofCluster(c.Resource) })
 }
 
 // affectsHost reports whether a change could break Pods or logins. An orphan in Kubewright's own directory cannot,

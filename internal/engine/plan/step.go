@@ -65,11 +65,15 @@ type Disruption struct {
 	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
 	// unreachable.
 	About string
+	// Together names a resource that hosts must change together to keep working. The step does not roll if it changes.
+	Together resource.ID
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
 	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
 	// node is uncordoned.
 	Until StepID
+	// Uncordons marks a step that may end the drain of an earlier run. It waits until the host has passed its test.
+	Uncordons bool
 	// Stops and Restarts list the services on the step's own host that the step interrupts, each identified by its
 	// goal. The step waits for those in Restarts to become healthy again. Wire replaces both with Step.Inherited.
 	Stops, Restarts []Goal

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -65,7 +66,14 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 				{UID: "web", Terminated: f.evicted, Why: condition.New(condition.NotReady, "", "web is down")}}
 		}
 		*result.(*testpod.NodeState) = s
+	case podnetwork.PodReachReport:
+		got := measure.Reached{}
+		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) {
+			got.Obstacle = measure.NoAnswer
+		}
+		result.(*podnetwork.PodReachFound).Reached = []measure.Reached{got}
 	case testpod.Start:
+		result.(*testpod.Started).Address = netip.MustParseAddr("10.244.0.9")
 		if f.pods[r.Name] = true; f.start != "" {
 			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
 		}
@@ -121,7 +129,8 @@ func (f *fakeFleet) change(t *testing.T, host string, after faults) error {
 	p := f.command(t, false)
 	p.Before(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
 	f.faults = after
-	return p.After(t.Context(), host)
+	_, err := p.After(t.Context(), host)
+	return err
 }
 
 func newFleet(before faults) *fakeFleet {
@@ -144,6 +153,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"DNS":                   {host: "w1", after: noDNS, failure: "cannot resolve"},
 		"one peer":              {host: "w1", after: faults{deadPorts: []uint16{1}}},
 		"all peers":             {host: "w1", after: faults{deadPorts: []uint16{1, 2}}, failure: "reach a on c2"},
+		"inbound":               {host: "w1", after: faults{deadPorts: []uint16{8080}}, failure: "reach a new Pod"},
 		"Services":              {host: "w1", after: faults{deadPorts: []uint16{443, 9153}}, failure: "Service"},
 		"login":                 {host: "w1", after: faults{login: down}, failure: "from its console"},
 		"host lost":             {host: "w1", after: faults{login: &agent.LostError{Err: down}}, failure: "unreach"},
@@ -165,7 +175,8 @@ func TestOnlyARegressionFails(t *testing.T) {
 			if (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
 				t.Errorf("%s: got the error %v, want %q", name, err, c.failure)
 			}
-			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") || !strings.Contains(got, c.warning) {
+			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") ||
+				!strings.Contains(got, c.warning) {
 				t.Errorf("%s: got the warnings %q, want %q", name, got, c.warning)
 			}
 			if again := f.command(t, false).Settle(t.Context()); (len(again) == 0) != (err == nil) {
@@ -210,5 +221,23 @@ func TestRegressionEnds(t *testing.T) {
 				t.Errorf("%s: the next command finds %v, want ends=%t", name, failed, c.ends)
 			}
 		})
+	}
+}
+
+func TestSurveyBlamesOnlyConclusiveFailures(t *testing.T) {
+	for start, want := range map[condition.Reason]string{
+		"":                 "1 of 4 nodes passed, 3 could not be tested",
+		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 wrong",
+		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 warning",
+	} {
+		f := newFleet(faults{start: start})
+		s := f.command(t, false).tester.Survey(t.Context(), []string{"w1"})
+		got := s.Text()
+		for _, finding := range s.Findings {
+			got += "; " + finding.Host + " " + string(finding.Severity)
+		}
+		if got != want || len(f.pods) > 0 {
+			t.Errorf("%q: got %q and the Pods %v, want %q and none", start, got, f.pods, want)
+		}
 	}
 }

@@ -74,7 +74,7 @@ var reportKinds = kindsOf[resource.Report](
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
-	podnetwork.FlannelRoutesReport{},
+	podnetwork.FlannelRoutesReport{}, kubenode.PathsReport{}, kubehealth.KubeletsReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
@@ -85,8 +85,8 @@ var reportKinds = kindsOf[resource.Report](
 // Decode returns the resource that resource.Encode serialized.
 func Decode(e resource.Encoded) (resource.Resource, error) { return resourceKinds.decode(e) }
 
-// DecodeProbe returns the probe that resource.EncodeProbe serialized.
+// DecodeProbe returns the probe that resource.Encode serialized.
 func DecodeProbe(e resource.Encoded) (resource.Probe, error) { return probeKinds.decode(e) }
 
-// DecodeReport returns the report that resource.EncodeReport serialized.
+// DecodeReport returns the report that resource.Encode serialized.
 func DecodeReport(e resource.Encoded) (resource.Report, error) { return reportKinds.decode(e) }
