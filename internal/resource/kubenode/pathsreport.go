@@ -36,7 +36,7 @@ func (PathsReport) ID() resource.ID { return resource.ID{Kind: "node-paths", Nam
 
 // Look reads the kubelet's configuration on the host, because the cluster file may not be applied yet.
 func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
-	const kubeletDir = "/var/lib/kubelet"
+	const kubeletDir = resource.DefaultKubeletRoot
 	config := struct {
 		ResolvConf string `json:"resolvConf"`
 		PodLogsDir string `json:"podLogsDir"`
@@ -45,9 +45,14 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
 		return Paths{}, err
 	}
+	root, err := resource.KubeletRoot(env)
+	if err != nil {
+		return Paths{}, err
+	}
 	var result Paths
 	files := []string{config.ResolvConf, "/etc/hosts"}
-	dirs := append([]string{kubeletDir, kubeletDir + "/pods", config.PodLogsDir, "/run", "/var/lib/cni"}, r.Dirs...)
+	dirs := slices.Compact([]string{kubeletDir, root, root + "/pods", config.PodLogsDir, "/run", "/var/lib/cni"})
+	dirs = append(dirs, r.Dirs...)
 	for _, path := range slices.Concat(files, dirs) {
 		if path == "" {
 			continue

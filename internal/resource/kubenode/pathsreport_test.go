@@ -31,3 +31,18 @@ func TestPathsReportFollowsTheKubeletConfiguration(t *testing.T) {
 		}
 	}
 }
+
+func TestPathsReportFollowsTheKubeletRoot(t *testing.T) {
+	_, env, _ := kubeapitest.Start(t)
+	a := resource.Attributes{Mode: 0o644}
+	if err := errors.Join(env.Files.Write("/var/lib/kubelet/config.yaml", a, strings.NewReader("maxPods: 9")),
+		env.Files.Write(resource.KubeletFlags, a, strings.NewReader(`KUBELET_KUBEADM_ARGS="--root-dir=/var/lib/k"`)),
+		env.Files.Link("/run/gone", "/var/lib/k")); err != nil {
+		t.Fatal(err)
+	}
+	got, err := kubenode.PathsReport{}.Look(t.Context(), env)
+	want := kubenode.MissingPath{Path: "/var/lib/k", Target: "/run/gone"}
+	if !slices.Contains(got.(kubenode.Paths).Missing, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
