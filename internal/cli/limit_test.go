@@ -35,3 +35,15 @@ func TestLimitedApplyStoresNoHealthyFile(t *testing.T) {
 		t.Errorf("recover-config exited with %d and printed\n%s\nwant the first file", code, out)
 	}
 }
+
+func TestUnreachableHostOutsideTheLimitIsOnlyReported(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	c.editFile(t, "}]", "}, {name: w1, address: 192.0.2.21, roles: [worker]}]")
+	c.route("w1", nil)
+	for _, line := range []string{"plan --limit c1 --output markdown --out c1.plan", "apply c1.plan"} {
+		if out, code := c.run(line); code != 0 || !strings.Contains(out, "w1 (unreachable)") {
+			t.Errorf("%s exited with %d and printed\n%s", line, code, out)
+		}
+	}
+}

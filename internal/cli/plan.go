@@ -147,7 +147,7 @@ func addOutOrOutput(c *cobra.Command) {
 func checkComplete(p *plan.Plan) error {
 	incomplete := func(p *plan.Plan) bool {
 		n := p.Counts()
-		return len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked()
+		return p.MissesHosts() || n.Unknown > 0 || n.Blocked > 0 || p.Blocked()
 	}
 	switch {
 	case incomplete(p.WithoutApplications()):

@@ -21,7 +21,7 @@ const maxRounds = 70
 func (x *Execution) runComplete(ctx context.Context) error {
 	last, err := x.converge(ctx)
 	applicationsErr := x.runApplications(ctx, err)
-	if p := x.latest.plan; err == nil && p != nil && len(p.Missing) > 0 { // a host was lost meanwhile
+	if p := x.latest.plan; err == nil && p != nil && p.MissesHosts() { // a host was lost meanwhile
 		err = &IncompleteError{Plan: p}
 	}
 	if applicationsErr != nil {

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ func (s *StepChange) deletes() bool {
 // Restrict takes removals, cluster-wide steps and the steps of other hosts out of the plan, and lists them in Left. It
 // blocks the plan if a remaining step needs one of their changes.
 func (p *Plan) Restrict(l Limit) {
-	p.Limited, p.Failed = true, map[StepID]error{}
+	p.Limited, p.selected, p.Failed = true, l.Hosts, map[StepID]error{}
 	withheld := map[StepID]bool{}
 	kept := []StepChange{}
 	for _, s := range p.Steps {
@@ -66,6 +67,17 @@ func (p *Plan) Restrict(l Limit) {
 	p.Problems = append(p.Problems, unmetPrerequisite(kept, withheld)...)
 }
 
+// MissesHosts reports whether a host that the plan should change is unreachable. Hosts outside a limit stay in Missing,
+// because they count against quorums.
+func (p *Plan) MissesHosts() bool {
+	for host := range p.Missing {
+		if !p.Limited || p.selected[host] {
+			return true
+		}
+	}
+	return false
+}
+
 // unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect
 // prerequisites do not count, because nearly every step has the preparation of a control plane among them.
 func unmetPrerequisite(steps []StepChange, withheld map[StepID]bool) []Finding {
@@ -90,7 +102,7 @@ func unmetPrerequisite(steps []StepChange, withheld map[StepID]bool) []Finding {
 // LeftSummary describes what a limited plan leaves undone.
 func (p *Plan) LeftSummary() string {
 	const unchecked = "--limit skips manifests and charts, and does not store the cluster file as healthy"
-	if len(p.Left) == 0 {
+	if len(p.Left)+len(p.Missing) == 0 {
 		return "no other host has changes left. Apply once more without the limit: " + unchecked
 	}
 	hosts := map[string][]string{}
@@ -103,6 +115,10 @@ func (p *Plan) LeftSummary() string {
 	}
 	for i, name := range steps {
 		steps[i] = stepname.Display(name) + " on " + words.Join(hosts[name], maxNames)
+	}
+	if len(p.Missing) > 0 {
+		unreachable := words.Join(slices.Sorted(maps.Keys(p.Missing)), maxNames)
+		steps = slices.Insert(steps, 0, "any changes on "+unreachable+" (unreachable)")
 	}
 	return "left for a later apply: " + strings.Join(words.Truncate(steps, 10), "; ") + ". Also, " + unchecked
 }

@@ -35,3 +35,12 @@ func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
 		t.Errorf("got the removals %v, the failed steps %v and the summary %q", p.Removals(), p.Failed, p.LeftSummary())
 	}
 }
+
+func TestLimitedPlanNeedsOnlyItsOwnHosts(t *testing.T) {
+	for host, want := range map[string]bool{"m1": true, "m2": false} {
+		p := &plan.Plan{Missing: map[string]string{"m2": "no route"}}
+		if p.Restrict(plan.Limit{Hosts: map[string]bool{host: true}}); p.Empty() != want || len(p.Missing) != 1 {
+			t.Errorf("limited to %s, Empty is %t and %v are missing", host, p.Empty(), p.Missing)
+		}
+	}
+}

@@ -90,6 +90,8 @@ type Plan struct {
 	// Limited is true if the plan changes only some hosts. Left then lists the other steps that have work.
 	Limited bool     `json:"limited,omitempty"`
 	Left    []StepID `json:"left,omitempty"`
+	// selected holds the hosts of a limited plan.
+	selected map[string]bool
 	// Pacing holds the rollout settings, if they apply.
 	Pacing Pacing `json:"-"`
 	// Groups lists the disruption groups that the steps refer to.
@@ -297,7 +299,7 @@ func (p *Plan) Counts() Counts {
 // Empty reports whether all hosts were fully observed and are in the desired state.
 func (p *Plan) Empty() bool {
 	n := p.Counts()
-	return n.Hosts == 0 && n.Unknown == 0 && n.Blocked == 0 && len(p.Missing) == 0 && !p.Blocked()
+	return n.Hosts == 0 && n.Unknown == 0 && n.Blocked == 0 && !p.MissesHosts() && !p.Blocked()
 }
 
 // Blocked reports whether any finding blocks the plan.

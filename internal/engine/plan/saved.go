@@ -40,7 +40,7 @@ func (p *Plan) Save(s Saved) (Saved, error) {
 	own := p.WithoutApplications()
 	n := own.Counts()
 	switch {
-	case len(p.Missing) > 0 || n.Unknown > 0:
+	case p.MissesHosts() || n.Unknown > 0:
 		return s,
 			errors.New(
 				"cannot save an incomplete plan: some hosts or resources could not be observed, so applying it " +

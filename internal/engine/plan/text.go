@@ -269,6 +269,9 @@ func (t *textWriter) summary(p *Plan) {
 		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
 			suffix = "" // after a warning, do not claim that everything matches
 		}
+		if p.Limited {
+			suffix = " within --limit"
+		}
 		t.printf(green, "%s: nothing to do%s.\n", words.Count(len(p.Hosts), "host"), suffix)
 		return
 	}
