@@ -75,6 +75,7 @@ func (o operator) rollOutByZone(t *testing.T) {
 			t.Fatalf("apply %s exits with %d:\n%s%s", file, r.code, r.stdout, r.stderr)
 		}
 	}
+	mentions(t, o.run(t, "plan", "--limit", "m5").stdout, "--limit leaves out m4")
 	if err := os.Remove(degraded); err != nil {
 		t.Fatal(err)
 	}

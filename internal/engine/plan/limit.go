@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -55,6 +56,7 @@ func (p *Plan) Restrict(l Limit) {
 			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(), faults[0].Text)
 		}
 	}
+	split := splitChange(p.Steps, withheld)
 	p.Steps = kept
 	for i := range p.Graph {
 		if s := &p.Graph[i]; s.Leaves != "" || s.Resets() { // Removals would count the host
@@ -62,9 +64,10 @@ func (p *Plan) Restrict(l Limit) {
 		}
 	}
 	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
-		return f.Careful && f.Host != "" && !l.Hosts[f.Host]
+		// Manual changes concern API objects, whose steps are withheld.
+		return f.Reason == condition.ManualChange || f.Careful && f.Host != "" && !l.Hosts[f.Host]
 	})
-	p.Problems = append(p.Problems, unmetPrerequisite(kept, withheld)...)
+	p.Problems = slices.Concat(p.Problems, split, unmetPrerequisite(kept, withheld))
 }
 
 // MissesHosts reports whether a host that the plan should change is unreachable. Hosts outside a limit stay in Missing,
@@ -76,6 +79,27 @@ func (p *Plan) MissesHosts() bool {
 		}
 	}
 	return false
+}
+
+// splitChange returns a blocking finding if only some hosts would get a change that all must make together. Creating
+// the resource does not count, because a new host has no Pods yet.
+func splitChange(steps []StepChange, withheld map[StepID]bool) []Finding {
+	var kept, left []string
+	for _, s := range steps {
+		switches := func(c ResourceChange) bool { return c.Resource == s.Together && c.Action == Update }
+		switch {
+		case s.Together == resource.ID{}, !slices.ContainsFunc(s.Changes, switches):
+		case withheld[s.StepID]:
+			left = append(left, s.Host)
+		default:
+			kept = append(kept, s.Display())
+		}
+	}
+	if len(kept) == 0 || len(left) == 0 {
+		return nil
+	}
+	return []Finding{{Blocks: true, Remedy: "Apply without --limit", Message: fmt.Sprintf(
+		"--limit leaves out %s, which must change together with %q", words.Join(left, maxNames), kept[0])}}
 }
 
 // unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect

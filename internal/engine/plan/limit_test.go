@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -42,5 +43,27 @@ func TestLimitedPlanNeedsOnlyItsOwnHosts(t *testing.T) {
 		if p.Restrict(plan.Limit{Hosts: map[string]bool{host: true}}); p.Empty() != want || len(p.Missing) != 1 {
 			t.Errorf("limited to %s, Empty is %t and %v are missing", host, p.Empty(), p.Missing)
 		}
+	}
+}
+
+func TestLimitDoesNotSplitAJointChange(t *testing.T) {
+	link := resource.ID{Kind: "link", Name: "cni"}
+	for _, both := range []bool{false, true} {
+		p := &plan.Plan{}
+		for _, host := range []string{"m1", "m2"} {
+			p.Steps = append(p.Steps, plan.StepChange{
+				Step:    plan.Step{StepID: id(host, "network"), Disruption: plan.Disruption{Together: link}},
+				Changes: []plan.ResourceChange{{Resource: link, Action: plan.Update}}})
+		}
+		if p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true, "m2": both}}); p.Blocked() == both {
+			t.Errorf("with both hosts selected: %t; got the findings %v", both, p.Problems)
+		}
+	}
+}
+
+func TestLimitedPlanAnnouncesNoRevert(t *testing.T) {
+	p := &plan.Plan{Problems: []plan.Finding{{Host: "m1", Reason: condition.ManualChange}}}
+	if p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}}); len(p.Problems) > 0 {
+		t.Errorf("got %v", p.Problems)
 	}
 }

@@ -100,7 +100,9 @@ func (e *execution) initPacer(p *plan.Plan) {
 		e.pacer.outOfReach[host] = true
 	}
 	for id := range p.Failed {
-		e.pacer.outOfReach[id.Host] = e.pacer.outOfReach[id.Host] || e.nodes[id].Group != ""
+		if n := e.nodes[id]; n.Group != "" {
+			e.pacer.outOfReach[n.Member()] = true
+		}
 	}
 	for host, record := range open {
 		e.pacer.turns[host] = &hostTurn{host: host, Pace: p.Pacing[host], canary: record.Canary, inherited: true,
