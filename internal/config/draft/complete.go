@@ -28,6 +28,7 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 		return "", err
 	}
 	tidy(&root, true)
+	keepEmptyOverrides(root.Content[0])
 	var b strings.Builder
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)
@@ -60,4 +61,42 @@ func tidy(n *yaml.Node, prune bool) {
 		}
 	}
 	n.Content = kept
+}
+
+// keepEmptyOverrides restores the values, such as false and [], with which pools turn a top-level setting off. JSON
+// omits them, so the printed pool would inherit the setting.
+func keepEmptyOverrides(cluster *yaml.Node) {
+	for _, pool := range child(cluster, "pools").Content {
+		for _, section := range []string{"kubelet", "runtime", "hostPreparation", "rollout"} {
+			overrideMissing(pool, section, child(cluster, section))
+		}
+	}
+}
+
+// overrideMissing adds an empty value below a key of parent for each top-level value that it lacks.
+func overrideMissing(parent *yaml.Node, key string, top *yaml.Node) {
+	if top.IsZero() || key == "config" { // config is only ever extended
+		return
+	}
+	own := child(parent, key)
+	if own.IsZero() {
+		*own = yaml.Node{Kind: top.Kind, Tag: top.Tag,
+			Value: map[string]string{"!!bool": "false", "!!int": "0"}[top.Tag]}
+		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, own)
+	}
+	source := child(own, "source").Value
+	replaces := key == "proxy" || source != "" && source != child(top, "source").Value
+	for i := 0; top.Kind == yaml.MappingNode && !replaces && i < len(top.Content); i += 2 {
+		overrideMissing(own, top.Content[i].Value, top.Content[i+1])
+	}
+}
+
+// child returns the value of a key in a mapping, or a zero node.
+func child(n *yaml.Node, key string) *yaml.Node {
+	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+		if n.Content[i].Value == key {
+			return n.Content[i+1]
+		}
+	}
+	return &yaml.Node{}
 }

@@ -40,3 +40,28 @@ func TestComplete(t *testing.T) {
 		t.Errorf("only %d files are valid", valid)
 	}
 }
+
+func TestCompleteKeepsWhatAPoolTurnsOff(t *testing.T) {
+	c, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: prod
+hosts: [{name: c1, address: 192.0.2.11, roles: [control-plane]}]
+runtime: {proxy: {url: "http://proxy.example.com:3128"}}
+rollout: {oneZoneAtATime: true, beforeDrain: [ask], canaryPause: 1m}
+pools: [{name: a, runtime: {proxy: {}}, rollout: {oneZoneAtATime: false, beforeDrain: [], canaryPause: ""}}]
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := Complete(c)
+	if err == nil {
+		c, err = v1alpha1.Parse("printed", []byte(text))
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, text)
+	}
+	if r := c.Pools[0].Rollout; r.OneZoneAtATime || len(r.BeforeDrain) > 0 || r.CanaryPause != "" ||
+		c.Pools[0].Runtime.Proxy.URL != "" {
+		t.Errorf("the pool inherits settings again:\n%s", text)
+	}
+}
