@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/operation"
 )
@@ -170,14 +171,17 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 	return err
 }
 
-// warnAboutRecovered warns about hosts that differ from the recovered file, and about referenced files that are missing
-// locally.
+// warnAboutRecovered warns about hosts that differ from the recovered file, about its commands, and about referenced
+// files that are missing locally.
 func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.StoredConfig, dir string) error {
-	var differences []string
+	var warnings []string
 	if r.Revision == 0 { // an earlier revision is expected to differ
-		differences = operation.Differences(spec, r.Inventory)
+		warnings = operation.Differences(spec, r.Inventory)
 	}
-	for _, d := range differences {
+	for _, field := range clusterfile.CommandFields(spec) { // a compromised host could have added one
+		warnings = append(warnings, field+" runs on this workstation; review it before you use the file")
+	}
+	for _, d := range warnings {
 		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
 			return err
 		}

@@ -75,7 +75,8 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	file := "# ours\napiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\nssh: {key: here}\n" +
-		"hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\nfiles: [{source: motd, path: /etc/motd}]\n"
+		"hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\nfiles: [{source: motd, path: /etc/motd}]\n" +
+		"decryption: {command: [x]}\npools: [{name: a, rollout: {afterReady: [x]}}]\n"
 	if err := os.WriteFile("here", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +105,8 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 			t.Errorf("%s: wrote\n%s", where, written)
 		}
 		want := "Warning: c1 is at 10.0.0.1 in the file but was last reached at 10.0.0.7\n" +
+			"Warning: pools[0].rollout.afterReady runs on this workstation; review it before you use the file\n" +
+			"Warning: decryption.command runs on this workstation; review it before you use the file\n" +
 			"Warning: files[0].source refers to motd, which is missing: all hosts have a copy at /etc/motd\n"
 		if warnings.String() != want {
 			t.Errorf("%s: %s", where, warnings.String())
