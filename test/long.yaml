@@ -241,6 +241,7 @@ tests:
     realTimes: true
   - name: TestFleet
     bundle: newest
+    needs: [opentofu]
   - name: TestNodeTrouble
     bundle: newest
   - name: TestControlLoops

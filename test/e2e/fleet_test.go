@@ -1,20 +1,19 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // fleetBase is the shared part of the fleet's cluster file. The commands log the turns of hosts, and afterReady fails
 // while the file "degraded" exists. The taint keeps the test's load in the pool general.
-const fleetBase = `rollout:
+const fleetBase = `addons: {nodeLocalDNS: {enabled: true}}
+rollout:
   maxUnavailable: 100%
   canaryPause: 1s
   oneZoneAtATime: true
@@ -38,28 +37,30 @@ func TestFleet(t *testing.T) {
 	base := filepath.Join(o.dir, "base.yaml")
 	header, _, _ := strings.Cut(o.file(t, ""), "hosts:\n")
 	o.write(t, base, fleetBase)
-	o.write(t, filepath.Join(o.dir, "hosts.json"), o.fleetHosts(t))
+	writeHostsWithTofu(t, o.dir, o.fleetHosts(t))
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), header+"include: [base.yaml, hosts.json]\n")
 	o.write(t, filepath.Join(o.dir, "turns"), "")
 	o.must(t, "apply", "--yes")
 	o.checkTurns(t)
 	o.inSequence(t, part{"rollout", o.rollOutByZone},
-		part{"pools", func(t *testing.T) { o.checkPools(t, base, "m4", "m6", "m7") }})
+		part{"pools", func(t *testing.T) { o.checkPools(t, base, "m4", "m6", "m7") }},
+		part{"patches", o.checkPatches})
+	o.must(t, "reset", "m7", "--yes")
+	o.checkKubeletRootIsRemoved(t, "m7")
 }
 
-// fleetHosts returns the list of hosts as JSON.
-func (o operator) fleetHosts(t *testing.T) string {
+// fleetHosts returns the machines by name, as input for OpenTofu.
+func (o operator) fleetHosts(t *testing.T) map[string]tofuMachine {
 	t.Helper()
-	var hosts []string
+	hosts := map[string]tofuMachine{}
 	for i, name := range o.names(t) {
-		place := `"roles": ["control-plane"]`
+		m := tofuMachine{Address: o.address(t, name), Roles: []string{"control-plane"}, Zone: []string{"b", "a"}[i%2]}
 		if worker := i - 3; worker >= 0 {
-			place = fmt.Sprintf(`"roles": ["worker"], "pool": %q, "labels": {%q: %q}`,
-				[]string{"general", "storage"}[worker/2], v1alpha1.ZoneLabel, []string{"a", "b"}[worker%2])
+			m.Roles, m.Pool = []string{"worker"}, []string{"general", "storage"}[worker/2]
 		}
-		hosts = append(hosts, fmt.Sprintf(`{"name": %q, "address": %q, %s}`, name, o.address(t, name), place))
+		hosts[name] = m
 	}
-	return `{"hosts": [` + strings.Join(hosts, ", ") + `]}`
+	return hosts
 }
 
 // rollOutByZone gives a setting to one host, whose afterReady fails at first, and then to the others.
