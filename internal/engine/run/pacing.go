@@ -84,7 +84,8 @@ func (e *execution) initPacer(p *plan.Plan) {
 		return
 	}
 	e.pacer = pacer{paces: p.Pacing, turns: map[string]*hostTurn{}, ends: make(chan turnEnd),
-		steps: map[string][]*node{}, unhealthy: map[string]bool{}, outOfReach: map[string]bool{}, tried: map[turn]bool{}}
+		steps: map[string][]*node{}, unhealthy: map[string]bool{}, outOfReach: map[string]bool{},
+		tried: map[turn]bool{}}
 	for _, n := range e.order {
 		if n.state != waiting || n.ClusterWide() {
 			continue
