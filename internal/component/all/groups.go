@@ -19,8 +19,9 @@ func Groups(c *cluster.Cluster) []plan.Group {
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
 	}
-	members[cluster.MainMembers] = append(members[cluster.MainMembers], cluster.Names(c.EtcdHosts())...)
-	members[cluster.EventsMembers] = append(members[cluster.EventsMembers], cluster.Names(c.EventsEtcd().Hosts)...)
+	members[cluster.MainMembers] = cluster.Names(c.EtcdHosts())
+	members[cluster.EventsMembers] = cluster.Names(c.EventsEtcd().Hosts)
+	maps.DeleteFunc(members, func(_ string, hosts []string) bool { return len(hosts) == 0 })
 	var all []plan.Group
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		n := len(members[name])
