@@ -52,7 +52,7 @@ type Findings []Finding
 func (list Findings) MarshalJSON() ([]byte, error) {
 	classified := make([]Finding, len(list))
 	for i, f := range list {
-		classified[i] = f.classified()
+		classified[i] = f.Classified()
 	}
 	return json.Marshal(classified)
 }
@@ -71,8 +71,8 @@ func (f Finding) Condition() condition.Condition {
 // Is reports whether the finding's reason or cause is one of the given reasons.
 func (f Finding) Is(reasons ...condition.Reason) bool { return f.Condition().Is(reasons...) }
 
-// classified returns the finding with its kind, and with a general reason if it has no specific one.
-func (f Finding) classified() Finding {
+// Classified returns the finding with its kind, and with a general reason if it has no specific one.
+func (f Finding) Classified() Finding {
 	switch {
 	case f.Reason != "":
 		f.Kind = condition.KindOf(f.Reason)
@@ -89,7 +89,7 @@ func (f Finding) classified() Finding {
 // Judged converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a warning if
 // it has a remedy.
 func (f Finding) Judged() Finding {
-	switch f = f.classified(); {
+	switch f = f.Classified(); {
 	case f.Severity != "":
 	case f.Blocks:
 		f.Severity = SeverityError

@@ -21,7 +21,7 @@ func PlanJSON(p *plan.Plan) any {
 	}
 	var problems []problem
 	for _, f := range p.Problems {
-		problems = append(problems, problem{f, f.Blocks})
+		problems = append(problems, problem{f.Classified(), f.Blocks})
 	}
 	return struct {
 		*plan.Plan
