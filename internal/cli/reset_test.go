@@ -57,7 +57,9 @@ func TestOneForeignHostDoesNotBlockRepairs(t *testing.T) {
 	other.mustRun(t, "apply --yes")
 	c := newMemoryCluster(t)
 	c.mustRun(t, "apply --yes")
-	c.editFile(t, "[{", "[{name: c0, address: 192.0.2.10, roles: [control-plane]}, {")
+	c.editFile(t, "[{", "[{name: c0, address: 192.0.2.10, roles: [control-plane]}, "+
+		"{name: c2, address: 192.0.2.12, roles: [control-plane]}, {")
+	c.route("c2", nil)
 	c.route("c0", other)
 	const skipped, refused = "c0 is treated as unreachable", "refusing to change another cluster"
 	// The hosts run no Kubernetes, so each command fails later.

@@ -40,10 +40,12 @@ func TestCommandsReadOnlyTheSecretsThatTheyUse(t *testing.T) {
 		t.Run(try.line, func(t *testing.T) {
 			c := newMemoryCluster(t)
 			c.editFile(t, "hosts:", failingSecrets+"hosts:")
+			c.editFile(t, "hosts: [", "hosts:\n- ") // node add needs a list with one host per line
+			c.editFile(t, "]}]", "]}")
 			c.route("c1", nil)
 			out, code := c.run(try.line)
 			if calls, _ := os.ReadFile("calls"); string(calls) != try.calls {
-				t.Errorf("ran the password commands %q, want %q", calls, try.calls)
+				t.Errorf("ran the password commands %q, want %q:\n%s", calls, try.calls, out)
 			}
 			if dialed := strings.Contains(out, "no route to host"); dialed == try.refused ||
 				(code == exitUsage) != try.refused {

@@ -48,7 +48,9 @@ func TestPrintJSONAddsWarningsToObjects(t *testing.T) {
 
 func TestListsCarryWarningsOnlyOnRequest(t *testing.T) {
 	c := newMemoryCluster(t)
-	c.editFile(t, "}]\n", "}, {name: c2, address: 192.0.2.12, roles: [control-plane]}]\n")
+	c.editFile(t, "}]\n", "}, {name: c2, address: 192.0.2.12, roles: [control-plane]}, "+
+		"{name: c3, address: 192.0.2.13, roles: [control-plane]}]\n")
+	c.route("c3", nil)
 	c.route("c2", nil)
 	for line, want := range map[string]string{
 		"backup list -o json":                 "noroutetohost[]",

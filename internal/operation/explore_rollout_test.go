@@ -20,7 +20,8 @@ func (w *clusterModel) checkPreparation(step plan.StepID) {
 	}
 	group := func(id plan.StepID) string { return cluster.GroupOf(*w.input.Cluster.Host(id.Host)) }
 	for i, other := range w.round.prepared {
-		canary := i == 0 && len(w.faults) == 0 && !w.healed
+		canary := i == 0 && len(w.faults) == 0 && !w.healed &&
+			!w.machines[other.Host].inactive[systemd.KubeletUnit] // a broken host proves nothing
 		if !w.round.done[other] && !w.round.failed[other] && (canary || group(other) == group(step)) {
 			w.violation("%s starts during %s", step, other)
 		}

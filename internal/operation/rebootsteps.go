@@ -219,7 +219,7 @@ func (p rebootPlanner) whyNotDrained(h v1alpha1.Host) string {
 	case !k.Kubelet || p.nodes[h.Name].Unresponsive():
 		return "its kubelet is down or cannot reach the API, and so cannot stop Pods"
 	case k.RuntimeDown:
-		return "its container runtime is down, and so cannot stop Pods"
+		return "its container runtime does not work, and so cannot stop Pods"
 	}
 	return ""
 }

@@ -105,7 +105,7 @@ func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
 // quote is a condition or an event of an object.
 type quote struct {
 	of Ref
-	// reason is that of the condition or event: "FailedCreate".
+	// reason comes from the condition or event: "FailedCreate".
 	reason, message string
 }
 

@@ -13,7 +13,8 @@ import (
 // service, so it needs no minimum of healthy hosts. A step that does stop one obeys the stricter limits of Group.
 func (s *StepChange) Rolls() bool {
 	switch {
-	case s.Rollout == "", slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == s.Together }):
+	case s.Rollout == "",
+		slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == s.Together }):
 		return false
 	case s.Repairs():
 		// Replicas that are down may recover only together. The outage checks stop healthy ones one at a time.

@@ -12,8 +12,8 @@ import (
 // checks lists the checks so that a cause precedes its effects.
 func checks() []facts.ProofCheck {
 	return []facts.ProofCheck{facts.CheckLogin, facts.CheckNode, facts.CheckPressure, facts.CheckStart,
-		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService, facts.CheckDNS, facts.CheckLog,
-		facts.CheckReadyPods}
+		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService, facts.CheckDNS,
+		facts.CheckLog, facts.CheckReadyPods}
 }
 
 // Result holds the outcome of each check that was made. The zero condition means that it passed.

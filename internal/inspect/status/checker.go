@@ -22,7 +22,7 @@ import (
 
 // CheckStatus is the result of one check of whether Kubernetes does its work.
 type CheckStatus struct {
-	// Name is that of a row in checkList: "leases".
+	// Name identifies a row in checkList: "leases".
 	Name string `json:"name"`
 	// State is unhealthy if the check has a finding, even if that is only a warning.
 	State Health `json:"state"`

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
-// Action is what an edit does to a key.
+// Action selects the change to a key.
 type Action int
 
 // The actions.
