@@ -215,6 +215,7 @@ func (p *Prover) Settle(ctx context.Context) []run.Failure {
 		})
 	}
 	tests.Wait()
+	p.tester.awaitDeletions(ctx)
 	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
 }
 

@@ -40,6 +40,8 @@ const (
 	podTime   = 45 * time.Second
 	// maxPeers is the number of Pods on other nodes that a test Pod tries to reach.
 	maxPeers = 4
+	// maxStopping is the number of deleted Pods that are remembered.
+	maxStopping = 8
 )
 
 // Tester tests nodes with Pods. It is safe for concurrent use.
@@ -51,6 +53,8 @@ type Tester struct {
 	mu sync.Mutex
 	// controlPlanes lists the hosts that make API requests. A host that fails moves to the end.
 	controlPlanes []string
+	// stopping names the latest Pods that were deleted without waiting.
+	stopping []string
 }
 
 // NewTester returns a tester for a cluster whose hosts have internal addresses.
@@ -69,6 +73,7 @@ func (t *Tester) Test(ctx context.Context, node string) Result {
 	r := Result{}
 	if t.testNode(ctx, r, node, nil); r.passed(facts.CheckNode) {
 		t.testPod(ctx, r, node)
+		t.awaitDeletions(ctx)
 	}
 	return r
 }
@@ -93,12 +98,9 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 		return
 	}
 	name := "kubewright-test-" + strings.ToLower(rand.Text()[:10])
-	defer func() { // if this fails, the Pod expires
-		_ = t.queryAPI(context.WithoutCancel(ctx), node, queryTime, new(bool), func(api kubeapi.API) resource.Report {
-			return testpod.Delete{API: api, Name: name}
-		})
-	}()
 	var pod testpod.Started
+	// A kubelet that started the Pod also stops it. That takes seconds, for which the rollout need not wait.
+	defer func() { t.deletePod(ctx, node, name, pod.UID == "") }()
 	if err := t.queryAPI(ctx, node, podTime, &pod, func(api kubeapi.API) resource.Report {
 		return testpod.Start{API: api, Name: name, Node: node, Image: image}
 	}); err != nil {
@@ -111,6 +113,31 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 	if err := t.testNetwork(ctx, r, node, pod); err != nil {
 		r[facts.CheckService] = notChecked(err)
 	}
+}
+
+// deletePod ignores errors, because the Pod then expires.
+func (t *Tester) deletePod(ctx context.Context, node, name string, wait bool) {
+	_ = t.queryAPI(context.WithoutCancel(ctx), node, queryTime, new(bool), func(api kubeapi.API) resource.Report {
+		return testpod.Delete{API: api, Name: name, Wait: wait}
+	})
+	if !wait {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.stopping = append(t.stopping[max(0, len(t.stopping)-maxStopping+1):], name)
+	}
+}
+
+// awaitDeletions waits until the latest test Pods are gone, so that a command that succeeds leaves none.
+func (t *Tester) awaitDeletions(ctx context.Context) {
+	t.mu.Lock()
+	names := t.stopping
+	t.stopping = nil
+	t.mu.Unlock()
+	var deletions sync.WaitGroup
+	for _, name := range names {
+		deletions.Go(func() { t.deletePod(ctx, "", name, true) })
+	}
+	deletions.Wait()
 }
 
 // testNetwork adds the checks of a running Pod's network to a result.

@@ -130,12 +130,14 @@ func stateOf(pod *corev1.Pod) condition.Condition {
 type Delete struct {
 	API  kubeapi.API `json:"api"`
 	Name string      `json:"name"`
+	// Wait selects waiting until the Pod is gone, even if its kubelet never confirms that.
+	Wait bool `json:"wait,omitempty"`
 }
 
 // ID is named after the Pod.
 func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", Name: d.Name} }
 
-// Look waits for the kubelet to release the Pod's address, because a restart or a reboot may follow at once.
+// Look deletes the Pod before its owner, so that a failure leaves the Pod to expire.
 func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := d.API.Open(ctx, env)
 	if err == nil {
@@ -144,8 +146,8 @@ func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err == nil {
 		err = c.Delete(ctx, ownerRef(d.Name))
 	}
-	if err != nil {
-		return nil, err
+	if err != nil || !d.Wait {
+		return true, err
 	}
 	var remaining *corev1.Pod
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
