@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // passingProver lets every host pass after a moment. The exploration thus checks that waiting for proofs, including
@@ -35,7 +36,7 @@ func (p *passingProver) Before(_ context.Context, host string, c run.Change) {
 	p.pending[host] = facts.PendingProof{Steps: append(slices.Clip(p.pending[host].Steps), c.Step), Canary: c.Canary}
 }
 
-func (p *passingProver) After(ctx context.Context, host string) (bool, error) {
+func (p *passingProver) After(ctx context.Context, host string, _ ...resource.Resource) (bool, error) {
 	select {
 	case <-time.After(2 * time.Second):
 	case <-ctx.Done():

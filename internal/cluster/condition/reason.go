@@ -66,6 +66,7 @@ const (
 // Nodes.
 const (
 	Regression        Reason = "Regression"        // something that worked on a host fails since a change
+	Reverted          Reason = "Reverted"          // something on a host undid a change
 	LoginFailed       Reason = "LoginFailed"       // a new SSH login fails
 	NodeFull          Reason = "NodeFull"          // a node has no room for another Pod or process
 	NodeUnregistered  Reason = "NodeUnregistered"  // the kubelet has not registered its node

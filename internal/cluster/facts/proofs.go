@@ -27,6 +27,8 @@ type PendingProof struct {
 	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
 	Failure condition.Condition `json:"failure,omitzero"`
 	Pods    []string            `json:"pods,omitempty"`
+	// Tested is true if the running command has already seen the host fail.
+	Tested bool `json:"-"`
 }
 
 // ProofCheck names one part of a host's proof.

@@ -3,7 +3,9 @@ package fleet
 import (
 	"context"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -14,6 +16,19 @@ func (f *Fleet) Query(ctx context.Context, host string, r resource.Report, resul
 		return err
 	}
 	return client.Query(ctx, r, result)
+}
+
+// Differing returns those of the given resources that are known to differ from their desired state on a host.
+func (f *Fleet) Differing(ctx context.Context, host string, all []resource.Resource) ([]resource.Resource, error) {
+	client, err := f.Reconnected(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	found, err := client.Observe(ctx, []plan.Step{{Resources: all}})
+	return lists.Filter(all, func(r resource.Resource) bool {
+		o, reported := found.Resources[r.ID().String()]
+		return reported && o.State != resource.Unknown && len(r.Diff(o)) > 0
+	}), err
 }
 
 // Login connects to a host as the next command would, and disconnects again. An open connection proves little, because

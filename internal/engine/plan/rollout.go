@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -29,6 +30,16 @@ func (s *StepChange) Rolls() bool {
 func (s *StepChange) Installs() bool {
 	return s.About == "" && len(s.Probes()) == 0 &&
 		!slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return ofCluster(c.Resource) })
+}
+
+// Settings returns the resources that the step changes and that describe a lasting state, unlike restarts and units.
+func (s *StepChange) Settings() []resource.Resource {
+	return lists.Filter(s.Resources, func(r resource.Resource) bool {
+		_, lasting := r.(resource.Undoer)
+		_, runs := r.(resource.Triggered)
+		return lasting && !runs &&
+			slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+	})
 }
 
 // affectsHost reports whether a change could break Pods or logins. An orphan in Kubewright's own directory cannot,

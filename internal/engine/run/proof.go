@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Prover shows that a host still works after a change. Its methods are called concurrently.
@@ -19,8 +20,9 @@ type Prover interface {
 	// Before records what works on a host, unless its proof is already pending. It never prevents the change.
 	Before(ctx context.Context, host string, c Change)
 	// After returns an error if something that worked before no longer does. The proof then stays pending, as it does
-	// if ctx is canceled. The result proven is true if a Pod ran on the host.
-	After(ctx context.Context, host string) (proven bool, err error)
+	// if ctx is canceled. The result proven is true if a Pod ran on the host. The settings must still be in
+	// effect after the test.
+	After(ctx context.Context, host string, settings ...resource.Resource) (proven bool, err error)
 	// Pending returns the hosts that have not passed since they were changed, also by earlier commands.
 	Pending() map[string]facts.PendingProof
 }
@@ -54,6 +56,8 @@ type proof struct {
 	running, finished []*node
 	// awaited lists the other steps that the test waits for while they run, such as the one that loads images.
 	awaited []*node
+	// settings lists the resources that rolling steps have changed.
+	settings []resource.Resource
 	// due is true if the host has changed since its last test began.
 	due bool
 	// cancel is not nil while the host is being tested.
@@ -65,6 +69,8 @@ type proof struct {
 	inherited bool
 	// regressed is true if that run found a regression. Otherwise unhealthy hosts need not wait with their repairs.
 	regressed bool
+	// tested is true if that run was an earlier round of this command.
+	tested bool
 	// remedies lists the host's steps in this plan, which may undo the change or await its effect.
 	remedies []*node
 	// yields is true if the other hosts go first after all, because the remedies depend on them.
@@ -87,7 +93,7 @@ func (e *execution) inheritProofs() {
 	for host, pending := range e.o.Prover.Pending() {
 		if e.o.Prover.Covers(host) {
 			e.proofs[host] = &proof{host: host, steps: slices.Clone(pending.Steps), canary: pending.Canary, due: true,
-				inherited: true, regressed: pending.Failure.Failed()}
+				inherited: true, regressed: pending.Failure.Failed(), tested: pending.Tested}
 		}
 	}
 	for _, n := range e.order {
@@ -144,7 +150,9 @@ func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
 	if err != nil || n.until != nil {
 		return false
 	}
-	p.due = true
+	if p.due = true; n.rollout != nil {
+		p.settings = slices.Concat(p.settings, n.change.Settings())
+	}
 	if keepsSlots = !p.awaitsRemedies(); keepsSlots {
 		p.finished = append(p.finished, n)
 	}
@@ -171,8 +179,9 @@ func (e *execution) startProofs() (started int) {
 		ctx, p.cancel = context.WithCancel(e.connecting)
 		p.due = false
 		started++
+		settings := p.settings
 		e.goroutines.Go(func() {
-			proven, err := e.o.Prover.After(ctx, p.host)
+			proven, err := e.o.Prover.After(ctx, p.host, settings...)
 			e.proofEnds <- proofEnd{p, proven, err}
 		})
 	}
@@ -207,7 +216,7 @@ func (e *execution) endProof(end proofEnd) {
 	if agent.IsLost(err) {
 		e.markUnreachable(p.host)
 	}
-	if p.inherited { // the remedy may be elsewhere in the cluster, or may need another round
+	if p.inherited && !p.tested { // the remedy may be elsewhere in the cluster, or may need another round
 		err = BlockedForNowError{err}
 	}
 	e.result.Failed = append(e.result.Failed, Failure{id, err})

@@ -40,7 +40,7 @@ func (p *prover) Before(_ context.Context, host string, c run.Change) {
 	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
 }
 
-func (p *prover) After(ctx context.Context, host string) (bool, error) {
+func (p *prover) After(ctx context.Context, host string, _ ...resource.Resource) (bool, error) {
 	select {
 	case <-time.After(3 * time.Second):
 	case <-ctx.Done():

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -118,4 +119,20 @@ func (s *subject) expectsReady(pod testpod.UnreadyPod, pending facts.PendingProo
 		return s.changed.IsZero()
 	}
 	return bootID == s.bootID
+}
+
+// reverted returns a failure if a changed setting is no longer in effect. The test Pod then worked without the change,
+// which may have broken the existing Pods: network plugins restore the kernel parameters for each new Pod.
+func (p *Prover) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
+	if len(settings) == 0 {
+		return condition.Condition{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	differing, _ := p.tester.fleet.Differing(ctx, host, settings) // the next plan reports a host that does not respond
+	if len(differing) == 0 {
+		return condition.Condition{}
+	}
+	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
+		"or another program manages it", differing[0].ID())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 const (
@@ -151,7 +152,7 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 }
 
 // After implements run.Prover.
-func (p *Prover) After(ctx context.Context, host string) (proven bool, err error) {
+func (p *Prover) After(ctx context.Context, host string, settings ...resource.Resource) (proven bool, err error) {
 	s := p.hosts[host]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,6 +162,10 @@ func (p *Prover) After(ctx context.Context, host string) (proven bool, err error
 	}
 	start := time.Now()
 	o := p.await(ctx, s, pending)
+	if !o.Failed() && o.result.passed(facts.CheckStart) {
+		o.Condition = p.reverted(ctx, host, settings)
+	}
+	pending.Tested = true
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}

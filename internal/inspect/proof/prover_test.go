@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -19,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
@@ -33,6 +35,7 @@ type faults struct {
 	fewerPods  int64
 	unready    bool
 	evicted    bool
+	reverts    bool
 	rebooted   bool
 }
 
@@ -46,6 +49,10 @@ type fakeFleet struct {
 }
 
 func (f *fakeFleet) Login(context.Context, string) error { return f.login }
+
+func (f *fakeFleet) Differing(_ context.Context, _ string, all []resource.Resource) ([]resource.Resource, error) {
+	return lists.Filter(all, func(resource.Resource) bool { return f.reverts }), nil
+}
 
 func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte) error {
 	f.mu.Lock()
@@ -129,7 +136,7 @@ func (f *fakeFleet) change(t *testing.T, host string, after faults) error {
 	p := f.command(t, false)
 	p.Before(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
 	f.faults = after
-	_, err := p.After(t.Context(), host)
+	_, err := p.After(t.Context(), host, kernel.Hostname{Name: "a"})
 	return err
 }
 
@@ -240,4 +247,13 @@ func TestSurveyBlamesOnlyConclusiveFailures(t *testing.T) {
 			t.Errorf("%q: got %q and the Pods %v, want %q and none", start, got, f.pods, want)
 		}
 	}
+}
+
+func TestSettingThatTheTestPodUndoesFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		err := newFleet(faults{}).change(t, "w1", faults{reverts: true})
+		if e, is := errors.AsType[*RegressionError](err); !is || e.Failure.Reason != condition.Reverted {
+			t.Errorf("got %v, want a reverted setting", err)
+		}
+	})
 }

@@ -31,6 +31,7 @@ type Fleet interface {
 	Query(ctx context.Context, host string, r resource.Report, result any) error
 	// Login opens and closes a new connection. The error is an *agent.LostError if the existing one is lost too.
 	Login(ctx context.Context, host string) error
+	Differing(ctx context.Context, host string, all []resource.Resource) ([]resource.Resource, error)
 	WriteHistory(ctx context.Context, host, name string, content []byte) error
 }
 
