@@ -197,7 +197,8 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 		return false, failure
 	}
 	if failure != nil {
-		p.events(event.Event{Kind: event.Warning, Host: host, Message: "continuing although " + failure.summary()})
+		p.events(event.Event{Kind: event.Warning, Host: host,
+			Message: "continuing although on " + host + ", " + failure.summary()})
 	}
 	p.store(ctx, host, nil)
 	return o.result.passed(facts.CheckStart), nil
@@ -252,7 +253,7 @@ func (p *Prover) login(ctx context.Context, host string) (failure condition.Cond
 func (p *Prover) store(ctx context.Context, host string, pending *facts.PendingProof) {
 	if err := p.record.set(ctx, host, pending); err != nil {
 		p.events(event.Event{Kind: event.Warning, Host: host,
-			Message: fmt.Sprintf("a later run will not know whether this host passed its test: %v", err)})
+			Message: fmt.Sprintf("a later run will not know whether %s passed its test: %v", host, err)})
 	}
 }
 
@@ -260,6 +261,6 @@ func (p *Prover) warnUnproven(s *subject, v Verdict) {
 	if !slices.Contains(s.warned, v.Check) {
 		s.warned = append(s.warned, v.Check)
 		p.events(event.Event{Kind: event.Warning, Host: s.name,
-			Message: "the change cannot be fully tested: " + v.Message})
+			Message: "the change to " + s.name + " cannot be fully tested: " + v.Message})
 	}
 }
