@@ -56,6 +56,9 @@ type proof struct {
 	running, finished []*node
 	// awaited lists the other steps that the test waits for while they run, such as the one that loads images.
 	awaited []*node
+	// repairs lists the running steps that restart a service which was down. They may need other hosts to take their
+	// turns, so the host can pass meanwhile, but it cannot fail.
+	repairs []*node
 	// settings lists the resources that rolling steps have changed.
 	settings []resource.Resource
 	// due is true if the host has changed since its last test began.
@@ -115,6 +118,8 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 	if e.o.Prover == nil || !changes || n.Leaves != "" || !e.o.Prover.Covers(host) {
 		if p != nil && (remedy || n.change.Installs()) {
 			p.awaited = append(p.awaited, n)
+		} else if p != nil && len(n.groups) > 0 {
+			p.repairs = append(p.repairs, n)
 		}
 		return func(context.Context) {}
 	}
@@ -122,10 +127,7 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 		p = &proof{host: host, canary: !g.passed[n.trial()], stopAfter: g.StopAfter}
 		e.proofs[host] = p
 	}
-	if p.cancel != nil {
-		p.cancel()
-		p.due = true
-	}
+	p.restart()
 	p.running, p.steps = append(p.running, n), append(p.steps, n.trial())
 	c := Change{Step: n.trial(), Canary: p.canary}
 	for _, r := range n.change.Changes {
@@ -142,6 +144,10 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 // endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
 func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
 	p := e.proofs[n.Member()]
+	if p != nil && slices.Contains(p.repairs, n) {
+		p.repairs = slices.DeleteFunc(p.repairs, func(other *node) bool { return other == n })
+		p.restart()
+	}
 	if p == nil || !slices.Contains(p.running, n) {
 		return false
 	}
@@ -157,6 +163,14 @@ func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
 		p.finished = append(p.finished, n)
 	}
 	return keepsSlots
+}
+
+// restart discards a running test, so that another follows.
+func (p *proof) restart() {
+	if p.cancel != nil {
+		p.cancel()
+		p.due = true
+	}
 }
 
 // undecided reports whether the host has changed, and has not passed since.
@@ -196,6 +210,10 @@ func (e *execution) endProof(end proofEnd) {
 	}
 	if err != nil && e.connecting.Err() != nil {
 		p.due, e.stopping = true, true
+		return
+	}
+	if err != nil && len(p.repairs) > 0 {
+		p.due, p.awaited = true, append(p.awaited, p.repairs...)
 		return
 	}
 	unproven := err == nil && !end.proven && len(p.finished) > 0 && p.finished[0].groups[0].unproven < maxUnproven

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -230,4 +231,20 @@ func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
 	l.step(plan.Step{StepID: id("w1", "uncordon"), Disruption: plan.Disruption{Uncordons: true}}, adds)
 	steps, _ := l.begun(t)
 	checkLines(t, "steps", steps)
+}
+
+func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
+	var repaired atomic.Bool
+	l, p := provenLab(func(string) bool { return !repaired.Load() })
+	l.turn("c1", "a", disrupts)
+	l.turn("c1", "api", repairs, id("c1", "a"))
+	l.changes[1].Ensures = []resource.Probe{systemd.UnitActive{}}
+	l.apply = func(_ context.Context, s plan.StepID) error {
+		time.Sleep(time.Minute)
+		repaired.Store(s.Name == "api")
+		return nil
+	}
+	if _, r := l.begun(t); len(r.Failed)+len(p.pending) > 0 {
+		t.Errorf("got the failures %v and the pending proofs %v, want none", r.Failed, p.pending)
+	}
 }
