@@ -24,12 +24,16 @@ hosts:
 #    corefile: ""
 #    # disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 #    disabled: false
+#    # extraLines holds lines that are added to the Corefile's main server block, such as rewrite rules.
+#    extraLines: ""
 #    # nodesPerReplica scales CoreDNS with the cluster: one replica for this many nodes in the cluster file, 1 to 5000, up to 100 replicas. 16 is a common value. If it is unset, the number of replicas is fixed.
 #    nodesPerReplica:
 #    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. With nodesPerReplica, it is the minimum.
 #    replicas: 2
 #    # upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's /etc/resolv.conf.
 #    upstream: []
+#    # zones lists the domains that have their own name servers or records.
+#    zones: []
 #  # ingress serves Ingress and Gateway API objects; off by default.
 #  ingress:
 #    # address is Traefik's address, from addons.loadBalancer.addresses. Set it to create DNS records in advance. By default, MetalLB chooses one.
@@ -201,6 +205,15 @@ hosts:
 #  # extraMounts are host directories to mount in the component's Pod, for sockets or for files that other programs update. Files that flags refer to are mounted automatically.
 #  extraMounts: []
 
+## decryption sets the command that decrypts values files, manifests, private keys, password files and entries of files, such as those that SOPS encrypted.
+#decryption:
+#  # command is a program and its arguments, such as [sops, -d]. It gets a file's path as its last argument, and prints the plain text. It runs in the directory of the cluster file.
+#  command: []
+#  # skip lists the endings of paths that stay encrypted, because a program in the cluster decrypts them.
+#  skip: []
+#  # suffixes lists the endings of paths that need the command, such as .age. SOPS files need no entry, because they are recognized by their content.
+#  suffixes: []
+
 ## deletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
 #deletionProtection: false
 
@@ -365,6 +378,9 @@ hosts:
 #    # softOpenFiles is the soft limit on open files (nofile) for services, sessions and containers, from 1024 (default) to hostPreparation.openFiles. A higher value can break programs that use select(2).
 #    softOpenFiles:
 
+## include lists local YAML or JSON files with further fields, relative to this file. They are merged in order, and this file's own values take precedence.
+#include: []
+
 ## kubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short for {disabled: true}.
 #kubeProxy:
 #  # config holds KubeProxyConfiguration fields (kubeproxy.config.k8s.io/v1alpha1), which override Kubewright's defaults field by field.
@@ -388,6 +404,8 @@ hosts:
 #  kubeReserved: {}
 #  # maxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
 #  maxPods: 110
+#  # rootDir is a dedicated directory for Pod volumes, plugins and the kubelet's state; /var/lib/kubelet by default. It cannot be changed on a host that has joined.
+#  rootDir: ""
 #  # systemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; none by default.
 #  systemReserved: {}
 
@@ -452,6 +470,12 @@ hosts:
 #  # serviceRanges are the Service CIDRs, with the same IP families and order as podRanges, and at most 2^20 addresses each; 10.96.0.0/16 by default. They cannot be changed later.
 #  serviceRanges: ["10.96.0.0/16"]
 
+## patches change the objects of built-in add-ons, kube-proxy and the network plugin, or leave fields to an autoscaler. They apply in order.
+#patches: []
+
+## pools give groups of hosts, such as GPU or storage nodes, their own labels, taints, settings and files.
+#pools: []
+
 ## registries configures mirrors, CAs and credentials for image pulls. A public registry needs no entry.
 #registries: []
 
@@ -478,12 +502,31 @@ hosts:
 #  # users can push, pull and delete images. At least one is required. "kubewright bundle push" logs in as the first.
 #  users: []
 
+## rollout sets how many workers are changed at a time, and adds pauses, zones and commands that wait for storage.
+#rollout:
+#  # afterReady is like beforeDrain, but runs when the host is back in service. The next host waits for it.
+#  afterReady: []
+#  # beforeDrain is a program and its arguments. It runs on the workstation before a healthy host is drained or changed, with the host's name in KUBEWRIGHT_HOST. If it fails, the rollout stops.
+#  beforeDrain: []
+#  # canaryPause is the time to wait after the first host of each pool or role, such as 5m; none by default.
+#  canaryPause: ""
+#  # commandTimeout limits each run of beforeDrain and afterReady; 30m by default.
+#  commandTimeout: ""
+#  # drainTimeout limits the drain of a node, such as 1h. The default is 10m, or 30m for a reboot.
+#  drainTimeout: ""
+#  # maxUnavailable is how many workers are changed at a time after the canary: a number, or a percentage that is rounded down to no less than one worker; 10% by default. Hosts with other roles are always changed one at a time.
+#  maxUnavailable: ""
+#  # oneZoneAtATime keeps hosts in different zones from being changed at the same time; off by default. Workers then need the label topology.kubernetes.io/zone in this file.
+#  oneZoneAtATime: false
+
 ## runtime chooses the container runtime, its directory, and an HTTP proxy for image pulls.
 #runtime:
 #  # docker chooses between the bundle's Docker and one that is already installed. It applies only if the runtime is docker.
 #  docker:
 #    # external uses a Docker that you install and configure on the hosts; Kubewright adds only cri-dockerd. By default, Docker is installed from the bundle.
 #    external: false
+#  # handlers are additional runtimes for GPUs or sandboxes. Each gets a RuntimeClass that selects the nodes that have it. Docker does not support them.
+#  handlers: []
 #  # maxConcurrentDownloads is the number of layers downloaded in parallel for each image; 3 by default. Raise it for a fast link to a distant registry. CRI-O ignores it.
 #  maxConcurrentDownloads: 3
 #  # name is containerd, cri-o or docker; containerd by default. If you change it later, the hosts are drained and migrated in a rolling update.
