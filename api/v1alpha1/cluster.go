@@ -44,7 +44,7 @@ type Cluster struct {
 	Registry OwnRegistry `json:"registry,omitempty,omitzero"`
 	// Files are copied to the hosts, such as systemd drop-ins or files that extraArgs refer to.
 	Files []File `json:"files,omitempty"`
-	// KubernetesVersion is the cluster's version, such as v1.37.3. Kubernetes 1.35 to 1.37 is supported; "kubewright
+	// KubernetesVersion is the cluster's version, such as v1.37.3. Kubernetes 1.34 to 1.37 is supported; "kubewright
 	// version" lists the patches. Change it to upgrade. The default is the version of the newest bundle in the store;
 	// if that differs from the running version, plan refuses to continue until you set this field.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
