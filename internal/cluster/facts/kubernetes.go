@@ -32,6 +32,11 @@ type Kubernetes struct {
 	External string `json:"external,omitempty"`
 	// Restoring describes the unfinished restore that the host takes part in, or is nil.
 	Restoring *Restoring `json:"restoring,omitempty"`
+	// Adoption is the host's stage in an unfinished adoption.
+	Adoption AdoptionStage `json:"adoption,omitempty"`
+	// ForeignContainerd is the minor version of containerd, such as "1.7", on a node whose runtime Kubewright has not
+	// set up. It is empty if containerd does not respond.
+	ForeignContainerd string `json:"foreignContainerd,omitempty"`
 	// Manifests maps the file name of each static Pod manifest to its image, for example {"etcd.yaml":
 	// "registry.k8s.io/etcd:3.7.3"}.
 	Manifests map[string]string `json:"manifests,omitempty"`

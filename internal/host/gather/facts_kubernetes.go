@@ -150,6 +150,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
 		}
 	}
+	g.adoption(&k)
 	k.CollectedImages = collected.Recorded(g.env)
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
 		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))
@@ -275,6 +276,9 @@ func (g *gatherer) content(file string) []byte {
 // missing, it is derived from the private key: the first run was interrupted between writing the two, and no other
 // public key would match.
 func SharedContent(files resource.Files, file string) ([]byte, error) {
+	if file == credential.EncryptionConfig {
+		file = encryptionConfigPath(files)
+	}
 	content, err := owned.ReadFile(files, file)
 	if file == credential.ServiceAccountPublic && errors.Is(err, fs.ErrNotExist) {
 		var private []byte

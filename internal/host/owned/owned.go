@@ -5,6 +5,7 @@ package owned
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -225,14 +226,28 @@ func (l *List) keep(file string) error {
 	if err != nil {
 		return err
 	}
-	content, err := ReadFile(l.files, file)
-	if err != nil {
+	// The file is read twice, because a binary may be too large for memory.
+	sum := sha256.New()
+	if err := l.withFile(file, func(r io.Reader) error {
+		_, err := io.Copy(sum, r)
+		return err
+	}); err != nil {
 		return err
 	}
 	if err := l.files.Mkdir(keptDir, resource.Attributes{Mode: 0o700}); err != nil {
 		return err
 	}
-	return l.files.Write(keptPath(resource.DigestOf(content)), private, bytes.NewReader(content))
+	saved := keptPath(resource.HashDigest(sum))
+	return l.withFile(file, func(r io.Reader) error { return l.files.Write(saved, private, r) })
+}
+
+func (l *List) withFile(file string, use func(io.Reader) error) error {
+	r, err := l.files.Open(file)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.Close() }()
+	return use(r)
 }
 
 // ReadFile reads a file of any size, unlike resource.ReadFile.

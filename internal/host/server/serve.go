@@ -27,7 +27,7 @@ import (
 
 // ServeOptions gives an agent access to its host.
 type ServeOptions struct {
-	// Env is the interface to the host. The agent sets its Kube, Blob, Kept, Interrupted and Progress fields.
+	// Env is the interface to the host. The agent sets its Kube, Blob, Kept, Ownership, Interrupted and Progress.
 	Env resource.Env
 	// Facts collects the host's facts.
 	Facts func(ctx context.Context, env *resource.Env) (facts.Host, error)
@@ -63,7 +63,7 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		env := a.options.Env
 		env.Kube, env.Decompressors = api, decompressors
 		env.Interrupted = a.begins.Done()
-		env.Kept = a.owned.Kept
+		env.Kept, env.Ownership = a.owned.Kept, a.owned
 		env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
 			return a.blob(ctx, digest, env.ReportProgress)
 		}

@@ -15,6 +15,8 @@ import (
 type KubeletCertificate struct {
 	// Request has Trust set, and describes either a serving or a client certificate.
 	Request pki.Request `json:"request"`
+	// Required also issues the certificate if the kubelet has none, or an expired one.
+	Required bool `json:"required,omitempty"`
 }
 
 func (k KubeletCertificate) use() string {
@@ -32,9 +34,12 @@ func (k KubeletCertificate) ID() resource.ID {
 // Requested implements resource.Certified.
 func (k KubeletCertificate) Requested() pki.Request { return k.Request }
 
-// Observe records whether the certificate is "outdated".
+// Observe records whether the certificate is "outdated". A required certificate that is unusable is Absent.
 func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	pair, err := resource.ReadIfExists(env, kubeletPair(k.use(), "current"))
+	if k.Required && pki.Invalid(pair, pair, []byte(k.Request.Trust), k.Request.CommonName, env.Kernel.Now()) != "" {
+		return resource.Observed{State: resource.Absent}, err
+	}
 	o := resource.Observed{State: resource.Present}
 	if pair != nil && !pki.SignedByFirst(pair, []byte(k.Request.Trust)) {
 		o.Values = map[string]string{"outdated": "yes"}
@@ -44,6 +49,9 @@ func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resou
 
 // Diff reports the renewal.
 func (k KubeletCertificate) Diff(o resource.Observed) []resource.Change {
+	if k.Required && o.State == resource.Absent {
+		return []resource.Change{resource.Creation()}
+	}
 	return resource.ChangeIf(o.Value("outdated") != "", resource.Change{What: "renewed", Why: pki.Superseded})
 }
 

@@ -40,6 +40,11 @@ func (d Directory) mode() fs.FileMode { return cmp.Or(d.Mode, 0o755) }
 // wasEmpty is the key of the observed value that marks an existing directory as empty. It is set only with Purge.
 const wasEmpty = "empty"
 
+// EmptyDirectory returns an original state for which Undo purges a directory, but keeps the directory itself.
+func EmptyDirectory() resource.Observed {
+	return resource.Observed{State: resource.Present, Values: map[string]string{wasEmpty: "yes"}}
+}
+
 // Observe inspects the directory. If the directory is missing, Observe also records its topmost missing ancestor, which
 // Undo removes with it.
 func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {

@@ -28,6 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -97,6 +98,8 @@ var resourceKinds, resourceTraits = register(
 			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
 			etcdmember.BackupTaken{},
 			reboot.Request{}, reboot.Reboot{},
+			takeover.Record{}, takeover.Archive{}, takeover.SavedObjects{}, takeover.PackagesHeld{},
+			takeover.TimersStopped{}, takeover.Owned{}, takeover.Closed{},
 		},
 	},
 	group{
@@ -115,6 +118,7 @@ var resourceKinds, resourceTraits = register(
 			credential.NoCAKey{},
 			etcdmember.Retired{}, etcdmember.StaleData{},
 			reboot.Command{},
+			container.Replaced{},
 		},
 	},
 	group{
@@ -127,6 +131,7 @@ var resourceKinds, resourceTraits = register(
 			kubenode.Node{}, drain.Cordon{}, drain.Drain{}, drain.BackInService{},
 			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
 			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Disarmed{},
+			takeover.Fields{},
 		},
 	},
 	group{

@@ -1,0 +1,49 @@
+package gather
+
+import (
+	"path"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// adoption adds the facts about a node that another installer created.
+func (g *gatherer) adoption(k *facts.Kubernetes) {
+	var err error
+	k.Adoption, err = takeover.ReadStage(g.env)
+	g.recordError(err)
+	if k.Joined && k.Runtime == "" {
+		k.ForeignContainerd, _ = container.RunningMinor(g.ctx, g.env) // empty if it does not respond
+	}
+}
+
+// encryptionConfigPath returns the host path of the API server's encryption configuration. It differs from the
+// standard path only while another installer's manifest is in use.
+func encryptionConfigPath(host resource.Files) string {
+	manifest, _ := owned.ReadFile(host, manifests+"/kube-apiserver.yaml") // gathering the manifests reports errors
+	_, flags := parseManifest(manifest)
+	inPod := flags["encryption-provider-config"]
+	var pod corev1.Pod
+	if inPod == "" || yaml.Unmarshal(manifest, &pod) != nil || pod.Annotations[resource.ManifestAnnotation] != "" {
+		return credential.EncryptionConfig
+	}
+	onHost, deepest := credential.EncryptionConfig, ""
+	for _, m := range pod.Spec.Containers[0].VolumeMounts {
+		at := path.Clean(m.MountPath) + "/"
+		rest, within := strings.CutPrefix(path.Clean(inPod)+"/", at)
+		v := lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
+		if within && v.HostPath != nil && len(at) > len(deepest) {
+			onHost, deepest = path.Join(v.HostPath.Path, m.SubPath, rest), at
+		}
+	}
+	return onHost
+}
