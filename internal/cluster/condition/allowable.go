@@ -4,6 +4,8 @@ import "slices"
 
 // Reasons for refusing a plan.
 const (
+	AdoptionUnfinished Reason = "AdoptionUnfinished" // the adoption of a kubeadm cluster is unfinished
+
 	BackupFailed  Reason = "BackupFailed"  // a backup or its restore test failed
 	ClusterRename Reason = "ClusterRename" // the hosts belong to a cluster of another name
 	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
@@ -17,7 +19,8 @@ const (
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
-	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, HandlerInUse, KernelTooOld,
+	return []Reason{AdoptionUnfinished,
+		BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, HandlerInUse, KernelTooOld,
 		MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, Regression, RuntimeDown}
 }
 

@@ -26,6 +26,9 @@ const encryptionFile = kubernetesDir + "/encryption.yaml"
 func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Host, image string) corev1.Pod {
 	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS, Host: cluster.NodeAddress(h)}
 	flags := apiServerFlags(c, h)
+	if hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing) {
+		delete(flags, "kubelet-certificate-authority") // some kubelets still have self-signed certificates
+	}
 	if postponesGoaway(c, h, hosts) {
 		delete(flags, goawayFlag)
 	}

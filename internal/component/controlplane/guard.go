@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -72,6 +73,7 @@ func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, 
 		value, exists := k.Settings[setting]
 		switch {
 		case !exists || !k.Formed:
+		case setting == facts.Endpoint && k.Adoption != "" && keepsAddress(c, value):
 		case value == want:
 			return "", ""
 		case has == "":
@@ -79,4 +81,12 @@ func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, 
 		}
 	}
 	return has, on
+}
+
+// keepsAddress reports whether a server URL has an IP address at which clients can still use the API. An adoption may
+// replace such an endpoint with a name.
+func keepsAddress(c *cluster.Cluster, server string) bool {
+	at, err := netip.ParseAddrPort(strings.TrimPrefix(server, "https://"))
+	return err == nil && c.InServingCertificate(server) &&
+		(int(at.Port()) == c.Cluster.APIServer.Port || int(at.Port()) == c.Endpoint.Port)
 }

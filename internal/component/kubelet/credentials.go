@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
@@ -40,11 +41,17 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 
 // reissued returns the kubelet's client and serving certificates, so that they are reissued during a CA rotation. It
 // returns nil if the CA has never been rotated.
+//
+// An adopted kubelet gets its first serving certificate in the same way, because the approver does not run yet.
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
-	if in.Keys.Key(rotation.Kubernetes).From == 0 || in.Cluster.Standalone(h) {
+	adopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
+	if in.Keys.Key(rotation.Kubernetes).From == 0 && !adopted || in.Cluster.Standalone(h) {
 		return nil
 	}
 	client := clientRequest(in, h)
+	if adopted {
+		client.Trust = in.Certificates[pki.Kubernetes]
+	}
 	server := client // a kubelet that needs more SANs requests them through a CSR
 	server.Client, server.Server, server.DNSNames = false, true, []string{h.Name}
 	for _, address := range h.InternalAddresses {
@@ -53,6 +60,7 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 		}
 	}
 	return []resource.Resource{
-		credential.KubeletCertificate{Request: client}, credential.KubeletCertificate{Request: server},
+		credential.KubeletCertificate{Request: client},
+		credential.KubeletCertificate{Request: server, Required: adopted},
 	}
 }

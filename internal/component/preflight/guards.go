@@ -52,6 +52,20 @@ func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 	return nil
 }
 
+// UnfinishedAdoption returns a blocking finding if an adoption is unfinished. It can be overridden, because only apply
+// can replace a lost host or etcd member.
+func UnfinishedAdoption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	for _, h := range c.CoreHosts() {
+		if hosts[h.Name].Kubernetes.Adoption != "" {
+			return []plan.Finding{{Blocks: true, Reason: condition.AdoptionUnfinished,
+				Message: "the adoption of this cluster is unfinished",
+				Remedy:  "Run \"kubewright adopt\" again; it resumes where it stopped",
+				Loss:    "hosts are taken over without drains, and removed hosts keep their keys and data"}}
+		}
+	}
+	return nil
+}
+
 // InterruptedRecovery returns a blocking finding if an etcd recovery can be resumed, because its member would drop all
 // members that apply adds. A member that is down does not count: it may need apply to start again.
 func InterruptedRecovery(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {

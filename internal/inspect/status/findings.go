@@ -119,6 +119,7 @@ func (c *checker) addGuardFindings() {
 		}
 	}
 	c.add(controlplane.GuardEncryption(c.cluster, c.hosts)...)
+	c.add(preflight.UnfinishedAdoption(c.cluster, c.hosts)...)
 }
 
 // addProbeFindings reports the first failing probe of each component on each host. Later probes fail as a consequence.
