@@ -132,6 +132,7 @@ Exit codes:
 		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
 		newHistory(deps), newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
+		newAdopt(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, countFileFlag)

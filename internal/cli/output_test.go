@@ -23,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
 )
 
 // memoryCluster runs commands against one in-memory host. It opens no network connection.
@@ -110,7 +111,9 @@ func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host,
 		}
 	}
 	host.Identity.Machine = "machine of c1"
-	return host, nil
+	stage, err := takeover.ReadStage(env)
+	host.Kubernetes.Adoption = stage
+	return host, err
 }
 
 // run returns everything that a command prints, including its error.

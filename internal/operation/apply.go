@@ -61,7 +61,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	var renamed, interrupted, undone []plan.Finding
 	if a.restoring == nil && a.restored == nil {
 		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
-		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts))
+		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
+			preflight.UnfinishedAdoption(c, v.Hosts))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Careful: true, Message: warning})
 		}
@@ -151,19 +152,24 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	var last engine.Snapshot
 	err := s.Lock(ctx)
 	if err == nil {
-		prover := newProver(s)
-		last, err = s.Run(ctx, a, engine.Hooks{Confirm: ask, Prover: prover,
-			Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
-			Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
-				if failed := prover.Settle(ctx); len(failed) > 0 {
-					return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
-						Result: run.Result{Failed: failed}, WayBack: canRollBack})
-				}
-				return verifyPodNetwork(s)(ctx, changed, canRollBack)
-			}})
+		last, err = s.Run(ctx, a, a.hooks(s, ask))
 	}
 	d, _ := last.Details.(details)
 	return d.toInstall, s.FinalError(ctx, err)
+}
+
+// hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
+func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
+	prover := newProver(s)
+	return engine.Hooks{Confirm: ask, Prover: prover,
+		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
+		Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
+			if failed := prover.Settle(ctx); len(failed) > 0 {
+				return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
+					Result: run.Result{Failed: failed}, WayBack: canRollBack})
+			}
+			return verifyPodNetwork(s)(ctx, changed, canRollBack)
+		}}
 }
 
 // newProver returns a prover for a session that holds the locks and has changed nothing yet.

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 )
@@ -45,6 +46,10 @@ func exploredCommands() map[string]commandCase {
 	}
 	former := []string{"w3", "w4"}
 	return map[string]commandCase{
+		"adopt an older patch": {topology: adoptable(steady, "v1.37.0"), command: adoptCommand{}},
+		"adopt one host":       {topology: adoptable(single, "v1.37.1"), command: adoptCommand{}},
+		"abort an adoption":    {topology: adoptable(steady, "v1.37.1"), command: abortCommand{}},
+
 		"restore in place":            {topology: steady, command: restoreCommand{}},
 		"restore on one host":         {topology: single, command: restoreCommand{}},
 		"restore with dedicated etcd": {topology: dedicated, command: restoreCommand{}},
@@ -110,6 +115,8 @@ func (a *action) checkCommandChanges(r resource.Resource) {
 	switch op := a.round.op.(type) {
 	case restoration:
 		a.checkRestoreChanges(op, r)
+	case adopt.Stage:
+		a.checkClaim(r)
 	case Reset:
 		if drain, _ := r.(drain.Drain); !slices.Contains(op.Hosts, drain.Node) {
 			a.violation("%s changes %s during a reset", a.step, r.ID())

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -26,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -98,6 +100,10 @@ func (h modelHost) Reset(context.Context, func(agent.Progress)) error {
 
 func (h modelHost) ResetWithData(context.Context, func(agent.Progress)) error {
 	return h.act(plan.StepID{Host: h.name, Name: resetStep}, func(a *action) error {
+		if _, aborts := a.round.op.(adopt.Abort); aborts {
+			a.m.unclaim()
+			return nil
+		}
 		a.checkReset(h.name)
 		a.wipe()
 		return nil
@@ -138,6 +144,7 @@ func (h modelHost) act(step plan.StepID, do func(*action) error) error {
 }
 
 func (a *action) stop(services ...string) {
+	a.checkAdoptionStop()
 	for _, service := range services {
 		a.checkStop(a.step, service)
 	}
@@ -232,6 +239,8 @@ func (a *action) apply(r resource.Resource) error {
 		k.CAs[r.Name] = facts.CA{Certificate: k.CAs[r.Name].Certificate}
 	case reboot.Request, reboot.Command, reboot.Reboot, drain.BackInService:
 		a.applyToReboot(r)
+	case takeover.Record, takeover.Closed, takeover.Owned, container.Replaced:
+		a.applyToAdoption(r)
 	case drain.Drain:
 		if node := a.machines[r.Node]; r.Reboot {
 			a.checkOneAtATime(r.Node)
@@ -279,6 +288,7 @@ func (a *action) restart(u systemd.Unit) {
 	a.stop(append(services, u.Name)...)
 	delete(a.m.inactive, u.Name)
 	if u.Name == runtimeUnit {
+		a.m.foreignContainerd = ""
 		if k.Runtime == "" {
 			k.Runtime = v1alpha1.Containerd
 		}

@@ -103,6 +103,7 @@ type machine struct {
 	// recorded.
 	forced, cordoned, hasBackup, wasReset bool
 	rebootState
+	adoptionState
 }
 
 func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
@@ -347,6 +348,12 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 	k.Manifests, k.Settings, k.CAs = maps.Clone(k.Manifests), maps.Clone(k.Settings), maps.Clone(k.CAs)
 	k.Kubelet, k.API = w.ready(host, systemd.KubeletUnit), w.ready(host, apiServer)
 	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
+	if minor := w.machines[host].foreignContainerd; minor != "" {
+		if !k.RuntimeDown {
+			k.ForeignContainerd = minor
+		}
+		k.Runtime, k.RuntimeDown = "", false
+	}
 	k.Checkpoints.Down = k.Checkpoints != facts.Checkpoints{} && !k.Kubelet
 	k.Etcd, k.Events = w.etcdFacts(host, facts.MainEtcd), w.etcdFacts(host, facts.EventsEtcd)
 	return f

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -128,6 +129,9 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case reboot.Request, reboot.Command, reboot.Reboot, drain.BackInService, etcdmember.Follower:
 		o := w.observeReboot(m, r)
 		return o, o.State == resource.Unknown || o.Blocked != "" || len(r.Diff(o)) > 0
+	case takeover.Record, takeover.Closed, takeover.Owned, container.Replaced:
+		o := w.observeAdoption(host, r)
+		return o, o.State == resource.Unknown || len(r.Diff(o)) > 0
 	case drain.Cordon:
 		cordoned := w.machines[r.Node].cordoned
 		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)

@@ -30,6 +30,7 @@ func destructiveKinds() []resource.Resource {
 		checkpoint.Valid{}, staticpod.Stopped{}, container.RuntimeSwitch{}, container.RootMoved{},
 		containerd.StoreRebuilt{}, reboot.Command{}, helm.Release{}, helm.Removed{}, objectset.Leftovers{},
 		objectset.Pruned{}, objectset.RemovedAddons{},
+		container.Replaced{},
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -26,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
 )
 
 // scenario is a test cluster and its desired state. It caches the rounds that need the components, which take most of
@@ -93,6 +95,8 @@ func componentsVariant(op engine.Operation) string {
 			return "apply after " + op.restored.ID
 		}
 		return fmt.Sprint("apply", op.Limit)
+	case adopt.Stage:
+		return op.String()
 	case restoration:
 		if op.Needs().Details != nil {
 			return fmt.Sprint("stage ", op.stage, " of ", op.ID)
@@ -192,7 +196,8 @@ func modelledResources(step plan.Step) []resource.Resource {
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
 			etcdmember.Disarmed, etcdmember.BackupBefore, drain.Drain, kubenode.Node, drain.NodeAbsent,
 			staticpod.Stopped, container.RuntimeSwitch, checkpoint.Valid, credential.NoCAKey,
-			files.Identity, etcdmember.BackupFetched, etcdmember.Restored, systemd.KubeletReconnected:
+			files.Identity, etcdmember.BackupFetched, etcdmember.Restored, systemd.KubeletReconnected,
+			takeover.Record, takeover.Closed, takeover.Owned, container.Replaced:
 			kept = append(kept, r)
 		}
 	}

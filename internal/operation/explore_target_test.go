@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -36,10 +37,11 @@ type round struct {
 	prepared []plan.StepID
 }
 
-// applies reports whether the round belongs to an apply, which must keep the cluster available.
+// applies reports whether the round belongs to an apply or an adoption, which must keep the cluster available.
 func (r round) applies() bool {
 	_, is := r.op.(Apply)
-	return is
+	_, adopts := r.op.(adopt.Stage)
+	return is || adopts
 }
 
 // reboots reports whether the round reboots hosts, which must keep the cluster available too.
@@ -109,6 +111,7 @@ func (w *clusterModel) run(op engine.Operation) error {
 		}
 	}
 	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover, Turns: modelTurns{w}}}
+	loop.ConfirmRemovals = func(*engine.ProtectedError) error { return nil }
 	_, err := loop.Run(ctx, modelledOperation{op, w})
 	w.note("the run ends: %v", err)
 	switch {

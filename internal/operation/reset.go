@@ -100,9 +100,13 @@ func lockAndRun(ctx context.Context, s *engine.Session, op engine.Operation, hoo
 	return s.FinalError(ctx, err)
 }
 
-// lockOrAdvise takes the host locks. If too few hosts are reachable, its error says how to go on.
+// lockOrAdvise takes the host locks. If too few hosts are reachable, its error says how to go on. It refuses a
+// cluster whose adoption is unfinished.
 func lockOrAdvise(ctx context.Context, s *engine.Session) error {
 	err := s.Lock(ctx)
+	if err == nil {
+		return checkNoAdoption(s)
+	}
 	if few, ok := errors.AsType[*run.FewLocksError](err); ok {
 		return fmt.Errorf(
 			"%w\nBring these hosts back, or remove the permanently lost ones from the cluster file, then run the "+

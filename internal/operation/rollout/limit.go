@@ -24,7 +24,7 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 		selected[name] = true
 	}
 	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected, Records: inventory.RecordSteps()}, nil
-	why := cmp.Or(changedMembership(v, selected), changedEtcdMembers(r.Steps), versionSkew(v, selected, version))
+	why := cmp.Or(changedMembership(v, selected), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
 	if len(keys.Moves) > 0 || keys.Compromised {
 		why = "a key rotation must reach all hosts"
 	}
@@ -65,7 +65,8 @@ func changedMembership(v engine.Snapshot, selected map[string]bool) string {
 	return ""
 }
 
-func changedEtcdMembers(steps []plan.Step) string {
+// ChangedEtcdMembers returns a description if the steps add or remove etcd members, or "".
+func ChangedEtcdMembers(steps []plan.Step) string {
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			switch r.(type) {

@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+// adoptFlags holds the flags of "adopt".
+type adoptFlags struct {
+	clusterFlags
+	abort, dryRun, full bool
+	out                 string
+}
+
+func newAdopt(deps dependencies) *cobra.Command {
+	f := &adoptFlags{clusterFlags: clusterFlags{deps: deps, fetchCharts: true}}
+	c := &cobra.Command{
+		Use:   "adopt [FILE]",
+		Short: "Take over a running kubeadm cluster",
+		Long: `Takes over a cluster that kubeadm created, with its keys and data. First write the cluster file (default
+cluster.yaml) with the import command and its flag --running.
+
+adopt lists all obstacles, or else shows the plan and asks for the cluster name. It archives each host's
+configuration, and takes, tests and downloads a backup. Until then nothing restarts, and --abort undoes everything.
+
+It then replaces containerd, the kubelet and the static Pods on one host at a time, and tests each host with a Pod. A
+node is drained if containerd changes its minor version. Finally, adopt takes over kube-proxy and CoreDNS. Your
+network plugin stays as it is. Do not uninstall the old packages.
+
+After a failure or an interruption, run adopt again to resume. Until it has finished, other commands refuse to change
+the cluster, except for restore and etcd recover.`,
+		Example: "  kubewright adopt --dry-run\n  kubewright adopt\n" +
+			"  kubewright adopt prod.yaml --yes --cluster prod\n  kubewright adopt --abort",
+		Args: cobra.MaximumNArgs(1),
+		RunE: f.run,
+	}
+	f.add(c, "o")
+	f.addLockTimeout(c)
+	f.addAllowFor(c, condition.KernelTooOld, condition.Regression)
+	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation; also requires --cluster")
+	c.Flags().StringVar(&f.consent.name, "cluster", "", "cluster name, to confirm together with --yes")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the obstacles or the plan, and change nothing")
+	c.Flags().BoolVar(&f.abort, "abort", false, "undo an adoption that has not started to take over hosts")
+	c.Flags().BoolVar(&f.full, "full", false, "show complete file diffs, and all notes")
+	c.Flags().StringVar(&f.out, "out", "", "file to write the backup to (default ./NAME.backup)")
+	return c
+}
+
+func (f *adoptFlags) run(c *cobra.Command, args []string) error {
+	if f.dryRun {
+		return f.preview(c, args)
+	}
+	if err := cmp.Or(f.consent.check(c, f.output), checkOverwrite(f.out, encryptedContent)); err != nil {
+		return err
+	}
+	doing, do := "adopt", f.takeOver
+	if f.abort { // needs neither a bundle nor secrets
+		doing, do, f.store, f.inputs = "abort the adoption of", f.undo, "", cluster.Selection{}
+	}
+	w, err := f.openFile(c, args, doing)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	result, err := do(c, w)
+	if err == nil && f.output == "json" {
+		w.event(event.Event{Kind: event.Note, Message: result})
+	}
+	w.end(err)
+	w.Close()
+	if err == nil && f.output == "text" {
+		fmt.Fprintln(c.OutOrStdout(), result)
+	}
+	return err
+}
+
+func (f *adoptFlags) preview(c *cobra.Command, args []string) error {
+	if f.abort {
+		return cmdline.Usagef("--dry-run and --abort cannot be combined")
+	}
+	f.changes = false
+	w, err := f.openFile(c, args, "plan the adoption of")
+	if err != nil {
+		return err
+	}
+	p, err := operation.Adopt{Apply: w.apply, Bundle: w.bundle}.Preview(c.Context(), w.Session)
+	if w.Close(); err != nil {
+		return err
+	}
+	if f.output == "json" {
+		return printJSON(c, p)
+	}
+	return report.Plan(c.OutOrStdout(), p, f.full)
+}
+
+func (f *adoptFlags) takeOver(c *cobra.Command, w *clusterSession) (result string, err error) {
+	start := time.Now()
+	download := func(ctx context.Context, k operation.KeptBackup) error {
+		to := cmp.Or(f.out, k.Name+".backup")
+		err := fetch(ctx, w, k, to)
+		if err == nil {
+			w.event(event.Event{Kind: event.Note, Message: "saved the tested backup " + k.Name + " as " + to})
+		}
+		return err
+	}
+	op := operation.Adopt{Apply: w.apply, Bundle: w.bundle, Download: download}
+	err = op.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+		for _, warning := range p.Warnings() {
+			w.event(event.Event{Kind: event.Warning, Host: warning.Host, Message: warning.Message, Planned: true})
+		}
+		if f.output == "json" {
+			return nil
+		}
+		w.view.Pause()
+		defer w.view.Resume()
+		if err := report.Plan(c.OutOrStdout(), p, f.full); err != nil {
+			return err
+		}
+		return f.consent.ask(c, w.cluster.Name)
+	})
+	if errors.Is(err, operation.ErrAlreadyManaged) {
+		return fmt.Sprintf("Nothing to adopt: %v.", err), nil
+	}
+	return fmt.Sprintf("Adopted %s in %s. From now on, change it with \"kubewright apply\".", w.cluster.Name,
+		ui.Seconds(time.Since(start))), err
+}
+
+func (f *adoptFlags) undo(c *cobra.Command, w *clusterSession) (result string, err error) {
+	result = "Nothing to abort: no adoption has started."
+	err = operation.AbortAdoption(c.Context(), w.Session, func(hosts []string) error {
+		result = "Aborted the adoption of " + w.cluster.Name + "."
+		return w.confirmPreview(c, f.output, func(out io.Writer) error {
+			_, err := fmt.Fprintf(out, "Kubewright's files, including the backup and its key, will be removed from "+
+				"%s. The cluster keeps running.\n", words.List(hosts, maxNames))
+			return err
+		})
+	})
+	return result, err
+}

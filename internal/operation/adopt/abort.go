@@ -1,0 +1,33 @@
+package adopt
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// Abort is the operation that removes everything that an adoption has added, before it replaces any service.
+type Abort struct{}
+
+// Needs implements engine.Operation.
+func (Abort) Needs() engine.Needs { return engine.Needs{} }
+
+// Next returns no steps if no host is claimed.
+func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
+	switch obstacles := slices.Concat(unreachable(v), v.Conflicts); {
+	case len(obstacles) > 0:
+		return engine.Round{}, listError("cannot abort the adoption", obstacles)
+	case Managed(v):
+		return engine.Round{}, errors.New("there is no adoption to abort: Kubewright already manages this cluster")
+	case !Untouched(v):
+		return engine.Round{}, errors.New("the adoption can no longer be aborted, because the takeover of hosts has " +
+			"started. Run \"kubewright adopt\" to finish it. Each host has its former configuration in " +
+			takeover.ArchiveFile)
+	}
+	// A reset undoes only what the host has on record, which includes none of the cluster's data yet.
+	return engine.Round{Steps: workersFirst(v,
+		plan.Step{StepID: plan.StepID{Name: "adoption aborted"}, Action: plan.Reset{WithData: true}})}, nil
+}

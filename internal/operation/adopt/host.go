@@ -1,0 +1,125 @@
+package adopt
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// hostRound returns the round that takes over one host. It is a complete round, so it is repeated until the host is
+// healthy, even while the API is down, and the host's record advances only after its test.
+func (w whole) hostRound(h v1alpha1.Host) engine.Round {
+	w.Steps = append(w.Steps, w.adapt(h)...)
+	executor, selected := w.executor(), map[plan.StepID]bool{}
+	for _, name := range []string{etcd.Step, controlplane.Step, kubelet.Step} {
+		w.selectWithPrerequisites(w.step(h.Name, name), selected)
+	}
+	for _, name := range []string{drainName(h), node.StepOf(h.Name)} {
+		selected[plan.StepID{Host: executor, Name: name}] = true
+	}
+	steps, done := subset(w.Steps, selected), advance(h.Name, facts.AdoptionChanged)
+	require(&done, steps...)
+	steps = append(steps, done)
+	hosts := lists.AppendNew([]string{h.Name}, executor)
+	for _, name := range hosts { // the resources of the omitted steps are not orphans
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: "incomplete"}, Action: plan.Incomplete{}})
+	}
+	return engine.Round{Steps: steps, Groups: w.Groups, Pacing: w.Pacing, Findings: w.blockers(),
+		Complete: &engine.Complete{Hosts: hosts, Last: done.Name}}
+}
+
+// selectWithPrerequisites selects a step and those that it depends on, as far as they change the same host.
+func (w whole) selectWithPrerequisites(s *plan.Step, selected map[plan.StepID]bool) {
+	if selected[s.StepID] || s.ClusterWide() {
+		return
+	}
+	selected[s.StepID] = true
+	for _, c := range s.Requires {
+		for _, id := range c.Of {
+			if id.Host == s.Host {
+				w.selectWithPrerequisites(w.step(id.Host, id.Name), selected)
+			}
+		}
+	}
+}
+
+// adapt edits the steps of a host that runs kubeadm's services, and returns the steps to add.
+func (w whole) adapt(h v1alpha1.Host) []plan.Step {
+	runtimeStep, endpoint := w.step(h.Name, runtime.Step), w.step(h.Name, loadbalancer.Step)
+	// The kubelet's new kubeconfig has the endpoint's name, which the host cannot resolve yet.
+	require(w.step(h.Name, kubelet.Step), *endpoint)
+	require(endpoint, *runtimeStep)
+	if !w.replacesContainerd(h) || len(runtimeStep.Resources) == 0 {
+		return nil
+	}
+	w.restartPods(h, runtimeStep)
+	require(runtimeStep, *w.step(h.Name, kubelet.Programs))
+	uncordon := w.step(w.executor(), node.StepOf(h.Name))
+	if !transition.PodsCanMove(w.Cluster, h) {
+		return nil
+	}
+	for _, n := range resourcesOf[kubenode.Node](*uncordon) {
+		n.Replaces = "kubeadm" // puts the uncordon into the plan before the node is cordoned
+		uncordon.Resources = []resource.Resource{n}
+	}
+	s := newStep(w.executor(), drainName(h), drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
+		Timeout: w.Cluster.DrainTimeout(h)})
+	s.Disruption = plan.Disruption{Group: cluster.GroupOf(h), About: uncordon.About, Until: uncordon.StepID}
+	s.Requires = runtimeStep.Requires
+	require(runtimeStep, s)
+	return []plan.Step{s}
+}
+
+func drainName(h v1alpha1.Host) string { return "drain " + h.Name }
+
+// replacesContainerd reports whether a host's containerd changes its minor version.
+func (w whole) replacesContainerd(h v1alpha1.Host) bool {
+	part := lists.First(w.bundle.Parts, func(p bundle.Part) bool {
+		return p.Kind == bundle.Programs &&
+			slices.ContainsFunc(p.Blobs, func(b bundle.Blob) bool { return b.Title == v1alpha1.Containerd })
+	})
+	running := w.Hosts[h.Name].Kubernetes.ForeignContainerd
+	return running != "" && running != container.MinorOf(part.Version)
+}
+
+// restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
+func (w whole) restartPods(h v1alpha1.Host, s *plan.Step) {
+	pods := resourcesOf[container.Pods](*s)[0]
+	var edited []resource.Resource
+	for _, r := range s.Resources {
+		if unit, is := r.(systemd.Unit); is && unit.Name == pods.Runtime {
+			unit.RestartOn = nil // a second restart would interrupt the starting Pods
+			r = unit
+			edited = append(edited, container.Replaced{From: w.Hosts[h.Name].Kubernetes.ForeignContainerd, Pods: pods})
+		}
+		edited = append(edited, r)
+	}
+	s.Resources = edited
+	s.Outages = slices.Clone(w.step(h.Name, etcd.Step).Outages)
+	if component.HasAPIServer(w.Hosts[h.Name]) {
+		s.Outages = append(s.Outages, component.APIServerOutage(w.Cluster, h.Name))
+	}
+	s.Restores = append(lists.Map(s.Outages, func(o plan.Outage) resource.Probe { return o.Instance.Probe }),
+		kubenode.Rejoined{API: w.api(h.Name), Node: h.Name})
+	s.Restores = append(s.Restores, w.step(h.Name, kubelet.Step).Ensures...)
+	s.Steady = true // a kubelet that has just started may miss a manifest change
+}

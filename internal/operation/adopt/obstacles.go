@@ -1,0 +1,128 @@
+package adopt
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/drain"
+)
+
+// Obstacles returns the reasons why no stage can run with this cluster file and these hosts.
+func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
+	c, list := v.Cluster, unreachable(v)
+	if len(list) == 0 {
+		list = slices.Clone(v.Conflicts)
+	}
+	add := func(applies bool, host, message, remedy string) {
+		if applies {
+			list = append(list, plan.Finding{Blocks: true, Host: host, Message: message, Remedy: remedy})
+		}
+	}
+	add(c.DeletionProtection == nil || !*c.DeletionProtection, "", "an adopted cluster needs deletion protection",
+		"Set deletionProtection: true")
+	add(!backups.Enabled(c), "", "adopt must back up etcd", "Remove backup.disabled and etcd.external")
+	add(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
+		"Set network.plugin: none")
+	later, committed := postponeRemedy(v), Committed(v)
+	for _, l := range v.Leaving {
+		add(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
+	}
+	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
+		f, reachable := v.Hosts[h.Name]
+		if !reachable {
+			continue
+		}
+		k, version := f.Kubernetes, component.APIVersion(f)
+		add(k.Adoption == "" && (committed || !k.Joined), h.Name,
+			"the host is not one of the nodes to adopt, and adopt cannot add hosts", later)
+		add(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
+			"the host's roles differ from those in the cluster file", later)
+		add(c.RuntimeOf(h).Name != v1alpha1.Containerd, h.Name, "adopt cannot change the container runtime",
+			"Set runtime.name: containerd")
+		add(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes), h.Name,
+			"the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
+			"Set kubernetesVersion to the minor version that the cluster runs")
+		add(k.Shared[credential.EncryptionConfig] != "" && k.Settings[facts.Encryption] == "", h.Name,
+			"the API server does not use "+credential.EncryptionConfig+", but would after the adoption",
+			"Move the file away")
+	}
+	return list
+}
+
+func unreachable(v engine.Snapshot) []plan.Finding {
+	return lists.Map(slices.Sorted(maps.Keys(v.Missing)), func(name string) plan.Finding {
+		return plan.Finding{Blocks: true, Host: name,
+			Message: "the host is unreachable: " + strings.TrimPrefix(v.Missing[name], name+": "),
+			Remedy:  "Bring it back or, if it is permanently lost, remove it from the cluster file"}
+	})
+}
+
+// otherChanges returns an obstacle if the steps of an apply include work that cannot be done host by host.
+func otherChanges(v engine.Snapshot, steps []plan.Step) []plan.Finding {
+	why := rollout.ChangedEtcdMembers(steps)
+	for _, s := range steps {
+		for _, d := range resourcesOf[drain.Drain](s) {
+			why = "the kubelet of " + d.Node + " changes its minor version, or its CPU or memory manager policy"
+		}
+		for _, record := range resourcesOf[credential.KeyRecord](s) {
+			if len(record.Moves) > 0 {
+				why = "the cluster file starts a rotation of " + record.Moves[0].What
+			}
+		}
+	}
+	if why == "" {
+		return nil
+	}
+	return []plan.Finding{{Blocks: true, Message: why, Remedy: postponeRemedy(v)}}
+}
+
+func postponeRemedy(v engine.Snapshot) string {
+	const later = "Describe the cluster as it is, and make this change after the adoption"
+	if !inventory.Bootstrapped(v.Hosts) {
+		return later
+	}
+	return later + ". For a repair that cannot wait, first run \"kubewright apply " +
+		condition.AdoptionUnfinished.Flag() + "\""
+}
+
+// PlanObstacles returns the reasons why the plan of Preview must not be carried out. Once services have changed, a
+// blocked resource no longer counts, because finishing a host may unblock it.
+func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
+	list := lists.Filter(p.Problems, func(f plan.Finding) bool { return f.Application == "" })
+	if !Untouched(v) {
+		return list
+	}
+	for _, s := range p.Steps {
+		for _, r := range s.Blocked {
+			list = append(list, plan.Finding{Blocks: true, Host: s.Host, Message: r.Resource.String() + ": " + r.Text})
+		}
+	}
+	return append(list, unreachable(engine.Snapshot{Missing: p.Missing})...)
+}
+
+// Refusal returns an error that lists the blocking findings, or nil if there are none.
+func Refusal(findings []plan.Finding) error { return listError("cannot adopt the cluster", findings) }
+
+func listError(result string, findings []plan.Finding) error {
+	lines := words.Strings(lists.Filter(findings, func(f plan.Finding) bool { return f.Blocks }))
+	if len(lines) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s:\n  %s", result, strings.Join(lines, "\n  "))
+}

@@ -1,0 +1,72 @@
+package adopt
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// ownershipSteps returns the steps that give each host the records of a host that Kubewright installed. That includes
+// their order, because a removal must stop each service before it deletes the service's data.
+func (w whole) ownershipSteps() ([]plan.Step, error) {
+	byHost := plan.IndexByHost(w.Steps)
+	return lists.TryMap(recordedHosts(w.Snapshot), func(h v1alpha1.Host) (plan.Step, error) {
+		claims, err := claimsOf(byHost.Of(h.Name))
+		return newStep(h.Name, "ownership", takeover.Owned{Claims: claims}), err
+	})
+}
+
+func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
+	// The settings of the operating system still return to their former values.
+	ofCluster := []string{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
+		controlplane.Step}
+	for _, s := range steps {
+		for _, r := range lists.Filter(s.Resources, resource.Remembered) {
+			c := resource.Claim{ID: r.ID()}
+			if previous := onFreshHost(r); previous != nil && slices.Contains(ofCluster, s.Name) {
+				encoded, err := resource.Encode(r)
+				if err != nil {
+					return nil, err
+				}
+				c.Resource, c.Previous = &encoded, previous
+			}
+			claims = append(claims, c)
+		}
+	}
+	return claims, nil
+}
+
+// onFreshHost returns the state that the removal of a resource must leave. It returns nil if the resource may belong
+// to a package or to the operating system.
+func onFreshHost(r resource.Resource) *resource.Observed {
+	absent := &resource.Observed{State: resource.Absent}
+	switch r := r.(type) {
+	case files.File, container.Pods, podnetwork.Leftovers, credential.CA, credential.Certificate, credential.Kubeconfig,
+		credential.SharedFile, credential.KubeletIdentity, credential.KubeletBootstrap:
+		return absent
+	case systemd.Unit:
+		if r.Name == systemd.KubeletUnit || r.Name == facts.RuntimeNamed(v1alpha1.Containerd).Unit {
+			return absent // the package's unit has the same name, and stays disabled
+		}
+	case files.Directory:
+		if r.Purge {
+			return new(files.EmptyDirectory()) // it may be a mount point or a link
+		}
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package adopt
+
+import (
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/authority"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// This file holds the stages that precede the first restart.
+
+// archiveSteps returns the steps that open the record, which keeps other commands away, and archive the hosts.
+func archiveSteps(v engine.Snapshot) []plan.Step {
+	return lists.Map(hostsBefore(v, facts.AdoptionCommitted), func(h v1alpha1.Host) plan.Step {
+		return newStep(h.Name, "archive", takeover.Record{Stage: facts.AdoptionClaimed}, takeover.Archive{})
+	})
+}
+
+// claimSteps returns the steps that mark the cluster as existing. The identity comes last, because apply would treat
+// a host that has only an identity as part of a new cluster.
+func (w whole) claimSteps() []plan.Step {
+	steps := inventory.IdentitySteps(w.Cluster, w.Hosts, w.ID)
+	for i, s := range steps {
+		steps[i].Resources = slices.Concat(w.step(s.Host, etcd.Formed).Resources,
+			w.step(s.Host, inventory.Step).Resources, s.Resources)
+	}
+	return steps
+}
+
+// BackupHost returns the host that takes the backup and saves the API objects.
+func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane)[0].Name }
+
+// backupSteps returns the steps that take and test a backup.
+func (w whole) backupSteps() []plan.Step {
+	keys := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
+		return newStep(h.Name, "backup keys",
+			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
+	})
+	host := BackupHost(w.Cluster)
+	withoutTimers := lists.Filter(w.step(host, backups.Step).Resources, func(r resource.Resource) bool {
+		return !slices.Contains([]string{".service", ".timer"}, path.Ext(r.ID().Name))
+	})
+	s := newStep(host, "backup before the adoption", slices.Concat(w.step(host, kubelet.Programs).Resources,
+		withoutTimers, []resource.Resource{
+			takeover.SavedObjects{API: w.api(host), Refs: w.objects()},
+			etcdmember.BackupBefore{What: "the adoption", Of: w.bundle.Kubernetes,
+				Directory: w.Cluster.Backup.Directory},
+		})...)
+	require(&s, keys...)
+	return append(keys, s)
+}
+
+// certificateSteps returns the steps that add the endpoint's name to the API servers' certificates, one at a time. API
+// servers reload their certificates without a restart.
+func (w whole) certificateSteps() (steps []plan.Step) {
+	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
+		s := newStep(h.Name, "API server certificate",
+			named(w.step(h.Name, controlplane.Step), credential.PKIDir+"/apiserver")...)
+		s.Restores = []resource.Probe{component.APIServerReady(w.Cluster, h)}
+		require(&s, steps...)
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// preparationSteps returns the steps that all takeovers depend on.
+//
+// The roles come before any control plane, because its new certificate for kubelets lacks kubeadm's administrator
+// group. The images are loaded into the old containerd, so that Pods can start as soon as it is replaced, and so that
+// "etcd recover" works on every host.
+func (w whole) preparationSteps() []plan.Step {
+	executor := w.executor()
+	roles := newStep(executor, clusterobjects.Roles, takeover.Fields{API: w.api(executor), Refs: w.objects()})
+	roles.Resources = append(roles.Resources, w.step(executor, clusterobjects.Roles).Resources...)
+	steps := []plan.Step{roles}
+	for _, h := range recordedHosts(w.Snapshot) {
+		steps = append(steps, w.retirementStep(h),
+			newStep(h.Name, runtime.Images, w.step(h.Name, runtime.Images).Resources...))
+	}
+	return steps
+}
+
+// retirementStep returns the step that keeps the former installation from changing a host.
+func (w whole) retirementStep(h v1alpha1.Host) plan.Step {
+	s := newStep(h.Name, "old packages and timers", takeover.TimersStopped{})
+	if w.Hosts[h.Name].Packages == "apt" {
+		s.Resources = append(s.Resources, takeover.PackagesHeld{})
+	}
+	return s
+}

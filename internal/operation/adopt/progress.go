@@ -1,0 +1,113 @@
+package adopt
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// Managed reports whether Kubewright manages the cluster, and no adoption is unfinished.
+func Managed(v engine.Snapshot) bool {
+	claimed := func(h v1alpha1.Host) bool { return v.Hosts[h.Name].Identity.Cluster != "" }
+	reachable := func(h v1alpha1.Host) bool { return v.Missing[h.Name] == "" }
+	core := v.Cluster.CoreHosts()
+	return slices.ContainsFunc(core, claimed) && lists.Count(core, reachable) == len(core) &&
+		len(preflight.UnfinishedAdoption(v.Cluster, v.Hosts)) == 0
+}
+
+// Committed reports whether an unfinished adoption has got past its backup.
+func Committed(v engine.Snapshot) bool {
+	return slices.ContainsFunc(v.Cluster.CoreHosts(), func(h v1alpha1.Host) bool {
+		return facts.AdoptionClaimed.Before(v.Hosts[h.Name].Kubernetes.Adoption)
+	})
+}
+
+// Untouched reports whether all services are still kubeadm's. A restore or a forced apply also replaces them.
+func Untouched(v engine.Snapshot) bool {
+	for _, f := range v.Hosts {
+		if f.Identity.Cluster == v.ID && (f.Kubernetes.Runtime != "" || f.Kubernetes.Restoring != nil) {
+			return false
+		}
+	}
+	return !Committed(v) && len(v.History.Revisions) == 0
+}
+
+// Unclaimed returns the facts without the effects of a claim, so that an edited cluster file can be checked again.
+func Unclaimed(hosts map[string]facts.Host) map[string]facts.Host {
+	hosts = maps.Clone(hosts)
+	for name, f := range hosts {
+		if f.Kubernetes.Adoption != "" {
+			f.Identity, f.Kubernetes.Formed = facts.Identity{Machine: f.Identity.Machine}, false
+			hosts[name] = f
+		}
+	}
+	return hosts
+}
+
+// recordedHosts returns the hosts that have a record of the adoption.
+func recordedHosts(v engine.Snapshot) []v1alpha1.Host {
+	return lists.Filter(v.Cluster.Hosts, func(h v1alpha1.Host) bool {
+		return v.Hosts[h.Name].Kubernetes.Adoption != ""
+	})
+}
+
+// hostsBefore returns the hosts that have not reached a stage, including those that are not claimed yet.
+func hostsBefore(v engine.Snapshot, s facts.AdoptionStage) []v1alpha1.Host {
+	return lists.Filter(v.Cluster.Hosts, func(h v1alpha1.Host) bool {
+		return v.Hosts[h.Name].Identity.Cluster == "" || v.Hosts[h.Name].Kubernetes.Adoption.Before(s)
+	})
+}
+
+// remainingHosts returns the hosts to take over, in order: an unfinished host, the control planes with etcd's leader
+// last, and the workers.
+func remainingHosts(v engine.Snapshot) []v1alpha1.Host {
+	rank := func(h v1alpha1.Host) int {
+		switch k := v.Hosts[h.Name].Kubernetes; {
+		case k.Adoption == facts.AdoptionChanging:
+			return 0
+		case !slices.Contains(h.Roles, v1alpha1.ControlPlane):
+			return 3
+		case k.Etcd.ID != "" && k.Etcd.ID == k.Etcd.Leader:
+			return 2
+		}
+		return 1
+	}
+	hosts := hostsBefore(v, facts.AdoptionChanged)
+	slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return rank(a) - rank(b) })
+	return hosts
+}
+
+// advance returns the step that records a stage on a host.
+func advance(host string, to facts.AdoptionStage) plan.Step {
+	return newStep(host, "adoption "+string(to), takeover.Record{Stage: to})
+}
+
+func advanceAll(v engine.Snapshot, to facts.AdoptionStage) []plan.Step {
+	return lists.Map(hostsBefore(v, to), func(h v1alpha1.Host) plan.Step { return advance(h.Name, to) })
+}
+
+// workersFirst returns a copy of a step that deletes the record, for each host that has one. The control plane and etcd
+// hosts come last, because their records tell later commands that the adoption is unfinished.
+func workersFirst(v engine.Snapshot, s plan.Step) []plan.Step {
+	var workers, core []plan.Step
+	coreNames := cluster.Names(v.Cluster.CoreHosts())
+	for _, h := range recordedHosts(v) {
+		if s.Host = h.Name; slices.Contains(coreNames, h.Name) {
+			core = append(core, s)
+		} else {
+			workers = append(workers, s)
+		}
+	}
+	for i := range core {
+		require(&core[i], workers...)
+	}
+	return append(workers, core...)
+}
