@@ -22,7 +22,7 @@ func TestAllowOverridesOnlyItsOwnReason(t *testing.T) {
 		applied    bool
 	}{
 		{"plan", `"kubewright apply --allow PortInUse" overrides`, exitFailed, false},
-		{"plan --allow Ports", "expected one of BackupFailed, ", exitUsage, false},
+		{"plan --allow Ports", "expected one of AdoptionUnfinished, BackupFailed, ", exitUsage, false},
 		{"plan --allow=", "expected one of", exitUsage, false},
 		{"apply --yes" + both, "pass both --yes and --cluster", exitUsage, false},
 		{"apply --allow PortInUse" + confirm, `"kubewright apply --allow MassRemoval" overrides`, exitFailed, false},
