@@ -1,0 +1,324 @@
+package e2e
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
+)
+
+var kubeadmSet = flag.String("kubeadm-set", "",
+	"in a test of adoption, use the cluster in this set of machines, create it if it is missing, and never remove it")
+
+// kubeadmShape describes a cluster that kubeadm creates. The last node is a worker, unless it is the only one.
+type kubeadmShape struct {
+	version         string
+	planes, workers []string
+	// site is the machine with the name server, the registry mirror and the load balancer. It is not a node. Its
+	// kubectl uses a copy of kubeadm's admin.conf.
+	site string
+	// customized is true for a cluster with a control plane endpoint, encryption and manual edits.
+	customized bool
+}
+
+const kubeadmVersion = "v1.34.3"
+
+func fiveNodes() kubeadmShape {
+	return kubeadmShape{kubeadmVersion, []string{"m1", "m2", "m3"}, []string{"m4", "m5"}, "m6", true}
+}
+
+func oneNode(version string) kubeadmShape {
+	return kubeadmShape{version: version, planes: []string{"m1"}, site: "m2"}
+}
+
+func (s kubeadmShape) nodes() []string { return slices.Concat(s.planes, s.workers) }
+
+// kubeadmCluster is a cluster that Kubewright did not install. Kubernetes comes from conda-forge, and containerd, runc
+// and the CNI plugins from Debian 13. Only etcd, CoreDNS, pause, flannel and crictl are repackaged from a bundle.
+type kubeadmCluster struct {
+	operator
+	kubeadmShape
+}
+
+// TestKubeadmFixture shows that the checks of an adopted cluster pass before the adoption. Any bundle will do.
+func TestKubeadmFixture(t *testing.T) {
+	k := newKubeadmCluster(t, "kubeadm", fiveNodes())
+	k.runParts(t, k.unchangedBehaviour()...)
+}
+
+// newKubeadmCluster creates the cluster, or opens the one that -kubeadm-set names.
+func newKubeadmCluster(t *testing.T, test string, shape kubeadmShape) kubeadmCluster {
+	t.Helper()
+	f := fixture{ran: &commandLog{}}
+	if *kubeadmSet == "" {
+		f = newFixture(t, test)
+	} else {
+		var err error
+		f.Set, err = machines.Open(machines.Config{Name: *kubeadmSet, Program: kubewright})
+		noError(t, err)
+		t.Cleanup(f.Close)
+	}
+	existing, err := f.List()
+	noError(t, err)
+	f.machines(t, "up", "--count", fmt.Sprint(len(shape.nodes())+1), "--debian", "13")
+
+	// The workstation's files last as long as the machines.
+	home, err := filepath.Abs(filepath.Join("../../bin/workstations", f.Name()))
+	noError(t, err)
+	k := kubeadmCluster{operator{f, home, home, kubewright}, shape}
+	t.Cleanup(func() {
+		if *kubeadmSet == "" && (!*keep || !t.Failed()) {
+			noError(t, os.RemoveAll(home))
+			return
+		}
+		testlog.Printf(t, "to use this cluster again, pass -kubeadm-set %s. To continue by hand:\n"+
+			"cd %s && export XDG_DATA_HOME=${XDG_DATA_HOME:-$HOME/.local/share} HOME=$PWD XDG_STATE_HOME=$PWD/state",
+			f.Name(), home)
+	})
+	const created = "/root/cluster-created"
+	if k.try(t, k.site, "test -e "+created).ExitCode == 0 {
+		return k
+	}
+	if len(existing) > 0 {
+		t.Fatalf("the set has no complete cluster of this shape; run kubewright machines down --all --set %s", f.Name())
+	}
+	noError(t, os.RemoveAll(home))
+	k.writeFile(t, ".ssh/id_ed25519", must(t, "cat", filepath.Join(filepath.Dir(f.SSHConfig()), "id_ed25519")))
+	k.trustKeys(t)
+	k.create(t)
+	k.on(t, k.site, "touch "+created)
+	return k
+}
+
+func (k kubeadmCluster) create(t *testing.T) {
+	defer func() {
+		if t.Failed() {
+			testlog.Print(t, k.try(t, "m1", "crictl ps -a; journalctl -u kubelet -n 30\n"+describeApplications).Stdout)
+		}
+	}()
+	k.installSoftware(t)
+	k.runKubeadm(t)
+	if k.customized {
+		k.editByHand(t)
+	}
+	k.deployWorkloads(t)
+}
+
+// runScript runs a file of testdata/kubeadm on a machine, after the given shell assignments.
+func (k kubeadmCluster) runScript(t *testing.T, machine, file, variables string) {
+	t.Helper()
+	k.on(t, machine, "set -e; "+variables+"\n"+must(t, "cat", "testdata/kubeadm/"+file))
+}
+
+func (k kubeadmCluster) applyManifest(t *testing.T, manifest string) {
+	t.Helper()
+	k.kube(t, "apply -f - <<'END'\n"+manifest+"\nEND")
+}
+
+func (k kubeadmCluster) installSoftware(t *testing.T) {
+	root, err := filepath.Abs("../..")
+	noError(t, err)
+	programs := filepath.Join(root, "bin", "kubernetes-"+k.version, "bin")
+	if _, err := os.Stat(programs); err != nil {
+		t.Fatalf("%v; run the setup kubeadm in test/long.yaml", err)
+	}
+	stored, unpacked, built := versions(t), t.TempDir(), t.TempDir()
+	oldest := showJSON(t, stored[len(stored)-1])
+	must(t, kubewright, "bundle", "unpack", oldest.Kubernetes, "programs", unpacked)
+	must(t, "env", "-C", built, filepath.Join(root, "test/e2e/testdata/kubeadm/build.sh"), programs, unpacked,
+		buildProgram(t, "../testserver"))
+	for _, m := range k.names(t) {
+		k.copyTo(t, m, filepath.Join(built, "packages"), "/root/kubernetes")
+	}
+
+	site, planes := "site="+k.address(t, k.site), ""
+	for _, m := range k.planes {
+		planes += k.address(t, m) + " "
+	}
+	k.installOnDebian13(t, "dnsmasq-base docker-registry haproxy", k.site)
+	k.runScript(t, k.site, "site.sh", site+" planes='"+planes+"'")
+	k.eventuallyOn(t, k.site, "the registry to listen", "ss -ltn", ":5000 ")
+	images := strings.Fields(must(t, filepath.Join(programs, "kubeadm"), "config", "images", "list",
+		"--kubernetes-version", k.version))
+	for _, image := range append(images, "ghcr.io/flannel-io/flannel:own", toolsImage) {
+		k.publish(t, oldest, built, image)
+	}
+
+	pause := images[slices.IndexFunc(images, func(image string) bool { return strings.Contains(image, "/pause:") })]
+	k.installOnDebian13(t, "containerd containernetworking-plugins", k.nodes()...)
+	for _, m := range k.nodes() {
+		k.runScript(t, m, "node.sh", site+" pause="+pause)
+	}
+}
+
+// toolsImage has a shell, cat, cp and the test server.
+const toolsImage = "docker.io/example/tools:1"
+
+// publish pushes an image to the mirror. Its content is the layer of the same name from build.sh, or else the bundle's
+// image of that name. In both cases, its ID differs from those in the bundle.
+func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference string) {
+	t.Helper()
+	short, _, _ := strings.Cut(path.Base(reference), ":")
+	base, hasLayer := map[string]string{"kube-apiserver": "pause", "kube-controller-manager": "pause",
+		"kube-scheduler": "pause", "tools": "pause", "kube-proxy": "flannel"}[short] // flannel's image has iptables
+	part, found := b.Image(cmp.Or(base, short))
+	if !found {
+		t.Fatalf("the bundle has no image for %s", reference)
+	}
+	digest, err := v1.NewHash(part.Digest)
+	noError(t, err)
+	image, err := layout.Path(store(t)).Image(digest)
+	noError(t, err)
+	file, err := image.ConfigFile()
+	noError(t, err)
+	config := file.Config
+	if hasLayer {
+		layer, err := tarball.LayerFromFile(filepath.Join(layers, short+".tar"), tarball.WithCompressedCaching,
+			tarball.WithMediaType(types.OCILayer))
+		noError(t, err)
+		image, err = mutate.AppendLayers(image, layer)
+		noError(t, err)
+		config = v1.Config{Env: []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}}
+	}
+	config.Labels = map[string]string{"replaces": reference}
+	image, err = mutate.Config(image, config)
+	noError(t, err)
+	_, repositoryAndTag, _ := strings.Cut(reference, "/")
+	tag, err := name.NewTag(k.address(t, k.site)+":5000/"+repositoryAndTag, name.Insecure)
+	noError(t, err)
+	noError(t, remote.Write(tag, image, remote.WithContext(t.Context()), remote.WithTransport(&http.Transport{})))
+}
+
+// plainKubeadmConfig has kubeadm's defaults, except that kube-proxy leaves the shared kernel's conntrack limits alone.
+const plainKubeadmConfig = `apiVersion: kubeproxy.config.k8s.io/v1alpha1
+kind: KubeProxyConfiguration
+conntrack: {maxPerCore: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+networking: {podSubnet: 10.244.0.0/16}
+kubernetesVersion: %s
+`
+
+// customKubeadmConfig continues plainKubeadmConfig.
+const customKubeadmConfig = `controlPlaneEndpoint: "%s:6443"
+apiServer:
+  extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/enc/enc.yaml}]
+  extraVolumes: [{name: enc, hostPath: /etc/kubernetes/enc, mountPath: /etc/kubernetes/enc, readOnly: true}]
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+bootstrapTokens: [{token: ` + benchToken + `}]
+certificateKey: ` + benchKey + "\n"
+
+const (
+	robotToken          = "token-of-the-robot"
+	oldEncryptionKey    = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
+	oldEncryptionConfig = `apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets]
+  providers:
+  - aescbc: {keys: [{name: key1, secret: "` + oldEncryptionKey + `"}]}
+  - identity: {}
+`
+)
+
+func (k kubeadmCluster) runKubeadm(t *testing.T) {
+	const lenient = " --ignore-preflight-errors=all 2>&1" // the machines are containers
+	config, flags, endpoint := fmt.Sprintf(plainKubeadmConfig, k.version), "", k.address(t, k.site)
+	if k.customized {
+		config, flags = config+fmt.Sprintf(customKubeadmConfig, endpoint), " --upload-certs"
+		for _, m := range k.planes {
+			k.on(t, m, "umask 077; mkdir /etc/kubernetes/enc; cat >/etc/kubernetes/enc/enc.yaml <<'END'\n"+
+				oldEncryptionConfig+"END")
+		}
+	}
+	k.on(t, "m1", "cat >kubeadm.yaml <<'END'\n"+config+"END")
+	k.on(t, "m1", "kubeadm init --config kubeadm.yaml"+flags+lenient)
+	k.on(t, k.site, "mkdir -p .kube; cat >.kube/config <<'END'\n"+
+		k.on(t, "m1", "cat /etc/kubernetes/admin.conf")+"\nEND")
+	k.applyManifest(t, must(t, "cat", "testdata/kubeadm/flannel.yaml"))
+	join := "kubeadm join " + endpoint + ":6443 --token " + benchToken +
+		" --discovery-token-unsafe-skip-ca-verification"
+	for _, m := range k.workers {
+		k.on(t, m, join+lenient)
+	}
+	for _, m := range k.planes[1:] {
+		k.on(t, m, join+" --control-plane --certificate-key "+benchKey+lenient)
+	}
+	if len(k.workers) == 0 {
+		k.kube(t, "taint node m1 node-role.kubernetes.io/control-plane-")
+	}
+}
+
+// asRobot returns a command that succeeds if a control plane's API server accepts the token from its extra mount.
+func (k kubeadmCluster) asRobot(t *testing.T, plane string) string {
+	return "kubectl --kubeconfig=/dev/null --request-timeout=5s --insecure-skip-tls-verify --token=" + robotToken +
+		" --server=https://" + k.address(t, plane) + ":6443 get --raw /api"
+}
+
+// editByHand makes the changes that kubeadm's ConfigMaps do not record.
+func (k kubeadmCluster) editByHand(t *testing.T) {
+	k.kube(t, `-n kube-system get configmap coredns -o yaml | sed '/^ *ready$/a\`+
+		`        hosts {\n           192.0.2.7 printer.example.test\n           fallthrough\n        }' | `+
+		kubectl+"replace -f -")
+	k.kube(t, "-n kube-system rollout restart deployment/coredns")
+	k.on(t, "m5", "echo 'maxPods: 50' >>/var/lib/kubelet/config.yaml && systemctl restart kubelet")
+	for _, m := range k.planes {
+		k.runScript(t, m, "edit-apiserver.sh", "token="+robotToken)
+	}
+	for _, m := range k.planes {
+		k.eventuallyOn(t, k.site, "the edited API server of "+m, k.asRobot(t, m), "APIVersions")
+	}
+	k.eventually(t, "the load balancer to reach the API", kubectl+"get --raw /readyz", "ok")
+}
+
+func (k kubeadmCluster) deployWorkloads(t *testing.T) {
+	last := k.nodes()[len(k.nodes())-1]
+	k.on(t, last, "mkdir -p /srv/ledger")
+	k.kube(t, "label node "+last+" disk=ledger")
+	k.applyManifest(t, must(t, "cat", "testdata/kubeadm/workloads.yaml"))
+	k.awaitWorkloads(t)
+	if len(k.workers) > 0 {
+		k.deployService(t, "m1")
+		k.applyManifest(t, guarded)
+		k.awaitWorkloads(t)
+	}
+	k.kube(t, "exec ledger-0 -- sh -c 'echo balance=42 >/data/ledger'")
+	k.on(t, k.site, "kubectl create token deployer --duration=48h >bound.token && "+
+		"kubectl get secret deployer -o jsonpath={.data.token} | base64 -d >legacy.token && test -s legacy.token")
+}
+
+// awaitWorkloads waits until all nodes and Pods are ready, and all rollouts are complete.
+func (k kubeadmCluster) awaitWorkloads(t *testing.T) {
+	t.Helper()
+	k.succeedsSoon(t, "m1", kubectl+"wait --for=condition=Ready nodes --all --timeout=15s")
+	for _, namespace := range []string{"kube-flannel", "kube-system", "default"} {
+		k.succeedsSoon(t, "m1", kubectl+"rollout status daemonsets,deployments,statefulsets --timeout=15s -n "+
+			namespace)
+	}
+	k.succeedsSoon(t, "m1", kubectl+"wait --for=condition=Ready pods -A --field-selector=status.phase=Running "+
+		"--timeout=15s")
+	if t.Failed() {
+		t.FailNow()
+	}
+}
