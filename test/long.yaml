@@ -21,6 +21,11 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles ALSO=v1.36.8
   oldest: make bundles ALSO="v1.36.8 v1.35.12"
+  adoption: make bundles ALSO=v1.34.4
+  adoption-upgrade: make bundles ALSO="v1.34.4 v1.35.12"
+  kubeadm: >-
+    for v in 1.33.4 1.34.3; do micromamba create -y -q -p "$PWD/bin/kubernetes-v$v" -c conda-forge
+    kubernetes-client=$v kubernetes-node=$v kubernetes-server=$v || exit; done
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
   qemu-arm64: hack/install-packages.sh qemu-system-arm qemu-user-static
@@ -405,6 +410,27 @@ tests:
   - name: TestDemoWithoutBuilding
     bundle: newest
     realTimes: true
+
+  # Adoption
+  - name: TestKubeadmFixture
+    bundle: adoption
+    needs: [kubeadm]
+  - name: TestAdoptOneHost
+    bundle: adoption
+    needs: [kubeadm]
+  - name: TestAdoptionGuide
+    bundle: adoption
+    needs: [kubeadm]
+    realTimes: true
+  - name: TestAdoptionKilled
+    bundle: adoption
+    needs: [kubeadm]
+  - name: TestAdoptionRefusesOlderKubernetes
+    bundle: adoption
+    needs: [kubeadm]
+  - name: TestAdoptedClusterUpgrades
+    bundle: adoption-upgrade
+    needs: [kubeadm]
 
   # Virtual machines
   - name: TestOtherControlGroups

@@ -69,7 +69,8 @@ func needsNoMachines(words []string) bool {
 	case len(words) == 0, slices.Contains(words, "--help"):
 		return true
 	case strings.HasPrefix(line, "runs show "), slices.Contains(words, "--from-machines"),
-		slices.Contains(words, "--look"):
+		slices.Contains(words, "--look"), slices.Contains(words, "--running"),
+		slices.Contains(words, "--record-signer"):
 		return false
 	}
 	return slices.ContainsFunc([]string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help",

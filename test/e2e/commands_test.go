@@ -11,6 +11,7 @@ import (
 // here only if it needs an optional component or its main path takes more than two minutes.
 func longCommands() map[string]string {
 	return map[string]string{
+		"adopt":                 "TestAdoptionGuide",
 		"restore":               "TestBackups",
 		"bundle collect":        "TestDayOne",
 		"etcd recover":          "TestMembersComeAndGo",

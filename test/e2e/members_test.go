@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -493,6 +494,12 @@ func (o operator) writesTo(t testing.TB, by, api string) *writer {
 		t.Fatal(err)
 	}
 	config.Host, config.ServerName = "https://"+o.tunnel(t, by, api), "kubernetes"
+	return startWriter(t, config, by)
+}
+
+// startWriter starts a writer whose ConfigMaps have by in their names.
+func startWriter(t testing.TB, config *rest.Config, by string) *writer {
+	t.Helper()
 	config.QPS, config.Burst = -1, 0
 	all, err := dynamic.NewForConfig(config)
 	if err != nil {
