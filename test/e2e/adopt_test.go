@@ -118,6 +118,7 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 	} else {
 		noError(t, os.RemoveAll(filepath.Join(k.dir, "backup.key")))
 	}
+	var recipients string // the lines that "backup key" prints
 	for _, s := range page.sections {
 		for _, c := range s.commands {
 			args := strings.Fields(c.line)[1:]
@@ -131,10 +132,12 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 			}
 			switch {
 			case args[0] == "bundle": // needs the internet; the store has a built bundle instead
+			case args[0] == "backup":
+				recipients = k.must(t, args...)
 			case args[0] == "import":
 				k.changesNothing(t, follow)
 				k.checkClusterFile(t)
-				k.addRecipient(t)
+				k.writeFile(t, "cluster.yaml", must(t, "cat", filepath.Join(k.dir, "cluster.yaml"))+recipients)
 			case slices.Contains(args, "--dry-run"):
 				k.changesNothing(t, follow)
 			case args[0] == "adopt":
@@ -146,14 +149,6 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 		}
 	}
 	k.runParts(t, k.managedAt(adoptedVersion)...)
-}
-
-// addRecipient adds the public key in backup.key to the cluster file.
-func (k kubeadmCluster) addRecipient(t *testing.T) {
-	t.Helper()
-	recipient := regexp.MustCompile(`age1\w+`).FindString(must(t, "cat", filepath.Join(k.dir, "backup.key")))
-	k.writeFile(t, "cluster.yaml",
-		must(t, "cat", filepath.Join(k.dir, "cluster.yaml"))+"\nbackup: {recipients: ["+recipient+"]}\n")
 }
 
 // refuseObstacles adds settings that an adoption would lose. Both commands must list all of them.
@@ -212,7 +207,7 @@ func (k kubeadmCluster) adoptWithKills(t *testing.T) {
 		k.killAdoptAt(t, event.ResourceDone, " control plane: .*/kube-apiserver.yaml")
 		k.killAdoptAt(t, event.StepDone, " drain m[45]:")
 		k.killAdoptAt(t, event.ResourceDone, "^m[45] container runtime: runtime-replaced")
-		k.killAdoptAt(t, event.ResourceDone, " kube-proxy:")
+		k.killAdoptAt(t, event.ResourceDone, "^m[123] kube-proxy:")
 		k.killAdoptAt(t, event.StepDone, " ownership:")
 		testlog.Print(t, k.must(t, confirmed("adopt")...))
 	})
