@@ -64,7 +64,7 @@ func TestAdoptionRefusesOlderKubernetes(t *testing.T) {
 	showJSON(t, adoptedVersion)
 	k := newKubeadmCluster(t, "adoptolder", oneNode("v1.33.4"))
 	k.changesNothing(t, func() {
-		k.refuses(t, k.importArgs(t, "cluster.yaml"), "1.33")
+		k.refuses(t, k.importArgs(t, "cluster.yaml"), "v1.33.4 is not supported")
 		k.writeWithVersion(t, "cluster.yaml", adoptedVersion)
 		k.refuses(t, confirmed("adopt"), "v1.33.4", adoptedVersion)
 	})
@@ -159,14 +159,14 @@ func (k kubeadmCluster) refuseObstacles(t *testing.T) {
 	defer k.on(t, "m4", "rm -r "+dropIns+" && systemctl daemon-reload")
 	k.on(t, "m5", "cp "+config+` /root && sed -i 's/snapshotter = "overlayfs"/snapshotter = "native"/' `+config)
 	defer k.on(t, "m5", "cp /root/config.toml "+config)
-	defer must(t, "rm", "-f", filepath.Join(k.dir, "refused.yaml"))
+	defer must(t, "rm", "-rf", filepath.Join(k.dir, "refused.yaml"), filepath.Join(k.dir, "refused-files"))
 	k.changesNothing(t, func() {
-		reasons := []string{"m4", "20-wrapper.conf", "m5", "snapshotter"}
+		reasons := []string{"m4", "starting /opt/wrapper", "m5", "snapshotter"}
 		k.refuses(t, k.importArgs(t, "refused.yaml"), reasons...)
 		k.writeFile(t, "refused.yaml",
 			must(t, "sed", "s/20000-32767/30000-32767/", filepath.Join(k.dir, "cluster.yaml")))
 		k.refuses(t, confirmed("adopt", "refused.yaml"), append(reasons, "service-node-port-range")...)
-		k.refuses(t, confirmed("apply"))
+		k.refuses(t, confirmed("apply"), "already runs")
 	})
 }
 
