@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/survey"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 	"github.com/kubewright/kubewright/internal/resource/workload"
@@ -71,6 +72,7 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},
 	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
+	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
