@@ -1,0 +1,127 @@
+package running
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/resource/container"
+)
+
+const (
+	containerdDropIns = "/etc/containerd/conf.d/*.toml"
+	cniBinaries       = "/opt/cni/bin"
+
+	criPlugin      = "io.containerd.grpc.v1.cri"
+	runtimePlugin  = "io.containerd.cri.v1.runtime"
+	imagesPlugin   = "io.containerd.cri.v1.images"
+	transferPlugin = "io.containerd.transfer.v1.local"
+
+	runcOptions = "plugins." + runtimePlugin + ".containerd.runtimes.runc.options."
+	downloads   = "max_concurrent_downloads"
+)
+
+// containerd adds the settings that differ from the defaults of the host's containerd, under their names in version 3
+// of the configuration. Most hosts have a copy of all defaults in config.toml.
+func (r *reader) containerd() {
+	r.unit(containerdUnit)
+	if binary := r.binaries[containerdUnit]; path.Base(binary) == "containerd" {
+		r.request.Containerd = binary
+	}
+	var document map[string]any
+	if toml.Unmarshal([]byte(r.details.ContainerdDefaults), &document) != nil {
+		r.invalid = append(r.invalid, `the output of "containerd config default"`)
+	}
+	defaults := settings{}
+	defaults.addContainerd(document)
+	r.addContainerd(document)
+	queue := []string{cmp.Or(r.take(containerdUnit, "--config"), container.ConfigPath)}
+	for i := 0; i < len(queue); i++ {
+		config := r.document(queue[i], toml.Unmarshal)
+		r.addContainerd(config)
+		for _, pattern := range stringsIn(config["imports"]) {
+			queue = lists.AppendNew(queue, r.glob(relativeTo(queue[i], pattern))...)
+		}
+	}
+	r.registries()
+	r.remove(containerdConfig, func(s setting) bool {
+		switch {
+		// Kubewright sets these, so a default can be lost too. Debian has its own default for bin_dirs.
+		case oneOf(s.field(), "root "+runcOptions+"SystemdCgroup"), s.leaf() == "bin_dirs":
+			return false
+		case s.field() == runcOptions+"BinaryName" && path.Base(r.text(s.area, s.path...)) == "runc":
+			return true
+		}
+		return defaults.keeps(s) || !defaults.has(s.area, s.path...) && isZero(s.value)
+	})
+	if s, set := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; set {
+		delete(r.settings, s.key())
+		r.set(containerdConfig, s.value, "plugins", transferPlugin, downloads)
+	}
+}
+
+// relativeTo resolves a path that appears in a file.
+func relativeTo(file, name string) string {
+	if path.IsAbs(name) {
+		return name
+	}
+	return path.Join(path.Dir(file), name)
+}
+
+// addContainerd adds the settings of one configuration file.
+func (all settings) addContainerd(config map[string]any) {
+	own := settings{}
+	own.flatten(containerdConfig, config)
+	for _, s := range own.sorted() {
+		if len(s.path) > 2 && s.path[0] == "plugins" && oneOf(s.path[1], "cri "+criPlugin) {
+			s.path = append([]string{"plugins"}, migrateCRI(s.path[2:])...)
+		}
+		switch last := &s.path[len(s.path)-1]; {
+		case oneOf(s.field(), "version imports"), oneOf(*last, "sandbox_image sandbox"),
+			slices.Contains(s.path, "io.containerd.internal.v1.opt"):
+			continue
+		case *last == "sandbox_mode":
+			*last = "sandboxer"
+		case oneOf(*last, "bin_dir bin_dirs"):
+			if isZero(s.value) {
+				continue
+			}
+			// A host that joins later has plugins only in the standard directory.
+			*last, s.value = "bin_dirs", lists.AppendNew(stringsIn(s.value), cniBinaries)
+		}
+		all[s.key()] = s
+	}
+}
+
+// migrateCRI returns the plugin and path that a setting of the CRI plugin has in containerd 2 (migrateConfig in
+// plugins/cri).
+func migrateCRI(at []string) []string {
+	plugin := runtimePlugin
+	switch {
+	case oneOf(dotted(at),
+		"containerd.snapshotter containerd.disable_snapshot_annotations containerd.discard_unpacked_layers"):
+		plugin, at = imagesPlugin, at[len(at)-1:]
+	case oneOf(at[0], "registry stats_collect_period "+downloads), strings.HasPrefix(at[0], "image_"):
+		plugin = imagesPlugin
+	case at[0] == "disable_tcp_service", strings.Contains(at[0], "stream"):
+		plugin = criPlugin
+	}
+	return append([]string{plugin}, at...)
+}
+
+// fitsDropIn reports whether a containerd setting keeps working in a drop-in. Kubewright depends on the socket, the
+// state directory, the snapshotter and the cgroup driver, and containerd 2 has dropped the first runtime API.
+func fitsDropIn(s setting) bool {
+	if s.path[0] != "plugins" {
+		return !oneOf(s.field(), "state grpc.address ttrpc.address plugin_dir")
+	}
+	return len(s.path) > 2 && strings.HasPrefix(s.path[1], "io.containerd.") &&
+		!oneOf(s.path[1], "io.containerd.runtime.v1.linux io.containerd.server.v1.grpc") &&
+		!oneOf(s.path[2], "snapshotter registry systemd_cgroup") && s.field() != runcOptions+"SystemdCgroup" &&
+		!slices.Contains(s.path, "default_runtime") && !slices.Contains(s.path, "untrusted_workload_runtime") &&
+		s.value != "io.containerd.runc.v1" && s.value != "io.containerd.runtime.v1.linux"
+}

@@ -1,0 +1,318 @@
+package running
+
+import (
+	"cmp"
+	"crypto/rsa"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+)
+
+// Options holds the user's choices for an import.
+type Options struct {
+	// First is a control plane node. Its SSH settings apply to all hosts.
+	First v1alpha1.Host
+	// Logins lists the Nodes that have another SSH address than their internal one, or another user or port.
+	Logins []v1alpha1.Host
+	// Name overrides kubeadm's name for the cluster.
+	Name string
+	// File is the path of the cluster file.
+	File string
+	// Versions lists the supported Kubernetes versions, newest first.
+	Versions []string
+}
+
+// AttachmentDir returns the directory for the files that a cluster file refers to, relative to that file.
+func AttachmentDir(file string) string {
+	return strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)) + "-files"
+}
+
+// Result is an imported cluster.
+type Result struct {
+	File    string `json:"file"`
+	Content string `json:"content"`
+	// Attachments holds the files that the cluster file refers to, by their paths relative to it.
+	Attachments map[string]string `json:"-"`
+	// Findings lists the obstacles, which block, and warnings.
+	Findings plan.Findings `json:"findings"`
+}
+
+// conversion holds the state of one call to convert.
+type conversion struct {
+	*observed
+	Options
+	draft draft
+	// listed holds the hosts of the cluster file, and reference is the first control plane node that was read.
+	listed    []v1alpha1.Host
+	reference host
+	notes     []plan.Finding
+}
+
+// convert returns the cluster file for a survey, and the findings about it.
+func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, error) {
+	first, found := lists.Find(hosts,
+		func(h v1alpha1.Host) bool { return isControlPlane(h) && o.hosts[h.Name].runs(apiServer) })
+	if !found {
+		return nil, fmt.Errorf("cannot read any Node with the label %s; check that the control plane nodes have it, "+
+			"and that SSH reaches them", cluster.ControlPlaneRole)
+	}
+	c := &conversion{observed: o, Options: options, listed: slices.Clone(hosts), reference: o.hosts[first.Name]}
+	version := c.version()
+	c.begin(version)
+	if _, spec, err := c.draft.parse(c.File); err == nil {
+		c.endpoint(spec)
+		c.keys()
+		c.authentication()
+	}
+	text, d, err := c.load()
+	if err == nil {
+		c.carry(o.render(d, version))
+		text, d, err = c.load()
+	}
+	r := &Result{File: c.File, Content: text, Attachments: c.draft.attachments, Findings: c.notes}
+	if invalid, is := errors.AsType[v1alpha1.InvalidError](err); is {
+		for _, p := range invalid.Problems {
+			r.Findings = append(r.Findings, obstacle("", p.String(), "Change the cluster accordingly, and import it "+
+				"again. The written file is incomplete, and other obstacles were not checked"))
+		}
+		return r, nil
+	} else if err != nil {
+		return nil, err
+	}
+	r.Findings = append(r.Findings, o.findings(d, versions{kubernetes: version})...)
+	for _, registry := range d.Registries {
+		if login := registry.Credentials; login != nil {
+			r.Findings = append(r.Findings, plan.Finding{
+				Message: "the password for " + registry.Host + " was not copied",
+				Remedy:  "Set the environment variable " + login.PasswordEnv + " when you run Kubewright"})
+		}
+	}
+	return r, nil
+}
+
+// version returns the newest supported patch of the running minor version, or the running version if that is newer.
+func (c *conversion) version() string {
+	running := imageVersion(c.reference.facts.Kubernetes.Manifests[apiServer+".yaml"])
+	supported, found := lists.Find(c.Versions,
+		func(v string) bool { return semver.MajorMinor(v) == semver.MajorMinor(running) })
+	if !found {
+		c.notes = append(c.notes, obstacle("",
+			"Kubernetes "+cmp.Or(running, "of an unknown version")+" is not supported",
+			"Use kubeadm to upgrade to the minor version of one of "+strings.Join(c.Versions, ", ")))
+	}
+	return slices.MaxFunc([]string{running, supported}, semver.Compare)
+}
+
+// begin creates the draft with the hosts and networks, and turns off the features that the cluster lacks.
+func (c *conversion) begin(version string) {
+	current := c.reference.settings
+	name := strings.ReplaceAll(identifier(strings.ToLower(current.text(controllerManager, "--cluster-name"))), "_", "-")
+	edits := []edit{hostsEdit(c.listed, c.First.SSH), setField("deletionProtection", true),
+		setField("kubernetesVersion", version), setField("network.plugin", v1alpha1.NoPlugin)}
+	if c.First.SSH != (v1alpha1.SSH{}) {
+		edits = append(edits, setField("ssh", c.First.SSH))
+	}
+	if !current.has(controllerManager, "--cluster-cidr") && c.FirstPod.IsValid() {
+		edits = append(edits, setField("network.podRanges", []string{covering(c.FirstPod, c.LastPod).String()}))
+	}
+	for key, f := range networkFields {
+		if s, set := current[key]; set {
+			edits = append(edits, f.edit(s))
+		}
+	}
+	for feature, wanted := range map[string]bool{"addons.metricsServer": false,
+		"addons.coreDNS": c.exists(dnsDeployment), "kubeProxy": c.exists(proxyDaemonSet),
+		"audit": current.has(auditPolicy, "policy")} {
+		if !wanted {
+			edits = append(edits, setField(feature+".disabled", true))
+		}
+	}
+	c.draft = newDraft(cmp.Or(c.Name, name, "kubernetes"), AttachmentDir(c.File)).with("", edits...)
+}
+
+// covering returns the smallest CIDR that contains two addresses and has room for 256 nodes.
+func covering(first, last netip.Addr) netip.Prefix {
+	bits := 16
+	if first.Is6() {
+		bits = 56
+	}
+	for bits > 0 && !netip.PrefixFrom(first, bits).Contains(last) {
+		bits--
+	}
+	return netip.PrefixFrom(first, bits).Masked()
+}
+
+// try makes edits unless the cluster file would become invalid, and reports whether it made them.
+func (c *conversion) try(pool string, edits ...edit) bool {
+	next := c.draft.with(pool, edits...)
+	if !next.valid() {
+		return false
+	}
+	c.draft = next
+	return true
+}
+
+// endpoint keeps the user's load balancer. Validation rejects the address of a single host; the cluster then gets the
+// default endpoint.
+func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
+	u := endpointOf(c.reference.facts)
+	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", u.Hostname())}
+	if port := asNumber(cmp.Or(u.Port(), "443")); port != spec.APIServer.Port {
+		edits = append(edits, setField("endpoint.port", port), setField("endpoint.local", true))
+	}
+	c.try("", edits...)
+}
+
+// keys keeps the key algorithm and the encryption at rest.
+func (c *conversion) keys() {
+	if certificate := parseCertificate(c.reference.files[credential.PKIDir+"/apiserver.crt"]); certificate != nil {
+		if key, is := certificate.PublicKey.(*rsa.PublicKey); is {
+			c.try("", setField("certificates.algorithm", fmt.Sprint("RSA-", key.N.BitLen())))
+		}
+	}
+	switch provider, resources := c.reference.encryption(); {
+	case provider == noEncryption:
+		c.try("", setField("encryption.provider", provider))
+	case !controlplane.EncryptionByHand(provider):
+		c.try("", setField("encryption.provider", provider), setField("encryption.resources", asList(resources)))
+	}
+}
+
+const noEncryption = "none"
+
+// encryption returns the provider that the host's API server encrypts with, and the comma-separated resources.
+func (h host) encryption() (provider, resources string) {
+	s := h.facts.Kubernetes.Settings
+	if s[facts.Encryption] == "" {
+		return noEncryption, ""
+	}
+	return s[facts.EncryptionProvider], s[facts.EncryptedResources]
+}
+
+// authentication keeps anonymous access and OIDC, which need a configuration file of the user's.
+func (c *conversion) authentication() {
+	const target = "/etc/kubernetes/imported-authentication.yaml"
+	current := c.reference.settings
+	if current.has(apiServer, "--authentication-config") || current.has(apiServer, "--anonymous-auth") {
+		return
+	}
+	config := map[string]any{"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration",
+		"anonymous": map[string]any{"enabled": true}}
+	if jwt, set := current[keyOf(authentication, "jwt")]; set {
+		config["jwt"] = jwt.value
+	}
+	text, _ := yaml.Marshal(config) // it holds only strings and booleans
+	c.try("", hostFile(target, attachment{"authentication.yaml", string(text)}),
+		setField("files", []v1alpha1.Role{v1alpha1.ControlPlane}, entryWith("path", target), "roles"),
+		setField("apiServer.extraArgs.authentication-config", target))
+}
+
+// load parses the draft, and adds the files and passwords that it refers to.
+func (c *conversion) load() (text string, _ desired, _ error) {
+	text, spec, err := c.draft.parse(c.File)
+	if err != nil {
+		return text, desired{}, err
+	}
+	content := map[string][]byte{}
+	for name, attached := range c.draft.attachments {
+		content[name] = []byte(attached)
+	}
+	loaded := &cluster.Cluster{Cluster: spec, AuditPolicy: content[spec.Audit.Policy],
+		Corefile: content[spec.Addons.CoreDNS.Corefile]}
+	for _, f := range spec.Files {
+		if len(f.Roles) > 0 { // the components need only the files that flags refer to
+			loaded.Files = append(loaded.Files, cluster.File{File: f, Content: content[f.Source]})
+		}
+	}
+	for _, r := range spec.Registries {
+		_, password, _ := basicLogin(c.reference.settings.text(registry, r.Host, "credentials"))
+		loaded.Registries = append(loaded.Registries,
+			cluster.Registry{Registry: r, CAs: content[r.CA], Password: password})
+	}
+	return text, desired{Cluster: loaded, sources: c.draft.attachments}, nil
+}
+
+// carry adds the settings that the rendered draft lacks. An edit goes to the top level if all hosts that it affects
+// need it, so no host gets another host's setting. Hosts with the same remaining edits form a pool.
+func (c *conversion) carry(r rendered) {
+	for _, e := range editsFor(c.lostInObjects(r), "") {
+		c.try("", e)
+	}
+	needs, demand, planes := make([][]edit, len(r.Hosts)), map[string]int{}, 0
+	for i, h := range r.Hosts {
+		current, surveyed := c.hosts[h.Name]
+		if !surveyed {
+			continue
+		}
+		lost := current.settings.lostIn(r.onto(nil, h, current).settings)
+		if isControlPlane(h) {
+			planes++
+		} else { // a worker's files must not configure the control plane
+			lost = lists.Filter(lost, func(s setting) bool {
+				return sections[s.area] == "" && s.area != apiCertificate && s.area != auditPolicy
+			})
+		}
+		needs[i] = editsFor(lost, current.facts.Packages)
+		for _, id := range lists.AppendNew(nil, lists.Map(needs[i], edit.id)...) {
+			demand[id]++
+		}
+	}
+	tried, pools := map[string]bool{}, map[string]string{}
+	for i, edits := range needs {
+		needs[i] = nil
+		for _, e := range edits {
+			switch common := demand[e.id()] >= e.requiredHosts(planes, len(c.hosts)); {
+			case common && !tried[e.id()]:
+				tried[e.id()] = true
+				c.try("", e)
+			case !common && e.perPool():
+				needs[i] = append(needs[i], e)
+			}
+		}
+	}
+	for i, edits := range needs {
+		id := encode(lists.Map(edits, edit.id))
+		if _, exists := pools[id]; !exists {
+			pools[id] = c.addPool(edits)
+		}
+		c.listed[i].Pool = pools[id]
+	}
+	c.draft = c.draft.with("", hostsEdit(c.listed, c.First.SSH))
+}
+
+// requiredHosts returns the number of hosts that must need an edit for it to go to the top level.
+func (e edit) requiredHosts(planes, all int) int {
+	switch {
+	case strings.HasPrefix(dotted(e.path), "apiServer.extraSANs"): // each node already has its own names
+		return 1
+	case oneOf(e.path[0], "etcd apiServer controllerManager scheduler audit"):
+		return planes
+	}
+	return all
+}
+
+// addPool returns the name of a new pool with those of the edits that are valid, or "" if there are none.
+func (c *conversion) addPool(edits []edit) (name string) {
+	existing, _ := objectAt(c.draft.fields)["pools"].([]any)
+	candidate := fmt.Sprint("pool", len(existing)+1)
+	for _, e := range edits {
+		if c.try(candidate, e) {
+			name = candidate
+		}
+	}
+	return name
+}

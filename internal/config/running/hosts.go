@@ -1,0 +1,104 @@
+package running
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/survey"
+)
+
+// hostsOf returns a host for each Node, control plane nodes first. The argument first holds the facts of o.First.
+func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host, error) {
+	for _, login := range o.Logins {
+		if !slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Name == login.Name }) {
+			return nil, fmt.Errorf("the cluster has no Node %q; give the host as NODE=%s", login.Name, login.Address)
+		}
+	}
+	var planes, workers []v1alpha1.Host
+	for _, n := range slices.SortedFunc(slices.Values(nodes),
+		func(a, b survey.Node) int { return strings.Compare(a.Name, b.Name) }) {
+		h := hostOf(n)
+		// The endpoint may lead to another host next time.
+		if len(n.Addresses) > 0 && slices.Contains(first.Addresses, n.Addresses[0]) &&
+			o.First.Address != endpointOf(first).Hostname() {
+			h.Address = o.First.Address
+		}
+		login := lists.First(o.Logins, func(l v1alpha1.Host) bool { return l.Name == n.Name })
+		h.Address, h.SSH = cmp.Or(login.Address, h.Address), o.First.SSH
+		h.SSH.User, h.SSH.Port = cmp.Or(login.SSH.User, h.SSH.User), cmp.Or(login.SSH.Port, h.SSH.Port)
+		if isControlPlane(h) {
+			planes = append(planes, h)
+		} else {
+			workers = append(workers, h)
+		}
+	}
+	return append(planes, workers...), nil
+}
+
+func isControlPlane(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
+
+// endpointOf returns the server in a host's admin.conf. It is empty if that is missing or invalid.
+func endpointOf(f facts.Host) *url.URL {
+	u, err := url.Parse(f.Kubernetes.Settings[facts.Endpoint])
+	if err != nil {
+		return &url.URL{}
+	}
+	return u
+}
+
+// hostOf converts a Node. The labels and taints that it omits stay on the Node, where controllers may manage them.
+func hostOf(n survey.Node) v1alpha1.Host {
+	h := v1alpha1.Host{Name: n.Name, InternalAddresses: words.Strings(n.Addresses), Labels: map[string]string{}}
+	h.Address = cmp.Or(cluster.NodeAddress(h), n.Name)
+	_, controlPlane := n.Labels[cluster.ControlPlaneRole] // a kubelet cannot set this label
+	if controlPlane {
+		h.Roles = append(h.Roles, v1alpha1.ControlPlane)
+	}
+	for key, value := range n.Labels {
+		prefix, _, hasPrefix := strings.Cut(key, "/")
+		if key != cluster.ControlPlaneRole && (!hasPrefix || oneOf(prefix, roleDomain+" topology.kubernetes.io")) {
+			h.Labels[key] = value
+		}
+	}
+	worker := true
+	for _, t := range n.Taints {
+		taint := v1alpha1.Taint{Key: t.Key, Value: t.Value, Effect: v1alpha1.TaintEffect(t.Effect)}
+		switch {
+		case controlPlane && taint == v1alpha1.Taint{Key: cluster.ControlPlaneRole, Effect: v1alpha1.NoSchedule}:
+			worker = false
+		case !strings.HasPrefix(t.Key, "node."): // such as node.kubernetes.io/unschedulable
+			h.Taints = append(h.Taints, taint)
+		}
+	}
+	if worker {
+		h.Roles = append(h.Roles, v1alpha1.Worker)
+	}
+	return h
+}
+
+const roleDomain = "node-role.kubernetes.io"
+
+// hostsEdit returns the edit that lists hosts, without the fields that follow from others.
+func hostsEdit(hosts []v1alpha1.Host, common v1alpha1.SSH) edit {
+	type entry struct {
+		v1alpha1.Host
+		SSH v1alpha1.SSH `json:"ssh,omitzero"`
+	}
+	return setField("hosts", lists.Map(hosts, func(h v1alpha1.Host) entry {
+		if slices.Equal(h.InternalAddresses, []string{h.Address}) {
+			h.InternalAddresses = nil
+		}
+		if h.SSH == common {
+			return entry{Host: h}
+		}
+		return entry{Host: h, SSH: v1alpha1.SSH{User: h.SSH.User, Port: h.SSH.Port}}
+	}))
+}

@@ -1,0 +1,43 @@
+package running
+
+import (
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// The files in which users set KUBELET_EXTRA_ARGS.
+const (
+	debianKubeletFlags = "/etc/default/kubelet"
+	rpmKubeletFlags    = "/etc/sysconfig/kubelet"
+)
+
+func (r *reader) kubelet() {
+	r.unit(kubeletUnit)
+	r.setDefault(kubeletUnit, resource.DefaultKubeletRoot, "--root-dir")
+	r.remove(kubeletUnit, func(s setting) bool {
+		// The first has no effect, and the others matter only when a Node registers.
+		return oneOf(s.leaf(), "--pod-infra-container-image --node-labels --register-with-taints") ||
+			isContainerdSocket(s.value)
+	})
+	config := r.document(r.text(kubeletUnit, "--config"), unmarshalYAML)
+	r.flatten(kubeletConfig, config)
+	r.remove(kubeletConfig, func(s setting) bool {
+		// kubeadm writes zeros for the fields that are not set.
+		return s.value == "0s" && s.path[0] != "evictionSoftGracePeriod" || s.value == "" && s.leaf() != "resolvConf" ||
+			s.path[0] == "logging" && isZero(s.value) || isContainerdSocket(s.value) ||
+			oneOf(s.field(), "serverTLSBootstrap registerWithTaints")
+	})
+	for field, value := range map[string]any{"address": "0.0.0.0", "port": 10250, "enableServer": true,
+		"registerNode": true} {
+		r.setDefault(kubeletConfig, value, field)
+	}
+	if len(objectAt(config, "evictionHard")) > 0 { // Kubewright's default would add thresholds
+		r.setDefault(kubeletConfig, false, "mergeDefaultEvictionSettings")
+	}
+}
+
+func isContainerdSocket(value any) bool {
+	text, _ := value.(string)
+	return strings.TrimPrefix(strings.TrimPrefix(text, "unix://"), "/var") == "/run/containerd/containerd.sock"
+}

@@ -1,0 +1,176 @@
+package running
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/extraargs"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+)
+
+// mount is the value of a setting whose path is "mount" and the path in the container.
+type mount struct {
+	HostPath  string `json:"hostPath"`
+	Writable  bool   `json:"writable,omitempty"`
+	directory bool
+}
+
+func manifestPath(program string) string { return path.Join(staticpod.Dir, program+".yaml") }
+
+// redundantFlags lists the defaults of flags that hardening guides spell out and that extraArgs refuses.
+const redundantFlags = "auto-tls=false peer-auto-tls=false etcd-prefix=/registry anonymous-auth=true " +
+	"secure-port=10257 secure-port=10259 encryption-provider-config-automatic-reload=false"
+
+func (r *reader) staticPod(program string) {
+	name := manifestPath(program)
+	if r.file(name) == "" {
+		return
+	}
+	var pod corev1.Pod
+	if unmarshalYAML([]byte(r.file(name)), &pod) != nil || len(pod.Spec.Containers) == 0 {
+		r.invalid = append(r.invalid, name)
+		return
+	}
+	c := &pod.Spec.Containers[0]
+	if command := slices.Concat(c.Command, c.Args); len(command) > 0 {
+		r.addFlags(program, command[1:])
+	}
+	r.remove(program, func(s setting) bool {
+		// etcd ignores its initial-cluster flags once it has data.
+		return strings.HasPrefix(s.flag(), "initial-cluster") ||
+			oneOf(s.flag()+"="+r.text(program, s.path...), redundantFlags)
+	})
+	for _, m := range c.VolumeMounts {
+		r.mount(program, m, lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }))
+	}
+	c.Image, c.ImagePullPolicy, c.Command, c.Args, c.Ports = "", "", nil, nil, nil
+	c.VolumeMounts, pod.Spec.Volumes = nil, nil
+	var rest map[string]any
+	_ = unmarshalYAML([]byte(encode(pod)), &rest) // a Pod is encoded as an object
+	r.flatten(program, rest)
+	r.remove(program, func(s setting) bool { // these follow from flags
+		return slices.Contains(s.path, "httpGet") || strings.HasPrefix(s.leaf(), "kubeadm.kubernetes.io/")
+	})
+	switch program {
+	case etcd:
+		const flag = "--auto-compaction-retention"
+		hours := r.text(etcd, flag)
+		if hours != "" && strings.Trim(hours, "0123456789") == "" &&
+			r.text(etcd, "--auto-compaction-mode") != "revision" {
+			r.set(etcd, hours+"h", flag)
+		}
+	case apiServer:
+		r.apiServerFiles()
+	case controllerManager:
+		r.nodeMasks()
+	}
+}
+
+func (r *reader) mount(program string, m corev1.VolumeMount, v corev1.Volume) {
+	if m.Name == "flexvolume-dir" { // kubeadm itself drops it in 1.36
+		return
+	}
+	var value mount
+	if p := v.HostPath; p != nil {
+		value.HostPath = path.Join(p.Path, m.SubPath)
+		value.directory = slices.Contains(r.details.Directories, value.HostPath) ||
+			m.SubPath == "" && p.Type != nil && strings.HasPrefix(string(*p.Type), "Directory")
+		if p.Type == nil || *p.Type == "" {
+			r.request.Paths = append(r.request.Paths, value.HostPath)
+		}
+	}
+	value.Writable = value.directory && !m.ReadOnly
+	r.set(program, value, "mount", path.Clean(m.MountPath))
+}
+
+// resolve returns the innermost mount point that contains a path in a program's container, and that mount narrowed to
+// the path. The mount point is "" if there is none.
+func (all settings) resolve(program, name string) (point string, _ mount) {
+	name = path.Join("/", name)
+	for point = name; point != "/"; point = path.Dir(point) {
+		if m, found := all[keyOf(program, "mount", point)].value.(mount); found {
+			m.HostPath += strings.TrimPrefix(name, point)
+			return point, m
+		}
+	}
+	return "", mount{}
+}
+
+// mounts reports whether a program has at least the access that a mount gives.
+func (all settings) mounts(program, name string, want mount) bool {
+	point, has := all.resolve(program, name)
+	return point != "" && has.HostPath == want.HostPath && (has.Writable || !want.Writable)
+}
+
+// apiServerFiles replaces the flags of the files that move to Kubewright's paths with the contents of those files.
+func (r *reader) apiServerFiles() {
+	var points []string
+	move := func(flag string) (hostPath string) {
+		name := r.take(apiServer, flag)
+		point, m := r.resolve(apiServer, name)
+		points = append(points, point)
+		return cmp.Or(m.HostPath, name)
+	}
+	r.request.Encryption = move("--encryption-provider-config")
+	if policy := move("--audit-policy-file"); policy != "" {
+		r.set(auditPolicy, r.file(policy), "policy")
+	}
+	if r.has(apiServer, "--oidc-issuer-url") {
+		r.set(authentication, []any{r.oidcAuthenticator(r.file(move("--oidc-ca-file")))}, "jwt")
+	}
+	if name := r.text(apiServer, "--authentication-config"); name != "" {
+		_, m := r.resolve(apiServer, name)
+		config := r.document(m.HostPath, unmarshalYAML)
+		r.flatten(authentication, map[string]any{"jwt": config["jwt"], "anonymous": config["anonymous"]})
+	}
+	for _, point := range points { // a mount that served only these files is not needed any more
+		if !slices.ContainsFunc(r.sorted(), func(s setting) bool {
+			return s.area == apiServer && s.flag() != "" && strings.Contains(encode(s.value), point)
+		}) {
+			r.take(apiServer, "mount", point)
+		}
+	}
+}
+
+// oidcAuthenticator removes the oidc flags, and returns the equivalent entry of an AuthenticationConfiguration
+// (ToAuthenticationConfig in pkg/kubeapiserver/options).
+func (r *reader) oidcAuthenticator(ca string) any {
+	flag := func(name string) string { return r.take(apiServer, "--oidc-"+name) }
+	url, claim, prefix := flag("issuer-url"), cmp.Or(flag("username-claim"), "sub"), flag("username-prefix")
+	if prefix == "" && claim != "email" {
+		prefix = url + "#"
+	} else if prefix == "-" {
+		prefix = ""
+	}
+	issuer := map[string]any{"url": url, "audiences": []any{flag("client-id")}}
+	if ca != "" {
+		issuer["certificateAuthority"] = ca
+	}
+	mappings := map[string]any{"username": map[string]any{"claim": claim, "prefix": prefix}}
+	if claim, prefix := flag("groups-claim"), flag("groups-prefix"); claim != "" {
+		mappings["groups"] = map[string]any{"claim": claim, "prefix": prefix}
+	}
+	jwt := map[string]any{"issuer": issuer, "claimMappings": mappings}
+	if claim, value, required := strings.Cut(flag("required-claim"), "="); required {
+		jwt["claimValidationRules"] = []any{map[string]any{"claim": claim, "requiredValue": value}}
+	}
+	return jwt
+}
+
+// nodeMasks gives the node CIDR mask of each IP family one name, and spells out its default.
+func (r *reader) nodeMasks() {
+	const flag = "--node-cidr-mask-size"
+	single := r.take(controllerManager, flag)
+	for _, cidr := range extraargs.Entries(r.text(controllerManager, "--cluster-cidr")) {
+		if strings.Contains(cidr, ":") {
+			r.setDefault(controllerManager, cmp.Or(single, "64"), flag+"-ipv6")
+		} else {
+			r.setDefault(controllerManager, cmp.Or(single, "24"), flag+"-ipv4")
+		}
+	}
+}

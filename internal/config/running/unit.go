@@ -1,0 +1,142 @@
+package running
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// unitDirs lists systemd's directories. A file hides those with the same name in earlier directories.
+const unitDirs = "/lib /usr/lib /usr/local/lib /run /etc"
+
+// packagingDirectives lists the directives in which packages differ from Kubewright's units without affecting Pods.
+const packagingDirectives = "Description Documentation After Wants WantedBy Restart RestartSec StartLimitInterval " +
+	"StartLimitIntervalSec CPUAccounting MemoryAccounting OOMScoreAdjust"
+
+// maxOpenFiles is the default of hostPreparation.openFiles. Higher limits count as equal to it.
+const maxOpenFiles = 1 << 20
+
+// unit adds the flags, environment and directives of a systemd service, including its drop-ins.
+func (r *reader) unit(name string) {
+	directives := r.directives(name)
+	env := map[string]string{}
+	for _, assignment := range splitWords(strings.Join(directives["Environment"], " ")) {
+		variable, value, _ := strings.Cut(assignment, "=")
+		env[variable] = value
+	}
+	for _, file := range directives["EnvironmentFile"] {
+		for _, a := range assignments(r.file(strings.TrimPrefix(file, "-"))) {
+			env[a.name] = strings.Join(splitWords(a.value), " ")
+		}
+	}
+	unused := maps.Clone(env)
+	command := splitWords(os.Expand(strings.Join(directives["ExecStart"], " "), func(variable string) string {
+		delete(unused, variable)
+		return env[variable]
+	}))
+	if len(command) > 0 {
+		r.binaries[name] = command[0]
+		r.addFlags(name, command[1:])
+	}
+	for variable, value := range unused {
+		r.set(name, value, "Environment", variable)
+	}
+	for directive, values := range directives {
+		switch last := values[len(values)-1]; {
+		case oneOf(directive, "Environment EnvironmentFile ExecStart "+packagingDirectives):
+		case directive == "LimitNOFILE": // only the soft limit is compared
+			soft, _, _ := strings.Cut(last, ":")
+			limit, err := strconv.Atoi(soft)
+			if err != nil { // infinity
+				limit = maxOpenFiles
+			}
+			r.set(name, fmt.Sprintf("%d:%d", min(limit, maxOpenFiles), maxOpenFiles), directive)
+		default:
+			values = slices.DeleteFunc(values, func(v string) bool { return strings.HasSuffix(v, "/modprobe overlay") })
+			if len(values) > 0 {
+				r.set(name, strings.Join(values, "; "), directive)
+			}
+		}
+	}
+}
+
+// directives returns the values of each directive in a unit and its drop-ins. No list is empty.
+func (r *reader) directives(unit string) map[string][]string {
+	files := map[string]string{} // by the drop-in's name; the unit itself sorts first
+	for _, dir := range strings.Fields(unitDirs) {
+		file := path.Join(dir, "systemd/system", unit)
+		if r.file(file) != "" {
+			files[""] = file
+		}
+		for _, dropIn := range r.glob(file + ".d/*.conf") {
+			files[path.Base(dropIn)] = dropIn
+		}
+	}
+	all := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		for _, a := range assignments(r.files[files[name]]) {
+			if a.name == "ExecStart" {
+				r.startedBy[unit] = files[name]
+			}
+			if a.value == "" || strings.HasPrefix(a.name, "Limit") {
+				delete(all, a.name)
+			}
+			if a.value != "" {
+				all[a.name] = append(all[a.name], a.value)
+			}
+		}
+	}
+	return all
+}
+
+type assignment struct{ name, value string }
+
+// assignments parses the NAME=VALUE lines of a unit or environment file.
+func assignments(content string) (list []assignment) {
+	pending := ""
+	for line := range strings.Lines(content + "\n\n") {
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {
+			continue
+		}
+		line, continues := strings.CutSuffix(line, `\`)
+		if pending += line + " "; continues {
+			continue
+		}
+		if name, value, found := strings.Cut(pending, "="); found {
+			list = append(list, assignment{strings.TrimSpace(name), strings.TrimSpace(value)})
+		}
+		pending = ""
+	}
+	return list
+}
+
+// splitWords splits text at spaces outside quotes, and removes the quotes.
+func splitWords(text string) (list []string) {
+	var word strings.Builder
+	var quote rune
+	flush := func() {
+		if word.Len() > 0 {
+			list = append(list, word.String())
+		}
+		word.Reset()
+	}
+	for _, c := range text {
+		switch {
+		case c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == 0 && unicode.IsSpace(c):
+			flush()
+		default:
+			word.WriteRune(c)
+		}
+	}
+	flush()
+	return list
+}
