@@ -20,19 +20,24 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
-func newImport() *cobra.Command {
+func newImport(deps dependencies) *cobra.Command {
+	live := runningImport{connection: clusterFlags{deps: deps}}
 	var in importer.Input
 	var output, out string
 	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
-		Short: "Convert an RKE, kubeadm, k0sctl, kubespray or KubeKey file",
+		Short: "Convert another installer's file, or a running cluster",
 		Long: `Converts an RKE cluster.yml, a kubeadm configuration, a k0sctl.yaml, a kubespray inventory or a
 KubeKey config-sample.yaml to a cluster file (default cluster.yaml). Each key in SOURCE is either converted, or
 reported with its line number and the reason. Secrets are never copied.
 
-This command only converts a file. It connects to no host and does not adopt a running cluster: "kubewright apply"
-builds a new cluster, so check whether the hosts still run the old one.
+Converting a file connects to no host and does not adopt a running cluster: "kubewright apply" builds a new cluster,
+so check whether the hosts still run the old one.
+
+With --running instead of SOURCE, import reads a running kubeadm cluster over SSH without changing it, and writes the
+cluster file for "kubewright adopt". It lists every obstacle to the adoption, and exits with 1 if there is one. It
+reaches the other nodes at their internal addresses, unless --control-plane or --worker gives NODE=ADDRESS.
 
 For an inventory, the group_vars and host_vars directories next to it are also read. A kubeadm or k0s configuration
 does not list all hosts, so pass them with --control-plane and --worker.
@@ -42,9 +47,13 @@ written but does not yet pass "kubewright validate".`,
 		Example: "  kubewright import cluster.yml\n" +
 			"  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
+			"  kubewright import --running admin@192.0.2.11\n" +
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			if live.host != "" && len(args) > 1 {
+				return errors.New("--running replaces SOURCE; give only the cluster file to write")
+			}
+			if args = live.withSource(args); len(args) == 0 {
 				return errors.New("missing SOURCE, the file to convert; --out is the cluster file to write")
 			}
 			if len(args) > 1 && out != "" {
@@ -56,11 +65,12 @@ written but does not yet pass "kubewright validate".`,
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
+			args = live.withSource(args)
 			in.File, in.Output = args[0], append(args, cmp.Or(out, clusterFile))[1]
 			var wrong [2]error
 			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
 			in.Workers, wrong[1] = importedHosts("--worker", workers)
-			if err := cmp.Or(wrong[0], wrong[1], readSource(c, &in)); err != nil {
+			if err := cmp.Or(wrong[0], wrong[1]); err != nil {
 				return cmdline.Usage(err)
 			}
 			releases, err := build.Releases(defaultDistro())
@@ -69,6 +79,12 @@ written but does not yet pass "kubewright validate".`,
 			}
 			for _, r := range releases {
 				in.Versions = append(in.Versions, r.Kubernetes)
+			}
+			if live.host != "" {
+				return live.run(c, in, output == "json")
+			}
+			if err := readSource(c, &in); err != nil {
+				return cmdline.Usage(err)
 			}
 			report, err := importer.Convert(in)
 			if err != nil {
@@ -88,6 +104,10 @@ written but does not yet pass "kubewright validate".`,
 	f.StringSliceVar(&workers, "worker", nil,
 		"for kubeadm and k0s: worker hosts, in the same form as --control-plane")
 	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
+	f.StringVar(&live.host, "running", "", "control plane node of a running kubeadm cluster, as [USER@]ADDRESS[:PORT]")
+	f.StringVar(&live.key, "key", "",
+		"with --running: SSH private key file (default: from ~/.ssh/config and ssh-agent)")
+	live.connection.addHosts(c)
 	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
 	return c
