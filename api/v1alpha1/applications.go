@@ -12,6 +12,11 @@ type Manifest struct {
 	Namespace string `json:"namespace,omitempty"`
 	// After lists the manifests and charts that must be ready first, by name.
 	After []string `json:"after,omitempty"`
+	// Provides is network or cloud-controller if the entry installs the network plugin or the cloud controller manager.
+	// It is then applied before everything that needs Pods, as are the entries in its after.
+	Provides Capability `json:"provides,omitempty"`
+	// Ports lists the ports to open in the firewalls of all nodes, such as 8472/udp or 9962-9964/tcp.
+	Ports []string `json:"ports,omitempty"`
 	// CreateOnce creates the objects a single time, and never changes or deletes them afterwards; false by default. Use
 	// it to hand them over to Flux or Argo CD.
 	CreateOnce bool `json:"createOnce,omitempty"`
@@ -40,6 +45,11 @@ type Chart struct {
 	Values map[string]any `json:"values,omitempty"`
 	// After lists the manifests and charts that must be ready first, by name.
 	After []string `json:"after,omitempty"`
+	// Provides is network or cloud-controller if the entry installs the network plugin or the cloud controller manager.
+	// It is then applied before everything that needs Pods, as are the entries in its after.
+	Provides Capability `json:"provides,omitempty"`
+	// Ports lists the ports to open in the firewalls of all nodes, such as 8472/udp or 9962-9964/tcp.
+	Ports []string `json:"ports,omitempty"`
 	// Images lists images to collect for an air-gapped site, in addition to those in the chart's Pod templates.
 	Images []string `json:"images,omitempty"`
 	// Timeout limits the wait for the release's hooks and workloads, from 1s to 2h; 5m by default.

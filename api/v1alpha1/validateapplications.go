@@ -47,11 +47,15 @@ func (v *validation) checkApplications(c *Cluster) {
 	for i, m := range c.Manifests {
 		field := fmt.Sprintf("manifests[%d]", i)
 		v.checkLocalPath(field+".path", m.Path, "a file or directory, relative to the cluster file")
+		v.checkProvides(c, field+".provides", m.Provides)
+		v.checkEntryPorts(field+".ports", m.Ports)
 		entries = append(entries, applicationEntry{field, m.Name, m.Namespace, m.Timeout, m.After, m.Images})
 	}
 	for i, h := range c.Charts {
 		field := fmt.Sprintf("charts[%d]", i)
 		v.checkChart(field, h)
+		v.checkProvides(c, field+".provides", h.Provides)
+		v.checkEntryPorts(field+".ports", h.Ports)
 		entries = append(entries, applicationEntry{field, h.Name, h.Namespace, h.Timeout, h.After, h.Images})
 	}
 	byName := map[string]applicationEntry{}
