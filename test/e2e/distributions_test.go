@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ func TestDistributions(t *testing.T) {
 	cluster := func(priority int) {
 		file := o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3", "worker": "m4 m5"})
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "user: root", "user: admin", 1)+
+			"addons: {nodeLocalDNS: {enabled: true}}\n"+
 			fmt.Sprintf("endpoint: {kind: keepalived, address: %s, keepalived: {priorities: {m3: %d}}}\n",
 				o.virtualIP(t), priority))
 	}
@@ -68,6 +70,7 @@ func TestDistributions(t *testing.T) {
 	for _, m := range []string{"m4", "m5"} { // the CNI plugin calls iptables, which neither host has
 		o.hostPort(t, m, testImage)
 	}
+	t.Run("old nftables set", func(t *testing.T) { o.replacesOldSet(t, "m4") })
 	o.reloadedWithinImages(t, func() { cluster(51) })
 	o.heldByEach(t)
 
@@ -87,6 +90,26 @@ func TestDistributions(t *testing.T) {
 			}
 		}
 	}
+}
+
+// replacesOldSet gives a Debian 13 machine the DNS cache's set as earlier releases declared it. That must crash the nft
+// in kube-proxy's image, doctor must name the cause, and apply must repair it.
+func (o operator) replacesOldSet(t *testing.T, m string) {
+	pod := o.kube(t, "-n kube-system get pods -l k8s-app=kube-proxy -o name --field-selector spec.nodeName="+m)
+	nftExitsWith := func(want int, when string) {
+		t.Helper()
+		if r := o.try(t, "m1", kubectl+"-n kube-system exec "+pod+" -- nft list tables"); r.ExitCode != want {
+			t.Errorf("%s, nft exits with %d, want %d: %s\n%s", when, r.ExitCode, want, r.Stderr,
+				o.on(t, m, "nft --version; nft list sets"))
+		}
+	}
+	nftExitsWith(0, "with the current set")
+	o.on(t, m, "sed -i 's/typeof udp dport/type inet_service/' /etc/kubewright/dns-cache.nft && "+
+		"systemctl reload kubewright-dns-rules")
+	nftExitsWith(128+int(syscall.SIGSEGV), "with the old set")
+	mentions(t, o.run(t, "doctor", "--output", "json").stdout, "nft crashes in kube-proxy and flannel")
+	o.must(t, "apply", "--yes")
+	nftExitsWith(0, "after the apply")
 }
 
 // reloadedWithinImages checks that services with their own root directory pick up replaced files on a reload, without a

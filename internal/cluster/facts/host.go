@@ -103,6 +103,10 @@ type Host struct {
 	Installed []string `json:"installed,omitempty"`
 	// Lacks lists common binaries and files that are missing on the host, such as Mount or CACertificates.
 	Lacks []string `json:"lacks,omitempty"`
+	// NftVersion is the version of the host's own nft, such as "v1.1.3". It is empty if that is unknown.
+	NftVersion string `json:"nftVersion,omitempty"`
+	// NftCrashes reports whether the bundle's nft crashes on the host's current rules.
+	NftCrashes bool `json:"nftCrashes,omitempty"`
 	// Clocks lists the active time synchronisation units, such as "chrony.service" or "systemd-timesyncd.service".
 	Clocks []string `json:"clocks,omitempty"`
 	// Chrony reports whether chronyd is installed.

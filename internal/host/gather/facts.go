@@ -83,6 +83,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	// the same check as containerd's pkg/apparmor
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
+	g.compatibility(&f)
 	g.network(&f)
 	f.Reboot = g.reboot(f)
 	g.json(facts.ProofsFile, &f.Proofs)

@@ -22,8 +22,8 @@ var kernelReasons = map[kernel.Trouble]condition.Reason{
 // have no severity.
 func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 	for _, c := range d.Checks.Checks {
-		// The check of the preparation only predicts what would go wrong during an apply.
-		if (c.Outcome == Fail || c.Outcome == Warn) && c.Name != checkPrepared {
+		// The check of the preparation only predicts what would go wrong during an apply, except for nft.
+		if (c.Outcome == Fail || c.Outcome == Warn) && (c.Name != checkPrepared || c.Reason == condition.NftCrashes) {
 			list = append(list, c.Finding)
 		}
 	}

@@ -137,6 +137,10 @@ func TestLinksNeedEvidence(t *testing.T) {
 				Message: "/etc/sysctl.conf:69 sets net.ipv4.ip_forward = 0"}}
 		}, recordedStatus(t, "no-forwarding").Findings, []string{"IP forwarding is off [w1] explains 4",
 			"observed: kernel settings are overridden [w1]", "0 unknown"}},
+		{"a set that crashes nft", func(m *measured) {
+			m.plan.Problems = []plan.Finding{{Reason: condition.NftCrashes, Host: "w1", Remedy: "Replace it"}}
+		}, []plan.Finding{failure(condition.ServicesUnreachable, "w1", "", "Services do not work")},
+			[]string{"nft crashes in kube-proxy and flannel [w1] explains 1", "0 unknown"}},
 		{"an overlap with the target", overlap("10.244.4.9/24"), lost[:1],
 			[]string{overlaps + " [w1] explains 1", "0 unknown"}},
 		{"an overlap elsewhere", overlap("10.244.9.9/24"), lost[:1],

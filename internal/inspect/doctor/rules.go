@@ -301,6 +301,10 @@ func networkRules(onPath link) []rule {
 			errors: reasons{condition.RulesFlushed},
 			remedy: "Run \"kubewright apply\" to load the rules again",
 		}, {
+			name:     "nft crashes in kube-proxy and flannel",
+			measured: reasons{condition.NftCrashes},
+			explains: onHost(condition.ServicesUnreachable, condition.ClusterIPUnreachable, condition.ClusterDNSDown),
+		}, {
 			name:     "bridged traffic bypasses the rules of Services",
 			measured: reasons{condition.BridgeBypassed},
 			explains: onHost(condition.ServicesUnreachable, condition.ClusterDNSDown),

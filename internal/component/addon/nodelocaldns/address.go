@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -29,7 +31,7 @@ const (
 // the cache answers if it is running, and otherwise the query is rejected.
 func addressResources(in component.Context, h v1alpha1.Host, addresses []netip.Addr) []resource.Resource {
 	list := firewall.NftablesRules(hostimage.Nft(in, h), rulesUnit, "Rules for the DNS cache",
-		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses)), table)
+		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses, in.Hosts[h.Name].NftVersion)), table)
 	list = append(list, unlimitedRefusals(in.Cluster, h, addresses)...)
 	for _, a := range addresses {
 		on := onLoopback(a)
@@ -91,7 +93,7 @@ func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Ad
 // cache. The cache cannot use port 53: it would fail to start if a resolver on the host listens on all addresses, and
 // that resolver would return NXDOMAIN for cluster names. The port is rewritten after firewalls and network policies
 // have seen the query, and restored before they see the response.
-func rules(addresses []netip.Addr) string {
+func rules(addresses []netip.Addr, nftVersion string) string {
 	each := func(lines ...string) string {
 		var list []string
 		for _, a := range addresses {
@@ -111,7 +113,7 @@ func rules(addresses []netip.Addr) string {
 delete table ` + table + `
 table ` + table + ` {
     set stopping {
-        type inet_service; flags timeout;
+        ` + portKey(nftVersion) + `; flags timeout;
     }
     chain query {
         tcp dport 53 tcp dport set ` + port + ` accept
@@ -142,4 +144,14 @@ table ` + table + ` {
     }
 }
 `
+}
+
+// portKey returns the key declaration for a set of ports. A set that nft 1.1.3 declares with "type" crashes nft 1.0.6,
+// which kube-proxy and flannel use (kubernetes/kubernetes issue 136786). Every nft that knows "typeof" gets that form,
+// so that the file stays safe after an OS upgrade.
+func portKey(nftVersion string) string {
+	if semver.IsValid(nftVersion) && semver.Compare(nftVersion, "v0.9.4") < 0 {
+		return "type inet_service"
+	}
+	return "typeof udp dport"
 }

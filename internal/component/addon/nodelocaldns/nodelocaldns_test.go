@@ -77,3 +77,12 @@ func TestTheUsersMaskStays(t *testing.T) {
 		t.Error("the step sets icmp_ratemask, which host preparation already sets")
 	}
 }
+
+func TestSetUsesTypeofUnlessNftIsTooOld(t *testing.T) {
+	for version, want := range map[string]bool{"": true, "v0.9.3": false, "v0.9.4": true, "v1.0.6.1": true,
+		"v1.1.3": true} {
+		if got := strings.Contains(rules(nil, version), "typeof udp dport;"); got != want {
+			t.Errorf("nft %q: uses typeof: %t, want %t", version, got, want)
+		}
+	}
+}
