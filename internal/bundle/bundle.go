@@ -88,6 +88,8 @@ type Blob struct {
 	Commands  []string        `json:"commands,omitempty"` // command names that link to the binary
 	// Content is the digest of a binary's uncompressed archive. Bundles of early releases do not record it.
 	Content string `json:"content,omitempty"`
+	// Glibc is the oldest glibc version that runs a pulled binary. It is empty for a static one, and if unknown.
+	Glibc string `json:"glibc,omitempty"`
 }
 
 // readBundle reads the index that d points to and the manifests of all its parts.
@@ -176,7 +178,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		if names := l.Annotations[CommandsAnnotation]; names != "" {
 			blob.Commands = strings.Split(names, ",")
 		}
-		blob.Content = l.Annotations[ContentAnnotation]
+		blob.Content, blob.Glibc = l.Annotations[ContentAnnotation], l.Annotations[GlibcAnnotation]
 		if err := blob.check(); err != nil {
 			return p, err
 		}
@@ -216,7 +218,7 @@ func (b Blob) check() error {
 			return fmt.Errorf("%q: invalid content digest: %w", b.Title, err)
 		}
 	}
-	return checkPrintable(b.Title, b.Version, b.Licences, b.Source)
+	return checkPrintable(b.Title, b.Version, b.Licences, b.Source, b.Glibc)
 }
 
 // checkPrintable returns an error if a text contains non-printable characters, such as terminal escape sequences.

@@ -53,6 +53,8 @@ const (
 	CommandsAnnotation = "dev.kubewright.commands"
 	// ContentAnnotation is the digest of a binary's uncompressed archive. If it is unchanged, no restart is needed.
 	ContentAnnotation = "dev.kubewright.content"
+	// GlibcAnnotation is the oldest glibc version that runs a dynamically linked binary, such as "2.34".
+	GlibcAnnotation = "dev.kubewright.glibc"
 	// VerifiedAnnotation describes the checks that a part passed when it was pulled.
 	VerifiedAnnotation = "dev.kubewright.verified"
 	// TestAnnotation is "true" on test-only parts.

@@ -6,6 +6,9 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
 )
 
 // checkBinary verifies, without running it, that file is a Linux executable for the architecture. If version is not
@@ -31,6 +34,22 @@ func checkBinary(file io.ReaderAt, arch, version string) error {
 		return fmt.Errorf("it is not version %s; the versions in it are %q", version, versions)
 	}
 	return nil
+}
+
+// requiredGlibc returns the newest glibc version among the symbols that an executable imports, or "" if it has none.
+func requiredGlibc(file string) (newest string) {
+	f, err := elf.Open(file)
+	if err != nil {
+		return "" // checkBinary reports that
+	}
+	defer func() { _ = f.Close() }()
+	symbols, _ := f.ImportedSymbols() // fails for a static executable
+	for _, s := range symbols {
+		if version, is := strings.CutPrefix(s.Version, "GLIBC_"); is && semver.Compare("v"+version, "v"+newest) > 0 {
+			newest = version
+		}
+	}
+	return newest
 }
 
 // architecture returns Go's name for the architecture of f, or the ELF name if hosts cannot have that architecture.

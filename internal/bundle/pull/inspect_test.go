@@ -3,6 +3,7 @@ package pull
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"runtime"
 	"testing"
 
@@ -54,4 +55,15 @@ func FuzzCheckBinary(f *testing.F) {
 			t.Error("accepted a binary that does not contain the version")
 		}
 	})
+}
+
+func TestRequiredGlibcAgreesWithObjdump(t *testing.T) {
+	want, _ := exec.Command("sh", "-c",
+		`objdump -T /bin/sh | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -n 1`).Output()
+	if len(want) == 0 {
+		t.Skip("needs objdump and glibc")
+	}
+	if got := requiredGlibc("/bin/sh"); got+"\n" != string(want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

@@ -44,6 +44,9 @@ func (p *puller) binaries(c component, names []string, from, verified string) (g
 		if err != nil {
 			return got, err
 		}
+		if glibc := requiredGlibc(file); glibc != "" {
+			layer.Annotations[bundle.GlibcAnnotation] = glibc
+		}
 		got.binaries = append(got.binaries, binary{layer, verified})
 	}
 	return got, nil

@@ -94,6 +94,11 @@ type Host struct {
 	ContainerPolicy string `json:"containerPolicy,omitempty"`
 	// AppArmor reports whether AppArmor is enabled in the kernel.
 	AppArmor bool `json:"appArmor,omitempty"`
+	// AppArmorStacks reports whether kernel.apparmor_restrict_unprivileged_unconfined is 1, which adds "//&unconfined"
+	// to the labels of container processes.
+	AppArmorStacks bool `json:"appArmorStacks,omitempty"`
+	// Glibc is the version of the C library, such as "2.36". It is empty if that is unknown.
+	Glibc string `json:"glibc,omitempty"`
 	// Packages is the package manager: "apt", "dnf", "zypper", or empty.
 	Packages string `json:"packages,omitempty"`
 	// Brought lists, sorted, the packages that Kubewright installed and that are still present.

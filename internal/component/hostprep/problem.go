@@ -50,7 +50,7 @@ func problems(in component.Context) []plan.Finding {
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
 			checkNetfilter(in.Cluster, h, f), checkCloudSetup(in.Cluster, h, f),
 			checkFapolicyd(in.Cluster, h, f), checkFIPS(f),
-			checkNft(in, h, f),
+			checkNft(in, h, f), checkAppArmor(in, h, f), checkGlibc(in, h, f),
 			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
 			checkFamilies(in.Cluster, h, f), checkAcceptRA(in.Cluster, h, f), checkPrivacyAddresses(in.Cluster, h, f),
 			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {

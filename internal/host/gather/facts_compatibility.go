@@ -3,6 +3,7 @@ package gather
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"golang.org/x/mod/semver"
 	"golang.org/x/sys/unix"
@@ -16,6 +17,10 @@ import (
 func (g *gatherer) compatibility(f *facts.Host) {
 	ctx, cancel := context.WithTimeout(g.ctx, resource.AnswerTime)
 	defer cancel()
+	stacks, _ := g.env.Kernel.Sysctl("kernel.apparmor_restrict_unprivileged_unconfined")
+	f.AppArmorStacks = f.AppArmor && strings.TrimSpace(stacks) == "1"
+	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
+	_, _ = fmt.Sscanf(libc, "glibc %s", &f.Glibc)
 	nft, _ := g.env.Output(ctx, facts.Nft, "--version")
 	_, _ = fmt.Sscanf(nft, "nftables %s", &f.NftVersion)
 	if semver.Compare(f.NftVersion, "v1.0.6") > 0 { // newer than the bundle's

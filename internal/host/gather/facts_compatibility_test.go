@@ -22,3 +22,12 @@ func TestOnlyASegmentationFaultIsACrashOfNft(t *testing.T) {
 		}
 	}
 }
+
+func TestGlibcVersionIsGathered(t *testing.T) {
+	m := hosttest.New("m", nil)
+	m.SetProgram("getconf", hosttest.Prints("glibc 2.28\n"))
+	g, f := gatherer{ctx: t.Context(), env: m.Env(nil)}, facts.Host{}
+	if g.compatibility(&f); f.Glibc != "2.28" {
+		t.Errorf("got %q, want 2.28", f.Glibc)
+	}
+}
