@@ -112,6 +112,8 @@ type Host struct {
 	NftVersion string `json:"nftVersion,omitempty"`
 	// NftCrashes reports whether the bundle's nft crashes on the host's current rules.
 	NftCrashes bool `json:"nftCrashes,omitempty"`
+	// CalicoSetRevision is the revision of Calico's hash:ip sets in the kernel, or 0 if it is unknown.
+	CalicoSetRevision int `json:"calicoSetRevision,omitempty"`
 	// Clocks lists the active time synchronisation units, such as "chrony.service" or "systemd-timesyncd.service".
 	Clocks []string `json:"clocks,omitempty"`
 	// Chrony reports whether chronyd is installed.

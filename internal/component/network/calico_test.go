@@ -114,3 +114,22 @@ func TestOtherRelease(t *testing.T) {
 		t.Errorf("bundle without Calico: got findings %v", problems)
 	}
 }
+
+func TestPulledCalicoWarnsAboutNewerIPSets(t *testing.T) {
+	for _, c := range []struct {
+		verified string
+		revision int
+		want     bool
+	}{{"", 6, false}, {"digests", 5, false}, {"digests", 6, true}} {
+		in := withCalico(t, "plugin: calico", pool26())
+		parts, f := in.BundleOf(v1alpha1.Host{}).Parts, in.Hosts["cp1"]
+		for i := range parts {
+			parts[i].Verified = c.verified
+		}
+		f.CalicoSetRevision = c.revision
+		in.Hosts["cp1"] = f
+		if _, found := Steps(in); strings.Contains(fmt.Sprint(found), "next restart on cp1") != c.want {
+			t.Errorf("%+v: got %v", c, found)
+		}
+	}
+}

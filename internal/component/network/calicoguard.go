@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -65,3 +66,25 @@ func calicoGuard(in component.Context) []plan.Finding {
 
 const evictions = "all Pods without hostNetwork will be evicted, node by node and as PodDisruptionBudgets allow, " +
 	"and will lose their emptyDir volumes"
+
+// upstreamSetRevision is the newest revision of hash:ip sets that ipset 7.11 in upstream's calico/node can list.
+const upstreamSetRevision = 5
+
+// checkIPSets warns about nodes on which upstream's calico-node would find the newer IP sets of a built image.
+func checkIPSets(in component.Context) []plan.Finding {
+	var nodes []string
+	for _, h := range in.Cluster.Nodes() {
+		if n := in.Cluster.Network; n.UsesCalico() && in.Hosts[h.Name].CalicoSetRevision > upstreamSetRevision {
+			if image, _ := in.BundleOf(h).Image("calico/node"); image.Verified != "" && n.Calico.Manifest == "" {
+				nodes = append(nodes, h.Name)
+			}
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []plan.Finding{{
+		Message: "calico-node will fail at its next restart on " + words.List(nodes, 5) + ": the pulled image " +
+			`cannot read the IP sets that a built image created ("Kernel and userspace incompatible")`,
+		Remedy: `After the apply, reboot these nodes with "kubewright node reboot", or keep using a built bundle`}}
+}

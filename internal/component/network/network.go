@@ -146,7 +146,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
 			Provides: []plan.Goal{component.Networked}},
 	})
-	problems = calicoGuard(in)
+	problems = append(calicoGuard(in), checkIPSets(in)...)
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
 		return steps, problems
 	}

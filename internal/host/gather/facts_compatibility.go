@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/mod/semver"
 	"golang.org/x/sys/unix"
 
@@ -17,6 +18,9 @@ import (
 func (g *gatherer) compatibility(f *facts.Host) {
 	ctx, cancel := context.WithTimeout(g.ctx, resource.AnswerTime)
 	defer cancel()
+	if f.Kubernetes.Calico != nil {
+		f.CalicoSetRevision = ipsetRevision("cali40this-host")
+	}
 	stacks, _ := g.env.Kernel.Sysctl("kernel.apparmor_restrict_unprivileged_unconfined")
 	f.AppArmorStacks = f.AppArmor && strings.TrimSpace(stacks) == "1"
 	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
@@ -27,4 +31,24 @@ func (g *gatherer) compatibility(f *facts.Host) {
 		o, _ := g.env.Exec.Run(ctx, resource.Command{Name: facts.ToolsDir + "/nft", Args: []string{"list", "tables"}})
 		f.NftCrashes = o.Code == 128+int(unix.SIGSEGV)
 	}
+}
+
+// ipsetRevision returns the revision of an IP set's type, or 0 if it is unknown. It avoids netlink.IpsetList, which
+// panics on some errors.
+func ipsetRevision(name string) int {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_IPSET<<8|nl.IPSET_CMD_HEADER, 0)
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_INET})
+	request.AddData(nl.NewRtAttr(nl.IPSET_ATTR_PROTOCOL, nl.Uint8Attr(nl.IPSET_PROTOCOL)))
+	request.AddData(nl.NewRtAttr(nl.IPSET_ATTR_SETNAME, nl.ZeroTerminated(name)))
+	replies, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	if err != nil || len(replies) == 0 {
+		return 0
+	}
+	attributes, _ := nl.ParseRouteAttr(replies[0][nl.SizeofNfgenmsg:])
+	for _, a := range attributes {
+		if a.Attr.Type == nl.IPSET_ATTR_REVISION {
+			return int(a.Value[0])
+		}
+	}
+	return 0
 }

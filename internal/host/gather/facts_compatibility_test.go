@@ -2,7 +2,11 @@ package gather
 
 import (
 	"context"
+	"runtime"
 	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -29,5 +33,18 @@ func TestGlibcVersionIsGathered(t *testing.T) {
 	g, f := gatherer{ctx: t.Context(), env: m.Env(nil)}, facts.Host{}
 	if g.compatibility(&f); f.Glibc != "2.28" {
 		t.Errorf("got %q, want 2.28", f.Glibc)
+	}
+}
+
+func TestIPSetRevisionComesFromTheKernel(t *testing.T) {
+	runtime.LockOSThread() // never unlocked, so the thread and its namespace end with the test
+	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		t.Skip("needs a network namespace:", err)
+	}
+	if err := netlink.IpsetCreate("a", "hash:ip", netlink.IpsetCreateOptions{Revision: 4}); err != nil {
+		t.Skip("needs IP sets:", err)
+	}
+	if got, missing := ipsetRevision("a"), ipsetRevision("b"); got != 4 || missing != 0 {
+		t.Errorf("got %d, and %d for a missing set; want 4 and 0", got, missing)
 	}
 }
