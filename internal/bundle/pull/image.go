@@ -68,9 +68,16 @@ func (r *repository) forPlatform(ctx context.Context, index manifest, platform v
 		"index (skopeo copy --all --preserve-digests)", r.address, platform)
 }
 
-// verifyImage requires at least one valid signature for the image digest, if upstream signs the image. It returns a
-// description of the checks that passed.
+// verifyImage requires the pinned digest or else, if upstream signs the image, at least one valid signature. It returns
+// a description of the checks that passed.
 func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
+	name, tag, _ := strings.Cut(i.Name, ":")
+	if pin, pinned := i.Digests[cmp.Or(i.Tag, tag)]; pinned {
+		if pin != digest.String() {
+			return "", verificationError(i.Name, fmt.Errorf("its digest is %s, but %s pins %q", digest, sourcesFile, pin))
+		}
+		return "no signature, but a digest pinned in " + sourcesFile, nil
+	}
 	what, find, by := "digests, and cosign signature", r.signatures, cmp.Or(i.Cosign, i.Provenance)
 	if by == nil {
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
@@ -82,7 +89,6 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	if err != nil {
 		return "", signatureDownloadError(i.Name, err)
 	}
-	name, _, _ := strings.Cut(i.Name, ":")
 	why := errors.New("upstream signs it, but the signature is missing")
 	for _, l := range layers {
 		content, err := r.readSignature(ctx, l)

@@ -1,0 +1,20 @@
+package pull
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPinnedDigestReplacesTheSignature(t *testing.T) {
+	_, o := serve(t, releases(t)[0])
+	store, sources := newStore(t), o.Distro+"/"+sourcesFile
+	pause, _ := runPull(t, store, o, "").Bundle.Image("pause")
+	_, tag, _ := strings.Cut(pause.Name, ":")
+	_, digest, _ := strings.Cut(pause.Source, "@")
+	edit(t, sources, `(/pause:.*cosign:) \*promoter`, "$1 {identity: other, issuer: other}, digests: {TAG: '"+digest+"'}")
+	runPull(t, store, o, "signed by someone else")
+	edit(t, sources, "TAG:", "'"+tag+"':")
+	runPull(t, store, o, "")
+	edit(t, sources, digest, "sha256:0")
+	runPull(t, store, o, `pins "sha256:0"`)
+}
