@@ -84,8 +84,8 @@ components.`,
 	p.StringArrayVar(&o.Mirrors, "mirror", nil, "mirror for an origin, as `ORIGIN=URL`; repeat for each origin")
 	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
 	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` to use instead of the built-in one")
-	p.StringVar(&o.Keyring, "keyring", "",
-		"`file` with the OpenPGP keys of runc and Helm to use instead of the built-in ones")
+	p.StringArrayVar(&o.Keyrings, "keyring", nil,
+		"`file` with OpenPGP keys to use instead of the built-in ones; runc=FILE or helm=FILE for one project")
 	p.StringVar(&o.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
 	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")

@@ -42,7 +42,7 @@ type Options struct {
 	Mirrors       []string      // ORIGIN=URL
 	CAFile        string        // additional CAs for servers and proxies
 	TrustedRoot   string        // file that replaces signature.PublicRoot
-	Keyring       string        // file that replaces signature.RuncKeyring and signature.HelmKeyring
+	Keyrings      []string      // [PROJECT=]FILE, which replaces the built-in keys of that project or of all
 	DebianKeyring string        // file that replaces debian.ArchiveKeyring
 	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
 	Stall         time.Duration // maximum time without data from a server

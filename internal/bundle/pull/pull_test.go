@@ -83,7 +83,7 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	u := pulltest.New(t, pulltest.Release{Versions: versions, Arch: arch, Binary: binary, Image: image})
 	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes, Platform: "linux/" + arch},
 		Agent:   string(pulltest.Executable(arch, "", "echo agent")),
-		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyring: u.Keyring,
+		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyrings: []string{u.Keyring},
 		Stall: time.Minute}
 }
 
@@ -406,9 +406,9 @@ func TestOptions(t *testing.T) {
 	for want, change := range map[string]func(*Options){
 		"with --ca-file":              func(o *Options) { o.CAFile = "" },
 		"another with --trusted-root": func(o *Options) { o.TrustedRoot = "" },
-		"another with --keyring":      func(o *Options) { o.Keyring = "" },
+		"another with --keyring":      func(o *Options) { o.Keyrings = nil },
 		"expected PEM certificates":   func(o *Options) { o.CAFile = o.TrustedRoot },
-		"no keys found":               func(o *Options) { o.Keyring = o.CAFile },
+		"no keys found":               func(o *Options) { o.Keyrings = []string{o.CAFile} },
 		"is invalid":                  func(o *Options) { o.TrustedRoot = o.CAFile },
 		"--stall-timeout":             func(o *Options) { o.Stall = 0 },
 		"does not contain":            func(o *Options) { o.PackagesFrom = "v1.2.3" },

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -18,8 +20,10 @@ type trust struct {
 	cas      *x509.CertPool // nil for the system CAs
 	root     *signature.Root
 	keyrings map[string]*signature.Keyring // by the names of builtInKeyrings
-	// Suffixes for the verification summary, set if the user replaced the built-in trusted root or keyring.
-	rootNote, keyringNote string
+	// keyringFiles holds the files that replace built-in keyrings, by the same names.
+	keyringFiles map[string]string
+	// rootNote is a suffix for the verification summary, set if the user replaced the built-in trusted root.
+	rootNote string
 }
 
 // builtInKeyrings returns the OpenPGP keys of each project that signs with them. A project's keys are trusted only for
@@ -28,23 +32,35 @@ func builtInKeyrings() map[string]string {
 	return map[string]string{"runc": signature.RuncKeyring, "helm": signature.HelmKeyring}
 }
 
+// keyringFiles returns the file of each project from the values of --keyring. A later value overrides an earlier one.
+func keyringFiles(values []string) map[string]string {
+	files := map[string]string{}
+	for _, value := range values {
+		if project, file, named := strings.Cut(value, "="); named && builtInKeyrings()[project] != "" {
+			files[project] = file
+			continue
+		}
+		for project := range builtInKeyrings() {
+			files[project] = value
+		}
+	}
+	return files
+}
+
 func readTrust(o Options) (t trust, err error) {
 	if t.root, err = parseFileOrDefault("--trusted-root", o.TrustedRoot, signature.PublicRoot,
 		signature.ParseRoot); err != nil {
 		return t, err
 	}
-	t.keyrings = map[string]*signature.Keyring{}
+	t.keyrings, t.keyringFiles = map[string]*signature.Keyring{}, keyringFiles(o.Keyrings)
 	for name, keys := range builtInKeyrings() {
-		t.keyrings[name], err = parseFileOrDefault("--keyring", o.Keyring, keys, signature.ParseKeyring)
+		t.keyrings[name], err = parseFileOrDefault("--keyring", t.keyringFiles[name], keys, signature.ParseKeyring)
 		if err != nil {
 			return t, err
 		}
 	}
 	if o.TrustedRoot != "" {
 		t.rootNote = ", against --trusted-root"
-	}
-	if o.Keyring != "" {
-		t.keyringNote = ", against --keyring"
 	}
 	if o.CAFile != "" {
 		t.cas, err = parseFileOrDefault("--ca-file", o.CAFile, "", withSystemCAs)
@@ -97,7 +113,13 @@ func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]by
 		return t.logged("checksum, and build provenance", f.Provenance), err
 	case f.OpenPGP:
 		key, err := t.keyrings[f.Keyring].Verify(content, signatures[0])
-		return "checksum, and OpenPGP signature by " + key + t.keyringNote, err
+		if err != nil {
+			return "", fmt.Errorf("%w; if the keyring is outdated, specify another with --keyring %s=FILE", err, f.Keyring)
+		}
+		if t.keyringFiles[f.Keyring] != "" {
+			key += ", against --keyring"
+		}
+		return "checksum, and OpenPGP signature by " + key, nil
 	}
 	return "no signature, only a checksum from the same server", nil
 }

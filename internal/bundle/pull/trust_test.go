@@ -18,3 +18,12 @@ func TestPinnedDigestReplacesTheSignature(t *testing.T) {
 	edit(t, sources, digest, "sha256:0")
 	runPull(t, store, o, `pins "sha256:0"`)
 }
+
+func TestKeyringReplacesOnlyItsProjectsKeys(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	store := newStore(t)
+	o.With, o.Keyrings = []string{"helm"}, []string{"runc=" + u.Keyring}
+	runPull(t, store, o, "--keyring helm=FILE")
+	o.Keyrings = append(o.Keyrings, "helm="+u.Keyring)
+	runPull(t, store, o, "")
+}

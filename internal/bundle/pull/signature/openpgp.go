@@ -53,11 +53,10 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 	switch expired := errors.Is(err, pgperrors.ErrKeyExpired); {
 	case expired && !k.validFor(made):
 		return "", fmt.Errorf("%w by %s, the date of the signature. If its owner has extended it, run \"gpg "+
-			"--recv-keys %X && gpg --armor --export %[3]X > keys.asc\", and pull with --keyring keys.asc",
+			"--recv-keys %X && gpg --armor --export %[3]X > FILE\"",
 			ErrKeyExpired, made.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
 	case !expired && err != nil:
-		return "", fmt.Errorf("its signature does not verify against the keyring (specify another with --keyring): %w",
-			err)
+		return "", fmt.Errorf("its signature does not verify against the keyring: %w", err)
 	}
 	return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint), nil
 }
