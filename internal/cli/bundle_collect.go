@@ -27,6 +27,7 @@ type collectFlags struct {
 	*bundleFlags
 	file, caFile                string
 	platforms, mirrors, exclude []string
+	apiVersions                 []string
 }
 
 func newBundleCollect(common *bundleFlags) *cobra.Command {
@@ -56,6 +57,7 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeate
 	p.StringSliceVar(&f.platforms, "platform", nil, "`platforms` of the nodes (default: those of the stored bundles)")
 	p.StringArrayVar(&f.mirrors, "mirror", nil, "mirror for a registry or repository, as `ORIGIN=URL`; repeat for each")
 	p.StringVar(&f.caFile, "ca-file", "", "PEM `file` with additional CAs to trust")
+	p.StringSliceVar(&f.apiVersions, "api-versions", nil, "`APIs` that charts require, such as monitoring.coreos.com/v1")
 	p.StringArrayVar(&f.exclude, "exclude", nil, "`image` to leave out; repeat for each")
 	return c
 }
@@ -102,6 +104,7 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 // options reads the flags and the cluster file.
 func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) {
 	o.Platforms, o.Exclude = slices.Compact(slices.Sorted(slices.Values(f.platforms))), f.exclude
+	o.APIVersions = f.apiVersions
 	for _, platform := range o.Platforms {
 		if platform != "linux/amd64" && platform != "linux/arm64" {
 			return o, cmdline.Usagef("--platform: expected linux/amd64 or linux/arm64, but got %q", platform)

@@ -32,6 +32,8 @@ type Options struct {
 	Applications application.Set
 	// Kubernetes is the version for which charts are rendered. It may be empty.
 	Kubernetes string
+	// APIVersions lists the APIs that charts see in addition to Helm's built-in ones.
+	APIVersions []string
 	// Bundles lists the store's bundles of that version.
 	Bundles   []*bundle.Bundle
 	Platforms []string
@@ -114,7 +116,7 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	r := renderer{dir: dir, kubernetes: o.Kubernetes, hideValues: o.HideValues}
+	r := renderer{dir: dir, kubernetes: o.Kubernetes, apiVersions: o.APIVersions, hideValues: o.HideValues}
 	if r.helm, err = findHelm(ctx, store, o.Bundles, dir); err != nil {
 		return nil, errors.Join(append(errs, err)...)
 	}

@@ -307,3 +307,18 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestChartsSeeTheGivenAPIs(t *testing.T) {
+	store, bin := newStore(t), t.TempDir()
+	t.Setenv("PATH", bin)
+	check(t, os.WriteFile(bin+"/helm",
+		[]byte("#!/bin/sh\ncase $* in *--api-versions=example.com/v1*) ;; *) exit 1; esac\n"), 0o700))
+	o := Options{Cluster: "demo", Progress: func(string) {}, HideValues: func(m string, _ []byte) string { return m },
+		Applications: application.Set{Charts: []application.Chart{{Chart: v1alpha1.Chart{Name: "a", Chart: "./a"}}}}}
+	if _, err := Collect(t.Context(), store, o); !strings.Contains(fmt.Sprint(err), "pass --api-versions") {
+		t.Errorf("without the API: %v", err)
+	}
+	o.APIVersions = []string{"example.com/v1"}
+	_, err := Collect(t.Context(), store, o)
+	check(t, err)
+}

@@ -51,10 +51,11 @@ func findHelm(ctx context.Context, store *bundle.Store, bundles []*bundle.Bundle
 
 // renderer runs "helm template", which contacts no cluster.
 type renderer struct {
-	helm       string
-	dir        string // for temporary files
-	kubernetes string // empty for Helm's default
-	hideValues func(message string, values []byte) string
+	helm        string
+	dir         string // for temporary files
+	kubernetes  string // empty for Helm's default
+	apiVersions []string
+	hideValues  func(message string, values []byte) string
 }
 
 // uses returns the images of a chart, including those of its hooks but not of its tests.
@@ -70,6 +71,9 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 	if r.kubernetes != "" {
 		args = append(args, "--kube-version", r.kubernetes)
 	}
+	for _, api := range r.apiVersions {
+		args = append(args, "--api-versions="+api)
+	}
 	// Hooks and jobs often differ between an installation and an upgrade.
 	uses := listedUses(c.Images)
 	for _, upgrade := range []bool{false, true} {
@@ -78,7 +82,7 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 			break // some charts refuse an upgrade unless they can look up their passwords in the cluster
 		}
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w (if the chart requires a CRD, pass --api-versions GROUP/VERSION)", err)
 		}
 		found, err := renderedUses(rendered)
 		if err != nil {
