@@ -113,8 +113,8 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 		return nil, err
 	}
 	if sum := sha256.Sum256(archive); want != "" && hex.EncodeToString(sum[:]) != want {
-		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s", sum,
-			want)
+		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s; if "+
+			"you trust it, download it and set chart to its path", sum, want)
 	}
 	return archive, nil
 }
@@ -169,6 +169,12 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 			return e, nil
 		}
 	}
+	for _, other := range others {
+		if strings.HasPrefix(strings.TrimPrefix(other, "v"), strings.TrimPrefix(version, "v")+"+") {
+			return indexEntry{}, fmt.Errorf("the repository has %s only with build metadata; set version: %s", version,
+				other)
+		}
+	}
 	return indexEntry{}, fmt.Errorf("the repository has no archive of version %s; other versions: %s", version,
 		cmp.Or(words.List(others, 5), "none"))
 }
@@ -177,7 +183,7 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 // or loopback.
 func (a Access) download(ctx context.Context, address *url.URL, limit limited.Size) ([]byte, error) {
 	origin := address.Host
-	if mirror := a.Mirrors[origin]; mirror != nil {
+	if mirror := a.mirror(origin); mirror != nil {
 		moved := *mirror
 		moved.Path, moved.RawPath, moved.RawQuery = mirror.Path+address.Path, "", address.RawQuery
 		address = &moved

@@ -3,6 +3,7 @@
 package content
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -63,9 +64,25 @@ func ParseMirrors(list []string) (map[string]*url.URL, error) {
 	return mirrors, nil
 }
 
+// canonicalHost returns docker.io for each name of Docker Hub, and other hosts unchanged.
+func canonicalHost(host string) string {
+	if host == "registry-1.docker.io" || host == "index.docker.io" {
+		return "docker.io"
+	}
+	return host
+}
+
+// mirror returns the mirror for a host, or nil.
+func (a Access) mirror(host string) *url.URL {
+	return cmp.Or(a.Mirrors[host], a.Mirrors[canonicalHost(host)])
+}
+
 // settings returns the cluster file's entry for a host, or the zero value.
 func (a Access) settings(host string) cluster.Registry {
-	return lists.First(a.Registries, func(r cluster.Registry) bool { return r.Host == host })
+	if r, found := lists.Find(a.Registries, func(r cluster.Registry) bool { return r.Host == host }); found {
+		return r
+	}
+	return lists.First(a.Registries, func(r cluster.Registry) bool { return r.Host == canonicalHost(host) })
 }
 
 // login returns the cluster file's login for a host, or nil.
@@ -79,7 +96,7 @@ func (a Access) login(host string) *authn.Basic {
 // transport returns a transport for an origin host or its mirror, and for the servers that they refer to.
 func (a Access) transport(origin string, plainHTTP bool) *guardedTransport {
 	server := origin
-	if mirror := a.Mirrors[origin]; mirror != nil {
+	if mirror := a.mirror(origin); mirror != nil {
 		server = mirror.Host
 	}
 	roots, err := x509.SystemCertPool()
@@ -150,7 +167,7 @@ type repository struct {
 func (a Access) repository(fullName string) (*repository, error) {
 	origin, path, _ := strings.Cut(fullName, "/")
 	server, plainHTTP := origin, isLoopback(origin)
-	if mirror := a.Mirrors[origin]; mirror != nil {
+	if mirror := a.mirror(origin); mirror != nil {
 		server, plainHTTP = mirror.Host, mirror.Scheme == "http"
 		path = strings.TrimPrefix(mirror.Path+"/"+path, "/")
 	}

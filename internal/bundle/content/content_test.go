@@ -132,6 +132,7 @@ func helmRepository(t *testing.T) (string, cluster.Registry, *atomic.Int32) {
   - {version: 5.0.0, urls: [files/slow.tgz]}
   - {version: 6.0.0, urls: [index.yaml]}
   - {version: 7.0.0, urls: ["files/missing.tgz?signature=secret"]}
+  - {version: 8.0.0+up4, urls: [files/web.tgz]}
 `, sha256.Sum256([]byte(archive)))
 	var requests atomic.Int32
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -193,7 +194,8 @@ func TestFetchFromRepository(t *testing.T) {
 		t.Errorf("without a login: %v", got.Err)
 	}
 	for version, want := range map[string]string{"1.0.0": "", "2.0.0": "verification failed", "3.0.0": "16 MiB",
-		"4.0.0": "", "6.0.0": "not a gzipped archive", "7.0.0": "HTTP 404", "9.0.0": "other versions: v1.0.0"} {
+		"4.0.0": "", "6.0.0": "not a gzipped archive", "7.0.0": "HTTP 404", "9.0.0": "other versions: v1.0.0",
+		"v2.0.0": "set chart to its path", "8.0.0": "set version: 8.0.0+up4"} {
 		got, _ := prepareChart(t, p, web(version), settings)
 		text := fmt.Sprint(got.Err)
 		if want == "" && (got.Err != nil || string(got.Archive) != archive) || !strings.Contains(text, want) ||
@@ -321,4 +323,19 @@ func TestChartsSeeTheGivenAPIs(t *testing.T) {
 	o.APIVersions = []string{"example.com/v1"}
 	_, err := Collect(t.Context(), store, o)
 	check(t, err)
+}
+
+func TestDockerHubSettingsCoverItsAPIHost(t *testing.T) {
+	mirrors, err := ParseMirrors([]string{"docker.io=https://mirror.example/hub"})
+	check(t, err)
+	a := Access{Mirrors: mirrors, Registries: []cluster.Registry{{Password: "secret",
+		Registry: v1alpha1.Registry{Host: "docker.io", Credentials: &v1alpha1.Credentials{Username: "u"}}}}}
+	r, err := a.repository("registry-1.docker.io/charts/web")
+	check(t, err)
+	if got := r.name.Name(); got != "mirror.example/hub/charts/web" {
+		t.Errorf("got %s, want the mirror", got)
+	}
+	if a.login("registry-1.docker.io") == nil || a.login("mirror.example") != nil {
+		t.Error("the login must go to Docker Hub, and only there")
+	}
 }
