@@ -120,6 +120,7 @@ func TestSignedReleaseFields(t *testing.T) {
 	key := debiantest.NewKey(0)
 	for name, c := range map[string]struct{ old, now, want string }{
 		"expired":         {`Valid-Until: .*`, "Valid-Until: Wed, 1 Jan 2020 00:00:00 UTC", "expired on Wed, 1 Jan"},
+		"end of support":  {`Valid-Until: .*`, "Valid-Until: Wed, 1 Jan 2020 00:00:00 UTC", "--packages-from"},
 		"unreadable date": {`Valid-Until: .*`, "Valid-Until: soon", "invalid Valid-Until"},
 		"no expiry":       {`Valid-Until: .*\n`, "", ""},
 		"other release":   {`bookworm`, "bullseye", `it is for "bullseye", expected bookworm`},

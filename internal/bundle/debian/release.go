@@ -89,7 +89,9 @@ func checkValidUntil(date string, now time.Time) error {
 			continue
 		}
 		if now.After(until) {
-			return fmt.Errorf("it expired on %s (Valid-Until); update the mirror, or correct this machine's clock", date)
+			return fmt.Errorf("it expired on %s (Valid-Until); update the mirror, or correct this machine's clock. "+
+				"If Debian has ended support (for Debian 12, in mid-2028), update Kubewright, or reuse a stored "+
+				"bundle's packages with \"bundle pull --packages-from VERSION\"", date)
 		}
 		return nil
 	}
