@@ -109,15 +109,15 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 	return o.Stdout, cmd.failure(o)
 }
 
-// killed is the exit code of a process that received SIGKILL.
-const killed = 128 + 9
+// killed is the exit code of a process that received SIGKILL. The timeout program of uutils reports timedOut instead.
+const killed, timedOut = 128 + 9, 124
 
 // failure returns the error for helm's output, or nil if helm succeeded.
 func (cmd command) failure(o resource.Output) error {
 	switch o.Code {
 	case 0:
 		return nil
-	case killed:
+	case killed, timedOut:
 		return fmt.Errorf("helm %s was killed: it exceeded its limit of %s, or the host ran out of memory. If the "+
 			"chart's hooks need more time, raise its timeout", cmd.verb, cmd.limit)
 	}

@@ -62,6 +62,8 @@ func TestFailure(t *testing.T) {
 			"helm upgrade failed: first x x x … x x x last", false},
 		{resource.Output{Code: 1, Stderr: `Error: failed calling webhook "a"`},
 			`helm upgrade failed: failed calling webhook "a"`, true},
+		{resource.Output{Code: 124}, "helm upgrade was killed: it exceeded its limit of 0s, or the host ran out of " +
+			"memory. If the chart's hooks need more time, raise its timeout", false},
 		{resource.Output{Code: 2}, "helm upgrade failed: exit code 2", false},
 	} {
 		err := cmd.failure(c.output)
