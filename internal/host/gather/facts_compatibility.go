@@ -21,7 +21,7 @@ func (g *gatherer) compatibility(f *facts.Host) {
 	if f.Kubernetes.Calico != nil {
 		f.CalicoSetRevision = ipsetRevision("cali40this-host")
 	}
-	stacks, _ := g.env.Kernel.Sysctl("kernel.apparmor_restrict_unprivileged_unconfined")
+	stacks := g.settings("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined")
 	f.AppArmorStacks = f.AppArmor && strings.TrimSpace(stacks) == "1"
 	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
 	_, _ = fmt.Sscanf(libc, "glibc %s", &f.Glibc)

@@ -48,3 +48,13 @@ func TestIPSetRevisionComesFromTheKernel(t *testing.T) {
 		t.Errorf("got %d, and %d for a missing set; want 4 and 0", got, missing)
 	}
 }
+
+func TestStackedAppArmorLabelsFollowTheSysctl(t *testing.T) {
+	for value, want := range map[string]bool{"0\n": false, "1\n": true} {
+		f := gather(t, map[string]string{"/sys/module/apparmor/parameters/enabled": "Y\n",
+			"/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined": value})
+		if f.AppArmorStacks != want {
+			t.Errorf("%q: got %t", value, f.AppArmorStacks)
+		}
+	}
+}
