@@ -74,7 +74,8 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	name, tag, _ := strings.Cut(i.Name, ":")
 	if pin, pinned := i.Digests[cmp.Or(i.Tag, tag)]; pinned {
 		if pin != digest.String() {
-			return "", verificationError(i.Name, fmt.Errorf("its digest is %s, but %s pins %q", digest, sourcesFile, pin))
+			return "", verificationError(i.Name,
+				fmt.Errorf("its digest is %s, but %s pins %q", digest, sourcesFile, pin))
 		}
 		return "no signature, but a digest pinned in " + sourcesFile, nil
 	}

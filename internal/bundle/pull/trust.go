@@ -114,7 +114,8 @@ func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]by
 	case f.OpenPGP:
 		key, err := t.keyrings[f.Keyring].Verify(content, signatures[0])
 		if err != nil {
-			return "", fmt.Errorf("%w; if the keyring is outdated, specify another with --keyring %s=FILE", err, f.Keyring)
+			return "", fmt.Errorf("%w; if the keyring is outdated, specify another with --keyring %s=FILE", err,
+				f.Keyring)
 		}
 		if t.keyringFiles[f.Keyring] != "" {
 			key += ", against --keyring"

@@ -11,7 +11,8 @@ func TestPinnedDigestReplacesTheSignature(t *testing.T) {
 	pause, _ := runPull(t, store, o, "").Bundle.Image("pause")
 	_, tag, _ := strings.Cut(pause.Name, ":")
 	_, digest, _ := strings.Cut(pause.Source, "@")
-	edit(t, sources, `(/pause:.*cosign:) \*promoter`, "$1 {identity: other, issuer: other}, digests: {TAG: '"+digest+"'}")
+	edit(t, sources, `(/pause:.*cosign:) \*promoter`,
+		"$1 {identity: other, issuer: other}, digests: {TAG: '"+digest+"'}")
 	runPull(t, store, o, "signed by someone else")
 	edit(t, sources, "TAG:", "'"+tag+"':")
 	runPull(t, store, o, "")
