@@ -117,14 +117,14 @@ func TestOtherRelease(t *testing.T) {
 
 func TestPulledCalicoWarnsAboutNewerIPSets(t *testing.T) {
 	for _, c := range []struct {
-		verified string
+		source   string
 		revision int
 		want     bool
-	}{{"", 6, false}, {"digests", 5, false}, {"digests", 6, true}} {
+	}{{"calico@v3", 6, false}, {"node@sha256:1", 5, false}, {"node@sha256:1", 6, true}} {
 		in := withCalico(t, "plugin: calico", pool26())
 		parts, f := in.BundleOf(v1alpha1.Host{}).Parts, in.Hosts["cp1"]
 		for i := range parts {
-			parts[i].Verified = c.verified
+			parts[i].Source, parts[i].Verified = c.source, "by a pull"
 		}
 		f.CalicoSetRevision = c.revision
 		in.Hosts["cp1"] = f

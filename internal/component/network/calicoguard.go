@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
@@ -75,7 +76,9 @@ func checkIPSets(in component.Context) []plan.Finding {
 	var nodes []string
 	for _, h := range in.Cluster.Nodes() {
 		if n := in.Cluster.Network; n.UsesCalico() && in.Hosts[h.Name].CalicoSetRevision > upstreamSetRevision {
-			if image, _ := in.BundleOf(h).Image("calico/node"); image.Verified != "" && n.Calico.Manifest == "" {
+			// A pulled bundle can hold a built image, whose source is a Go module instead of an image digest.
+			image, _ := in.BundleOf(h).Image("calico/node")
+			if strings.Contains(image.Source, "@sha256:") && n.Calico.Manifest == "" {
 				nodes = append(nodes, h.Name)
 			}
 		}
