@@ -17,62 +17,108 @@ import (
 // maxRounds limits how often one operation is planned and run. Operations that need many rounds make progress in each.
 const maxRounds = 70
 
-// runComplete brings the cluster up to date, then runs the applications, and records success if both succeed.
+// runComplete brings the cluster and the applications up to date, and records success if both succeed.
 func (x *Execution) runComplete(ctx context.Context) error {
-	last, err := x.converge(ctx)
-	applicationsErr := x.runApplications(ctx, err)
+	var err, applicationsErr error
+	if x.applications == nil {
+		err = x.Converge(ctx, nil)
+	} else {
+		err, applicationsErr = x.latest.Complete.Applications.Run(ctx, x, x.applications)
+	}
 	if p := x.latest.plan; err == nil && p != nil && p.MissesHosts() { // a host was lost meanwhile
 		err = &IncompleteError{Plan: p}
 	}
 	if applicationsErr != nil {
 		return errors.Join(err, applicationsErr)
 	}
-	if last != nil {
-		if err := x.recordSuccess(ctx, last); err != nil {
+	if x.last != nil {
+		if err := x.recordSuccess(ctx, x.last); err != nil {
 			return err
 		}
 	}
 	return err
 }
 
-// converge runs and plans rounds until no work is left. It returns the plan of the Complete.Last steps if they are due,
-// which they can be despite an error about unreachable hosts.
-func (x *Execution) converge(ctx context.Context) (last *plan.Plan, err error) {
-	changed := map[string]bool{}
-	for range maxRounds {
-		if err := x.admit(); err != nil {
-			return nil, err
-		}
-		p, c := x.latest.plan, x.latest.Complete
-		for i := range p.Steps {
-			if p.Steps[i].HasWork() {
-				changed[p.Steps[i].Host] = true
-			}
+// Converge runs and plans the cluster's rounds until no work is left. The function failed, if not nil, returns the
+// steps of the latest plan that count as failed.
+func (x *Execution) Converge(ctx context.Context, failed func() map[plan.StepID]error) error {
+	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
+		if failed != nil {
+			p.Failed = failed()
 		}
 		if p.Empty() || onlyLastLeft(p, c.Last) {
-			if x.loop.Verify != nil {
-				if err := x.loop.Verify(ctx, changed, x.latest.canRollBack); err != nil {
-					return nil, err
-				}
+			if err := x.Verify(ctx); err != nil {
+				return true, err
 			}
 			if err := x.endOpenTurns(ctx); err != nil {
-				return nil, err
+				return true, err
 			}
-			last = new(*p)
+			x.last = new(*p)
 			p.Steps = withoutStep(slices.Clone(p.Steps), c.Last)
 		}
 		if countWork(p) == 0 {
-			return last, x.nothingLeft()
+			return true, x.nothingLeft()
 		}
-		if err := x.runWork(ctx, p, c.Advanced); err != nil {
-			return nil, err
+		return false, x.runWork(ctx, p, c.Advanced)
+	})
+}
+
+// ConvergeBefore runs the cluster's rounds without the selected steps and their dependents. A round that makes no
+// progress ends it without an error, because the postponed work may remove the obstacle. Urgent work is left to
+// Converge, which never postpones any of it.
+func (x *Execution) ConvergeBefore(ctx context.Context, selected func(plan.Step) bool) error {
+	inTurn := func(host string) (open bool) {
+		if x.loop.Turns != nil {
+			_, open = x.loop.Turns.OpenTurns()[host]
+		}
+		return open
+	}
+	stalled := false
+	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
+		p = p.Postpone(func(s plan.Step) bool { return s.Name == c.Last || selected(s) }, inTurn)
+		if stalled || countWork(p) == 0 || c.Advanced != nil {
+			return true, nil
+		}
+		err = x.runWork(ctx, p, nil)
+		if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && !hasPermanentFailure(x.result) {
+			stalled, err = true, nil
+		}
+		return false, err
+	})
+}
+
+// repeat calls round with the latest plan, and plans again, until round is done or fails.
+func (x *Execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
+	x.last, x.result = nil, run.Result{Broken: x.result.Broken}
+	for range maxRounds {
+		x.onlyUnhealthy = false
+		if err := x.admit(); err != nil {
+			return err
+		}
+		p := x.latest.plan
+		for i := range p.Steps {
+			if p.Steps[i].HasWork() {
+				x.changed[p.Steps[i].Host] = true
+			}
+		}
+		if done, err := round(p, x.latest.Complete); done || err != nil {
+			return err
 		}
 		if err := x.Replan(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return nil, fmt.Errorf(
+	return fmt.Errorf(
 		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
+}
+
+// Verify calls Hooks.Verify, if it is set.
+func (x *Execution) Verify(ctx context.Context) (err error) {
+	if x.loop.Verify != nil {
+		err = x.loop.Verify(ctx, x.changed, x.latest.canRollBack)
+	}
+	x.onlyUnhealthy = err != nil
+	return err
 }
 
 // runWork runs a plan, and returns an error if another round would not get further; see Complete.Advanced.
@@ -82,9 +128,21 @@ func (x *Execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Sna
 		return err
 	}
 	if x.result.Done == 0 || hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced)) {
+		x.onlyUnhealthy = onlyChecksFailed(p, x.result)
 		return &IncompleteError{p, x.result, x.latest.canRollBack}
 	}
 	return nil
+}
+
+// onlyChecksFailed reports whether a round had failures, and none was in a change or in a host's own services.
+func onlyChecksFailed(p *plan.Plan, r run.Result) bool {
+	failed := map[plan.StepID]bool{}
+	for _, f := range r.Failed {
+		failed[f.Step] = true
+	}
+	return len(failed)+len(p.Failed) > 0 && !slices.ContainsFunc(p.Steps, func(s plan.StepChange) bool {
+		return failed[s.StepID] && (len(s.Changes) > 0 || s.Group != "")
+	})
 }
 
 // holdsNow reports whether a fresh snapshot, without details, meets a condition.

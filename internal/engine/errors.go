@@ -38,6 +38,11 @@ func (e *IncompleteError) Error() string {
 	}
 	lines = append(lines, describeFailed(e.Result.Failed)...)
 	lines = append(lines, describeSkipped(e.Result.Skipped, stated)...)
+	for _, s := range e.Plan.Steps {
+		if err := e.Plan.Failed[s.StepID]; err != nil && len(lines) == 0 {
+			lines = describeSkipped([]run.Failure{{Step: s.StepID, Err: err}}, nil)
+		}
+	}
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}

@@ -50,6 +50,14 @@ type operationState struct {
 	// applications is the applications' part of the first plan, or nil if the operation leaves them unchanged.
 	applications *plan.Plan
 	result       run.Result
+	// showedWork is true if the first plan has work. Otherwise the user was not asked to confirm it.
+	showedWork bool
+	// changed holds the hosts that had work in a complete round.
+	changed map[string]bool
+	// last is the plan of the Complete.Last steps once they are due, which they can be despite unreachable hosts.
+	last *plan.Plan
+	// onlyUnhealthy is true if the cluster's latest failure was that of a check, and not of a change or a host.
+	onlyUnhealthy bool
 	// ran is true once a round has run, and recordedSuccess once the Complete.Last steps have.
 	ran, recordedSuccess bool
 }
@@ -122,6 +130,7 @@ func (x *Execution) agree(ctx context.Context) error {
 		return err
 	}
 	x.confirmed, x.agreed, x.announced = true, map[string]bool{}, shown.Announcement()
+	x.showedWork = countWork(shown) > 0
 	for _, q := range shown.Overridden() {
 		x.agreed[q.Loss] = true
 	}

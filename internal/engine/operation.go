@@ -78,7 +78,7 @@ type Complete struct {
 	Advanced func(Snapshot) bool
 	// Reminders holds the notes to show when no work is left.
 	Reminders []string
-	// Applications follows the last round. If it is nil, applications stay unchanged, as they do in partial rounds.
+	// If Applications is nil, applications stay unchanged, as they do in partial rounds, and no step waits for them.
 	Applications Applications
 }
 

@@ -25,7 +25,7 @@ type plannedRound struct {
 
 // begin makes the first plan of an operation.
 func (x *Execution) begin(ctx context.Context, op Operation) error {
-	x.operationState = operationState{op: op}
+	x.operationState = operationState{op: op, changed: map[string]bool{}}
 	if err := x.next(ctx); err != nil {
 		return err
 	}

@@ -47,10 +47,10 @@ func Wire(steps []Step) []Step {
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
 		s.Requires = slices.Clip(s.Requires)
-		for _, g := range s.Needs {
+		for j, g := range slices.Concat(s.Needs, s.NeedsToInstall) {
 			if of := by[g]; len(of) > 0 {
 				s.Requires = append(s.Requires, Condition{Name: g.String(), Of: of, AtLeast: g.AtLeast,
-					Mostly: g.Mostly})
+					Mostly: g.Mostly, ToInstall: j >= len(s.Needs)})
 			}
 		}
 		for _, g := range s.Stops {
@@ -63,7 +63,7 @@ func Wire(steps []Step) []Step {
 				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
 			}
 		}
-		s.Needs, s.Provides, s.Stops, s.Restarts = nil, nil, nil, nil
+		s.Needs, s.NeedsToInstall, s.Provides, s.Stops, s.Restarts = nil, nil, nil, nil, nil
 		wired[i] = s
 	}
 	return wired

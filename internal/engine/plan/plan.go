@@ -99,7 +99,7 @@ type Plan struct {
 	// Graph holds all steps, including those without changes, because other steps depend on them.
 	Graph []Step `json:"-"`
 	// Failed holds the steps of Graph that count as failed without running, each with the reason to give for skipping
-	// its dependents. Only limited plans and those of applications have such steps.
+	// its dependents.
 	Failed map[StepID]error `json:"-"`
 }
 

@@ -27,7 +27,7 @@ func (id StepID) Display() string { return id.Host + " " + stepname.Display(id.N
 type Step struct {
 	StepID
 	// Application names the user's application that the step applies, if any. Such a step may fail or be blocked
-	// without delaying the cluster's own steps, which must not depend on it. A step that serves several applications
+	// without delaying the cluster's own steps, except those that require it. A step that serves several applications
 	// has its own name here.
 	Application string
 	// Action is nil for a step that only applies its resources.
@@ -47,6 +47,9 @@ type Order struct {
 	// Needs lists the goals (named states) that must be reached before the step starts. Provides lists the goals that
 	// the step helps to reach. Wire replaces both with conditions.
 	Needs, Provides []Goal
+	// NeedsToInstall is like Needs, but does not hold back the change or removal of an installed application, which may
+	// be why these goals are not reached. It still does so in a run that has changed an application that they require.
+	NeedsToInstall []Goal
 	// Replaces lists resources on other hosts that this step's host no longer needs once the step is done. If those
 	// resources are orphaned, they are removed only after this step.
 	Replaces []resource.ID
@@ -127,6 +130,8 @@ type Condition struct {
 	// Ended makes the condition hold once all its steps have ended, even if they failed. It orders steps that do not
 	// depend on each other.
 	Ended bool
+	// ToInstall marks a condition from Order.NeedsToInstall.
+	ToInstall bool
 }
 
 // Needed returns the number of steps that must be done.

@@ -1,5 +1,6 @@
-// Package applications applies the user's manifests and charts after the cluster's own steps. Each entry is observed
-// separately, so a broken one blocks only the entries that come after it. Components compute the steps.
+// Package applications applies the user's manifests and charts. They follow the cluster's own steps, except for the
+// providers: the entries that some of those steps require. Each entry is observed separately, so a broken one blocks
+// only the steps that come after it. Components compute the steps.
 package applications
 
 import (
@@ -23,18 +24,68 @@ const maxHostChanges = 2
 // Apply makes the manifests and charts match the cluster file.
 type Apply struct{}
 
+// progress holds the state of the applications during one apply.
+type progress struct {
+	x     *engine.Execution
+	shown *plan.Plan
+	// ended holds the steps that must not run again, with the error of those that failed.
+	ended map[plan.StepID]error
+	// started holds the steps that have run, and whether each had changes.
+	started map[plan.StepID]bool
+	// observed is true once rounds of applications have begun, which outdates the cluster's plan.
+	observed bool
+	// corrected is true if a step with changes has run since the cluster's last round.
+	corrected bool
+	// failures describes the failed steps, and err is the error that stopped the rounds of applications.
+	failures []string
+	err      error
+}
+
 // Run implements engine.Applications.
-func (Apply) Run(ctx context.Context, x *engine.Execution, shown *plan.Plan, clusterErr error) error {
-	if !due(x, shown, clusterErr == nil) {
-		return nil
+func (Apply) Run(ctx context.Context, x *engine.Execution, shown *plan.Plan) (clusterErr, applicationsErr error) {
+	r := &progress{x: x, shown: shown, ended: map[plan.StepID]error{}, started: map[plan.StepID]bool{}}
+	if clusterErr = r.applyProviders(ctx); clusterErr == nil && r.err == nil {
+		clusterErr = r.applyCluster(ctx)
 	}
-	// After a failure, only a new plan shows which of the cluster's steps are done.
-	failed, err := runRounds(ctx, x, shown, clusterErr != nil && x.Stale())
-	if len(failed) == 0 {
+	r.applyRest(ctx, clusterErr)
+	if r.corrected && x.OnlyUnhealthy() && r.mayRun(ctx, clusterErr) { // the change may have repaired the cluster
+		maps.DeleteFunc(r.ended, func(id plan.StepID, _ error) bool { return !r.started[id] })
+		clusterErr = r.applyCluster(ctx)
+		r.applyRest(ctx, clusterErr)
+	}
+	if len(r.failures) == 0 {
+		return clusterErr, r.err
+	}
+	clusterDone := clusterErr == nil && r.err == nil && len(x.ClusterPlan().Missing) == 0
+	return clusterErr, errors.Join(&Error{Failures: r.failures, ClusterDone: clusterDone}, r.err)
+}
+
+// mayRun reports whether applications can run after the cluster's rounds have ended with clusterErr, which may be nil.
+func (r *progress) mayRun(ctx context.Context, clusterErr error) bool {
+	return r.err == nil && (ctx.Err() == nil || clusterErr == nil) && r.x.AdmitsApplications()
+}
+
+// applyCluster runs the cluster's remaining steps.
+func (r *progress) applyCluster(ctx context.Context) error {
+	r.corrected = false
+	if r.observed { // hosts may request the secrets of only the steps that were observed last
+		if err := r.x.Replan(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.verifyBeforeDrains(ctx); err != nil {
 		return err
 	}
-	clusterDone := clusterErr == nil && len(x.ClusterPlan().Missing) == 0
-	return errors.Join(&Error{Failures: failed, ClusterDone: clusterDone}, err)
+	return r.x.Converge(ctx, r.failedByProviders)
+}
+
+// applyRest runs the application steps that have not ended.
+func (r *progress) applyRest(ctx context.Context, clusterErr error) {
+	if r.mayRun(ctx, clusterErr) && due(r.x, r.shown, clusterErr == nil) {
+		// If nothing has run, the first plan is still current. If it shows no work, the user was not asked, and a new
+		// observation must not lead to changes.
+		r.failures, r.err = r.runRounds(ctx, r.x.HeldBack, r.x.Ran(), clusterErr)
+	}
 }
 
 // due reports whether the applications need rounds.
@@ -51,13 +102,14 @@ func due(x *engine.Execution, shown *plan.Plan, clusterDone bool) bool {
 	return clusterDone || hasEntries
 }
 
-// runRounds runs rounds of steps, starting from the first plan p, and describes the steps that failed. A step runs at
-// most once, unless its host is lost. If replan is true, the cluster is planned again first.
-func runRounds(ctx context.Context, x *engine.Execution, p *plan.Plan, replan bool) ([]string, error) {
-	ended := map[plan.StepID]error{}
-	// If nothing has run, the first plan is still current. If it shows no work, the user was not asked, and a new
-	// observation must not lead to changes.
-	outdated := x.Ran()
+// runRounds runs rounds of the steps that held returns, and describes those that failed. It starts from the first plan,
+// unless that is outdated. A step runs at most once, unless its host is lost.
+func (r *progress) runRounds(ctx context.Context, held func() engine.HeldBack, outdated bool, clusterErr error,
+) ([]string, error) {
+	x, p, ended := r.x, r.shown, r.ended
+	// After a failure, only a new plan shows which of the cluster's steps are done.
+	replan := clusterErr != nil && x.Stale()
+	r.observed = true
 	for hostChanges := 0; ; {
 		if replan { // this also moves applications away from a lost host
 			if err := x.Replan(ctx); err != nil {
@@ -66,7 +118,7 @@ func runRounds(ctx context.Context, x *engine.Execution, p *plan.Plan, replan bo
 		}
 		mayMove, lost := hostChanges < maxHostChanges, false
 		if outdated {
-			p, lost = observe(ctx, x, ended)
+			p, lost = observe(ctx, x, held(), ended)
 			x.Review(p)
 		}
 		if ctx.Err() != nil {
@@ -74,12 +126,12 @@ func runRounds(ctx context.Context, x *engine.Execution, p *plan.Plan, replan bo
 		}
 		if !lost || !mayMove {
 			maps.Copy(ended, blockedSteps(p, x.ClusterPlan()))
-			next, err := nextRound(p, x.ClusterPlan(), ended)
+			next, err := r.nextRound(p)
 			if next == nil {
 				return describeFailures(p, ended), err
 			}
 			result, err := x.RunRound(ctx, next)
-			lost, outdated = recordEnded(ended, next, result, mayMove), result.Done > 0
+			lost, outdated = r.recordEnded(next, result, mayMove), result.Done > 0
 			if err != nil {
 				return describeFailures(p, ended), err
 			}
@@ -92,18 +144,26 @@ func runRounds(ctx context.Context, x *engine.Execution, p *plan.Plan, replan bo
 
 // recordEnded adds the steps of a plan that ran to ended, and reports whether it left out steps so that they can move
 // away from a lost host.
-func recordEnded(ended map[plan.StepID]error, p *plan.Plan, result run.Result, mayMove bool) (lost bool) {
+func (r *progress) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (lost bool) {
+	ended := r.ended
 	for _, s := range p.Steps {
-		ended[s.StepID] = nil
+		if ended[s.StepID] = nil; !isStuck(&s) {
+			r.started[s.StepID] = len(s.Changes) > 0
+		}
 	}
 	for _, f := range result.Skipped {
 		ended[f.Step] = fmt.Errorf("not started because %w", f.Err)
+		delete(r.started, f.Step)
 	}
 	for _, f := range result.Failed {
 		if ended[f.Step] = f.Err; agent.IsLost(f.Err) && mayMove {
 			lost = true
 			delete(ended, f.Step)
 		}
+	}
+	for _, s := range p.Steps {
+		// A corrected entry may have repaired the cluster even if its own workloads are not ready yet.
+		r.corrected = r.corrected || r.started[s.StepID]
 	}
 	return lost
 }

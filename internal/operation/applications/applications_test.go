@@ -51,6 +51,8 @@ type stagedCluster struct {
 	skip     bool
 	// program adds a step that serves several applications.
 	program bool
+	// provider adds the cluster's step "pods", which needs "b", and which "c" needs. With drains, a drain follows it.
+	provider, drains bool
 	// extra is the number of further applications.
 	extra int
 	// fails, hangs and loses name a step that fails, that never becomes ready, and whose host is lost while it runs.
@@ -87,6 +89,16 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 		step("manifest b", "b", "one", "manifest a"), step("manifest c", "c", "one")}
 	if c.program {
 		steps = append(steps, step("program", "program"))
+	}
+	if c.provider {
+		pods := step("pods", "", "manifest b")
+		steps[4].Requires = append(steps[4].Requires, plan.Condition{Of: []plan.StepID{pods.StepID}, ToInstall: true})
+		steps = append(steps, pods)
+	}
+	if c.drains {
+		drain, uncordon := step("drain", "", "pods"), step("uncordon", "", "drain")
+		drain.Until = uncordon.StepID
+		steps = append(steps, drain, uncordon)
 	}
 	for i := range c.extra {
 		steps = append(steps, step(fmt.Sprint("manifest extra", i), fmt.Sprint("extra", i)))
@@ -277,12 +289,27 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"a replaced resource stays until its step is done": {cluster: &cluster{owned: []string{"tool"}},
 			want: settled + ", a, c, b, remove tool, last"},
 
+		"a provider precedes the steps that need it": {cluster: &cluster{provider: true},
+			want: "one, two, a, b, pods, verify, c, last"},
+		"a failed provider": {cluster: &cluster{provider: true, fails: "manifest b"}, want: "one, two, a, b fails",
+			wantErr: "not started because manifest b failed: m1 pods"},
+		"a provider runs despite an unrelated failure": {cluster: &cluster{provider: true, fails: "two"},
+			want: "one, two fails, a, b", wantErr: "m1: two: rejected"},
+		"a ready provider that breaks Pods": {cluster: &cluster{provider: true}, verify: errors.New("no Pod network"),
+			want: "one, two, a, b, pods, verify", wantErr: "no Pod network"},
+		"no drain follows such a provider": {cluster: &cluster{provider: true, drains: true},
+			verify: errors.New("no Pod network"), want: "one, two, a, b, pods, verify", wantErr: "before it drained"},
+		"an unreadable provider of a working network": {want: "one, two, a, verify, c",
+			wantErr: upToDate + "manifest b: bad",
+			cluster: &cluster{provider: true, done: []string{"pods"},
+				findings: []plan.Finding{{Application: "b", Blocks: true, Message: "bad"}}}},
+
 		"an unrelated failure": {cluster: &cluster{fails: "two"}, want: "one, two fails, a, c, b",
 			wantErr: "m1: two: rejected"},
 		"an unreachable host": {cluster: &cluster{lost: "m2"}, want: settled + ", a, c, b, last",
 			wantErr: "no route to host"},
 		"a failed verification": {cluster: &cluster{}, verify: errors.New("no Pod network"),
-			want: "one, two, verify, a, c, b", wantErr: "no Pod network"},
+			want: "one, two, verify, a, c, b, verify", wantErr: "no Pod network"},
 		"a failed prerequisite": {cluster: &cluster{fails: "one"}, want: "one fails",
 			wantErr: "failed too:\n  manifest a: not started because step \"one\" is not done on m1"},
 		"a blocked cluster": {cluster: &cluster{findings: []plan.Finding{{Blocks: true, Message: "wrong file"}}},

@@ -32,14 +32,15 @@ func (Apply) Plan(ctx context.Context, x *engine.Execution) *plan.Plan {
 		fmt.Errorf("manifests and charts took more than %s to compare; \"kubewright status\" reports webhooks that "+
 			"do not respond", previewTime))
 	defer cancel()
-	p, _ := observe(ctx, x, nil)
+	p, _ := observe(ctx, x, x.HeldBack(), nil)
 	return p
 }
 
 // observe observes the application steps that have not ended, and reports whether one of their hosts was
 // lost. It makes one request for each step name, so that an error concerns only those steps.
-func observe(ctx context.Context, x *engine.Execution, ended map[plan.StepID]error) (p *plan.Plan, lost bool) {
-	held, byName := x.HeldBack(), map[string][]plan.Step{}
+func observe(ctx context.Context, x *engine.Execution, held engine.HeldBack, ended map[plan.StepID]error,
+) (p *plan.Plan, lost bool) {
+	byName := map[string][]plan.Step{}
 	for _, s := range held.Steps {
 		// The cleanup after a step is found by observing that step, even if it has ended.
 		if _, over := ended[s.StepID]; (!over || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {

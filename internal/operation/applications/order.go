@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
@@ -48,19 +49,28 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 	return blocked
 }
 
-// nextRound returns the plan of the application steps of p that run next, or nil if none can. The ended map
-// holds the steps that must not run again, with the error of those that failed. The cluster's plan tells which other
-// prerequisites are met: its steps with work left count as failed.
+// nextRound returns the plan of the application steps of p that run next, or nil if none can. The cluster's plan tells
+// which other prerequisites are met: its steps with work left count as failed.
 //
 // A step is left out until the application steps that it requires have ended, so that it can be observed again after
 // them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
 // several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
-func nextRound(p, cluster *plan.Plan, ended map[plan.StepID]error) (*plan.Plan, error) {
-	left := unfinished(p)
+func (r *progress) nextRound(p *plan.Plan) (*plan.Plan, error) {
+	cluster, ended, left := r.x.ClusterPlan(), r.ended, unfinished(p)
 	for id := range ended {
 		delete(left, id)
 	}
-	later := dependents(p.Graph, left)
+	failed, graph := failures(cluster), p.Graph
+	maps.Copy(failed, r.failedByProviders())
+	switch {
+	case !r.changedProvider():
+		graph = allowCorrections(graph, left, failed)
+	case r.x.OnlyUnhealthy(): // the provider's change is the likely cause, so other entries stay unchanged
+		for id := range r.x.Awaited() {
+			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
+		}
+	}
+	later := dependents(graph, left)
 	var shared, entries, stuck []plan.StepChange
 	for _, s := range p.Graph {
 		switch c := left[s.StepID]; {
@@ -73,7 +83,7 @@ func nextRound(p, cluster *plan.Plan, ended map[plan.StepID]error) (*plan.Plan, 
 			shared = append(shared, *c)
 		}
 	}
-	next := &plan.Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: failures(cluster)}
+	next := &plan.Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: failed}
 	for _, steps := range [][]plan.StepChange{shared, entries, stuck} {
 		if len(next.Steps) == 0 {
 			next.Steps = steps
@@ -82,7 +92,7 @@ func nextRound(p, cluster *plan.Plan, ended map[plan.StepID]error) (*plan.Plan, 
 	if len(next.Steps) == 0 {
 		return nil, nil
 	}
-	for _, s := range slices.Concat(cluster.Graph, p.Graph) {
+	for _, s := range slices.Concat(cluster.Graph, graph) {
 		if ended[s.StepID] != nil {
 			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
 		}
@@ -97,6 +107,30 @@ func nextRound(p, cluster *plan.Plan, ended map[plan.StepID]error) (*plan.Plan, 
 		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}
 	return next, nil
+}
+
+// allowCorrections returns the steps without the conditions that only a first installation needs. While such a
+// condition fails, an unchanged entry need not be ready. It is deleted from left, so that it cannot hold back the
+// correction of an entry that comes after it.
+func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
+) []plan.Step {
+	creates := func(c plan.ResourceChange) bool { return c.Action == plan.Create }
+	toInstall := func(c plan.Condition) bool { return c.ToInstall }
+	unmet := func(c plan.Condition) bool {
+		return c.ToInstall && slices.ContainsFunc(c.Of, func(id plan.StepID) bool { return failed[id] != nil })
+	}
+	steps = slices.Clone(steps)
+	for i, s := range steps {
+		c := left[s.StepID]
+		if c != nil && slices.ContainsFunc(c.Changes, creates) {
+			continue
+		}
+		if c != nil && len(c.Changes) == 0 && !isStuck(c) && slices.ContainsFunc(s.Requires, unmet) {
+			delete(left, s.StepID)
+		}
+		steps[i].Requires = slices.DeleteFunc(slices.Clone(s.Requires), toInstall)
+	}
+	return steps
 }
 
 // failures returns the reason for each step of the plan that is not known to be done.

@@ -1,0 +1,79 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Postpone returns a plan without the work of the selected steps, and of all steps that cannot start before them. A
+// host for which inTurn reports true counts as out of service if its drain is postponed.
+func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool) *Plan {
+	later := withDependents(p.Graph, selected)
+	isLater := func(id StepID) bool { return later[id] }
+	rest := *p
+	rest.Steps, rest.Graph, rest.Failed = nil, slices.Clone(p.Graph), map[StepID]error{}
+	for _, s := range p.Steps {
+		if !later[s.StepID] {
+			rest.Steps = append(rest.Steps, s)
+		} else if len(s.Unhealthy)+len(s.Unknown)+len(s.Blocked) > 0 { // a broken host still counts against quorums
+			rest.Failed[s.StepID] = fmt.Errorf("%s is unhealthy", s.Display())
+		}
+	}
+	for i := range rest.Graph {
+		s := &rest.Graph[i]
+		if later[s.StepID] {
+			if s.Drains() && inTurn(s.Member()) {
+				rest.Failed[s.StepID] = fmt.Errorf("%s may still be drained", s.Member())
+			}
+			continue
+		}
+		// A postponed step must not count as done for a step that needs only some of its prerequisites.
+		s.Requires = slices.Clone(s.Requires)
+		for j, c := range s.Requires {
+			if slices.ContainsFunc(c.Of, isLater) {
+				s.Requires[j].Of = slices.DeleteFunc(slices.Clone(c.Of), isLater)
+			}
+		}
+	}
+	return &rest
+}
+
+// Drains reports whether the step takes its host out of service until a later step.
+func (s Step) Drains() bool { return s.Until != StepID{} }
+
+// withDependents returns the selected steps, and the steps whose conditions cannot hold without them.
+func withDependents(steps []Step, selected func(Step) bool) map[StepID]bool {
+	type waiter struct {
+		step  StepID
+		spare int // the number of steps that the condition can do without
+	}
+	waiters := map[StepID][]*waiter{}
+	var queue []StepID
+	for _, s := range steps {
+		if selected(s) {
+			queue = append(queue, s.StepID)
+		}
+		if s.Drains() {
+			waiters[s.StepID] = append(waiters[s.StepID], &waiter{step: s.Until})
+		}
+		for _, c := range s.Requires {
+			w := &waiter{s.StepID, len(c.Of) - c.Needed()}
+			for _, id := range c.Of {
+				waiters[id] = append(waiters[id], w)
+			}
+		}
+	}
+	found := map[StepID]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if found[queue[0]] {
+			continue
+		}
+		found[queue[0]] = true
+		for _, w := range waiters[queue[0]] {
+			if w.spare--; w.spare < 0 {
+				queue = append(queue, w.step)
+			}
+		}
+	}
+	return found
+}

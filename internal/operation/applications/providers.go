@@ -1,0 +1,86 @@
+package applications
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// applyProviders runs the cluster's steps that need no provider, and then the providers, even if some of those steps
+// failed. It returns the cluster's error. If the providers are up to date and ready, it does nothing.
+func (r *progress) applyProviders(ctx context.Context) (clusterErr error) {
+	x, left := r.x, unfinished(r.shown)
+	pending := func(s plan.Step) bool { return left[s.StepID] != nil || s.Unavailable() }
+	if !x.MayPostpone() || !slices.ContainsFunc(r.providers().Steps, pending) {
+		return nil
+	}
+	clusterErr = x.ConvergeBefore(ctx, func(s plan.Step) bool { return len(x.Awaited()[s.StepID]) > 0 })
+	if r.mayRun(ctx, clusterErr) {
+		r.failures, r.err = r.runRounds(ctx, r.providers, true, clusterErr)
+	}
+	return clusterErr
+}
+
+// providers returns the application steps that the cluster requires, directly or indirectly, with their findings.
+func (r *progress) providers() engine.HeldBack {
+	held := r.x.HeldBack()
+	unvisited, names := map[plan.StepID]plan.Step{}, map[string]bool{}
+	for _, s := range held.Steps {
+		unvisited[s.StepID] = s
+	}
+	var queue []plan.StepID
+	for _, ids := range r.x.Awaited() {
+		queue = append(queue, ids...)
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		s := unvisited[queue[0]]
+		delete(unvisited, queue[0])
+		names[s.Application] = true
+		for _, c := range s.Requires {
+			queue = append(queue, c.Of...)
+		}
+	}
+	held.Steps = lists.Filter(held.Steps, func(s plan.Step) bool { return unvisited[s.StepID].Application == "" })
+	held.Findings = lists.Filter(held.Findings, func(f plan.Finding) bool { return names[f.Application] })
+	return held
+}
+
+// changedProvider reports whether this apply has changed an entry that the cluster requires.
+func (r *progress) changedProvider() bool {
+	changed := func(s plan.Step) bool { return appliesEntry(s) && r.started[s.StepID] }
+	return slices.ContainsFunc(r.providers().Steps, changed)
+}
+
+// failedByProviders returns the cluster's steps that require a provider which failed. A provider that could not even
+// start, for example because its repository is down, has changed nothing. It fails only a step that has work.
+func (r *progress) failedByProviders() map[plan.StepID]error {
+	failed, left := map[plan.StepID]error{}, unfinished(r.x.ClusterPlan())
+	for step, providers := range r.x.Awaited() {
+		for _, id := range providers {
+			if _, started := r.started[id]; r.ended[id] != nil && (started || left[step] != nil) {
+				failed[step] = fmt.Errorf("%s failed", id.Name)
+			}
+		}
+	}
+	return failed
+}
+
+// verifyBeforeDrains tests the cluster if a provider has changed and nodes are about to be drained. A provider can be
+// ready although the Pods that replace the evicted ones would not work.
+func (r *progress) verifyBeforeDrains(ctx context.Context) error {
+	if !r.changedProvider() || !r.x.MayPostpone() || len(r.failedByProviders()) > 0 ||
+		!slices.ContainsFunc(r.x.ClusterPlan().Graph, plan.Step.Drains) {
+		return nil
+	}
+	if err := r.x.ConvergeBefore(ctx, plan.Step.Drains); err != nil {
+		return err
+	}
+	if err := r.x.Verify(ctx); err != nil {
+		return fmt.Errorf("apply stopped before it drained nodes: %w", err)
+	}
+	return nil
+}
