@@ -122,9 +122,13 @@ var (
 	// approver component provides this goal.
 	ServingCertificates = plan.Goal{Name: "approval of kubelet serving certificates"}
 	// Networked means that kube-proxy, the Pod network and cluster DNS are rolled out, so that Pods can move between
-	// nodes. The kubeproxy, network and dns components provide this goal.
+	// nodes. The kubeproxy, network, providers and dns components provide this goal.
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
+
+// ProvidersReady means that the network plugin and the cloud controller from manifests and charts serve the nodes. The
+// providers component provides this goal, if an entry has provides.
+var ProvidersReady = plan.Goal{Name: "network plugin and cloud controller"}
 
 // AddonsReady means that the add-ons on which applications rely are rolled out: local storage, LoadBalancer addresses
 // and the ingress controller. The components of these add-ons provide this goal.

@@ -62,6 +62,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	if a.restoring == nil && a.restored == nil {
 		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
 		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts))
+		undone = preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Careful: true, Message: warning})
 		}
@@ -159,10 +160,16 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 					return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
 						Result: run.Result{Failed: failed}, WayBack: canRollBack})
 				}
-				return verifyPodNetwork(s)(ctx, changed, canRollBack)
+				if err := verifyPodNetwork(s)(ctx, changed, canRollBack); err != nil {
+					return err
+				}
+				return a.verifyProvidedNetwork(ctx, s, changed, canRollBack)
 			}})
 	}
 	d, _ := last.Details.(details)
+	if err == nil && len(d.toInstall) > 0 { // the snapshot predates the manifests and charts
+		d.toInstall = observer{last, s}.checkPrerequisites(ctx)
+	}
 	return d.toInstall, s.FinalError(ctx, err)
 }
 

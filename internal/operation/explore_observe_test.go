@@ -229,6 +229,9 @@ func (w *clusterModel) unhealthy(host string, probes []resource.Probe) condition
 }
 
 func (w *clusterModel) passes(host string, p resource.Probe) bool {
+	if w.failsForEntry(p) {
+		return false
+	}
 	switch p := p.(type) {
 	case staticpod.Runs:
 		if w.machines[host].forced && time.Since(w.start) < w.forcedAt+15*time.Second {

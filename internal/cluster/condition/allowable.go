@@ -13,12 +13,14 @@ const (
 	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
 	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
 	PluginChange  Reason = "PluginChange"  // the network plugin changes to or from Calico
+
+	ProviderRemoval Reason = "ProviderRemoval" // the file drops the entry of a network plugin or cloud controller
 )
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd, HandlerInUse, KernelTooOld,
-		MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, Regression, RuntimeDown}
+		MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, ProviderRemoval, Regression, RuntimeDown}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.

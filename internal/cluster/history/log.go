@@ -50,6 +50,8 @@ type Log struct {
 	Revisions []Revision `json:"revisions"`
 	// Additions records who added the entries that the cluster may have. It outlasts the revisions.
 	Additions []Addition `json:"additions,omitempty"`
+	// Providers names the entries among the additions that have ever been in application.Providers.
+	Providers []string `json:"providers,omitempty"`
 	// Inherited is the FileName of cluster.Stored.Inherited, or empty.
 	Inherited          string `json:"inherited,omitempty"`
 	DeletionProtection bool   `json:"deletionProtection,omitempty"`
@@ -118,7 +120,7 @@ func (l Log) add(r Revision, spec *v1alpha1.Cluster) Log {
 	if spec.DeletionProtection != nil {
 		l.DeletionProtection = *spec.DeletionProtection
 	}
-	return l.withAdditions(r, spec)
+	return l.withAdditions(r, spec).withProviders(spec)
 }
 
 // End returns the log with the result of the revision that Begin added.

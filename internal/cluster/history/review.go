@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/application"
 )
 
 // maxNamed limits the revisions and entries that one warning names.
@@ -34,13 +36,38 @@ func entries(c *v1alpha1.Cluster) map[string]bool {
 	for _, h := range c.Hosts {
 		declared["host "+h.Name] = true
 	}
-	for _, m := range c.Manifests {
-		declared["manifest "+m.Namespace+"/"+m.Name] = true
-	}
-	for _, chart := range c.Charts {
-		declared["chart "+chart.Namespace+"/"+chart.Name] = true
+	for _, entry := range applicationEntries(c) {
+		declared[entry] = true
 	}
 	return declared
+}
+
+// applicationEntries returns the entry of each manifest and chart, by its name.
+func applicationEntries(c *v1alpha1.Cluster) map[string]string {
+	byName := map[string]string{}
+	for _, m := range c.Manifests {
+		byName[m.Name] = "manifest " + m.Namespace + "/" + m.Name
+	}
+	for _, chart := range c.Charts {
+		byName[chart.Name] = "chart " + chart.Namespace + "/" + chart.Name
+	}
+	return byName
+}
+
+// withProviders adds the providers of a cluster file. An entry that only loses its provides line stays on record,
+// because Pods still depend on it.
+func (l Log) withProviders(spec *v1alpha1.Cluster) Log {
+	byName := applicationEntries(spec)
+	for _, name := range slices.Sorted(maps.Keys(application.Providers(spec))) {
+		l.Providers = lists.AppendNew(slices.Clip(l.Providers), byName[name])
+	}
+	return l
+}
+
+// DroppedProviders returns the recorded providers that a cluster file lacks.
+func (l Log) DroppedProviders(spec *v1alpha1.Cluster) []string {
+	declared := entries(spec)
+	return lists.Filter(l.Providers, func(entry string) bool { return !declared[entry] })
 }
 
 // withAdditions attributes the new entries of a cluster file to a revision.
@@ -79,7 +106,10 @@ func (l Log) splitAdditions(spec *v1alpha1.Cluster) (kept, dropped []Addition) {
 // plan after an interrupted removal still says who added them.
 func (l Log) Converged(spec *v1alpha1.Cluster) Log {
 	l.Additions, _ = l.splitAdditions(spec)
-	return l
+	if dropped := l.DroppedProviders(spec); len(dropped) > 0 {
+		l.Providers = lists.Filter(l.Providers, func(entry string) bool { return !slices.Contains(dropped, entry) })
+	}
+	return l.withProviders(spec) // in case no host could store the log when they were added
 }
 
 // Review returns warnings about the earlier changes that a cluster file undoes. The spec argument is the parsed file.

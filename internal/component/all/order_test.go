@@ -195,7 +195,7 @@ func TestGoalsAreProvided(t *testing.T) {
 		delete(w.Hosts, "cp3")
 		without, _ := all.Build(w, clustertest.Everything(), all.Declared())
 		for _, s := range append(steps, without...) {
-			for _, g := range s.Needs {
+			for _, g := range slices.Concat(s.Needs, s.NeedsToInstall) {
 				needed[g.Name] = true
 			}
 			for _, g := range s.Provides {

@@ -22,6 +22,7 @@ func TestPortsPage(t *testing.T) {
 	for _, more := range []string{
 		"",
 		"addons: {ingress: {enabled: true}}",
+		"manifests: [{name: a, path: a, ports: [179/tcp]}]",
 		"addons: {loadBalancer: {addresses: [10.0.0.200]}}",
 		"network: {plugin: calico, calico: {typha: 1}}",
 		"network: {plugin: calico, calico: {encapsulation: ipip}}",

@@ -28,6 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/providers"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
@@ -73,6 +74,7 @@ func (w Input) contents() component.List {
 		kubeproxy.ModeRecorder(),
 		kubeproxy.Component(),
 		network.Component(),
+		providers.Component(),
 		dns.Component(),
 		metricsserver.Component(),
 		localstorage.Component(),

@@ -5,6 +5,7 @@ package charts
 import (
 	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -52,7 +53,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		before = append(before, plan.After(s.StepID))
 	}
 	for _, c := range in.Cluster.Applications.Charts {
-		step := emptyStep(in, c)
+		step := in.EntryStep("chart", c.Name, c.After, c.Provides)
 		if problem, found := obstacle(c, removed.BundleCommand); found {
 			step.Action, findings = plan.Unavailable{}, append(findings, problem)
 		} else {
@@ -64,11 +65,14 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		}
 		steps = append(steps, step)
 	}
-	// Hooks need the Pod network. When the last chart is removed, helm stays until its release is uninstalled.
+	// When the last chart is removed, helm stays until its release is uninstalled.
+	order := plan.Order{Needs: []plan.Goal{component.Access}, Replaces: []resource.ID{program.ID()}}
+	providers := application.Providers(in.Cluster.Cluster)
+	if !slices.ContainsFunc(in.Cluster.Charts, func(c v1alpha1.Chart) bool { return providers[c.Name] }) {
+		order.NeedsToInstall = []plan.Goal{component.Networked} // for hooks, unless the network waits for this step
+	}
 	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep,
-		Resources: []resource.Resource{removed},
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked},
-			Replaces: []resource.ID{program.ID()}}}), findings
+		Resources: []resource.Resource{removed}, Order: order}), findings
 }
 
 // unreadable names the charts and manifests that could not be read or fetched.
@@ -103,17 +107,6 @@ func bundleCommand(in component.Context) string {
 	parts := append(in.Cluster.OptionalComponents(), part)
 	slices.Sort(parts)
 	return in.BundleOf(*in.Cluster.Host(in.Executor)).Request(slices.Compact(parts)...).String()
-}
-
-// emptyStep returns a chart's step with its goals, but without resources.
-func emptyStep(in component.Context, c application.Chart) plan.Step {
-	step := plan.Step{StepID: stepID(in, "chart "+c.Name), Application: c.Name,
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady},
-			Provides: []plan.Goal{component.ApplicationReady(c.Name)}}}
-	for _, name := range c.After {
-		step.Needs = append(step.Needs, component.ApplicationReady(name))
-	}
-	return step
 }
 
 // obstacle returns the finding that blocks a chart, if there is one. The argument addHelm is the command that adds helm

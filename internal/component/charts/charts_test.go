@@ -106,6 +106,17 @@ func TestOrder(t *testing.T) {
 	}
 }
 
+func TestProviderAndItsPrerequisitesNeedNoNetwork(t *testing.T) {
+	steps, _ := Steps(input(t, hosts+`network: {plugin: none}
+charts: [{name: crds, chart: a}, {name: cni, chart: b, provides: network, after: [crds]}, {name: web, chart: c}]`))
+	for _, s := range steps {
+		got := slices.Contains(slices.Concat(s.Needs, s.NeedsToInstall), component.Networked)
+		if got != (s.Application == "web") {
+			t.Errorf("%s needs the network: %t", s.Name, got)
+		}
+	}
+}
+
 func TestUsersHelmIsLeftAlone(t *testing.T) {
 	steps, _ := Steps(input(t, file))
 	spare := steps[0].Resources[0].(helm.Removed).Spare

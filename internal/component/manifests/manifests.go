@@ -63,7 +63,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var findings []plan.Finding
 	room := maxRequest
 	for i, m := range entries {
-		steps[i] = entryStep(in, m)
+		steps[i] = in.EntryStep("manifest", m.Name, m.After, m.Provides)
 		var err error
 		if size := requestSize(m, len(entries)); size > room {
 			err = fmt.Errorf("with this entry, the manifests exceed %d MiB in total; apply fewer objects, or use "+
@@ -101,7 +101,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 	}
 	if prunes {
-		removed := step(in, RemovedStep, RemovedStep)
+		removed := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep,
+			Order: plan.Order{Needs: []plan.Goal{component.Access},
+				NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
 		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
 		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
 		// frees a port or a host name that it needs.
@@ -127,20 +129,6 @@ func emptyFiles(m application.Manifest) []plan.Finding {
 		Message: fmt.Sprintf("manifest %s: %s %s empty; any objects that %s held are deleted", m.Name,
 			words.Join(m.EmptyFiles, kubeapi.MaxNames), words.Plural(n, "is", "are"), words.Plural(n, "it", "they")),
 		Remedy: "Restore the content, or delete the " + words.Plural(n, "file", "files")}}
-}
-
-func step(in component.Context, name, application string) plan.Step {
-	return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Application: application,
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady}}}
-}
-
-func entryStep(in component.Context, m application.Manifest) plan.Step {
-	s := step(in, "manifest "+m.Name, m.Name)
-	s.Provides = []plan.Goal{component.ApplicationReady(m.Name)}
-	for _, name := range m.After {
-		s.Needs = append(s.Needs, component.ApplicationReady(name))
-	}
-	return s
 }
 
 // pruning returns the resource that prunes an entry, or all removed entries if entry is empty. The listings belong to

@@ -72,10 +72,16 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.About = h.Name
 		}
 		// Without a plugin, nodes become Ready only after the user installs one.
-		if in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
+		if !component.Prerequisites(in.Cluster).Plugin {
 			s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
 		}
-		steps = append(steps, s)
+		// A provider may select nodes by their labels. A drain waits for the providers anyway.
+		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) {
+			joined := in.Hosts[h.Name].Kubernetes.Joined
+			steps = append(steps, in.CheckAfterProviders(s, "readiness of "+h.Name, joined)...)
+		} else {
+			steps = append(steps, s)
+		}
 	}
 	return steps, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -16,7 +17,10 @@ import (
 
 // ToInstall returns a finding for each missing component, with the values that its installer needs.
 func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode.Prerequisites) []plan.Finding {
-	const install = "Install it now, then run \"kubewright status\". Use these values: "
+	install := "Install it now, then run \"kubewright status\". Use these values: "
+	if len(c.Manifests)+len(c.Charts) > 0 {
+		install = `If a manifest or chart installs it, add "provides" to that entry. Otherwise install it with: `
+	}
 	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
 	if c.KubeProxy.Disabled { // without kube-proxy, the Service default/kubernetes does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
@@ -42,6 +46,20 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 		})
 	}
 	return list
+}
+
+// DroppedProviders refuses a cluster file that lacks entries on which all Pods depend. The finding blocks the whole
+// cluster, because such a file also closes the entries' ports, and may select another network plugin.
+func DroppedProviders(entries []string) []plan.Finding {
+	if len(entries) == 0 {
+		return nil
+	}
+	return []plan.Finding{{Blocks: true, Reason: condition.ProviderRemoval,
+		Message: "the cluster file drops " + words.Join(entries, 5) +
+			", which the Pod network or the cloud controller manager depends on",
+		Remedy: "Restore " + words.Plural(len(entries), "the entry", "the entries") +
+			`; "kubewright recover-config" prints the last applied file`,
+		Loss: "unless it is replaced or was handed over, Pods lose their network, or new nodes stay uninitialized"}}
 }
 
 // mtuForPlugin describes the MTU from the cluster file or else the smallest node MTU, since only the plugin knows its

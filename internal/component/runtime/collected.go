@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
@@ -32,6 +33,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return nil, nil // earlier images are orphaned, which unpins them
 	}
+	providers := application.Providers(in.Cluster.Cluster)
 	unloadable := map[obstacle][]string{} // image names, by reason
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		selected := selectCollected(in, h)
@@ -50,7 +52,9 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}
 		for _, entry := range selected.users {
-			s.Provides = append(s.Provides, component.ApplicationImages(entry))
+			if !providers[entry] || !transition.ChangesRuntime(in, h) { // that change waits for the providers
+				s.Provides = append(s.Provides, component.ApplicationImages(entry))
+			}
 		}
 		steps = append(steps, s)
 	}

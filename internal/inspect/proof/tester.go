@@ -177,7 +177,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 // testInbound adds whether a Pod on another node reaches the test Pod. A refused connection counts, because the test
 // Pod listens on no port. The check is not made where a NetworkPolicy in its namespace may forbid that.
 func (t *Tester) testInbound(ctx context.Context, r Result, node string, to netip.Addr, peers kubeapi.PodTargets) {
-	if slices.ContainsFunc(peers.Policies, func(name string) bool { return strings.HasPrefix(name, "kube-system/") }) {
+	if restrictsTestPods(peers) {
 		return
 	}
 	report := podnetwork.PodReachReport{Restricted: peers.Restricted,
@@ -195,6 +195,11 @@ func (t *Tester) testInbound(ctx context.Context, r Result, node string, to neti
 		r[facts.CheckInbound] = condition.Newf(condition.ConnectionFailed, "",
 			"Pods on %s cannot reach a new Pod (%s): %s", p.Node, to, found.Reached[0].Why)
 	}
+}
+
+// restrictsTestPods reports whether the namespace of the test Pods has a NetworkPolicy.
+func restrictsTestPods(peers kubeapi.PodTargets) bool {
+	return slices.ContainsFunc(peers.Policies, func(p string) bool { return strings.HasPrefix(p, "kube-system/") })
 }
 
 // target is an address that a test Pod should reach.

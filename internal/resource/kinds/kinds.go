@@ -61,7 +61,7 @@ var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, firewall.NftablesTables{},
 	container.RuntimeAnswers{}, staticpod.Runs{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
-	etcdmember.Healthy{}, objectset.Ready{},
+	etcdmember.Healthy{}, objectset.Ready{}, workload.Provided{},
 )
 
 var reportKinds = kindsOf[resource.Report](

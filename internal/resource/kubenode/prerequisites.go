@@ -36,6 +36,10 @@ func (p Prerequisites) HoldBack(nodes []*corev1.Node, pods []*corev1.Pod) bool {
 	if !p.Any() || slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" }) {
 		return false
 	}
-	found := lists.Map(nodes, nodeFound)
-	return p.Missing(found).Any()
+	return p.MissingOn(nodes).Any()
+}
+
+// MissingOn is like Missing for Node objects.
+func (p Prerequisites) MissingOn(nodes []*corev1.Node) Prerequisites {
+	return p.Missing(lists.Map(nodes, nodeFound))
 }

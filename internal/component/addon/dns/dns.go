@@ -62,6 +62,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		r.DuringDrains = drains
 		step.Ensures = append(step.Ensures, r)
 	}
+	if component.Provided(in.Cluster).Any() { // the provider's own Pods may need DNS to become ready
+		return in.CheckAfterProviders(step, Step+" rollout", in.Running), problems
+	}
 	return []plan.Step{step}, problems
 }
 

@@ -58,6 +58,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
+	if component.Provided(in.Cluster).Any() {
+		step.Needs = append(step.Needs, component.ProvidersReady)
+	}
 	if !in.Running {
 		// A scrape fails until kubelets have serving certificates, and metrics-server tries again only after 15 s.
 		step.Needs = append(step.Needs, component.ServingCertificates)

@@ -1,0 +1,41 @@
+package proof
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// AwaitNetwork waits up to timing.Recovery until a new Pod starts and reaches the cluster on each node. It returns the
+// verdicts in the order of the nodes.
+func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
+	e := expectation{checks: []facts.ProofCheck{facts.CheckNode, facts.CheckStart}}
+	var peers kubeapi.PodTargets
+	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
+		return kubeapi.PodTargetsReport{API: api}
+	})
+	if !restrictsTestPods(peers) {
+		e.checks = append(e.checks, facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService,
+			facts.CheckDNS)
+	}
+	verdicts, start := make([]Verdict, len(nodes)), time.Now()
+	var tests sync.WaitGroup
+	for i, node := range nodes {
+		tests.Go(func() {
+			for {
+				v := judge(t.Test(ctx, node), e)
+				if verdicts[i] = v; !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
+					resource.Sleep(ctx, 2*time.Second) != nil {
+					return
+				}
+			}
+		})
+	}
+	tests.Wait()
+	return verdicts
+}
