@@ -95,6 +95,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
 		if len(steps[i].Ensures) > 0 {
 			steps[i].Timeout = m.Wait
+		} else if steps[i].HealthyFor > 0 { // a step without probes would not wait
+			steps[i].Restores = []resource.Probe{objectset.Ready{API: in.API, Entry: m.Name}}
 		}
 		if prunes && !m.CreateOnce {
 			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
