@@ -76,7 +76,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 	other := slices.IndexFunc(servers,
 		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != to })
 	if other < 0 {
-		return last, nil
+		return last, w.checkEtcdDowngrade(wanted)
 	}
 	if is := servers[other]; w.Cluster.KubernetesVersion == "" {
 		return last, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + is.Version +
@@ -237,6 +237,19 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 	return others, newer
 }
 
+// checkEtcdDowngrade blocks a bundle of the running Kubernetes version whose etcd cannot read the members' data.
+func (w State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
+	on := w.newerEtcd(wanted)
+	if on == "" || w.Restoring || w.Cluster.Etcd.External.Wanted() {
+		return nil
+	}
+	image, _ := wanted.Image("etcd")
+	return []plan.Finding{{Blocks: true,
+		Message: fmt.Sprintf("cannot downgrade: etcd on %s has a newer minor version than the bundle's etcd %s, "+
+			"which cannot read its data", on, etcdVersion(image.Name)),
+		Remedy: "Import the bundle that the cluster was last applied with"}}
+}
+
 // ChangesMinor reports whether a minor upgrade has started and is not finished. Whether the previous cluster file can
 // still roll it back depends on the stage, which the plan explains.
 func ChangesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
@@ -257,16 +270,25 @@ func (w State) olderKubelet(than int) string {
 // newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
 func (w State) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
-	is := etcdVersion(image.Name)
+	runs, host := w.newestEtcd()
+	is := semver.MajorMinor(etcdVersion(image.Name))
+	if is != "" && semver.Compare(semver.MajorMinor(runs), is) > 0 {
+		return host
+	}
+	return ""
+}
+
+// newestEtcd returns the newest version among the reachable etcd members and a host that has it, or empty strings.
+func (w State) newestEtcd() (version, host string) {
 	for _, h := range w.Cluster.Hosts {
 		for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 			runs := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
-			if is != "" && runs != "" && semver.Compare(runs, is) > 0 {
-				return h.Name
+			if semver.Compare(runs, version) > 0 {
+				version, host = runs, h.Name
 			}
 		}
 	}
-	return ""
+	return version, host
 }
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil

@@ -50,6 +50,7 @@ func TestStages(t *testing.T) {
 			"will now run as"},
 		{"minor, too late for etcd", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.36.8", "v1.36.8",
 			"!cannot read its data"},
+		{"the same, with an older etcd", "v1.36.8 v1.36.8+ v1.36.8", "v1.36.8", "v1.36.8", "!etcd on cp2 has a newer"},
 		{"one was down during the rollback", "v1.36.8 v1.37.3+ v1.36.8", "v1.36.8", "v1.36.8", "!the host was down"},
 		{"an older minor", "v1.38.0 v1.38.0 v1.38.0", "v1.37.3", "v1.37.3", "!may be unable to read"},
 		{"two minors", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",

@@ -27,5 +27,8 @@ func Tag(image string) string {
 	return ""
 }
 
-// etcdVersion returns the minor version of an etcd image, such as "v3.7" for registry.k8s.io/etcd:3.7.4-0.
-func etcdVersion(image string) string { return semver.MajorMinor("v" + Tag(image)) }
+// etcdVersion returns the version of an etcd image, such as "v3.7.4" for registry.k8s.io/etcd:3.7.4-0, or "".
+func etcdVersion(image string) string {
+	number, _, _ := strings.Cut(strings.TrimPrefix(Tag(image), "v"), "-")
+	return semver.Canonical("v" + number)
+}
