@@ -48,6 +48,9 @@ type Cluster struct {
 	// version" lists the patches. Change it to upgrade. The default is the version of the newest bundle in the store;
 	// if that differs from the running version, plan refuses to continue until you set this field.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// Versions chooses a newer, untested patch of a component, such as a security fix. After a change, run "kubewright
+	// bundle pull" or "bundle build" with --file. A bundle with other versions is refused.
+	Versions Versions `json:"versions,omitempty,omitzero"`
 	// Endpoint configures how workers and users reach the API. Set it if users need one address that survives the loss
 	// of a control plane node.
 	Endpoint Endpoint `json:"endpoint,omitempty"`

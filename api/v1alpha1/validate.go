@@ -66,6 +66,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkRegistries(c.Registries)
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
+	v.checkVersions(c.Versions)
 	v.checkRollouts(c)
 	v.checkOwnRegistry(c)
 	v.checkPatches(c.Patches)

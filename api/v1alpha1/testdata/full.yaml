@@ -64,6 +64,7 @@ files:
 - {source: audit.rules, path: /etc/audit/rules.d/cluster.rules, mode: "0640", owner: root:adm, roles: [control-plane]}
 - {source: worker.rules, path: /etc/audit/rules.d/cluster.rules, roles: [worker]}
 kubernetesVersion: v1.37.1
+versions: {etcd: v3.7.5, runc: v1.5.4}
 endpoint:
   kind: keepalived
   name: api.prod.example
