@@ -41,7 +41,7 @@ func TestAgentLinksOnlyHostCode(t *testing.T) {
 			"internal/client/ssh", "internal/component", "internal/config", "internal/engine", "internal/inspect",
 			"internal/machines", "internal/operation", "internal/ui",
 			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto", "golang.org/x/crypto/ssh",
-			"github.com/sigstore", "k8s.io/client-go/kubernetes",
+			"github.com/sigstore", "sigs.k8s.io/kustomize", "k8s.io/client-go/kubernetes",
 			"k8s.io/apimachinery/pkg/util/strategicpatch", "gopkg.in/evanphx") {
 			t.Errorf("the agent links %s", name)
 		}

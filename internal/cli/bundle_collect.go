@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -133,7 +134,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 		return o, cmdline.Usagef("%s has no manifests or charts, so there is nothing to collect", in.name)
 	}
 	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
-	loaded, err := cluster.Load(c.Context(),
+	loaded, _, err := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}.Load(c.Context(),
 		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
 			Decryption: spec.Decryption}, in.dir)
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -195,6 +196,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 
 // load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
 func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
+	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
 	if err != nil {
 		return nil, cmdline.Usagef("%s: %w", name, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -92,7 +93,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 
 // checkApplications returns a v1alpha1.InvalidError if the local files of a manifest or chart are missing or invalid.
 func checkApplications(in input, spec *v1alpha1.Cluster) error {
-	loaded, errs := cluster.CheckApplications(spec, in.dir), map[string]error{}
+	loaded, errs := cluster.CheckApplications(spec, in.dir, kustomize.Build), map[string]error{}
 	for i, m := range loaded.Manifests {
 		if m.Err != nil {
 			errs[fmt.Sprintf("manifests[%d]", i)] = m.Err

@@ -49,7 +49,8 @@ const (
 func (c *Cluster) Has(inputs Inputs) bool { return c.lacks&inputs == 0 }
 
 // Load reads all files and passwords that a cluster file refers to. Relative paths are resolved against dir.
-// An unreadable manifest or chart is not an error: its entry in Applications holds the reason.
+// An unreadable manifest or chart is not an error: its entry in Applications holds the reason. To build
+// kustomizations, use Selection.Load.
 func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, error) {
 	c, _, err := Selection{Required: AllInputs}.Load(ctx, spec, dir)
 	return c, err
@@ -57,12 +58,16 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 
 // CheckApplications reads the local files of manifests and charts to find their errors. It runs no command, so the
 // result lacks the content of encrypted files, and must not be applied.
-func CheckApplications(spec *v1alpha1.Cluster, dir string) application.Set {
-	return application.Load(spec, func(name string) string { return Resolve(dir, name) }, nil)
+func CheckApplications(spec *v1alpha1.Cluster, dir string, k application.Kustomizer) application.Set {
+	return application.Load(spec, func(name string) string { return Resolve(dir, name) }, nil, k)
 }
 
 // Selection states which inputs a command reads. An input that is in both sets is required.
-type Selection struct{ Required, Optional Inputs }
+type Selection struct {
+	Required, Optional Inputs
+	// Kustomizer builds the kustomizations among the ApplicationFiles.
+	Kustomizer application.Kustomizer
+}
 
 // Load is like the function Load, but reads only the selected inputs. It returns a warning for each optional input that
 // cannot be read.
@@ -97,7 +102,8 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	l.publicFiles()
 	l.ownCAs()
 	l.read(ApplicationFiles, func() error {
-		c.Applications = application.Load(spec, func(name string) string { return Resolve(dir, name) }, l.secrets.Run)
+		c.Applications = application.Load(spec, func(name string) string { return Resolve(dir, name) }, l.secrets.Run,
+			s.Kustomizer)
 		return nil
 	})
 	return c, l.warnings, errors.Join(l.errs...)

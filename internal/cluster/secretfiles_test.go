@@ -90,7 +90,7 @@ func TestFilesAreDecryptedOnceAndOnlyIfNeeded(t *testing.T) {
 	spec := siteWith(t, asValues+asManifest+asPassword+asFile+"decryption: {command: [sh, decrypt], suffixes: [.age]}",
 		map[string]string{"s/values.yaml": sopsFile, "s/b.age": "age", "decrypt": `name=${1##*/}; echo $name >>calls
 echo "{apiVersion: v1, kind: Secret, metadata: {name: $name}, stringData: {a: $WORD}}"`})
-	checked := CheckApplications(spec, ".")
+	checked := CheckApplications(spec, ".", nil)
 	_, _, err := Selection{}.Load(t.Context(), spec, ".")
 	if err := errors.Join(err, checked.Manifests[0].Err, checked.Charts[0].Err); err != nil {
 		t.Fatal(err)

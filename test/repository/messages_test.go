@@ -23,7 +23,7 @@ var foreignTextReaders = map[string][]string{
 	"Helm":               {"resource/helm/command.go", "resource/helm/drift.go", "resource/helm/preview.go"},
 	"container runtimes": {"resource/container/corruption.go", "resource/kubehealth/starts.go"},
 	"Go libraries": {"base/kubeyaml/documents.go", "bundle/pull/signature/root.go", "bundle/push/failure.go",
-		"client/ssh/login.go", "client/ssh/trust.go", "config/importer/read.go",
+		"client/ssh/login.go", "client/ssh/trust.go", "cluster/kustomize/build.go", "config/importer/read.go",
 		"resource/credential/certificatesreport.go", "resource/helm/objects.go"},
 	"compilers and shells": {"bundle/build/failure.go", "engine/agent/launch.go"},
 	"several":              {"cluster/condition/cause.go", "resource/relevantlines.go"},

@@ -4,6 +4,7 @@ package application
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -35,11 +36,20 @@ type Manifest struct {
 type Object struct {
 	// JSON is the whole object. It may hold secrets.
 	JSON json.RawMessage
-	// File is the path relative to the cluster file, and Line is the object's first line in it.
+	// File is the path relative to the cluster file, and Line is the object's first line in it. An object that
+	// Kustomize built has the kustomization file and no line.
 	File string
 	Line int
 	// EncryptedSum is the SHA-256 of the file if it is encrypted. No value of the object may then be shown.
 	EncryptedSum []byte
+}
+
+// Source returns the object's file and line: "shop/web.yaml:12".
+func (o Object) Source() string {
+	if o.Line == 0 {
+		return o.File
+	}
+	return fmt.Sprintf("%s:%d", o.File, o.Line)
 }
 
 // Chart is an entry of charts, with its archive and values.

@@ -18,7 +18,7 @@ import (
 const shopChart = "apiVersion: v2\nname: shop\nversion: 1.2.3\n"
 
 func loadChart(c v1alpha1.Chart, resolve func(string) string) Chart {
-	return Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{c}}, resolve, nil).Charts[0]
+	return Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{c}}, resolve, nil, nil).Charts[0]
 }
 
 // packed returns the archive of the chart in the directory shop.

@@ -28,12 +28,12 @@ func Declared(spec *v1alpha1.Cluster) Set {
 
 // Load returns the entries of a cluster file with the contents of their local files. resolve converts a path in the
 // cluster file to a path on this computer. A failure is recorded in the Err of its entry. For run, see
-// decrypt.Decrypter.Run.
-func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(path string) ([]byte, error)) Set {
+// decrypt.Decrypter.Run. If k is nil, kustomizations have the error ErrNotLoaded.
+func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(path string) ([]byte, error), k Kustomizer) Set {
 	s, d := Declared(spec), decrypt.Decrypter{Decryption: spec.Decryption, Run: run}
 	for i := range s.Manifests {
 		m := &s.Manifests[i]
-		m.Err = m.load(file{m.Path, resolve(m.Path)}, d)
+		m.Err = m.load(file{m.Path, resolve(m.Path)}, d, k)
 	}
 	for i := range s.Charts {
 		s.Charts[i].Err = s.Charts[i].load(resolve, d)

@@ -15,13 +15,13 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-const kustomizeAdvice = `Kustomize is not supported; write the output of "kubectl kustomize" to a file, ` +
-	"and use that file as the path"
+const kustomizeAdvice = "a kustomization is built only if path is its directory; set path to the overlay to apply, " +
+	"or add a kustomization.yaml that lists the directories"
 
 // load reads the objects in a file or directory. It keeps none if there is any error.
-func (m *Manifest) load(root file, d decrypt.Decrypter) error {
+func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
 	p := newManifestParser(m.Namespace)
-	p.decrypter = d
+	p.decrypter, p.kustomizer = d, k
 	if err := p.read(root); err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (p *manifestParser) isManifestFile(f file, relative string, isDir bool) (bo
 		return false, nil
 	case isDir, decrypt.HasSuffix(f.path, p.decrypter.Suffixes):
 		return true, nil
-	case name == "kustomization.yaml" || name == "kustomization.yml" || name == "Kustomization":
+	case IsKustomization(name):
 		return false, f.errorAt(0, kustomizeAdvice)
 	case name == chartFile:
 		return false, f.errorAt(0, "the directory is a Helm chart; list it in charts instead of manifests")
@@ -60,6 +60,7 @@ type manifestParser struct {
 	emptyFiles []string
 	defined    map[identity]Object
 	decrypter  decrypt.Decrypter
+	kustomizer Kustomizer
 	incomplete bool // an encrypted file was left unread
 }
 
@@ -68,6 +69,9 @@ func newManifestParser(namespace string) *manifestParser {
 }
 
 func (p *manifestParser) read(root file) error {
+	if kustomization, found := findKustomization(root); found {
+		return p.build(root, kustomization)
+	}
 	if info, err := os.Stat(root.path); err == nil && info.IsDir() {
 		w := walker{root: root, include: p.isManifestFile,
 			visit: func(f file, _ string, content []byte) error { return p.parse(f, content) }}
@@ -128,8 +132,8 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 	}
 	id.namespace = cmp.Or(id.namespace, p.namespace)
 	if first, twice := p.defined[id]; twice {
-		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s:%d; remove one of them", id.kind, id.name,
-			first.File, first.Line)
+		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s; remove one of them", id.kind, id.name,
+			first.Source())
 	}
 	if len(p.objects) == maxObjects {
 		return f.errorAt(n.Line, "the manifest has more than %d objects; split it into several entries", maxObjects)

@@ -70,7 +70,7 @@ func TestManifestObjects(t *testing.T) {
 			"web/.hidden.yaml": "[", "web/.git/x.json": "[", "web/.#b.yml": "-> gone", "web/b.yml~": "["},
 			"web/a/z.YAML:1 a, web/b.yml:1 b, web/c.json:1 c, web/d/d.yaml:1 d"},
 	} {
-		m := Load(webManifest(), c.files.write(t), nil).Manifests[0]
+		m := Load(webManifest(), c.files.write(t), nil, nil).Manifests[0]
 		var got []string
 		for _, o := range m.Objects {
 			var object struct{ Metadata struct{ Name string } }
@@ -107,15 +107,16 @@ func TestManifestErrors(t *testing.T) {
 		{tree{"web": "apiVersion: v1\nkind: Secret\nmetadata: tiger"}, "web:1: the object has no metadata.name"},
 		{tree{"web": secret("123")}, "web:1: metadata.name is not a string"},
 		{tree{"web": secret("null, generateName: a-")}, "web:1: metadata.generateName"},
-		{tree{"web": "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization"}, "web:1: Kustomize is not"},
-		{tree{"web/a.yaml": secret("a"), "web/kustomization.yaml": ""}, "web/kustomization.yaml: Kustomize is not"},
+		{tree{"web": "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization"}, "web:1: a kustomization"},
+		{tree{"web/a.yaml": secret("a"), "web/kustomization.yaml": ""}, ErrNotLoaded.Error()},
+		{tree{"web/a/kustomization.yaml": ""}, "web/a/kustomization.yaml: a kustomization is built only if"},
 		{tree{"web/Chart.yaml": ""}, "web/Chart.yaml: the directory is a Helm chart"},
 		{tree{"web/a.yaml": secret("a"), "web/more": "-> ../unmounted"}, "web/more: no such file"},
 		{tree{"web/loop": "-> ."}, "web: directories are nested more than 32 deep"},
 		{tree{"web/a\x1b.yaml": "a: b: c"}, "web/a\ufffd.yaml:1: invalid YAML"},
 		{tree{"web": many.String()}, "web:5001: the manifest has more than 5000 objects"},
 	} {
-		m := Load(webManifest(), c.files.write(t), nil).Manifests[0]
+		m := Load(webManifest(), c.files.write(t), nil, nil).Manifests[0]
 		got := fmt.Sprint(m.Err)
 		if !strings.HasPrefix(got, c.want) || strings.Contains(got, "tiger") || m.Objects != nil {
 			t.Errorf("got %d objects and %s, want %s", len(m.Objects), got, c.want)
@@ -134,7 +135,7 @@ func TestUnreadableFiles(t *testing.T) {
 		if err := create(resolve("web")); err != nil {
 			t.Fatal(err)
 		}
-		if err := Load(webManifest(), resolve, nil).Manifests[0].Err; fmt.Sprint(err) != want {
+		if err := Load(webManifest(), resolve, nil, nil).Manifests[0].Err; fmt.Sprint(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
@@ -142,7 +143,7 @@ func TestUnreadableFiles(t *testing.T) {
 
 func TestDigest(t *testing.T) {
 	digest := func(content string) string {
-		return Load(webManifest(), tree{"web": content}.write(t), nil).Digest()
+		return Load(webManifest(), tree{"web": content}.write(t), nil, nil).Digest()
 	}
 	if digest(secret("a")) != digest("# comment\n"+secret("a")) {
 		t.Error("a comment changes the digest")

@@ -14,6 +14,7 @@ var scenarios = map[string]func(*site){
 	"create-once": createOnce, "hand-over": handOver, "interrupted": interrupted, "missing": missingPrerequisites,
 	"finalizers": finalizers, "exported": exported, "secret-values": secretValues, "re-created": recreated,
 	"old-record": oldRecord, "empty-file": emptyFile, "operator": operatorsClaims, "scale-down": scaleDown,
+	"kustomize": kustomized,
 }
 
 func TestScenarios(t *testing.T) {
@@ -312,4 +313,19 @@ func finalizers(s *site) {
 	s.list("shop", definition(sizeField, "v1")).Timeout = "2s"
 	s.wantFailure("Thing $NS/t is being deleted", "a.test/cleanup")
 	s.wantPresent(deployment("a", ""))
+}
+
+// A changed value gives the generated ConfigMap another name, and the old one is pruned.
+func kustomized(s *site) {
+	s.list("base", configMap("a", "one"))
+	s.unlist("base")
+	const overlay = "resources: [base.yaml]\nnamePrefix: x-\nconfigMapGenerator: [{name: g, literals: [k=one]}]"
+	s.list("kustomization", overlay).Path = "."
+	s.apply()
+	s.wantPresent(configMap("x-a", ""))
+	s.list("kustomization", strings.Replace(overlay, "one", "two", 1)).Path = "."
+	s.wantPlan("ConfigMap $NS/x-g-", "absent → present", "present → deleted", "!x-a")
+	s.apply()
+	s.list("kustomization", "resources: [gone.yaml]").Path = "."
+	s.wantPlan("gone.yaml: no such file", "!deleted")
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/manifests"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -71,7 +72,7 @@ func (s *site) context() component.Context {
 	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Manifests: s.entries,
 		Decryption: v1alpha1.Decryption{Command: []string{"cat"}, Suffixes: []string{"/encrypted.yaml"}}}}
 	c.Applications = application.Load(c.Cluster, func(path string) string { return filepath.Join(s.dir, path) },
-		os.ReadFile)
+		os.ReadFile, kustomize.Build)
 	return component.Context{Cluster: c, Executor: "cp1", API: s.api}
 }
 

@@ -51,7 +51,7 @@ func ObjectsOf(m application.Manifest) ([]Object, error) {
 			} `json:"metadata"`
 		}
 		err := json.Unmarshal(o.JSON, &head)
-		source := fmt.Sprintf("%s:%d", o.File, o.Line)
+		source := o.Source()
 		r := kube.Ref{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name,
 			Namespace: cmp.Or(head.Metadata.Namespace, m.Namespace, "default")}
 		if err != nil || !addressable(r) {
