@@ -71,10 +71,9 @@ func flagHint(command, typed string, has func(flag string) bool) string {
 			return "--full shows every changed line, and --output json all details.\n" +
 				`"kubewright runs show" shows the last run, and "kubewright logs" a host's logs.`
 		}
-	case "limit", "target", "parallel", "parallelism", "concurrency", "forks":
+	case "target", "parallel", "parallelism", "concurrency", "forks":
 		if applies || command == "kubewright plan" {
-			return "A plan always covers all hosts, because their steps depend on each other.\nHosts that match " +
-				"the cluster file are not changed."
+			return "--limit selects hosts, and rollout.maxUnavailable in the cluster file sets how many change at once."
 		}
 	}
 	return ""

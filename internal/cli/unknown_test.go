@@ -31,7 +31,7 @@ func TestWrongCommandsLeadOn(t *testing.T) {
 		"reset --all --dry-run": "Without --yes", "node remove w1 --dry-run": "changes only the cluster file",
 		"apply --auto-approve": "--yes skips", "apply -auto-approve": "--yes skips",
 		"plan --auto-approve": "--auto-approve\nSee", "status --config x": "--file specifies",
-		"status --json": "--output json", "apply --verbose": "--full shows", "apply --limit w1": "covers all hosts",
+		"status --json": "--output json", "apply --verbose": "--full shows", "apply --target w1": "--limit selects",
 		"plan --out": "needs an argument",
 	} {
 		out, err := runCLI(strings.Fields(line)...)
