@@ -44,7 +44,7 @@ type hostTurn struct {
 	plan.Pace
 	host  string
 	state turnState
-	// begin runs beforeDrain once. Each step of the turn calls it first.
+	// begin waits for beforeDrain. Each step of the turn calls it first.
 	begin func() error
 	// changes lists the steps of the turn. canary is true if the group must wait for the result of one of them.
 	changes []turn
@@ -75,7 +75,13 @@ func (e *execution) joinTurn(n *node) {
 	t := e.pacer.turns[host]
 	if t == nil {
 		t = &hostTurn{host: host, Pace: p, recorded: waits || p.BeforeDrain.IsSet()}
-		t.begin = sync.OnceValue(func() error { return e.beginTurn(t, canary) })
+		var err error
+		begun := make(chan struct{}) // waiting for a sync.Once would stop the clock of testing/synctest
+		t.begin = func() error { <-begun; return err }
+		e.goroutines.Go(func() {
+			defer close(begun)
+			err = e.beginTurn(t, canary)
+		})
 		e.pacer.turns[host] = t
 	}
 	t.changes, t.canary, n.beginTurn = append(t.changes, change), t.canary || canary, t.begin
