@@ -78,16 +78,17 @@ func (c *Converter) count(n *yaml.Node, depth int) error {
 	return nil
 }
 
-// mapping converts a map. Its own keys take precedence over those from a merge key (<<).
+// mapping converts a map. Its own keys take precedence over those from a merge key (<<). As in kubectl, a
+// later merge key takes precedence over an earlier one.
 func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 	own, lines := map[string]any{}, map[string]int{}
-	var merged map[string]any
+	merged := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		at, key := n.Content[i], Dereference(n.Content[i])
 		if key.Kind != yaml.ScalarNode {
 			return nil, errorAt(at, "a key is a map or a list; templates such as {{ … }} are not expanded")
 		}
-		if first, twice := lines[key.Value]; twice {
+		if first, twice := lines[key.Value]; twice && key.Tag != "!!merge" {
 			return nil, errorAt(at, "the key is already in line %d; remove one, or separate objects with ---", first)
 		}
 		lines[key.Value] = at.Line
@@ -100,11 +101,13 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		}
 		if key.Tag != "!!merge" {
 			own[key.Value] = value
-		} else if merged = mergeSources(value); merged == nil {
+		} else if sources := mergeSources(value); sources != nil {
+			maps.Copy(merged, sources)
+		} else {
 			return nil, errorAt(at, "<< needs a map or a list of maps")
 		}
 	}
-	if merged == nil {
+	if len(merged) == 0 {
 		return own, nil
 	}
 	maps.Copy(merged, own)

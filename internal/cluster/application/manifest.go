@@ -1,6 +1,7 @@
 package application
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -57,6 +58,7 @@ type manifestParser struct {
 	namespace  string // for objects that name none
 	converter  kubeyaml.Converter
 	objects    []Object
+	copies     int // identical objects that were skipped
 	emptyFiles []string
 	defined    map[identity]Object
 	decrypter  decrypt.Decrypter
@@ -89,7 +91,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 	if err != nil {
 		return err
 	}
-	before := len(p.objects)
+	before, copies := len(p.objects), p.copies
 	for _, n := range documents {
 		value, err := p.converter.Value(n)
 		if err != nil {
@@ -106,7 +108,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 			p.objects[i].EncryptedSum = sum[:]
 		}
 	}
-	if len(p.objects) == before {
+	if len(p.objects) == before && p.copies == copies {
 		p.emptyFiles = append(p.emptyFiles, f.name)
 	}
 	return nil
@@ -131,16 +133,19 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 		return f.errorAt(n.Line, "%s", problem)
 	}
 	id.namespace = cmp.Or(id.namespace, p.namespace)
-	if first, twice := p.defined[id]; twice {
-		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s; remove one of them", id.kind, id.name,
-			first.Source())
-	}
-	if len(p.objects) == maxObjects {
-		return f.errorAt(n.Line, "the manifest has more than %d objects; split it into several entries", maxObjects)
-	}
 	content, err := json.Marshal(object)
 	if err != nil {
 		return f.wrap(err)
+	}
+	switch first, twice := p.defined[id]; {
+	case twice && bytes.Equal(first.JSON, content):
+		p.copies++
+		return nil
+	case twice:
+		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s with other content; remove one of them",
+			id.kind, id.name, first.Source())
+	case len(p.objects) == maxObjects:
+		return f.errorAt(n.Line, "the manifest has more than %d objects; split it into several entries", maxObjects)
 	}
 	p.defined[id] = Object{JSON: content, File: f.name, Line: n.Line}
 	p.objects = append(p.objects, p.defined[id])
@@ -152,7 +157,9 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 func listItems(object map[string]any) ([]any, bool) {
 	kind, _ := object["kind"].(string)
 	metadata, _ := object["metadata"].(map[string]any)
-	items, hasItems := object["items"].([]any)
+	value, present := object["items"]
+	items, hasItems := value.([]any)
+	hasItems = hasItems || present && value == nil
 	return items, hasItems && (kind == "List" || strings.HasSuffix(kind, "List") && metadata["name"] == nil)
 }
 
@@ -189,6 +196,8 @@ func identify(object map[string]any) (id identity, problem string) {
 	switch {
 	case id.group == "kustomize.config.k8s.io":
 		return id, kustomizeAdvice
+	case id.name == "" && id.group == "kubewright.dev":
+		return id, "this is a cluster file; move the manifests to their own directory, and set path to it"
 	case id.name == "" && metadata["generateName"] != nil:
 		return id, "metadata.generateName would create another object on every apply; set metadata.name instead"
 	}

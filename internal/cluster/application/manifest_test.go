@@ -58,6 +58,7 @@ func TestManifestObjects(t *testing.T) {
 	}{
 		{tree{"web": "# comment\n---\n" + secret("a") + "---\n---\n" + secret("b")}, "web:3 a, web:9 b"},
 		{tree{"web": "\ufeff" + strings.ReplaceAll(secret("a")+"---\n"+secret("b"), "\n", "\r\n")}, "web:1 a, web:6 b"},
+		{tree{"web": secret("a") + "---\nkind: List\nitems:\n"}, "web:1 a"},
 		{tree{"web": inUTF16}, "web:1 a"},
 		{tree{"web": "kind: List\nitems:\n" + fmt.Sprintf(item+item, "a", "b")}, "web:3 a, web:4 b"},
 		{tree{"web": "{\"kind\": \"SecretList\", \"items\": [\n" +
@@ -82,6 +83,14 @@ func TestManifestObjects(t *testing.T) {
 		if strings.Join(got, ", ") != c.want || m.Err != nil || m.Wait != 2*time.Minute {
 			t.Errorf("%q: got %q, %v, %v; want %s", c.files, got, m.Wait, m.Err, c.want)
 		}
+	}
+}
+
+func TestIdenticalCopiesCountOnce(t *testing.T) {
+	files := tree{"web/a.yaml": secret("a"), "web/b.yaml": "# copy\n" + secret("'a'")}
+	m := Load(webManifest(), files.write(t), nil, nil).Manifests[0]
+	if m.Err != nil || len(m.Objects) != 1 || len(m.EmptyFiles) > 0 {
+		t.Errorf("got %+v", m)
 	}
 }
 
@@ -110,6 +119,7 @@ func TestManifestErrors(t *testing.T) {
 		{tree{"web": "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization"}, "web:1: a kustomization"},
 		{tree{"web/a.yaml": secret("a"), "web/kustomization.yaml": ""}, ErrNotLoaded.Error()},
 		{tree{"web/a/kustomization.yaml": ""}, "web/a/kustomization.yaml: a kustomization is built only if"},
+		{tree{"web/c.yaml": "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster"}, "web/c.yaml:1: this is a cluster"},
 		{tree{"web/Chart.yaml": ""}, "web/Chart.yaml: the directory is a Helm chart"},
 		{tree{"web/a.yaml": secret("a"), "web/more": "-> ../unmounted"}, "web/more: no such file"},
 		{tree{"web/loop": "-> ."}, "web: directories are nested more than 32 deep"},

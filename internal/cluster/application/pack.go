@@ -42,6 +42,10 @@ func pack(dir file, skip []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if rules.ignores(chartFile, false) {
+		return nil, dir.child(".helmignore").errorAt(0, "a pattern excludes %s; remove it. In Helm, a pattern that "+
+			"starts with ! excludes all other files", chartFile)
+	}
 	root, err := filepath.EvalSymlinks(dir.path)
 	if err != nil {
 		return nil, dir.wrap(err)
