@@ -13,9 +13,10 @@ import (
 
 // Values of the Accept header. A server that cannot send the first format sends whole objects as JSON.
 const (
-	acceptJSON     = runtime.ContentTypeJSON
-	acceptMetadata = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1," + acceptJSON
-	acceptProtobuf = runtime.ContentTypeProtobuf + "," + acceptJSON
+	acceptJSON        = runtime.ContentTypeJSON
+	acceptMetadata    = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1," + acceptJSON
+	acceptOneMetadata = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1," + acceptJSON
+	acceptProtobuf    = runtime.ContentTypeProtobuf + "," + acceptJSON
 )
 
 // readCodecs decodes errors and lists of Nodes and Pods, from JSON or protobuf. client-go's own scheme would link every

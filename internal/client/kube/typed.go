@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
 // Freshness tells whether a read may return stale objects.
@@ -83,6 +84,20 @@ func Read[T any](ctx context.Context, c *Client, r Ref) (*T, error) {
 	return get[T](ctx, c, r, Current)
 }
 
+// GetMetadata is like Get, but the server sends only the object's metadata. Use it for objects that can be large.
+func (c *Client) GetMetadata(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {
+	partial, err := get[onlyMetadata](ctx, c, r, Current)
+	if err != nil {
+		return nil, err
+	}
+	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind,
+		"metadata": partial.Metadata}}, nil
+}
+
+type onlyMetadata struct {
+	Metadata map[string]any `json:"metadata"`
+}
+
 func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) {
 	if r.Name == "" { // the server would respond with a list
 		return nil, fmt.Errorf("cannot read a %s without a name", r.Kind)
@@ -95,7 +110,11 @@ func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) 
 		request.Param("resourceVersion", cached)
 	}
 	var object T
-	if err := readJSON(ctx, request, acceptJSON, &object); err != nil {
+	accept := acceptJSON
+	if _, partial := any(&object).(*onlyMetadata); partial {
+		accept = acceptOneMetadata
+	}
+	if err := readJSON(ctx, request, accept, &object); err != nil {
 		return nil, c.noteFailure(err)
 	}
 	return &object, nil

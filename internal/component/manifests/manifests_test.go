@@ -90,6 +90,22 @@ func TestRequestsOfAnEmptyPlan(t *testing.T) {
 	}
 }
 
+func TestRemovalReadsNoSchemas(t *testing.T) {
+	s, a := fakeSite(t)
+	s.list("shop", definition(sizeField, "v1"), configMap("a", "one"))
+	s.apply()
+	s.unlist("shop")
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/customresourcedefinitions/") &&
+			!strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata;") {
+			t.Errorf("%s was read with its schema", r.URL.Path)
+		}
+		return nil
+	})
+	s.wantPlan("things.ns.test: managed → left behind")
+	s.apply()
+}
+
 func TestNewCluster(t *testing.T) {
 	s, a := fakeSite(t)
 	a.Close()

@@ -21,7 +21,7 @@ import (
 func TestRealAPIServer(t *testing.T) {
 	server := apiservertest.Start(t)
 	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
-		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize}
+		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize, "removal": removal}
 	maps.Copy(all, scenarios)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -182,5 +182,38 @@ func large(s *site) {
 		start := time.Now()
 		phase.run()
 		s.Logf("%s took %s", phase.name, time.Since(start))
+	}
+}
+
+// removal logs the time to remove an entry that resembles Argo CD's install.yaml: 56 small objects, and definitions
+// with thousands of fields.
+func removal(s *site) {
+	var small, definitions []string
+	for i := range 7 {
+		small = append(small, strings.Replace(deployment("a", ""), "web", fmt.Sprint("web", i), 1),
+			fmt.Sprintf("{apiVersion: v1, kind: Service, metadata: {name: s%d}, spec: {ports: [{port: 80}]}}", i))
+	}
+	for i := range 42 {
+		small = append(small, configMap(fmt.Sprint("c", i), "one"))
+	}
+	for i, size := range []int{8000, 1500, 100} {
+		fields := make([]string, size)
+		for j := range fields {
+			fields[j] = fmt.Sprintf("f%d: {type: string}", j)
+		}
+		definitions = append(definitions,
+			strings.ReplaceAll(definition(strings.Join(fields, ", "), "v1"), "$NS.", fmt.Sprintf("$NS%d.", i)))
+	}
+	s.list("shop", slices.Concat(definitions, small)...)
+	s.apply()
+	s.unlist("shop")
+	start := time.Now()
+	s.apply()
+	s.Logf("the removal took %s", time.Since(start))
+	s.wantAbsent(append(small, record("shop"))...)
+	for i, d := range definitions {
+		if live := s.live(d); live == "" || strings.Contains(live, "kubewright.dev/manifest") {
+			s.Errorf("definition %d is gone, or still has its label", i)
+		}
 	}
 }

@@ -75,7 +75,11 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 
 // decideUndeclared reads a recorded object that the cluster file no longer declares, and returns its fate.
 func (o owner) decideUndeclared(ctx context.Context, c *kube.Client, m member) (decision, error) {
-	live, err := c.Get(ctx, m.Ref)
+	get := c.Get
+	if kindName(m.Ref) == crdKind { // its schema can be megabytes long, and does not affect its fate
+		get = c.GetMetadata
+	}
+	live, err := get(ctx, m.Ref)
 	switch {
 	case kube.IsNotFound(err):
 		return decision{fate: forgotten}, nil

@@ -1,12 +1,15 @@
 package objectset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -170,10 +173,22 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		return errNotObserved()
 	}
 	w := resource.DetailsOf[work](before)
-	if err := p.deleteAll(ctx, env, c, w.Delete); err != nil {
-		return err
+	releaseAll := func(definitions bool) error {
+		return concurrently(len(w.Release), func(i int) error {
+			if o := w.Release[i]; definitions == (kindName(o.Member.Ref) == crdKind && !o.Owner.isComponent()) {
+				return release(ctx, c, o)
+			}
+			return nil
+		})
 	}
-	if err := concurrently(len(w.Release), func(i int) error { return release(ctx, c, w.Release[i]) }); err != nil {
+	// To remove a label from a definition, the API server processes its whole schema. No deletion depends on that label
+	// in a manifest, so both run at the same time.
+	var definitions errgroup.Group
+	definitions.Go(func() error { return releaseAll(true) })
+	if err = p.deleteAll(ctx, env, c, w.Delete); err == nil {
+		err = releaseAll(false)
+	}
+	if err = cmp.Or(err, definitions.Wait()); err != nil {
 		return err
 	}
 	return concurrently(len(w.Write), func(i int) error {
