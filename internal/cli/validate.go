@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/kustomize"
+	"github.com/kubewright/kubewright/internal/config/appcheck"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -46,7 +47,9 @@ for each host. With --output json, that result is in the field "cluster".`,
 				spec, warnings, err = v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
 			}
 			if err == nil {
-				err = checkApplications(in, spec)
+				var more []v1alpha1.Problem
+				more, err = checkApplications(in, spec)
+				warnings = append(warnings, more...)
 			}
 			var invalid v1alpha1.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
@@ -92,22 +95,15 @@ for each host. With --output json, that result is in the field "cluster".`,
 }
 
 // checkApplications returns a v1alpha1.InvalidError if the local files of a manifest or chart are missing or invalid.
-func checkApplications(in input, spec *v1alpha1.Cluster) error {
-	loaded, errs := cluster.CheckApplications(spec, in.dir, kustomize.Build), map[string]error{}
-	for i, m := range loaded.Manifests {
-		if m.Err != nil {
-			errs[fmt.Sprintf("manifests[%d]", i)] = m.Err
-		}
+func checkApplications(in input, spec *v1alpha1.Cluster) (warnings []v1alpha1.Problem, err error) {
+	r := appcheck.Check(cluster.CheckApplications(spec, in.dir, kustomize.Build), spec.KubernetesVersion)
+	if len(r.Warnings) > 0 {
+		warnings = v1alpha1.Locate(in.name, in.content, r.Warnings)
 	}
-	for i, chart := range loaded.Charts {
-		if chart.Err != nil {
-			errs[fmt.Sprintf("charts[%d]", i)] = chart.Err
-		}
+	if len(r.Errors) > 0 {
+		err = v1alpha1.InvalidError{Problems: v1alpha1.Locate(in.name, in.content, r.Errors)}
 	}
-	if len(errs) == 0 {
-		return nil
-	}
-	return v1alpha1.InvalidError{Problems: v1alpha1.Locate(in.name, in.content, errs)}
+	return warnings, err
 }
 
 // plannedField matches the paths of mirrors and package lists.

@@ -38,6 +38,43 @@ func TestValidateReadsApplications(t *testing.T) {
 	}
 }
 
+func TestValidateFindsMistakesWithoutACluster(t *testing.T) {
+	const (
+		namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"
+		chart     = "apiVersion: v2\nname: db\nversion: 1.0.0\n"
+	)
+	for _, c := range []struct {
+		file, content, want string
+		fails               bool
+	}{
+		{"b.yaml", namespace, "b.yaml:1: Namespace shop is also listed at kustomization.yaml", true},
+		{"b.yaml", strings.Replace(webSecret, "tiger", "5432", 1), "stringData.a must be a string", true},
+		{"b.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: p, ownerReferences: [{uid: u}]}}",
+			"remove metadata.ownerReferences at b.yaml:1", false},
+		{"b.yaml", "{apiVersion: v1, kind: Service, metadata: {name: s, uid: u}, spec: {clusterIP: 10.96.0.7}}",
+			"remove spec.clusterIP", false},
+		{"Chart.yaml", strings.Replace(chart, "1.0.0", "latest", 1), "expected one such as 1.2.3", true},
+		{"Chart.yaml", chart + "kubeVersion: <1.30.0", "excludes all supported versions", true},
+		{"Chart.yaml", chart + "kubeVersion: <1.37.0-0", "excludes Kubernetes v1.37.1", false},
+		{"Chart.yaml", chart + "kubeVersion: '>= 1.21.0-0'", "", false},
+	} {
+		dir := t.TempDir() + "/"
+		for name, content := range map[string]string{
+			"a.yaml": namespace, "b.yaml": webSecret, "Chart.yaml": chart, "kustomization.yaml": "resources: [a.yaml]",
+			"cluster.yaml": "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: home\n" +
+				"kubernetesVersion: v1.37.1\nhosts: [{name: m1, address: 198.18.0.11, roles: [control-plane]}]\n" +
+				"manifests: [{name: a, path: .}, {name: b, path: b.yaml}]\ncharts: [{name: db, chart: .}]\n",
+		} {
+			writeText(t, dir+name, content)
+		}
+		writeText(t, dir+c.file, c.content)
+		out, err := runCLI("validate", dir+"cluster.yaml", "-o", "json")
+		if (err != nil) != c.fails || !strings.Contains(out, c.want) || c.want == "" && strings.Contains(out, c.file) {
+			t.Errorf("%s: got %v and %s, want %s", c.content, err, out, c.want)
+		}
+	}
+}
+
 func TestSavedPlanPinsApplications(t *testing.T) {
 	c := newMemoryCluster(t)
 	c.arch = "amd64"

@@ -17,23 +17,27 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
-const chartFile = "Chart.yaml"
+const chartFile, defaultsFile = "Chart.yaml", "values.yaml"
 
-// ChartInfo holds the name and version from a chart's Chart.yaml.
+// ChartInfo holds the name and versions from a chart's Chart.yaml.
 type ChartInfo struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
+	// KubeVersion is the range of Kubernetes versions that the chart accepts, or empty.
+	KubeVersion string `json:"-"`
 }
 
 // chartMetadata holds the fields that are read from Chart.yaml, and from requirements.yaml in older charts.
 type chartMetadata struct {
 	Name         string      `json:"name"`
 	Version      string      `json:"version"`
+	KubeVersion  string      `json:"kubeVersion"`
+	Type         string      `json:"type"`
 	Dependencies []ChartInfo `json:"dependencies"`
 }
 
 // InspectChart returns the name and version of the chart in an archive. It fails if the archive is damaged or too
-// large, or lacks one of the chart's dependencies.
+// large, lacks one of the chart's dependencies, or holds a chart that cannot be installed.
 func InspectChart(archive []byte) (ChartInfo, error) {
 	r := archiveReader{left: maxTotal}
 	files, err := r.metadataFiles(archive)
@@ -43,6 +47,10 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 	chart, err := parseMetadata(files, "")
 	if err != nil {
 		return ChartInfo{}, err
+	}
+	if chart.Type != "" && chart.Type != "application" {
+		return ChartInfo{}, fmt.Errorf("%s has the type %.30q, but Helm installs only the type application", chartFile,
+			chart.Type)
 	}
 	present, err := r.subcharts(files)
 	if err != nil {
@@ -54,7 +62,7 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 				`run "helm dependency build" in the chart's directory, and check .helmignore`, d.Name)
 		}
 	}
-	return ChartInfo{chart.Name, chart.Version}, nil
+	return ChartInfo{chart.Name, chart.Version, chart.KubeVersion}, nil
 }
 
 // parseMetadata parses the metadata of the chart in the directory dir of files.
@@ -74,6 +82,11 @@ func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
 	if m.Name == "" || m.Version == "" {
 		return m, fmt.Errorf("%s needs a name and a version", name)
 	}
+	var defaults map[string]any
+	name = path.Join(dir, defaultsFile)
+	if yaml.Unmarshal(bytes.TrimPrefix(files[name], []byte("\ufeff")), &defaults) != nil { // the error may quote a value
+		return m, fmt.Errorf(`%s is not a valid YAML map; run "helm lint" for details`, name)
+	}
 	return m, nil
 }
 
@@ -86,6 +99,9 @@ func (r *archiveReader) subcharts(files map[string][]byte) ([]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		rest, below := strings.CutPrefix(name, "charts/")
 		if !below || strings.IndexAny(rest, "_.") == 0 { // Helm skips these
+			continue
+		}
+		if path.Base(name) == defaultsFile {
 			continue
 		}
 		var m chartMetadata
@@ -147,6 +163,8 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 			continue
 		case matches("charts/*.tgz", name):
 			limit = maxFile
+		case name == defaultsFile, matches("charts/*/"+defaultsFile, name):
+			limit = maxTotal
 		case name != chartFile && name != "requirements.yaml" && !matches("charts/*/"+chartFile, name):
 			continue
 		}

@@ -60,7 +60,7 @@ func TestPack(t *testing.T) {
 	if got := namesIn(t, archive); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3"}) {
+	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3", ""}) {
 		t.Errorf("got %v, %v", info, err)
 	}
 	elsewhere, old := files.write(t), time.Unix(1e9, 0)
@@ -91,6 +91,13 @@ func TestChartErrors(t *testing.T) {
 		{tree{"shop/Chart.yaml": shopChart, "shop/requirements.yaml": "dependencies: [{name: db}]"},
 			"shop: the dependency"},
 		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": "<html>"}, "shop: charts/x.tgz: not a chart archive"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/values.yaml": "\ufeffa: 1\na: 2"}, "<nil>"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/values.yaml": "a: [1"}, "shop: values.yaml is not a valid YAML map"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/charts/x/Chart.yaml": shopChart, "shop/charts/x/values.yaml": "[1]"},
+			"shop: charts/x/values.yaml is not"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/charts/x/Chart.yaml": shopChart + "type: library",
+			"shop/charts/x/values.yaml": ""}, "<nil>"},
+		{tree{"shop/Chart.yaml": shopChart + "type: library"}, `shop: Chart.yaml has the type "library"`},
 		{nil, "shop: no such file or directory"},
 		{tree{"shop/a.yaml": ""}, "shop: the directory has no Chart.yaml"},
 		{tree{"shop/Chart.yaml": "name: shop"}, "shop: Chart.yaml needs a name and a version"},

@@ -61,7 +61,7 @@ func pack(dir file, skip []string) ([]byte, error) {
 		return true, checkInside(root, f)
 	}
 	w.visit = func(f file, relative string, content []byte) error {
-		if filepath.Base(relative) == "values.yaml" && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
+		if filepath.Base(relative) == defaultsFile && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
 			return f.errorAt(0, "a chart's defaults cannot be encrypted with SOPS; move the file out of the chart, "+
 				"and list it in valuesFiles")
 		}

@@ -114,6 +114,8 @@ func TestNewCluster(t *testing.T) {
 	if p := s.plan(); p != "ConfigMap ns/a: absent → present" {
 		t.Errorf("plan = %s", p)
 	}
+	s.list("shop", "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {port: 5432}}")
+	s.wantPlan("blocked: shop.yaml:1: Secret ns/s: stringData.port must be a string")
 	s.api.New = false
 	s.wantPlan("unknown: no API server is ready", "!absent")
 }

@@ -14,7 +14,7 @@ var scenarios = map[string]func(*site){
 	"create-once": createOnce, "hand-over": handOver, "interrupted": interrupted, "missing": missingPrerequisites,
 	"finalizers": finalizers, "exported": exported, "secret-values": secretValues, "re-created": recreated,
 	"old-record": oldRecord, "empty-file": emptyFile, "operator": operatorsClaims, "scale-down": scaleDown,
-	"kustomize": kustomized,
+	"kustomize": kustomized, "old-owner": oldOwner,
 }
 
 func TestScenarios(t *testing.T) {
@@ -328,4 +328,20 @@ func kustomized(s *site) {
 	s.apply()
 	s.list("kustomization", "resources: [gone.yaml]").Path = "."
 	s.wantPlan("gone.yaml: no such file", "!deleted")
+}
+
+// An export names owners by the UIDs that they had in another cluster.
+func oldOwner(s *site) {
+	owner := configMap("owner", "one")
+	s.put(owner)
+	owned := configMap("owned, "+s.ownedBy(owner), "one")
+	s.list("shop", owned)
+	s.apply()
+	const refused = "shop.yaml:1: ConfigMap $NS/owned: its owner ConfigMap $NS/owner does not exist with that UID"
+	s.delete(owner)
+	s.wantPlan("blocked: " + refused)
+	s.delete(owned)
+	s.put(owner)
+	s.wantFailure(refused)
+	s.wantAbsent(owned)
 }

@@ -66,6 +66,9 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	defer cancel()
 	c, err := e.Open(ctx, env)
 	if e.NotCreatedYet(err) {
+		if problem := e.Check(); problem != "" {
+			return resource.Observed{State: resource.Present, Blocked: problem}, nil
+		}
 		var d difference
 		for _, o := range e.Objects {
 			d.Changes = append(d.Changes, creation(o.Ref, ""))
@@ -192,9 +195,19 @@ func (e Entry) duplicates(clusterScoped map[schema.GroupKind]bool) string {
 	return summarize(problems)
 }
 
-// prepare decodes and labels an object, reads its live version, and checks that the entry may apply it. The result is
-// filled in as far as possible even if there is an error.
-func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, error) {
+// Check returns the mistakes in the entry that need no cluster to find, or "".
+func (e Entry) Check() string {
+	problems := []string{e.duplicates(nil)}
+	for _, o := range e.Objects {
+		if t, err := decode(o); err != nil {
+			problems = append(problems, t.explain(err))
+		}
+	}
+	return summarize(problems)
+}
+
+// decode decodes an object, and refuses it if no cluster could accept it from a manifest.
+func decode(o Object) (target, error) {
 	t := target{Object: o}
 	want, err := kubeapi.UserObject(o.JSON)
 	if err != nil {
@@ -207,6 +220,17 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	if _, labelled := want.GetLabels()[kubeapi.ComponentLabel]; labelled {
 		return t, refusal("the label " + kubeapi.ComponentLabel + " is reserved for Kubewright; remove it")
 	}
+	return t, nil
+}
+
+// prepare decodes and labels an object, reads its live version, and checks that the entry may apply it. The result is
+// filled in as far as possible even if there is an error.
+func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, error) {
+	t, err := decode(o)
+	if err != nil {
+		return t, err
+	}
+	want := t.want
 	kind, err := c.Kind(ctx, o.Ref.APIVersion, o.Ref.Kind)
 	if err != nil {
 		return t, err
@@ -217,7 +241,7 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	want.SetNamespace(t.Ref.Namespace)
 	setMetadata(want, "labels", Label, e.Name)
 	if t.live, err = c.Get(ctx, t.Ref); kube.IsNotFound(err) {
-		return t, nil
+		return t, checkOwnersExist(ctx, c, want)
 	}
 	if err != nil || e.CreateOnce { // an existing object stays untouched, so its owner is irrelevant
 		return t, err
@@ -229,5 +253,8 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	if other != "" {
 		return t, refusal("it belongs to " + other + "; remove it from the manifest, or rename it")
 	}
-	return t, err
+	if err != nil {
+		return t, err
+	}
+	return t, checkOwnersExist(ctx, c, want)
 }
