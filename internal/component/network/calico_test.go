@@ -96,10 +96,18 @@ func TestOtherRelease(t *testing.T) {
 		"  containers: [{name: calico-node, image: example.com/n:4}, {name: calico-kube-controllers, image: k:4},\n" +
 		"  {name: calico-typha, image: t:4}]}}}\n"
 	whole := string(bundledRelease) + newer
+	with := func(image, field string) string { return strings.Replace(whole, image, image+", "+field, 1) }
 	for manifest, says := range map[string]string{
 		whole: "", "\ufeff" + strings.ReplaceAll(whole, "\n", "\r\n"): "",
 		strings.ReplaceAll(whole, "name: calico-typha", "name: x"): "the manifest has no container named calico-typha",
 		newer: "lacks Calico's CRDs", "404: Not Found": "lacks Calico's CRDs", "<html>": "document 1",
+
+		with("c:4", "command: [/opt/cni/bin/install]"):                      "",
+		with("n:4", "livenessProbe: {exec: {command: [/bin/calico-node]}}"): "",
+		with("c:4", "args: [component, cni, install]"):                      "unknown layout: container install-cni",
+		with("t:4", "command: [calico, component, typha]"):                  "unknown layout: container calico-typha",
+		with("k:4", "readinessProbe: {exec: {command: [calico, health]}}"):  `"calico" in its readinessProbe`,
+		strings.ReplaceAll(whole, "crd.projectcalico", "projectcalico"):     "unknown layout: no CRD",
 	} {
 		in := input(t, "network: {plugin: calico, calico: {manifest: m.yaml}}\n")
 		in.Cluster.CalicoManifest = []byte(manifest)

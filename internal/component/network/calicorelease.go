@@ -51,8 +51,12 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 		}
 	}
 	if err != nil {
+		remedy := "Use manifests/calico-typha.yaml from a Calico release"
+		if errors.Is(err, errUnknownLayout) {
+			remedy += " before v3.33. A new cluster can instead list any release in manifests, with provides: network"
+		}
 		return r, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v", own, err),
-			Remedy: "Use manifests/calico-typha.yaml from a Calico release"}}
+			Remedy: remedy}}
 	}
 	return r, Lacking(in.Cluster, in.Bundle)
 }
@@ -90,11 +94,14 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 				container, _ := item.(map[string]any)
 				name, _ := container["name"].(string)
 				r.images[name], _ = container["image"].(string)
+				if err := checkContainerLayout(name, container); err != nil {
+					return r, err
+				}
 			}
 		}
 	}
 	if len(r.definitions) == 0 || len(r.roles) == 0 {
 		return r, errors.New("the manifest lacks Calico's CRDs or ClusterRoles")
 	}
-	return r, nil
+	return r, r.checkObjectLayout()
 }

@@ -1,0 +1,59 @@
+package network
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// errUnknownLayout marks a manifest whose images or objects do not fit Kubewright's own workloads for Calico.
+var errUnknownLayout = errors.New("unknown layout")
+
+// calicoPrograms holds the programs that Kubewright expects in each container's image. An empty command is the image's
+// entry point, and an empty probe uses HTTP.
+var calicoPrograms = map[string]struct{ command, probe string }{
+	"install-cni":             {command: "install"},
+	"calico-node":             {probe: "calico-node"},
+	"calico-kube-controllers": {probe: "check-status"},
+	"calico-typha":            {},
+}
+
+// checkContainerLayout refuses a container that the manifest starts or probes differently from Kubewright, such as the
+// subcommands of the combined image calico/calico.
+func checkContainerLayout(name string, container map[string]any) error {
+	known, used := calicoPrograms[name]
+	if !used {
+		return nil
+	}
+	for _, field := range []struct {
+		path    []string
+		program string
+	}{
+		{[]string{"command"}, known.command},
+		{[]string{"args"}, ""},
+		{[]string{"livenessProbe", "exec", "command"}, known.probe},
+		{[]string{"readinessProbe", "exec", "command"}, known.probe},
+	} {
+		words, _, _ := unstructured.NestedStringSlice(container, field.path...)
+		if len(words) > 0 && path.Base(words[0]) != field.program {
+			return fmt.Errorf("%w: container %s has %.60q in its %s, which Kubewright does not run", errUnknownLayout,
+				name, words[0], field.path[0])
+		}
+	}
+	return nil
+}
+
+// checkObjectLayout requires the definition and the role that Kubewright's own objects refer to.
+func (r calicoRelease) checkObjectLayout() error {
+	for _, name := range []string{"ippools.crd.projectcalico.org", "calico-node"} {
+		if !slices.ContainsFunc(slices.Concat(r.definitions, r.roles), func(object map[string]any) bool {
+			return (&unstructured.Unstructured{Object: object}).GetName() == name
+		}) {
+			return fmt.Errorf("%w: no CRD or ClusterRole is named %s", errUnknownLayout, name)
+		}
+	}
+	return nil
+}
