@@ -24,7 +24,7 @@ import (
 func newInit(deps dependencies) *cobra.Command {
 	var in draft.Input
 	var hosts []string
-	var out string
+	var out, network string
 	var fromMachines, look bool
 	var set string
 	at := &clusterFlags{deps: deps}
@@ -43,6 +43,9 @@ FILE must end in .yaml, .yml or .json, or be - for standard output. For any othe
 The file sets kubernetesVersion to the version of the newest bundle in the store, or else to the newest supported
 version. This keeps a newer bundle from being treated as an upgrade request.
 
+With --network cilium or calico-operator, the file installs that plugin from its own Helm chart. Unlike the default
+network, these and calico enforce NetworkPolicies.
+
 By default, init connects to no host. With --look, it inspects each host over SSH, without changing any
 configuration:
   - The findings are written as a comment above each host.
@@ -56,6 +59,7 @@ configuration:
   kubewright init prod.yaml --name prod "admin@192.0.2.[11-19]:2222"
   kubewright init "cp[1-3]=192.0.2.[11-13]" "w[01-20]=198.51.100.[1-20]"
   kubewright init "admin@[2001:db8::11]:2222" 2001:db8::21 --full
+  kubewright init --network cilium 192.0.2.11 192.0.2.21
   kubewright init --look --user admin 192.0.2.11-192.0.2.15
   kubewright init --from-machines && kubewright apply`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -74,6 +78,9 @@ configuration:
 			}
 			if in, err = withHosts(in, args, hosts, look); err != nil {
 				return cmdline.Usage(err)
+			}
+			if err := in.SetNetwork(network); err != nil {
+				return cmdline.Usagef("--network: %v", err)
 			}
 			in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
 			var unreachable []string
@@ -112,6 +119,7 @@ configuration:
 	f.StringVar(&in.Version, "kubernetes", "",
 		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported "+
 			"version)")
+	f.StringVar(&network, "network", "", "Pod network: "+draft.Networks+" (default flannel)")
 	f.StringVar(&in.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
 	f.StringVar(&in.Key, "key", "",
 		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")

@@ -77,6 +77,7 @@ func TestInitNamesTheArgument(t *testing.T) {
 		"192.0.2.1 --user a/b":    `--user: "a/b" is invalid`,
 		"192.0.2.1 --name Prod":   `--name: "Prod" is invalid`,
 
+		"192.0.2.1 --network weave":         `--network: "weave" is invalid; expected flannel, cilium`,
 		"192.0.2.1 --kubernetes new":        `--kubernetes: "vnew" is invalid`,
 		"192.0.2.[1-4] --control-planes 2":  "--control-planes: 2 hosts have the role control-plane",
 		"192.0.2.[1-4] --control-planes 5":  "cannot have 5 control plane nodes with 4 hosts",
@@ -89,5 +90,16 @@ func TestInitNamesTheArgument(t *testing.T) {
 	}
 	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
 		t.Errorf("written: %v, %v", left, err)
+	}
+}
+
+func TestInitWritesTheChosenNetwork(t *testing.T) {
+	for network, want := range map[string]string{
+		"calico": "network: {plugin: calico}", "cilium": "chart: cilium", "calico-operator": "chart: tigera-operator",
+	} {
+		if text, err := runCLI("init", "-", "192.0.2.1", "--network", network); err != nil ||
+			!strings.Contains(text, want) {
+			t.Errorf("%s: %v; want %q in\n%s", network, err, want, text)
+		}
 	}
 }

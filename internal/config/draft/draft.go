@@ -58,6 +58,9 @@ type Input struct {
 	Full bool
 	// Examples appends the optional add-ons, a manifest and a chart as comments. Full takes precedence.
 	Examples bool
+
+	// networkChart is empty unless SetNetwork selected a chart.
+	networkChart NetworkChart
 }
 
 // Split returns the number of control plane nodes for a cluster with the given number of hosts, and whether they are
@@ -177,6 +180,14 @@ func File(in Input) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if in.networkChart != "" {
+		section, err := in.networkChart.Section(c)
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(section)
+		present = append(present, "charts")
+	}
 	if in.Full {
 		rest, err := remainingFields(c, present)
 		if err != nil {
@@ -185,6 +196,9 @@ func File(in Input) (string, error) {
 		b.WriteString("\n" + rest)
 	} else if in.Examples {
 		b.WriteString("\n" + examples(c))
+		if in.networkChart == "" {
+			b.WriteString(chartExample)
+		}
 	}
 	return b.String(), nil
 }

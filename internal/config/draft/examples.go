@@ -21,7 +21,10 @@ func examples(c *v1alpha1.Cluster) string {
 # Your own objects and Helm charts. Paths are relative to this file.
 #manifests:
 #- {name: web, path: manifests/web}
-#charts:
-#- {name: shop, chart: charts/shop, namespace: shop, valuesFiles: [shop.yaml]}
 `
 }
+
+// chartExample follows the other examples in a file that has no charts section.
+const chartExample = `#charts:
+#- {name: shop, chart: charts/shop, namespace: shop, valuesFiles: [shop.yaml]}
+`

@@ -1,0 +1,66 @@
+package draft
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// parseWithNetwork parses a file that must have no warnings, and a chart that provides the network.
+func parseWithNetwork(t *testing.T, text string) *v1alpha1.Cluster {
+	t.Helper()
+	c, warnings, err := v1alpha1.ParseWithWarnings("cluster.yaml", []byte(text))
+	if err != nil || len(warnings) > 0 || !c.Provided(v1alpha1.ProvidesNetwork) {
+		t.Fatalf("%v, %v\n%s", err, warnings, text)
+	}
+	return c
+}
+
+func TestNetworkChartsFitTheCluster(t *testing.T) {
+	for _, c := range []struct{ network, worker, has, lacks string }{
+		{"cilium", "192.0.2.21", "replicas: 1", "ipv"},
+		{"cilium", "192.0.2.[21-22]", "replicas: 2", "kubeProxyReplacement"},
+		{"cilium", "192.0.2.[21-220]", "chainingMode: portmap", "k8sServiceHost"},
+		{"cilium", "2001:db8::21", "ipv4: {enabled: false}, ipv6: {enabled: true}", "kubeProxyReplacement"},
+		{"calico-operator", "192.0.2.21", "cidr: 10.244.0.0/16", "V6"},
+		{"calico-operator", "2001:db8::21", "fd00:10:244::/56", "V4"},
+	} {
+		in := Input{Name: "prod", Hosts: []Host{{Address: "192.0.2.11"}, {Address: c.worker}}}
+		if strings.Contains(c.worker, ":") {
+			in.Hosts[0].Address = "2001:db8::11"
+		}
+		if _, numbers, isRange := strings.Cut(c.worker, "["); isRange {
+			in.Hosts[1].Name = "w[" + numbers
+		}
+		if err := in.SetNetwork(c.network); err != nil {
+			t.Fatal(err)
+		}
+		text, err := File(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		values := InLine(parseWithNetwork(t, text).Charts[0].Values)
+		if !strings.Contains(values, c.has) || strings.Contains(values, c.lacks) {
+			t.Errorf("%+v: the values are %s", c, values)
+		}
+	}
+}
+
+func TestCommentsDoNotRepeatTheChartsSection(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		in := Input{Name: "prod", Hosts: hosts(1), Examples: true, Full: full}
+		if err := in.SetNetwork("cilium"); err != nil {
+			t.Fatal(err)
+		}
+		text, err := File(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		parseWithNetwork(t, text)
+		if n := len(regexp.MustCompile(`(?m)^#?charts:`).FindAllString(text, -1)); n != 1 {
+			t.Errorf("charts occurs %d times:\n%s", n, text)
+		}
+	}
+}
