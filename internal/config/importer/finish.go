@@ -157,6 +157,9 @@ func (c *conversion) noteRequirements() {
 			at.note = strings.TrimSpace(at.note + " " + n.note)
 		}
 	}
+	if c.choseCilium() {
+		c.file.at("network.plugin").note = "" // apply installs this plugin
+	}
 	if !c.file.at("kubeProxy.mode").isSet() && !c.file.at("kubeProxy.disabled").isSet() {
 		c.note("kube-proxy uses Kubewright's default mode, nftables, instead of iptables. In this mode NodePorts " +
 			"are reachable only at a node's internal addresses; set kubeProxy.mode: iptables to keep the old " +

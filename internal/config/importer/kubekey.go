@@ -293,7 +293,9 @@ func (c *conversion) kubekeyNetwork(f *field, n *node) {
 	case "flannel":
 		apply(f, n, rule{"flannel.backendMode", to("network.flannel.backend")},
 			rule{"flannel.directRouting", either("network.flannel.directRouting=true", "")})
-	case "kubeovn", "hybridnet", "cilium":
+	case "cilium":
+		apply(f, n, rule{chosen, notCarried(ciliumValues)})
+	case "kubeovn", "hybridnet":
 		apply(f, n, rule{chosen, notCarried(ownPlugin)})
 	}
 	apply(f, n, rule{"calico flannel kubeovn hybridnet cilium", notNeeded(otherPlugin)})

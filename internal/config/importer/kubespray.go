@@ -160,9 +160,11 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	apply(f, vars, c.kubespraySettings(vars)...)
 	c.assumeCIDRs("10.233.64.0/18", "10.233.0.0/18")
 	c.assume("network.plugin=calico", "kubespray's default, kept instead of Kubewright's flannel")
-	if vars.get("kube_network_plugin").peek() == "cilium" {
+	if c.choseCilium() {
 		apply(f, vars, rule{"cilium_kube_proxy_replacement", choose(cases{"true": "kubeProxy.disabled=true",
-			"strict": "kubeProxy.disabled=true", "false": "", "partial": ""}, ownPlugin)})
+			"strict": "kubeProxy.disabled=true", "false": "", "partial": ""}, ciliumValues)},
+			rule{"cilium_version", notCarried("set the version of the chart cilium")},
+			rule{"cilium_*", notCarried(ciliumValues)})
 	}
 	c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
 	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright has no DNS cache by default")
@@ -205,7 +207,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	}
 	c.kubesprayRuntime(vars)
 	if chosen := vars.get("kube_network_plugin").peek(); !c.uses("calico") && chosen != "flannel" {
-		apply(f, vars, rule{cases{"cilium": "cilium_*", "kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
+		apply(f, vars, rule{cases{"kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
 			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}[chosen],
 			notCarried("it configures a network plugin that Kubewright does not install")})
 	}

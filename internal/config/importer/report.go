@@ -58,6 +58,9 @@ func (c *conversion) note(format string, a ...any) {
 
 func (c *conversion) report() (*Report, error) {
 	w, err := c.removeInvalid()
+	if err == nil && c.choseCilium() {
+		err = c.addCilium(w)
+	}
 	if err != nil {
 		return nil, err
 	}
