@@ -21,6 +21,7 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles ALSO=v1.36.8
   oldest: make bundles ALSO="v1.36.8 v1.35.12"
+  cilium: make test-packages && test/e2e/cilium-images.sh
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
   qemu-arm64: hack/install-packages.sh qemu-system-arm qemu-user-static
@@ -277,6 +278,9 @@ tests:
     realTimes: true
   - name: TestOwnPlugin
     bundle: calico
+  - name: TestCilium
+    bundle: addons
+    needs: [cilium]
   - name: TestUpstreamNetwork
     bundle: calico
   - name: TestUpstreamDualStack
@@ -418,6 +422,9 @@ tests:
   - name: TestVirtualIPIP
     bundle: calico
     needs: [qemu]
+  - name: TestVirtualCilium
+    bundle: helm
+    needs: [qemu, cilium]
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]

@@ -23,16 +23,16 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// conformanceImage describes a replacement for an image in registry.k8s.io/e2e-test-images.
-type conformanceImage struct {
-	// layers names files that testdata/conformance-layers.sh writes.
+// substituteImage describes a replacement for an upstream image.
+type substituteImage struct {
+	// layers names files that testdata/conformance-layers.sh or cilium-images.sh writes.
 	layers              []string
 	entrypoint, command string
 }
 
 // conformanceImages returns the images that the conformance cases run, by name.
-func conformanceImages() map[string]conformanceImage {
-	return map[string]conformanceImage{
+func conformanceImages() map[string]substituteImage {
+	return map[string]substituteImage{
 		"agnhost":           {[]string{"tools", "agnhost"}, "/agnhost", "pause"},
 		"busybox":           {[]string{"busybox"}, "", "sh"},
 		"glibc-dns-testing": {[]string{"tools"}, "", "bash"},
@@ -92,7 +92,7 @@ func conformanceLayers(t *testing.T, programs string) map[string]v1.Layer {
 
 // assemble returns the image. A label gives each reference its own image ID, so that a Pod's status shows the tag that
 // the Pod asked for.
-func (i conformanceImage) assemble(t *testing.T, reference string, layers map[string]v1.Layer) v1.Image {
+func (i substituteImage) assemble(t *testing.T, reference string, layers map[string]v1.Layer) v1.Image {
 	t.Helper()
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		Architecture: runtime.GOARCH, OS: "linux", RootFS: v1.RootFS{Type: "layers"},

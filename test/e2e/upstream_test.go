@@ -47,7 +47,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	o := newOperator(t, f, "")
 	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
 	testlog.Printf(t, "network: %s", *upstreamNetwork)
-	o.runUpstreamCases(t, cases, reasons, "-ginkgo.timeout=8m")
+	o.runUpstreamCases(t, cases, reasons, upstreamAtOnce, "-ginkgo.timeout=8m")
 }
 
 // TestUpstreamDualStack runs Kubernetes' own dual-stack cases. Most of them use the second IP family, which is IPv6.
@@ -58,18 +58,18 @@ func TestUpstreamDualStack(t *testing.T) {
 	c := newIPCluster(t, "upstreamdual", 3, ipv4, ipv6)
 	c.createUpstreamCluster(t, bin, c.clusterFile(t, "", "control-plane", "worker", "worker"))
 	// Without -num-nodes, the cases that need two schedulable nodes are skipped.
-	c.runUpstreamCases(t, cases, reasons, "-ginkgo.timeout=4m -num-nodes=2")
+	c.runUpstreamCases(t, cases, reasons, upstreamAtOnce, "-ginkgo.timeout=4m -num-nodes=2")
 	if t.Failed() {
 		c.logNetworks(t)
 	}
 }
 
 // runUpstreamCases runs cases in parallel, and passes the flags to the suite. reasons holds the known failures.
-func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[string]string, flags string) {
+func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[string]string, atOnce int, flags string) {
 	t.Helper()
 	var passed, failed atomic.Int64
 	var running sync.WaitGroup
-	slots, start := make(chan struct{}, upstreamAtOnce), time.Now()
+	slots, start := make(chan struct{}, atOnce), time.Now()
 	for _, c := range cases {
 		slots <- struct{}{}
 		running.Go(func() {
@@ -153,13 +153,19 @@ func knownFailures(t *testing.T, heading string, cases []string) map[string]stri
 	return reasons
 }
 
-// createUpstreamCluster applies a cluster file and loads the test images on the workers m2 and m3. The suite runs on
-// the control plane node m1, so that no case can reach the internet.
+// createUpstreamCluster applies a cluster file and installs the suite.
 func (o operator) createUpstreamCluster(t *testing.T, bin, file string) {
 	t.Helper()
-	images := upstreamImages(t, bin)
 	o.writeFile(t, "cluster.yaml", file)
 	o.must(t, "apply", "--yes")
+	o.installUpstream(t, bin)
+}
+
+// installUpstream loads the test images on the workers m2 and m3. The suite runs on the control plane node m1, so that
+// no case can reach the internet.
+func (o operator) installUpstream(t *testing.T, bin string) {
+	t.Helper()
+	images := upstreamImages(t, bin)
 	for _, m := range []string{"m2", "m3"} {
 		o.copyTo(t, m, images, "/root/images")
 		o.on(t, m, "ctr --namespace k8s.io images import /root/images/images.tar && rm -r /root/images")

@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"sigs.k8s.io/yaml"
+)
+
+// ciliumWithoutEnvoy holds the values that the images of cilium-images.sh need.
+const ciliumWithoutEnvoy = "envoy: {enabled: false}\nl7Proxy: false\n"
+
+// publishCilium serves Cilium's unchanged chart and the test-only images, which it builds unless they are cached. file
+// is a cluster file with Cilium's entry. The result is that file with this server as the repository, and with the
+// values file cilium.yaml.
+func (s origin) publishCilium(t *testing.T, file string) string {
+	t.Helper()
+	dir := strings.TrimSpace(must(t, "./cilium-images.sh"))
+	metadata, err := os.ReadFile(filepath.Join(dir, "chart/Chart.yaml"))
+	noError(t, err)
+	var chart struct{ Version string }
+	noError(t, yaml.Unmarshal(metadata, &chart))
+	layers := map[string]v1.Layer{}
+	for repository, names := range map[string][]string{"cilium": {"tools", "agent"}, "operator-generic": {"operator"}} {
+		for _, name := range names {
+			layers[name], err = tarball.LayerFromFile(filepath.Join(dir, name+".tar.gz"))
+			noError(t, err)
+		}
+		path := "cilium/" + repository + ":v" + chart.Version
+		noError(t, remote.Write(s.tag(t, path), substituteImage{layers: names}.assemble(t, "quay.io/"+path, layers)))
+	}
+	before, after, found := strings.Cut(file, "https://helm.cilium.io\n")
+	if !found {
+		t.Fatalf("the cluster file does not name Cilium's repository:\n%s", file)
+	}
+	return before + s.publishInRepository(t, filepath.Join(dir, "chart"), "cilium", chart.Version) +
+		"\n  valuesFiles: [cilium.yaml]\n" + after
+}
