@@ -42,6 +42,19 @@ func (c Context) EntryStep(kind, name string, after []string, provides v1alpha1.
 	return s
 }
 
+// AwaitsCustomResources reports whether an entry is ready only once its custom resources are, because another entry
+// comes after it. Those of a provider are not awaited: they may need the network, or stay unready while a node is down.
+func (c Context) AwaitsCustomResources(name string) bool {
+	var prerequisites []string
+	for _, m := range c.Cluster.Manifests {
+		prerequisites = append(prerequisites, m.After...)
+	}
+	for _, chart := range c.Cluster.Charts {
+		prerequisites = append(prerequisites, chart.After...)
+	}
+	return slices.Contains(prerequisites, name) && !application.Providers(c.Cluster.Cluster)[name]
+}
+
 // CheckAfterProviders splits a step whose resources a provider may need, and whose probes need the provider. The probes
 // move to a step with the given name. Until their subject exists, they are left to a later round.
 func (c Context) CheckAfterProviders(s plan.Step, name string, exists bool) []plan.Step {

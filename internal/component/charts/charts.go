@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // The names of the steps that do not belong to one chart.
@@ -61,6 +62,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 			step.Requires, step.Resources = slices.Clone(before), []resource.Resource{release(in, runner, c)}
 			step.Timeout = c.Wait
 			step.Ensures = []resource.Probe{helm.Ready{API: in.API, Timeout: c.Wait,
+				Scope: workload.NewScope(in.AwaitsCustomResources(c.Name), c.Wait),
 				Entry: helm.Entry{Name: c.Name, Namespace: c.Namespace}}}
 		}
 		steps = append(steps, step)

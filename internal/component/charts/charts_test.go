@@ -148,3 +148,21 @@ func TestReleasesAreInheritedFromTheStoredFileOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyOrdinaryPrerequisitesAwaitCustomResources(t *testing.T) {
+	provided := strings.Replace(file, "after:", "provides: network, after:", 1) + "network: {plugin: none}\n"
+	for text, want := range map[string][]string{file: {"db"}, provided: nil} {
+		steps, _ := Steps(input(t, text))
+		var got []string
+		for _, s := range steps {
+			for _, p := range s.Ensures {
+				if ready, _ := p.(helm.Ready); ready.Scope.CustomResources {
+					got = append(got, ready.Name)
+				}
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // RemovedStep is the name of the step that prunes the entries that are no longer in the cluster file.
@@ -91,7 +92,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		findings = append(findings, emptyFiles(m)...)
 		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
-			CreateOnce: m.CreateOnce, Wait: m.Wait}
+			CreateOnce: m.CreateOnce, Wait: m.Wait, Scope: workload.NewScope(in.AwaitsCustomResources(m.Name), m.Wait)}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
 		if len(steps[i].Ensures) > 0 {
 			steps[i].Timeout = m.Wait

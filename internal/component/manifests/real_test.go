@@ -21,7 +21,8 @@ import (
 func TestRealAPIServer(t *testing.T) {
 	server := apiservertest.Start(t)
 	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
-		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize, "removal": removal}
+		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize, "removal": removal,
+		"custom-ready": customReady}
 	maps.Copy(all, scenarios)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -216,4 +217,28 @@ func removal(s *site) {
 			s.Errorf("definition %d is gone, or still has its label", i)
 		}
 	}
+}
+
+// The test takes the place of the operator. The claim is never bound, as if only the later entry used it.
+func customReady(s *site) {
+	crd := strings.Replace(definition(sizeField, "v1"), "properties: {spec:", "properties: {status: {type: object, "+
+		"properties: {conditions: {x-kubernetes-preserve-unknown-fields: true}}}, spec:", 1)
+	s.list("db", crd, thing("v1", ""), storageClass,
+		"{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c}, spec: {"+claimSpec+"}}").Timeout = "5m"
+	s.apply()
+	wantReason := func(want string) {
+		s.Helper()
+		steps, _ := s.steps()
+		why, err := steps[0].Ensures[0].Check(s.Context(), s.env)
+		if err != nil || why.Failed() != (want != "") || !strings.Contains(why.Message, s.expand(want)) {
+			s.Errorf("got %q, %v; want %q", why.Message, err, want)
+		}
+	}
+	wantReason("")
+	s.list("web", configMap("a", "one")).After = []string{"db"}
+	wantReason("has not reported a condition")
+	s.patch(thing("v1", ""), "{status: {conditions: [{type: Ready, status: 'False', message: starting}]}}")
+	wantReason("Thing $NS/t is not ready: starting")
+	s.patch(thing("v1", ""), "{status: {conditions: [{type: Ready, status: 'True'}]}}")
+	wantReason("")
 }

@@ -32,7 +32,7 @@ type readiness struct {
 }
 
 // check reads the release's newest revision and its workloads.
-func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (readiness, error) {
+func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, scope workload.Scope) (readiness, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	h, _, err := readHistory(ctx, c, e)
@@ -58,7 +58,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client) (re
 	if err != nil {
 		return readiness{}, err
 	}
-	ready, err := workload.CheckReady(ctx, env, c, refsOf(objects))
+	ready, err := scope.CheckReady(ctx, env, c, refsOf(objects))
 	if !ready.Why.Failed() {
 		return readiness{phase: application.Ready}, err
 	}
@@ -77,7 +77,8 @@ func refsOf(objects []object) []kube.Ref {
 type Ready struct {
 	API kubeapi.API `json:"api"`
 	Entry
-	Timeout time.Duration `json:"-"`
+	Scope   workload.Scope `json:"scope,omitzero"`
+	Timeout time.Duration  `json:"-"`
 }
 
 // ID is named like that of the Release.
@@ -95,7 +96,7 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Conditio
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
-	r, err := p.check(ctx, env, c)
+	r, err := p.check(ctx, env, c, p.Scope)
 	switch {
 	case err != nil:
 		return kubeapi.RetryProbe(ctx, err)
@@ -132,7 +133,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	g.SetLimit(comparisonsAtOnce)
 	for i, e := range r.Entries {
 		g.Go(func() error {
-			found, err := e.check(ctx, env, c)
+			found, err := e.check(ctx, env, c, workload.Scope{})
 			if err != nil {
 				found.phase, found.Why.Message = application.Unknown, kube.OneLine(err.Error())
 			}

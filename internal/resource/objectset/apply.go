@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/volume"
-	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 const (
@@ -219,7 +218,7 @@ func (a applier) awaitWebhooks(ctx context.Context) error {
 
 // awaitReady waits for the workloads among the objects.
 func (a applier) awaitReady(ctx context.Context, objects []kube.Ref) error {
-	p := Ready{API: a.API, Entry: a.Name, Objects: slices.DeleteFunc(objects, notAwaited)}
+	p := Ready{API: a.API, Entry: a.Name, Objects: lists.Filter(objects, a.Scope.Includes), Scope: a.Scope}
 	if len(p.Objects) == 0 {
 		return nil
 	}
@@ -229,5 +228,3 @@ func (a applier) awaitReady(ctx context.Context, objects []kube.Ref) error {
 	}
 	return err
 }
-
-func notAwaited(r kube.Ref) bool { return !workload.Awaited(r) }

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/ownership"
 	"github.com/kubewright/kubewright/internal/resource/volume"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // Entry applies the objects of one entry of manifests with forced server-side apply. Fields that the objects do not set
@@ -32,6 +33,8 @@ type Entry struct {
 	CreateOnce bool `json:"createOnce,omitempty"`
 	// Wait limits each wait for webhooks, kinds and workloads.
 	Wait time.Duration `json:"wait"`
+	// Scope selects the objects that must become ready.
+	Scope workload.Scope `json:"scope,omitzero"`
 }
 
 // ID is named after the entry.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -18,11 +18,12 @@ import (
 // checkTime limits one check of an entry's workloads.
 const checkTime = 20 * time.Second
 
-// Ready checks that the workloads, Jobs and CustomResourceDefinitions of an entry are ready.
+// Ready checks that the objects in the scope of an entry are ready.
 type Ready struct {
-	API     kubeapi.API `json:"api"`
-	Entry   string      `json:"entry"`
-	Objects []kube.Ref  `json:"objects"`
+	API     kubeapi.API    `json:"api"`
+	Entry   string         `json:"entry"`
+	Objects []kube.Ref     `json:"objects"`
+	Scope   workload.Scope `json:"scope,omitzero"`
 	// Wait is the time that the objects may take.
 	Wait time.Duration `json:"-"`
 }
@@ -30,11 +31,11 @@ type Ready struct {
 // Probes returns the probe of an entry. An entry has none if it has nothing to wait for, or if it hands its objects
 // over, after which their state is no longer its concern.
 func (e Entry) Probes() []resource.Probe {
-	objects := slices.DeleteFunc(refsOf(e.Objects), notAwaited)
+	objects := lists.Filter(refsOf(e.Objects), e.Scope.Includes)
 	if e.CreateOnce || len(objects) == 0 {
 		return nil
 	}
-	return []resource.Probe{Ready{API: e.API, Entry: e.Name, Objects: objects, Wait: e.Wait}}
+	return []resource.Probe{Ready{API: e.API, Entry: e.Name, Objects: objects, Scope: e.Scope, Wait: e.Wait}}
 }
 
 // ID is named after the entry.
@@ -54,7 +55,7 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Conditio
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
-	r, err := workload.CheckReady(limited, env, c, p.Objects)
+	r, err := p.Scope.CheckReady(limited, env, c, p.Objects)
 	switch {
 	case err != nil:
 		return kubeapi.RetryProbe(ctx, err)

@@ -1,0 +1,178 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	"golang.org/x/sync/errgroup"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// waitAnnotation exempts a custom resource from the wait if its value is "false".
+	waitAnnotation = "kubewright.dev/wait"
+	// maxStatusDelay allows for an operator's leader election, which usually takes up to 15 seconds.
+	maxStatusDelay = 30 * time.Second
+)
+
+// Scope selects the objects of a manifest or chart that must be ready. The zero value selects the Awaited kinds.
+type Scope struct {
+	CustomResources bool `json:"customResources,omitempty"`
+	// StatusDelay is the time that an operator gets to write the first condition. kstatus considers an object without
+	// conditions ready, which every object is just after its creation.
+	StatusDelay time.Duration `json:"statusDelay,omitempty"`
+}
+
+// NewScope returns the scope of an entry with the given timeout.
+func NewScope(customResources bool, timeout time.Duration) Scope {
+	if !customResources {
+		return Scope{}
+	}
+	return Scope{CustomResources: true, StatusDelay: min(maxStatusDelay, timeout/2)}
+}
+
+// Includes reports whether CheckReady reads an object.
+func (s Scope) Includes(r kube.Ref) bool { return Awaited(r) || s.CustomResources && mayBeCustom(r) }
+
+// mayBeCustom reports whether an object's group has a dot, as that of every custom resource does. This excludes volume
+// claims and Services, which may become ready only through a later entry. kstatus considers the remaining built-in
+// kinds ready.
+func mayBeCustom(r kube.Ref) bool {
+	_, unknown := kube.KindOf(r.APIVersion, r.Kind)
+	return unknown != nil && strings.Contains(r.APIVersion, ".")
+}
+
+// CheckReady is like the function CheckReady, and then checks custom resources by the rules of kstatus.
+func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects []kube.Ref) (Readiness,
+	error) {
+	if r, err := CheckReady(ctx, env, c, objects); err != nil || r.Why.Failed() || !s.CustomResources {
+		return r, err
+	}
+	refs := lists.Filter(objects, mayBeCustom)
+	live, err := readCustomResources(ctx, c, refs)
+	if err != nil {
+		return Readiness{}, err
+	}
+	var silent []*unstructured.Unstructured
+	for _, u := range live {
+		if u == nil || u.GetAnnotations()[waitAnnotation] == "false" {
+			continue
+		}
+		// After an error, the status does not follow the conventions, and waiting would not change that.
+		if result, err := status.Compute(u); err == nil && result.Status != status.CurrentStatus {
+			return notReady(u, cmp.Or(result.Message, string(result.Status))), nil
+		}
+		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) == 0 {
+			silent = append(silent, u)
+		}
+	}
+	if len(silent) == 0 {
+		return Readiness{}, nil
+	}
+	started, err := latestStart(ctx, c, objects)
+	if err != nil {
+		return Readiness{}, err
+	}
+	return s.checkFirstStatus(ctx, c, silent, started, env.Kernel.Now())
+}
+
+func notReady(u *unstructured.Unstructured, why string) Readiness {
+	name := kube.OneLine(kube.RefOf(u).String())
+	return Readiness{Why: condition.Newf(condition.NotReady, name,
+		`%s is not ready: %s (the annotation %s: "false" skips this wait)`, name, kube.OneLine(why), waitAnnotation)}
+}
+
+// readCustomResources returns the live objects. A missing object is nil, and the plan reports it as drift.
+func readCustomResources(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]*unstructured.Unstructured, error) {
+	live := make([]*unstructured.Unstructured, len(refs))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(readsAtOnce)
+	for i, r := range refs {
+		g.Go(func() error {
+			kind, err := c.Kind(ctx, r.APIVersion, r.Kind)
+			if err == nil {
+				if !kind.Namespaced { // the reference may have its entry's default namespace
+					r.Namespace = ""
+				}
+				live[i], err = c.Get(ctx, r)
+			}
+			if err != nil && !kube.IsNotFound(err) {
+				return fmt.Errorf("reading %s: %w", r, err)
+			}
+			return nil
+		})
+	}
+	return live, g.Wait()
+}
+
+// latestStart returns the time at which the last of the Deployments became available. Any of them may be the operator.
+func latestStart(ctx context.Context, c *kube.Client, objects []kube.Ref) (latest time.Time, _ error) {
+	for _, r := range objects {
+		if !Awaited(r) || r.Kind != "Deployment" {
+			continue
+		}
+		d, err := kube.Read[appsv1.Deployment](ctx, c, r)
+		if err != nil {
+			return latest, fmt.Errorf("reading %s: %w", r, err)
+		}
+		for _, state := range d.Status.Conditions {
+			if state.Type == appsv1.DeploymentAvailable && state.LastTransitionTime.After(latest) {
+				latest = state.LastTransitionTime.Time
+			}
+		}
+	}
+	return latest, nil
+}
+
+// checkFirstStatus names an object without conditions whose operator is still expected to write one.
+func (s Scope) checkFirstStatus(ctx context.Context, c *kube.Client, silent []*unstructured.Unstructured,
+	started, now time.Time) (Readiness, error) {
+	recent := func(t time.Time) bool { return now.Sub(t).Abs() < s.StatusDelay } // the hosts' clocks may differ
+	checked := map[string]bool{}
+	for _, u := range silent {
+		kind := u.GroupVersionKind().String()
+		if checked[kind] || !recent(started) && !recent(u.GetCreationTimestamp().Time) {
+			continue
+		}
+		checked[kind] = true
+		switch declared, err := declaresConditions(ctx, c, u); {
+		case declared:
+			return notReady(u, "its operator has not reported a condition yet"), nil
+		case err != nil && !kube.IsNotFound(err): // a built-in kind has no definition
+			return Readiness{}, fmt.Errorf("reading the definition of %s: %w", u.GetKind(), err)
+		}
+	}
+	return Readiness{}, nil
+}
+
+// declaresConditions reports whether an object's CustomResourceDefinition has the field status.conditions.
+func declaresConditions(ctx context.Context, c *kube.Client, u *unstructured.Unstructured) (bool, error) {
+	kind, err := c.Kind(ctx, u.GetAPIVersion(), u.GetKind())
+	if err != nil {
+		return false, err
+	}
+	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: crdKind,
+		Name: kind.Plural + "." + u.GroupVersionKind().Group})
+	if err != nil {
+		return false, err
+	}
+	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
+	for _, item := range versions {
+		if version, _ := item.(map[string]any); version["name"] == u.GroupVersionKind().Version {
+			_, declared, _ := unstructured.NestedFieldNoCopy(version, "schema", "openAPIV3Schema", "properties",
+				"status", "properties", "conditions")
+			return declared, nil
+		}
+	}
+	return false, nil
+}
