@@ -84,7 +84,7 @@ func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
 	}
 	var defaults map[string]any
 	name = path.Join(dir, defaultsFile)
-	if yaml.Unmarshal(bytes.TrimPrefix(files[name], []byte("\ufeff")), &defaults) != nil { // the error may quote a value
+	if yaml.Unmarshal(bytes.TrimPrefix(files[name], []byte("\ufeff")), &defaults) != nil { // the error quotes values
 		return m, fmt.Errorf(`%s is not a valid YAML map; run "helm lint" for details`, name)
 	}
 	return m, nil

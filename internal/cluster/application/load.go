@@ -29,7 +29,7 @@ func Declared(spec *v1alpha1.Cluster) Set {
 // Load returns the entries of a cluster file with the contents of their local files. resolve converts a path in the
 // cluster file to a path on this computer. A failure is recorded in the Err of its entry. For run, see
 // decrypt.Decrypter.Run. If k is nil, kustomizations have the error ErrNotLoaded.
-func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(path string) ([]byte, error), k Kustomizer) Set {
+func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(string) ([]byte, error), k Kustomizer) Set {
 	s, d := Declared(spec), decrypt.Decrypter{Decryption: spec.Decryption, Run: run}
 	for i := range s.Manifests {
 		m := &s.Manifests[i]
