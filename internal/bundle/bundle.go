@@ -25,6 +25,8 @@ type Bundle struct {
 	Optional []string `json:"optional,omitempty"`
 	// Untested is true if Kubernetes is a newer patch than the program that pulled the bundle was tested with.
 	Untested bool `json:"untested,omitempty"`
+	// UntestedVersions holds the other components for which the user chose a newer patch than the tested one.
+	UntestedVersions Versions `json:"untestedVersions,omitempty"`
 
 	descriptor v1.Descriptor
 	store      string // directory of the store, or "" for the default store
@@ -32,12 +34,6 @@ type Bundle struct {
 
 // Name returns the display name of the bundle: its Kubernetes version and platform.
 func (b *Bundle) Name() string { return b.Kubernetes + " for " + b.Platform }
-
-// UntestedWarning returns the text that warns users about an untested bundle.
-func (b *Bundle) UntestedWarning() string {
-	return "Kubernetes " + b.Kubernetes + " is untested: it is newer than the patches that Kubewright was tested " +
-		"with when the bundle was pulled"
-}
 
 // Kind is the type of a bundle part.
 type Kind string
@@ -104,7 +100,9 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true",
 		store: s.Request().Store,
 	}
-	if err := checkPrintable(b.Optional...); err != nil {
+	var invalid error
+	b.UntestedVersions, invalid = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
+	if err := errors.Join(invalid, checkPrintable(b.Optional...)); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {

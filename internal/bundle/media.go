@@ -67,6 +67,9 @@ const (
 	OptionalAnnotation = "dev.kubewright.optional"
 	// UntestedAnnotation is "true" on a bundle of a newer Kubernetes patch than the pulling program was tested with.
 	UntestedAnnotation = "dev.kubewright.untested"
+	// UntestedVersionsAnnotation lists the components of a bundle that have a newer patch than the tested one, in the
+	// format of Versions.String.
+	UntestedVersionsAnnotation = "dev.kubewright.untested.versions"
 	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
 )

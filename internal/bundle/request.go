@@ -11,6 +11,7 @@ type Request struct {
 	Kubernetes string   // empty for the newest supported version
 	Platform   string   // empty if the platform of the hosts is unknown
 	With       []string // optional components to add
+	Versions   Versions // newer patches than the tested ones
 	Store      string   // directory of the store; empty for the default store
 	// Build asks for a build even if the bundle could be pulled.
 	Build bool
@@ -25,7 +26,8 @@ func (b *Bundle) Request(with ...string) Request {
 	}
 	lacking := slices.DeleteFunc(slices.Clone(with),
 		func(name string) bool { return slices.Contains(b.Optional, name) })
-	return Request{Kubernetes: b.Kubernetes, Platform: b.Platform, With: lacking, Store: b.store, Build: !b.Pulled()}
+	return Request{Kubernetes: b.Kubernetes, Platform: b.Platform, With: lacking, Store: b.store, Build: !b.Pulled(),
+		Versions: b.UntestedVersions}
 }
 
 // Request returns the request for the newest supported bundle in this store.
@@ -53,7 +55,8 @@ func (r Request) Command() string {
 		command = "kubewright bundle build"
 	}
 	for _, flag := range [][2]string{
-		{"kubernetes", r.Kubernetes}, {"with", strings.Join(r.With, ",")}, {"platform", r.Platform}, {"store", r.Store},
+		{"kubernetes", r.Kubernetes}, {"with", strings.Join(r.With, ",")}, {"versions", r.Versions.String()},
+		{"platform", r.Platform}, {"store", r.Store},
 	} {
 		if name, value := flag[0], flag[1]; value != "" {
 			command += " --" + name + " " + shellWord(value)

@@ -65,11 +65,12 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 			Remedy: fmt.Sprintf("Get it with %s, or import it", request)}
 	}
 	if how := s.differences[platform]; how != "" {
+		request := b.Request(optional...)
+		request.Versions = s.reference.UntestedVersions
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host is %s, but the bundles for Kubernetes %s differ between platforms: %s",
 				platform, s.Kubernetes, how),
-			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", b.Request(optional...),
-				s.reference.Request())}
+			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", request, s.reference.Request())}
 	}
 	if request := b.Request(optional...); len(request.With) > 0 {
 		return s.reference, &Unusable{
@@ -110,7 +111,7 @@ func (s *Set) Request(with ...string) Request { return s.reference.Request(with.
 // difference describes the first image or binary of the reference that b lacks or has in another version. It returns ""
 // if there is none. Optional components that b does not include are ignored.
 func difference(reference, b *Bundle) string {
-	has := b.versions()
+	has := b.partVersions()
 	for _, p := range reference.Parts {
 		if slices.ContainsFunc(reference.Optional, func(name string) bool {
 			return p.belongsTo(name) && !slices.Contains(b.Optional, name)
@@ -158,8 +159,8 @@ func (p Part) versions() (list []versioned) {
 	return list
 }
 
-// versions returns the versions of all images and binaries, by description.
-func (b *Bundle) versions() map[string]string {
+// partVersions returns the versions of all images and binaries, by description.
+func (b *Bundle) partVersions() map[string]string {
 	all := map[string]string{}
 	for _, p := range b.Parts {
 		for _, v := range p.versions() {

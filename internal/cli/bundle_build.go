@@ -35,6 +35,9 @@ With --platform, it cross-compiles for linux/arm64 on amd64, or the reverse. Tha
 (Debian package gcc-aarch64-linux-gnu or gcc-x86-64-linux-gnu) and qemu-user-static, which runs the binaries to check
 their versions and record their flags.
 
+For a newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file and
+pass --file. Its modules are verified against Go's checksum database, and the bundle is marked as untested.
+
 Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
 Optional components (calico, cri-o, docker, helm, local-storage, metallb, registry and traefik) are added with --with.
@@ -89,7 +92,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	p.DurationVar(&downloads.Stall, "stall-timeout", 30*time.Second,
 		"how long to wait for a Debian mirror that sends no data")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
-	addNeedsFlag(c, &o)
+	addNeedsFlags(c, &o)
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
 // bundleOptions passes arguments to the real command line parser, and returns the command and the options that it would
@@ -105,6 +106,39 @@ func TestBundleFileFlag(t *testing.T) {
 		got, err := bundleOptions(t, strings.Fields("bundle pull --store s "+flags)...)
 		if got != want && (exitCode(err) != exitUsage || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %q, %v; want %q", flags, got, err, want)
+		}
+	}
+}
+
+// Each command fails before it downloads anything.
+func TestVersionsReachTheBundleCommands(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	writeOneHostFile(t, "kubernetesVersion: v1.37.3\nversions: {etcd: 3.6.18}\n")
+	for command, want := range map[string]string{
+		"plan":                                               "pull --kubernetes v1.37.3 --versions etcd=v3.6.18",
+		"bundle build -f cluster.yaml":                       "versions.etcd: v3.6.18 is older than",
+		"bundle build --versions runc=v1.99.0":               "a different minor version",
+		"bundle pull --versions calico=v3.28.9":              "cannot choose a version of calico",
+		"bundle pull --versions runc":                        "in the form",
+		"bundle pull -f cluster.yaml --versions runc=v1.5.4": "conflicts with --file",
+	} {
+		if _, err := runCLI(strings.Fields(command)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", command, err, want)
+		}
+	}
+}
+
+func TestVersionsAreSkippedOnlyToPrepareAnUpgrade(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeOneHostFile(t, "kubernetesVersion: v1.36.8\nversions: {etcd: v3.6.18}\n")
+	for kubernetes, skips := range map[string]bool{"": false, "1.36.8": false, "v1.37.3": true} {
+		o, c := build.Options{Kubernetes: kubernetes}, &cobra.Command{Run: func(*cobra.Command, []string) {}}
+		addNeedsFlags(c, &o)
+		c.SetArgs([]string{"--file", "cluster.yaml"})
+		if err := c.Execute(); err != nil || (o.Patches.Skip != nil) != skips {
+			t.Errorf("--kubernetes %q: skips: %t, %v", kubernetes, o.Patches.Skip != nil, err)
 		}
 	}
 }

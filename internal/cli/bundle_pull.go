@@ -30,7 +30,8 @@ Host images are assembled from Debian packages. apt downloads them if it has Deb
 repository for hostPreparation.packages is included only if apt downloads and apt-utils is installed.
 
 --kubernetes also accepts a newer patch of a supported minor version. The other components keep their versions, and
-the bundle is marked as untested.
+the bundle is marked as untested. For a newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set
+versions in the cluster file and pass --file.
 
 A bundle is for one platform. For a cluster with amd64 and arm64 hosts, pull once for each. The default is the
 workstation's platform on Linux, and linux/amd64 on macOS.
@@ -90,6 +91,6 @@ components.`,
 	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
-	addNeedsFlag(c, &o.Options)
+	addNeedsFlags(c, &o.Options)
 	return c
 }

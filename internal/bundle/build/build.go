@@ -14,6 +14,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/patch"
 )
 
 // Options configures a build.
@@ -25,6 +26,7 @@ type Options struct {
 	Debian         DebianSource   // source of packages where apt has none
 	With           []string       // optional components to add to those of the existing bundle
 	Without        []string       // optional components to remove from the existing bundle
+	Patches        patch.Choice   // newer patches of components
 	Progress       func(Progress) // receives progress updates; may be nil
 }
 
@@ -93,6 +95,7 @@ type bundleSpec struct {
 	distro        string
 	release       Release  // including the selected optional components
 	optional      []string // names of the selected optional components
+	untested      bundle.Versions
 	platform      v1.Platform
 	components    []Component
 	distributions []*Distribution
@@ -127,6 +130,10 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 		return nil, err
 	}
 	w.release = w.release.with(w.optional)
+	tested := func(name string) string { return r.Components[name].Version }
+	if w.untested, err = o.Patches.Untested(r.Kubernetes, tested); err != nil {
+		return nil, InvalidError{err}
+	}
 	layers := map[string]bool{}
 	for _, name := range w.release.Distributions {
 		d, err := readDistribution(distro, name)
@@ -145,6 +152,9 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 		}
 		if err := c.checkLayers(layers); err != nil {
 			return nil, err
+		}
+		if version := w.untested[name]; version != "" {
+			c.setPatch(version)
 		}
 		w.components = append(w.components, c)
 	}
@@ -168,7 +178,10 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result,
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
 	for i, c := range w.components {
-		if w.components[i], err = b.tools.forTarget(c).withOwnSource(temp); err != nil {
+		if w.components[i], err = b.tools.forTarget(c).withOwnSource(temp); err == nil && c.Untested {
+			err = w.components[i].pinPatch(ctx, b.tools, temp)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
 	}

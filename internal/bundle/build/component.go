@@ -30,6 +30,7 @@ type Component struct {
 	Requires Requirements  `json:"requires"`
 	Programs []Program     `json:"programs"`
 	Images   []ImageRecipe `json:"images"`
+	Untested bool          `json:"-"` // the version is a newer patch than the release file declares
 
 	name, dir string
 	version   Version

@@ -34,6 +34,8 @@ var fixes = []struct{ says, fix string }{
 	{
 		`pkg-config.*not found|was not found in the pkg-config search path|fatal error: .*\.h: No such file|cannot find -l`,
 		"a C library is missing. " + installC},
+	{`@v\S+ requires go >= `,
+		"this patch needs a newer Go: set GOTOOLCHAIN=goVERSION. That rebuilds, and so restarts, every component"},
 	{`go\.mod requires go >= |go: download go1\.`,
 		"the installed Go version is too old for the upstream source: install the required version, or let the go " +
 			"command download it (go env -w GOTOOLCHAIN=auto)"},

@@ -294,6 +294,9 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 	if r.untested {
 		about[bundle.UntestedAnnotation] = "true"
 	}
+	if len(w.untested) > 0 {
+		about[bundle.UntestedVersionsAnnotation] = w.untested.String()
+	}
 	if len(w.optional) > 0 {
 		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")
 	}

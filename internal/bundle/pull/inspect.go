@@ -1,6 +1,7 @@
 package pull
 
 import (
+	"bytes"
 	"debug/elf"
 	"fmt"
 	"io"
@@ -32,6 +33,20 @@ func checkBinary(file io.ReaderAt, arch, version string) error {
 	}
 	if !slices.Contains(versions, version) {
 		return fmt.Errorf("it is not version %s; the versions in it are %q", version, versions)
+	}
+	return nil
+}
+
+// checkVersionText verifies that a binary contains a version number, other than as the version of a required module. It
+// is weaker than checkBinary, but also works if the version is a constant or the executable is position-independent.
+func checkVersionText(file io.Reader, number string) error {
+	content, err := io.ReadAll(io.LimitReader(file, maxFile))
+	if err != nil {
+		return err
+	}
+	count := func(prefix string) int { return bytes.Count(content, []byte(prefix+number)) }
+	if count("") == count("\tv")+count("@v") { // in Go's build information and in source paths
+		return fmt.Errorf("it is not version %s", number)
 	}
 	return nil
 }

@@ -52,14 +52,18 @@ func (p *puller) binaries(c component, names []string, from, verified string) (g
 	return got, nil
 }
 
-// inspect verifies the architecture of a downloaded binary and, for Kubernetes and etcd, its version.
+// inspect verifies the architecture of a downloaded binary and, where possible, its version.
 func (p *puller) inspect(c component, name string) error {
 	f, err := os.Open(filepath.Join(c.dir, name))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := checkBinary(f, p.assembly.Platform.Architecture, c.linkedVersion()); err != nil {
+	err = checkBinary(f, p.assembly.Platform.Architecture, c.linkedVersion())
+	if err == nil && c.Untested && (c.Name() == "runc" || c.Name() == "coredns") { // their signatures state no version
+		err = checkVersionText(f, c.Expand("${number}"))
+	}
+	if err != nil {
 		return verificationError(name, err)
 	}
 	return nil

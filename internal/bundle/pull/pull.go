@@ -196,7 +196,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 	release := p.assembly.Release
 	for _, c := range p.assembly.Components {
 		s, known := sources[c.Name()]
-		if o, optional := release.Optional[c.Name()]; optional {
+		if o, optional := release.Optional[c.Name()]; optional && (!known || !p.pulledInOtherVersion(ctx, c)) {
 			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, o.Distributions...))
 			if err == nil {
 				kept = append(kept, parts...)
@@ -217,6 +217,9 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err
 		}
+		if c.Untested && c.Name() == "coredns" && len(s.Images) > 0 {
+			s.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
+		}
 		list = append(list, component{c, s, filepath.Join(temp, c.Name())})
 	}
 	return list, kept, nil
@@ -226,7 +229,19 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 func (p *puller) buildRequest() bundle.Request {
 	r := p.store.Request()
 	r.Kubernetes, r.Platform, r.With, r.Build = p.assembly.Release.Kubernetes, p.Platform, p.With, true
+	r.Versions = p.untestedVersions()
 	return r
+}
+
+// untestedVersions returns the components that are pulled in a newer patch than the tested one.
+func (p *puller) untestedVersions() bundle.Versions {
+	versions := bundle.Versions{}
+	for _, c := range p.assembly.Components {
+		if c.Untested {
+			versions[c.Name()] = c.Expand("${version}")
+		}
+	}
+	return versions
 }
 
 // adviceIfMissing returns a line to append to the error of a task if a server does not have a component's file.
@@ -234,6 +249,8 @@ func (p *puller) adviceIfMissing(t task, err error) string {
 	switch {
 	case !errors.Is(err, errNotFound) || t.component == "": // a build needs the same Debian packages
 		return ""
+	case p.untestedVersions()[t.component] != "":
+		return "\nCheck versions." + t.component + ": upstream, and any mirror, must have published this release"
 	case !p.assembly.Untested():
 		return "\nIf upstream has not published it, use " + p.buildRequest().String()
 	case t.component == "kubernetes":

@@ -69,6 +69,9 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 		if strings.HasPrefix(name, "etcd") {
 			version = strings.TrimPrefix(versions["etcd"], "v")
 		}
+		if name == "runc" || name == "coredns" {
+			version = versions[name]
+		}
 		if slices.Contains(outdated, name) {
 			version = "v1.0.0"
 		}
@@ -77,8 +80,14 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	}
 	image := func(name string) (any, [][]byte) {
 		const bin = "usr/local/bin/"
-		return nil, [][]byte{pulltest.Tar(binary, bin+"etcdctl", bin+"etcdutl"),
-			pulltest.Tar(binary, bin+path.Base(name))}
+		base, program := []string{bin + "sh"}, bin+path.Base(name)
+		switch path.Base(name) {
+		case "etcd":
+			base = []string{bin + "etcdctl", bin + "etcdutl"}
+		case "coredns":
+			program = "coredns"
+		}
+		return nil, [][]byte{pulltest.Tar(binary, base...), pulltest.Tar(binary, program)}
 	}
 	u := pulltest.New(t, pulltest.Release{Versions: versions, Arch: arch, Binary: binary, Image: image})
 	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes, Platform: "linux/" + arch},

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
 // reuse returns the parts of the named components or distributions from a bundle that is already in the store.
@@ -34,6 +35,17 @@ func (p *puller) reuse(ctx context.Context, kubernetes string, components []stri
 		return nil, fmt.Errorf("the bundle for Kubernetes %s does not contain %s", kubernetes, strings.Join(components, ", "))
 	}
 	return parts, nil
+}
+
+// pulledInOtherVersion reports whether the stored bundle has upstream's release of another version of a component.
+func (p *puller) pulledInOtherVersion(ctx context.Context, c build.Component) bool {
+	b, err := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform)
+	if err != nil {
+		return false // reuse reports the error
+	}
+	built := func(part bundle.Part) bool { return part.Component == c.Name() && part.Sum != "" }
+	stored := b.Versions()[c.Name()]
+	return stored != "" && stored != c.Expand("${version}") && !slices.ContainsFunc(b.Parts, built)
 }
 
 // packages returns the host images and the package repository. No upstream project publishes these, so they are

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/network"
@@ -26,8 +27,8 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 	list := settings(c, withSettings(c, bundle.NewSet(wanted, w.Bundles...)))
 	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
-		if b.Untested {
-			list = append(list, plan.Finding{Message: b.UntestedWarning()})
+		for _, warning := range b.UntestedWarnings() {
+			list = lists.AppendNew(list, plan.Finding{Message: warning})
 		}
 		if b.Kubernetes != c.Bundle.Kubernetes { // the components check the current bundle themselves
 			s := bundle.NewSet(b)

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -372,6 +373,10 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
 	request := wanted.Request()
 	request.Kubernetes, request.With = "v"+like, w.Cluster.OptionalComponents()
+	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so their patches may not fit.
+	request.Versions = maps.Clone(request.Versions)
+	delete(request.Versions, "etcd")
+	delete(request.Versions, "coredns")
 	return nil, []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -25,18 +26,20 @@ func Bundles(w io.Writer, list []*bundle.Bundle) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	for _, b := range slices.CompactFunc(slices.Clone(list), func(a, b *bundle.Bundle) bool {
-		return a.Kubernetes == b.Kubernetes && a.Untested == b.Untested
-	}) {
-		showUntested(w, b)
-	}
+	showUntested(w, list...)
 	return nil
 }
 
-// showUntested prints a warning if the bundle is untested.
-func showUntested(w io.Writer, b *bundle.Bundle) {
-	if b.Untested {
-		fmt.Fprintf(w, "\n%s.\n", b.UntestedWarning())
+// showUntested prints a warning for each untested version in the bundles.
+func showUntested(w io.Writer, bundles ...*bundle.Bundle) {
+	var warnings []string
+	for _, b := range bundles {
+		for _, warning := range b.UntestedWarnings() {
+			warnings = lists.AppendNew(warnings, warning)
+		}
+	}
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "\n%s.\n", warning)
 	}
 }
 

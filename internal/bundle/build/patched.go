@@ -1,0 +1,40 @@
+package build
+
+import (
+	"bytes"
+	"context"
+	"path/filepath"
+
+	"github.com/kubewright/kubewright/internal/bundle/patch"
+)
+
+// setPatch changes the component's version to a newer patch. A build must also call pinPatch.
+func (c *Component) setPatch(version string) {
+	if c.name == "coredns" && c.version.Kubeadm == "" { // the tested version is kubeadm's default
+		c.version.Kubeadm = c.version.Version
+	}
+	c.version.Source = "untested, chosen with versions; the tested patch is " + c.version.Version
+	c.version.Version, c.version.Commit, c.Untested = version, "", true
+}
+
+// pinPatch generates the module files for the component's untested version in temp.
+func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err error) {
+	p := patch.Pin{Module: c.Module, From: c.pin.version, To: c.version.Version, Dir: c.pin.dir, Base: c.pin.mod,
+		Mains: map[string][]string{}, Tags: c.Build.Tags, Arch: t.goarch}
+	p.Go = func(args ...string) ([]byte, error) {
+		var out bytes.Buffer
+		err := t.run(ctx, p.Dir, c.Build.Cgo, &out, nil, "go", args...)
+		return out.Bytes(), err
+	}
+	for _, program := range c.Programs {
+		if program.Package != "" {
+			p.Mains[program.Package] = nil
+		}
+		for _, command := range program.Commands {
+			p.Mains[command.Package] = command.Without
+		}
+	}
+	c.pin.version, c.pin.mod = p.To, filepath.Join(temp, c.name+".mod")
+	c.version.Date, err = p.Write(c.pin.mod)
+	return err
+}
