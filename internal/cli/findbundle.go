@@ -87,6 +87,7 @@ func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found 
 		return bundles.Missing(ctx, found.store, w.cluster, platforms[0])
 	}
 	w.bundle, w.apply.Components, w.apply.Kubernetes = b, f.deps.components(b), b.Kubernetes
+	w.apply.Reference = b
 	w.saved.Kubernetes, w.saved.Bundle = b.Kubernetes, b.Digest
 	w.saved.OtherBundles = bundles.OtherDigests(bundle.NewSet(b, w.apply.Bundles...), hosts)
 	return nil

@@ -64,6 +64,8 @@ type Complete struct {
 	// backup, if the round completes a restore.
 	File     []byte
 	Restored history.Backup
+	// Versions holds the component versions to record in the history.
+	Versions history.Versions
 	// Last names the steps that record success. They run only when all other work is done, Hooks.Verify passes, and
 	// Applications succeeds.
 	Last string

@@ -57,6 +57,9 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		log.Cluster, r.begun = round.ID, true
 		r.Store.Update(log, c.File, c.Restored.ClusterFile)
 	}
+	if c := round.Complete; c != nil && r.begun {
+		r.Store.Update(r.Store.Log().WithVersions(c.Versions.During))
+	}
 	r.keepers = keepers(round)
 	r.onKeepers(ctx, func(host string) error {
 		if err := r.Fence.RecordRun(ctx, host, r.Run); err != nil || !r.begun {
@@ -97,6 +100,9 @@ func (r *Recorder) end(ctx context.Context, x *Execution, err error) {
 		if log = log.Converged(r.Spec); err == nil {
 			log.Inherited = ""
 		}
+	}
+	if c != nil && c.Limit == nil && (err == nil || x.recordedSuccess) {
+		log = log.WithVersions(c.Versions.After)
 	}
 	r.Store.Update(log)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)

@@ -37,6 +37,8 @@ type Apply struct {
 	Kubernetes string
 	// Bundles lists all available bundles, newest first.
 	Bundles []*bundle.Bundle
+	// Reference is the bundle that Components was made for. If it is nil, component versions are not checked.
+	Reference *bundle.Bundle
 	// Dir is the directory of the cluster file, in which the commands of its rollout settings run.
 	Dir string
 	// Limit, if not nil, names the only hosts to change. Nothing is removed then.
@@ -90,6 +92,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
+	var ofVersions []plan.Finding
+	whole.Versions, ofVersions = a.checkVersions(v)
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	} else if a.restored == nil {
@@ -103,7 +107,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = slices.Concat(renamed, r.Findings, undone, proof.Findings(c, v.Hosts))
+	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts))
 	for _, f := range r.Findings {
 		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())
@@ -118,6 +122,16 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
 	}
 	return r, nil
+}
+
+// checkVersions returns the component versions to record, and the findings about mismatches and downgrades.
+func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Finding) {
+	if a.Reference == nil {
+		return history.Versions{}, nil
+	}
+	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles,
+		Restoring: a.restoring != nil || a.restored != nil}
+	return state.CheckVersions(a.Reference, v.History.Versions)
 }
 
 // hurryRotation keeps a few broken hosts from delaying the replacement of a compromised key.

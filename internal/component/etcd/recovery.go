@@ -166,8 +166,8 @@ func MayRecover(in Input, host string) (again bool, err error) {
 		return false,
 			fmt.Errorf(
 				"cannot change the etcd version during a recovery: %s runs %s, but the bundle for Kubernetes %s "+
-					"has %s. Use the bundle that the cluster currently runs (--kubernetes)", host, is,
-				in.Bundle.Kubernetes, image)
+					"has %s. Use the bundle that the cluster currently runs: select it with --kubernetes, or "+
+					"pull or build it with --versions etcd=VERSION", host, is, in.Bundle.Kubernetes, image)
 	}
 	return again, nil
 }

@@ -1,0 +1,131 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+	debian "pault.ag/go/debian/version"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/patch"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// CheckVersions compares the component versions in the bundles with those in the cluster file, and with the recorded
+// versions of earlier runs. It also returns the versions to record for the next stage.
+//
+// A bundle that disagrees with the cluster file blocks the plan, except in a restore, which must not wait for a bundle.
+func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) (history.Versions, []plan.Finding) {
+	stage, problems := w.Stage(wanted)
+	versions, downgrades := w.compareWithInstalled(stage.Bundle, recorded)
+	findings := w.mismatches(wanted)
+	for _, b := range lists.AppendNew(w.Path(wanted), stage.Bundle) {
+		if b != wanted && !w.Restoring {
+			findings = append(findings, w.missingPatches(b)...)
+		}
+	}
+	for i := range findings {
+		f := &findings[i]
+		f.Reason, f.Blocks, f.Careful = condition.VersionMismatch, !w.Restoring, w.Restoring
+	}
+	blocked := slices.ContainsFunc(slices.Concat(problems, findings),
+		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
+	if len(downgrades) > 0 && !blocked {
+		findings = append(findings, plan.Finding{Reason: condition.Downgrade, Careful: true,
+			Message: fmt.Sprintf("the bundle for Kubernetes %s downgrades %s, which may undo security fixes. To keep "+
+				"them, use the cluster file and the bundle of the last apply; see \"kubewright history\"",
+				stage.Bundle.Kubernetes, strings.Join(downgrades, ", "))})
+	}
+	return versions, findings
+}
+
+// mismatches returns a finding for each component whose version in the wanted bundle is not the one that the cluster
+// file chooses. Without an entry, the file chooses the tested version.
+func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
+	chosen, bundled := w.Cluster.Versions.ByComponent(), b.Versions()
+	request := b.Request()
+	request.Versions = chosen
+	for _, name := range v1alpha1.PatchableComponents() {
+		want, has, untested := chosen[name], bundled[name], b.UntestedVersions[name] != ""
+		f := plan.Finding{Subject: name}
+		switch {
+		case want == has || want == "" && !untested:
+			continue
+		case has == "" || patch.IsNewer(want, has):
+			f = lacksPatch(b, name, request)
+		case want == "" || untested && patch.IsNewer(has, want):
+			f.Message = fmt.Sprintf("the bundle %s has the untested %s %s, which the cluster file does not choose",
+				b.Name(), name, has)
+			f.Remedy = fmt.Sprintf("To use it, set versions.%s: %s. Otherwise run %s; if another cluster needs this "+
+				"bundle, use a separate --store", name, has, request)
+		default:
+			f.Message = patch.Misfit(name, want, has, b.Kubernetes)
+			f.Remedy = fmt.Sprintf("Remove versions.%s from the cluster file, or choose a newer patch of %s", name,
+				semver.MajorMinor(has))
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// missingPatches returns a finding for each chosen patch that a bundle on the way to the wanted one could have, but
+// lacks. Such a bundle may have other patches, because the cluster file describes only the end of the upgrade.
+func (w State) missingPatches(b *bundle.Bundle) (findings []plan.Finding) {
+	missing, bundled := bundle.Versions(w.Cluster.Versions.ByComponent()), b.Versions()
+	maps.DeleteFunc(missing, func(name, want string) bool { return !patch.IsNewer(want, bundled[name]) })
+	request := b.Request()
+	request.Versions = maps.Collect(maps.All(b.UntestedVersions))
+	maps.Copy(request.Versions, missing)
+	for _, name := range missing.Names() {
+		findings = append(findings, lacksPatch(b, name, request))
+	}
+	return findings
+}
+
+func lacksPatch(b *bundle.Bundle, name string, request bundle.Request) plan.Finding {
+	return plan.Finding{Subject: name,
+		Message: fmt.Sprintf("the cluster file sets versions.%s: %s, but the bundle %s has %s", name,
+			request.Versions[name], b.Name(), cmp.Or(b.Versions()[name], "none")),
+		Remedy: "Run " + request.String() + ", or import a bundle with that version"}
+}
+
+// compareWithInstalled returns the versions to record when a bundle is applied, and describes its downgrades.
+func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string) (history.Versions, []string) {
+	target, needed := b.Versions(), w.Cluster.OptionalComponents()
+	maps.DeleteFunc(target, func(name, _ string) bool {
+		// Stage reports changes of Kubernetes.
+		return name == "kubernetes" || slices.Contains(b.Optional, name) && !slices.Contains(needed, name)
+	})
+	// The record also covers unreachable hosts, but earlier releases keep none.
+	newest := maps.Collect(maps.All(recorded))
+	if runs, _ := w.newestEtcd(); semver.Compare(runs, newest["etcd"]) > 0 && !w.Cluster.Etcd.External.Wanted() {
+		newest["etcd"] = runs
+	}
+	var downgrades []string
+	for _, name := range target.Names() {
+		if isOlder(target[name], newest[name]) {
+			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, newest[name], target[name]))
+		} else {
+			newest[name] = target[name]
+		}
+	}
+	return history.Versions{During: newest, After: target}, downgrades
+}
+
+// isOlder reports whether a and b are valid upstream or Debian versions, and a is the older one.
+func isOlder(a, b string) bool {
+	if semver.IsValid(a) {
+		return semver.Compare(a, b) < 0
+	}
+	first, errA := debian.Parse(a)
+	second, errB := debian.Parse(b)
+	return errA == nil && errB == nil && debian.Compare(first, second) < 0
+}
