@@ -172,6 +172,8 @@ tests:
     bundle: newest
   - name: TestPulledUpgrade
     bundle: older
+  - name: TestVersions
+    bundle: newest
 
   # Releases and installation
   - name: TestMakeRelease

@@ -1,0 +1,122 @@
+package e2e
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
+)
+
+// The etcd of the newest bundle, and a newer patch that distro/ does not pin.
+const testedEtcd, patchedEtcd = "3.7.4", "3.7.5"
+
+// TestVersions patches the etcd of a running cluster through the cluster file alone. Only etcd restarts, no write is
+// lost, and a second workstation with the old bundle cannot undo the patch unnoticed.
+func TestVersions(t *testing.T) {
+	old := showJSON(t)
+	if got := old.Versions()["etcd"]; got != "v"+testedEtcd {
+		t.Fatalf("the bundle has etcd %s; update testedEtcd and patchedEtcd", got)
+	}
+	unpatched := "kubernetesVersion: " + old.Kubernetes + "\n"
+	patched := unpatched + "versions: {etcd: v" + patchedEtcd + "}\n"
+	f := newFixture(t, "versions")
+	f.machines(t, "up", "--count", "3")
+	workstation := func(settings string) operator {
+		o := newOperator(t, f, "")
+		hosts := o.fileWith(t, map[string]string{"control-plane, worker": "m1 m2 m3"})
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), hosts+settings)
+		return o
+	}
+	outdated, o, colleague := workstation(unpatched), workstation(patched), workstation(patched)
+	ownStore, otherStore := copyOfStore(t), copyOfStore(t)
+	buildOnlyEtcd(t, filepath.Join(o.dir, "cluster.yaml"), ownStore) // before the cluster needs the CPUs
+
+	outdated.must(t, "apply", "--yes")
+	outdated.ready(t)
+	writer := o.writes(t, "m1")
+	writer.more(t, 10)
+	before := o.runningExceptEtcd(t)
+	testlog.Printf(t, "%s", o.must(t, "apply", "--yes", "--store", ownStore))
+	writer.more(t, 10)
+	writer.stop()
+	testlog.Printf(t, "API: %s", writer.end())
+	if lost := writer.missing(t); len(lost) > 0 {
+		t.Errorf("missing writes: %q", lost)
+	}
+	if after := o.runningExceptEtcd(t); after != before {
+		t.Errorf("more than etcd was restarted; before:\n%s\nafter:\n%s", before, after)
+	}
+	o.checkEtcdIsPatched(t)
+
+	t.Run("the old bundle is refused", func(t *testing.T) {
+		r := colleague.run(t, "apply", "--yes", "--store", otherStore)
+		want := "kubewright bundle build --kubernetes " + old.Kubernetes + " --versions etcd=v" + patchedEtcd
+		if r.code == 0 || !containsWrapped(r.stdout+r.stderr, want) {
+			t.Errorf("exit code %d; want a refusal with %q:\n%s%s", r.code, want, r.stdout, r.stderr)
+		}
+		o.checkEtcdIsPatched(t)
+	})
+	t.Run("the old file and bundle get a warning", func(t *testing.T) {
+		said := outdated.must(t, "plan", "--store", otherStore)
+		if !containsWrapped(said, "downgrades etcd from v"+patchedEtcd+" to v"+testedEtcd) {
+			t.Errorf("the plan does not warn:\n%s", said)
+		}
+		o.on(t, "m1", `grep -E '"etcd": ?"v`+patchedEtcd+`"' /var/lib/kubewright/history/log.json`)
+	})
+	t.Run("the imported bundle is accepted", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "patched.tar.zst")
+		o.must(t, "bundle", "export", old.Kubernetes, "--platform", old.Platform, "--out", file, "--store", ownStore)
+		colleague.must(t, "bundle", "import", file, "--store", otherStore)
+		colleague.must(t, "bundle", "prune", "--yes", "--store", otherStore)
+		colleague.must(t, "plan", "--detailed-exitcode", "--store", otherStore)
+	})
+	if now := showJSON(t); now.Digest != old.Digest {
+		t.Errorf("the default store's bundle changed from %s to %s", old.Digest, now.Digest)
+	}
+}
+
+// buildOnlyEtcd builds the bundle for a cluster file from the built-in distro directory. It does not run as an
+// operator, whose home directory has no Go caches.
+func buildOnlyEtcd(t *testing.T, file, store string) {
+	t.Helper()
+	var r build.Result
+	out := must(t, kubewright, "bundle", "build", "--file", file, "--distro=", "--store", store, "-o", "json")
+	noError(t, json.Unmarshal([]byte(out), &r))
+	if slices.ContainsFunc(r.Built, func(b build.Built) bool { return !b.Unchanged && b.Name != "etcd" }) {
+		t.Errorf("more than etcd was built: %+v", r.Built)
+	}
+	if got := r.Bundle.UntestedVersions.String(); got != "etcd=v"+patchedEtcd {
+		t.Fatalf("the bundle's untested versions are %q", got)
+	}
+}
+
+// runningExceptEtcd identifies the running instances of the kubelets, the runtimes and all containers other than etcd.
+func (o operator) runningExceptEtcd(t *testing.T) string {
+	t.Helper()
+	const script = `systemctl show --property=Id,InvocationID kubelet containerd
+crictl ps | awk 'NR > 1 && !/ etcd / {print $1, $(NF-1)}' | sort`
+	var all []string
+	for _, m := range o.names(t) {
+		all = append(all, m, o.on(t, m, script))
+	}
+	return strings.Join(all, "\n")
+}
+
+func (o operator) checkEtcdIsPatched(t *testing.T) {
+	t.Helper()
+	for _, m := range o.names(t) {
+		said := o.etcdctl(t, m, "etcd", "endpoint status --write-out=json")
+		if !strings.Contains(said, `"version":"`+patchedEtcd+`"`) {
+			t.Errorf("the member on %s is not at %s: %s", m, patchedEtcd, said)
+		}
+	}
+}
+
+// containsWrapped reports whether a text contains a phrase, which may span lines.
+func containsWrapped(text, phrase string) bool {
+	return strings.Contains(strings.Join(strings.Fields(text), " "), phrase)
+}
