@@ -92,11 +92,20 @@ func compressor() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
 			if d.Path == "github.com/klauspost/compress" {
-				return d.Version
+				return oldestWithSameEncoder(d.Version)
 			}
 		}
 	}
 	return ""
+}
+
+// oldestWithSameEncoder returns the oldest version of the compression library that writes the same Zstandard bytes, so
+// that a fix to its decoder does not rebuild every bundle. The encoder changes in v1.20.3.
+func oldestWithSameEncoder(version string) string {
+	if version == "v1.20.2" {
+		return "v1.20.0"
+	}
+	return version
 }
 
 // key returns a digest of all inputs of a component: its recipe, its pinned modules and the toolchain. pinned is the
