@@ -71,8 +71,11 @@ build-quick: ## build bin/kubewright-quick, which has shorter waits and is for t
 # The workstations that a release is for. Each program embeds the agents of all RELEASE_AGENTS.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 RELEASE_AGENTS = amd64 arm64
+# Releases use a Go version without known vulnerabilities, which the go command downloads. go.mod names the oldest one
+# that can build Kubewright.
+RELEASE_GO = go1.27.3
 # These settings replace the user's, which would change the programs. Go takes the version from Git.
-RELEASE_ENV = GOFLAGS=-buildvcs=true GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off GOWORK=off
+RELEASE_ENV = GOTOOLCHAIN=$(RELEASE_GO) GOFLAGS=-buildvcs=true GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off GOWORK=off
 
 .PHONY: release
 release: ## write archives, packages, an SBOM and checksums to dist, for all workstations or for TARGETS=linux/amd64
@@ -84,6 +87,10 @@ release: ## write archives, packages, an SBOM and checksums to dist, for all wor
 	$(RELEASE_ENV) $(GOENV) $(GO) build -C tools/nfpm -o ../../bin/release/nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm
 	$(RELEASE_ENV) $(GOENV) $(GO) run ./tools/release -nfpm bin/release/nfpm -out dist \
 		$(RELEASE_AGENTS:%=-agent bin/release/agents/linux-%) $(TARGETS:%=bin/release/%/kubewright)
+
+.PHONY: vulncheck
+vulncheck: ## check the code and the Go version of a release for known vulnerabilities; FLAGS="-db URL" selects a database
+	$(RELEASE_ENV) $(GOENV) $(GO) tool -modfile=tools/govulncheck/go.mod govulncheck $(FLAGS) ./cmd/...
 
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin

@@ -1,4 +1,5 @@
-# Runs the release gate, and creates a cluster from upstream's real downloads. The release workflow calls it too.
+# Runs govulncheck and the release gate, and creates a cluster from upstream's real downloads. The release workflow
+# calls it too.
 name: weekly
 
 on:
@@ -15,6 +16,16 @@ defaults:
     shell: bash
 
 jobs:
+  vulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.mod}
+      - run: make vulncheck
+
   gate:
     runs-on: ubuntu-24.04
     # Local test machines need Debian 12, cgroups and loop devices. Their disks and Go's caches need the space in /mnt.

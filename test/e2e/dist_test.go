@@ -62,7 +62,7 @@ func TestMakeRelease(t *testing.T) {
 
 	base := first + "/dist/kubewright_" + testTag[1:]
 	sbom, files := must(t, "cat", base+".cdx.json"), 1
-	mentions(t, sbom, "kubewright-agent_linux_amd64", "kubewright-agent_linux_arm64", "pkg:golang/stdlib@",
+	mentions(t, sbom, "kubewright-agent_linux_amd64", "kubewright-agent_linux_arm64", "pkg:golang/stdlib@1.27.",
 		"pkg:golang/github.com/containernetworking/plugins@")
 	for target := range strings.FieldsSeq(*releaseTargets) {
 		goos, arch, _ := strings.Cut(target, "/")
