@@ -97,6 +97,10 @@ tests:
     needs: [cross-tools]
   - name: debian-packages
     run: go test -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
+  - name: scan
+    gate: true
+    run: make test PACKAGES=./internal/bundle/scan FLAGS="-count=1 -v -tags=programs -run TestReal"
+    bundle: newest
   - name: reencryption
     gate: true
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten

@@ -76,6 +76,7 @@ jobs:
         run: |
           bin/kubewright bundle pull --with calico,helm,local-storage,metallb,registry,traefik
           bin/kubewright bundle verify
+          bin/kubewright bundle scan
       - name: Remove the runner's container runtime, and allow SSH logins
         run: |
           sudo systemctl disable --now docker.socket docker.service containerd.service

@@ -29,6 +29,9 @@ const (
 	EmptyConfig types.MediaType = "application/vnd.oci.empty.v1+json"
 )
 
+// PackagesSource starts the SourceAnnotation of a layer that was made from packages. "NAME VERSION, …" follows.
+const PackagesSource = "packages of the distribution: "
+
 // Annotations on parts and their blobs. The org.opencontainers keys are defined in the OCI specification
 // ("Annotations").
 const (

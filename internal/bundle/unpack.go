@@ -8,8 +8,6 @@ import (
 	"io"
 	"os"
 	"path"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 // PackagesDir is the location of the package repository on a host. Files in the repository refer to this path.
@@ -93,43 +91,18 @@ func (s *Store) unpackFile(dir *os.Root, name string, blob Blob) error {
 }
 
 // unpackLayer unpacks an archive and returns the names of the files in it.
-func (s *Store) unpackLayer(ctx context.Context, dir *os.Root, blob Blob) ([]string, error) {
-	f, err := s.Blob(blob.Digest)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	z, err := zstd.NewReader(f)
-	if err != nil {
-		return nil, err
-	}
-	defer z.Close()
-	var names []string
-	for t := tar.NewReader(z); ; {
-		h, err := t.Next()
-		if errors.Is(err, io.EOF) {
-			return names, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		name := path.Clean(h.Name)
+func (s *Store) unpackLayer(ctx context.Context, dir *os.Root, blob Blob) (names []string, err error) {
+	err = s.walkVerifiedLayer(ctx, blob, func(h *tar.Header, content io.Reader) error {
 		switch h.Typeflag {
 		case tar.TypeDir:
-			err = dir.MkdirAll(name, 0o755)
+			return dir.MkdirAll(h.Name, 0o755)
 		case tar.TypeReg:
-			names = append(names, name)
-			err = write(dir, name, t, os.FileMode(h.Mode&0o777))
-		default:
-			err = fmt.Errorf("%s is not a regular file or directory", name)
+			names = append(names, h.Name)
+			return write(dir, h.Name, content, os.FileMode(h.Mode&0o777))
 		}
-		if err != nil {
-			return nil, err
-		}
-	}
+		return fmt.Errorf("%s is not a regular file or directory", h.Name)
+	})
+	return names, err
 }
 
 // write writes a temporary file in the target directory and renames it to name.

@@ -46,7 +46,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 	p := c.PersistentFlags()
 	p.StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
-	c.AddCommand(newBundlePush(deps, f), newBundleCollect(f))
+	c.AddCommand(newBundlePush(deps, f), newBundleCollect(f), newBundleSBOM(f), newBundleScan(f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
 		newBundlePull(deps, f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c

@@ -32,7 +32,7 @@ func addCompletions(root *cobra.Command) {
 		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hostChoices}},
 		{[]string{"node remove", "reset"}, true, []choices{hostChoices}},
 		{[]string{"exec"}, true, []choices{selectorChoices}},
-		{[]string{"bundle show"}, false, []choices{versionChoices}},
+		{[]string{"bundle show", "bundle sbom", "bundle scan"}, false, []choices{versionChoices}},
 		{[]string{"bundle export", "bundle prune"}, true, []choices{versionChoices}},
 		{[]string{"bundle unpack"}, false, []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
 	} {

@@ -65,6 +65,12 @@ func (o operator) runBundleCommands(t *testing.T, version string) {
 	inOther("verify")
 	mentions(t, inOther("list"), version)
 	mentions(t, inOther("show", version), "kube-apiserver")
+	mentions(t, inOther("sbom", version), "pkg:golang/k8s.io/kubernetes@"+version, "pkg:deb/debian/haproxy@")
+	advisories, err := filepath.Abs("../../internal/bundle/scan/testdata")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mentions(t, inOther("scan", version, "--db", advisories), "GO-2025-3521") // it matches every Kubernetes version
 	inOther("unpack", version, "programs", "root")
 	mentions(t, must(t, filepath.Join(o.dir, "root/usr/local/bin/kubelet"), "--version"), version)
 

@@ -115,7 +115,7 @@ const newestPackages = "the newest in the package sources of the computer that c
 func (l osLayer) annotations(title string) map[string]string {
 	return map[string]string{
 		bundle.TitleAnnotation: title, bundle.LicencesAnnotation: "see usr/share/doc/*/copyright in it",
-		bundle.SourceAnnotation: "packages of the distribution: " + strings.Join(l.Packages, ", "),
+		bundle.SourceAnnotation: bundle.PackagesSource + strings.Join(l.Packages, ", "),
 	}
 }
 

@@ -1,0 +1,105 @@
+package inventory
+
+import (
+	"archive/tar"
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"debug/elf"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/bundle"
+)
+
+// maxLayer limits the total size of the files in a layer.
+const maxLayer = 4 * limited.GiB
+
+// readBlob returns the software in a blob. It overwrites scratch.
+func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratch *os.File) (Contents, error) {
+	c := Contents{Packages: annotatedPackages(blob)}
+	if blob.MediaType == bundle.DebianPackageLayer || blob.MediaType == bundle.RepositoryLayer {
+		return c, nil
+	}
+	left := maxLayer
+	err := store.WalkLayer(ctx, blob, func(h *tar.Header, content io.Reader) error {
+		if left -= limited.Size(max(h.Size, 512)); left < 0 {
+			return fmt.Errorf("layer %s is %w", blob.Digest, limited.TooLargeError{Limit: maxLayer})
+		}
+		if err := c.addFile(path.Join("/", h.Name), bufio.NewReader(content), scratch); err != nil {
+			return fmt.Errorf("%.200q: %w", h.Name, err)
+		}
+		return nil
+	})
+	return c, err
+}
+
+// addFile adds a Go binary, or the packages in a file of dpkg's database. It ignores other files.
+func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File) error {
+	if name == "/var/lib/dpkg/status" || path.Dir(name) == "/var/lib/dpkg/status.d" {
+		status, err := limited.ReadAll(content, limited.Settings)
+		c.Packages = append(c.Packages, installedPackages(string(status))...)
+		return err
+	}
+	// If the archive is broken, reading its next entry fails.
+	if magic, _ := content.Peek(len(elf.ELFMAG)); string(magic) != elf.ELFMAG {
+		return nil
+	}
+	sum := sha256.New()
+	size, err := io.Copy(io.MultiWriter(io.NewOffsetWriter(scratch, 0), sum), content)
+	if err != nil {
+		return err
+	}
+	executable := io.NewSectionReader(scratch, 0, size)
+	if info, err := buildinfo.Read(executable); err == nil || mayBeGo(executable) {
+		c.Binaries = append(c.Binaries, Binary{name, fmt.Sprintf("%x", sum.Sum(nil)), info})
+	}
+	return nil
+}
+
+// mayBeGo reports whether an ELF file has sections from Go's linker, or is too damaged to tell. Tools that rewrite a
+// binary can make its build information unreadable, and such a binary must not pass for a C program.
+func mayBeGo(executable io.ReaderAt) bool {
+	f, err := elf.NewFile(executable)
+	return err != nil || slices.ContainsFunc(f.Sections, func(s *elf.Section) bool {
+		return strings.Contains(s.Name, ".go.") || strings.HasSuffix(s.Name, ".gopclntab")
+	})
+}
+
+// annotatedPackages returns the packages that Kubewright recorded when it made a blob.
+func annotatedPackages(blob bundle.Blob) (packages []Package) {
+	if blob.MediaType == bundle.DebianPackageLayer {
+		name, _, _ := strings.Cut(blob.Title, "_")
+		return []Package{{name, blob.Version}}
+	}
+	if list, annotated := strings.CutPrefix(blob.Source, bundle.PackagesSource); annotated {
+		for item := range strings.SplitSeq(list, ", ") {
+			if name, version, complete := strings.Cut(item, " "); complete {
+				packages = append(packages, Package{name, version})
+			}
+		}
+	}
+	return packages
+}
+
+// installedPackages parses dpkg's status file. Distroless images have one for each package, without a Status field.
+func installedPackages(status string) (packages []Package) {
+	for paragraph := range strings.SplitSeq(status, "\n\n") {
+		field := func(name string) string {
+			_, rest, _ := strings.Cut("\n"+paragraph, "\n"+name+": ")
+			value, _, _ := strings.Cut(rest, "\n")
+			return value
+		}
+		p := Package{field("Package"), field("Version")}
+		if p.Name != "" && p.Version != "" && !strings.HasSuffix(field("Status"), " config-files") {
+			packages = append(packages, p)
+		}
+	}
+	return packages
+}

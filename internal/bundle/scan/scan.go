@@ -1,0 +1,152 @@
+// Package scan matches the Go modules in a bundle against the Go vulnerability database, by version.
+//
+// It does not use golang.org/x/vuln, whose only API runs govulncheck on a file. That takes all versions from the
+// binary, but upstream's binaries often lack the version of their own modules, which matter most.
+package scan
+
+import (
+	"cmp"
+	"path"
+	"slices"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/bundle/inventory"
+)
+
+// Result is the outcome of a scan.
+type Result struct {
+	Kubernetes string       `json:"kubernetes"`
+	Platform   string       `json:"platform"`
+	Digest     string       `json:"digest"`
+	Database   *Database    `json:"database"`
+	Components []*Component `json:"components"` // sorted by name
+	Fixes      Fixes        `json:"fixes"`
+}
+
+// Component holds the findings in one component of the bundle.
+type Component struct {
+	inventory.Component
+	Findings []Finding `json:"findings"` // sorted by descending ID, so recent advisories come first
+	// Unchecked lists binaries without module information, and modules that have advisories but an unknown version.
+	Unchecked []string `json:"unchecked,omitempty"`
+
+	binaries map[inventory.Module][]string // the names of the binaries that contain each module
+}
+
+// Origin states which code of a component an advisory concerns.
+type Origin string
+
+// The origins. A finding has the first that applies to one of its modules.
+const (
+	OwnCode         Origin = "own"
+	Dependency      Origin = "dependency"
+	StandardLibrary Origin = "stdlib"
+)
+
+// Finding is an advisory that matches a component.
+type Finding struct {
+	Advisory
+	Origin Origin `json:"origin"`
+	// Patch is the first release of the component's minor version that fixes its own code, if there is one.
+	Patch   string  `json:"patch,omitempty"`
+	Modules []Match `json:"modules"`
+}
+
+// Match is a module whose version an advisory lists.
+type Match struct {
+	Path     string   `json:"path"`
+	Version  string   `json:"version"`
+	Fixed    string   `json:"fixed,omitempty"`
+	Own      bool     `json:"own,omitempty"`
+	Binaries []string `json:"binaries,omitempty"`
+}
+
+// HasFindings reports whether any advisory matches.
+func (r *Result) HasFindings() bool {
+	return slices.ContainsFunc(r.Components, func(c *Component) bool { return len(c.Findings) > 0 })
+}
+
+// Scan returns the advisories that match a bundle.
+func (db *Database) Scan(contents *inventory.Inventory) *Result {
+	byModule := map[string][]*entry{}
+	for _, e := range db.entries {
+		for _, a := range e.Affected {
+			byModule[a.Package.Name] = lists.AppendNew(byModule[a.Package.Name], e)
+		}
+	}
+	b, components := contents.Bundle, groupByComponent(contents.Parts)
+	for _, c := range components {
+		c.match(byModule, b.Platform)
+	}
+	return &Result{b.Kubernetes, b.Platform, b.Digest, db, components, fixesOf(components, b)}
+}
+
+// groupByComponent returns the components that contain Go code, with their modules.
+func groupByComponent(parts []inventory.Part) []*Component {
+	components := []*Component{}
+	component := func(id inventory.Component) *Component {
+		c, exists := lists.Find(components, func(c *Component) bool { return c.Component == id })
+		if !exists {
+			c = &Component{Component: id, Findings: []Finding{}, binaries: map[inventory.Module][]string{}}
+			components = append(components, c)
+		}
+		return c
+	}
+	for _, p := range parts {
+		if project, exists := p.Project(); exists {
+			component(inventory.Component{Name: p.Component, Version: p.Version}).addModule(project)
+		}
+		for _, b := range p.Binaries {
+			c := component(p.ComponentOf(b))
+			modules := c.Modules(b)
+			for _, m := range modules {
+				c.addModule(m, path.Base(b.Path))
+			}
+			if len(modules) <= 1 { // at most the standard library
+				c.Unchecked = lists.AppendNew(c.Unchecked, b.Path)
+			}
+		}
+	}
+	slices.SortStableFunc(components, func(a, b *Component) int { return cmp.Compare(a.Name, b.Name) })
+	return components
+}
+
+func (c *Component) addModule(m inventory.Module, binaries ...string) {
+	c.binaries[m] = lists.AppendNew(c.binaries[m], binaries...)
+}
+
+func (c *Component) match(byModule map[string][]*entry, platform string) {
+	matches := map[*entry][]Match{}
+	for m, binaries := range c.binaries {
+		for _, e := range byModule[m.Path] {
+			if m.Version == "" {
+				c.Unchecked = lists.AppendNew(c.Unchecked, m.Path)
+			} else if e.affects(m.Path, m.Version, platform) {
+				fixed := e.fixedIn(m.Path, m.Version, platform)
+				matches[e] = append(matches[e], Match{m.Path, m.Version, fixed, m.Own, binaries})
+			}
+		}
+	}
+	for e, modules := range matches {
+		slices.SortFunc(modules,
+			func(a, b Match) int { return cmp.Or(cmp.Compare(a.Path, b.Path), semver.Compare(a.Version, b.Version)) })
+		c.Findings = append(c.Findings, Finding{e.Advisory, originOf(modules), patchOf(c.Version, modules), modules})
+	}
+	slices.SortFunc(c.Findings, func(a, b Finding) int { return cmp.Compare(b.ID, a.ID) })
+	slices.Sort(c.Unchecked)
+}
+
+func originOf(modules []Match) Origin {
+	origin := StandardLibrary
+	for _, m := range modules {
+		if m.Own {
+			return OwnCode
+		}
+		if m.Path != inventory.StandardLibrary {
+			origin = Dependency
+		}
+	}
+	return origin
+}

@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/bundle/inventory"
+	"github.com/kubewright/kubewright/internal/ui/report"
+)
+
+func newBundleSBOM(f *bundleFlags) *cobra.Command {
+	var platform string
+	c := &cobra.Command{
+		Use:   "sbom [VERSION]",
+		Short: "Print a bundle's software bill of materials",
+		Long: `Prints a software bill of materials (SBOM) as CycloneDX 1.6 JSON. It lists the bundle's images, each Go
+binary with its modules, and the Debian packages. Without VERSION, it describes the newest bundle in the store.
+
+It omits C libraries that are linked into binaries, packages of other distributions in upstream's images, and
+collected charts and images.`,
+		Example: "  kubewright bundle sbom v1.37.3 > bundle.cdx.json",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			contents, err := f.readInventory(c, cmp.Or(args...), platform)
+			if err != nil {
+				return err
+			}
+			document, err := contents.SBOM()
+			if err == nil {
+				_, err = c.OutOrStdout().Write(document)
+			}
+			return err
+		},
+	}
+	platformFlag(c, &platform)
+	return c
+}
+
+func (f *bundleFlags) readInventory(c *cobra.Command, version, platform string) (*inventory.Inventory, error) {
+	store, err := f.open(c)
+	if err != nil {
+		return nil, err
+	}
+	b, err := findBundle(c, store, version, platform)
+	if err != nil {
+		return nil, err
+	}
+	line := report.NewStatusLine(c.ErrOrStderr())
+	defer line.End()
+	line.Set(func() string { return "reading the bundle " + b.Name() })
+	return inventory.Read(c.Context(), store, b)
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle/inventory/inventorytest"
+)
+
+const scanTestData = "scan --db ../bundle/scan/testdata "
+
+func vulnerableStore(t *testing.T) string {
+	t.Helper()
+	binary := inventorytest.GoBinary("mod github.com/coredns/coredns (devel)", "dep github.com/moby/sys/user v0.4.0")
+	store, _ := inventorytest.Store(t,
+		inventorytest.Image{Component: "coredns", Version: "v1.14.6", Files: map[string]string{"coredns": binary}})
+	return store.Dir()
+}
+
+func TestScanEndsWithTheVersionsThatFixFindings(t *testing.T) {
+	store := vulnerableStore(t)
+	want := `Bundle v1.37.3 for linux/amd64
+Database ../bundle/scan/testdata: 11 advisories, age unknown
+Warning: recent advisories may be missing from this database.
+
+Matching advisories (--full lists all):
+COMPONENT   VERSION   OWN CODE   DEPENDENCIES   GO LIBRARY
+coredns     v1.14.6   1          1              1
+
+coredns v1.14.6
+  GO-2026-6506, CVE-2026-86003: CoreDNS DoH/DoQ/gRPC bypass UPDATE rejection enforced on UDP/TCP
+    github.com/coredns/coredns v1.14.6: fixed in v1.14.7
+
+A matching version does not prove that the vulnerable code is used or can be reached.
+Not covered: operating system packages, C code, your charts and images, and advisories that the database lacks.
+
+To fix the Go library, build the bundle with Go 1.26.10. Applying it restarts all components.
+
+To patch coredns, merge this into the cluster file:
+
+versions:
+  coredns: v1.14.7
+
+Then run "kubewright bundle build --kubernetes v1.37.3 --platform linux/amd64 --store ` + store +
+		` --file cluster.yaml" and "kubewright apply".` + "\n"
+	if got, _, err := runBundle(store, scanTestData); err != nil || got != want {
+		t.Errorf("got %v and\n%s\nwant\n%s", err, got, want)
+	}
+}
+
+func TestScanFlagsSelectFindingsAndExitCodes(t *testing.T) {
+	store := vulnerableStore(t)
+	for flags, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"--full":              {0, "stdlib v1.26.8 in coredns: fixed in v1.26.10"},
+		"--output json":       {0, `"coredns": "v1.14.7"`},
+		"--fail-on patchable": {exitFailed, "coredns: v1.14.7"},
+		"--fail-on often":     {exitUsage, "expected none, patchable or any"},
+		"v1.2.3":              {exitFailed, "v1.2.3"},
+
+		"--advisory cve-2026-61801 --fail-on patchable": {0, "names no patch"},
+		"--advisory GO-2026-6686 --fail-on any":         {exitFailed, "fixed in v0.4.1"},
+		"--advisory GO-2026-6796 --fail-on any":         {0, "No advisory matches"},
+		"--advisory GO-2026-6796,CVE-2099-1":            {exitFailed, "may still be affected"},
+	} {
+		out, _, err := runBundle(store, scanTestData+flags)
+		code := 0
+		if err != nil {
+			code = exitCode(err)
+		}
+		if code != want.code || !strings.Contains(fmt.Sprint(out, err), want.text) {
+			t.Errorf("%s: got code %d (%v), want %v:\n%s", flags, code, err, want, out)
+		}
+	}
+}
+
+func TestSBOMIsPrintedToStandardOutput(t *testing.T) {
+	out, _, err := runBundle(vulnerableStore(t), "sbom 1.37.3")
+	if err != nil || !strings.HasPrefix(out, "{") || !strings.Contains(out, "github.com/moby/sys/user@v0.4.0") {
+		t.Errorf("got %v and\n%s", err, out)
+	}
+}
