@@ -99,7 +99,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	steps, problems := componentSteps(c, true, omitted)
 	keys := w.Keys
 	problems = slices.Concat(problems, searched, preflight.Guards(c, w.External), onTheWay,
-		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings)
+		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true
