@@ -59,6 +59,13 @@ func TestUnmanagedDevices(t *testing.T) {
 	}
 }
 
+func TestInterfacesOfAProvidedPluginAreUnmanaged(t *testing.T) {
+	c := load(t, "network: {plugin: none}\nmanifests: [{name: cni, path: cni.yaml, provides: network}]\n")
+	if got := pluginInterfaces(c); !slices.Contains(got, "cilium_*") || !slices.Contains(got, "vxlan*.calico") {
+		t.Errorf("got %q, want the interfaces of Cilium and Calico", got)
+	}
+}
+
 func TestMissingNetfilterModules(t *testing.T) {
 	for _, c := range []struct {
 		more, cluster string

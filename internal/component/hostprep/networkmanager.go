@@ -14,8 +14,11 @@ import (
 
 // pluginInterfaces returns the name patterns of the interfaces that the network plugin creates. NetworkManager's udev
 // rules already exclude veth interfaces.
-func pluginInterfaces(n v1alpha1.Network) []string {
-	switch n.Plugin {
+func pluginInterfaces(c *cluster.Cluster) []string {
+	if c.Provided(v1alpha1.ProvidesNetwork) { // the plugin is unknown, so list names that only network plugins use
+		return []string{"cni0", "flannel*", "cali*", "tunl0", "vxlan*.calico", "*.cali", "cilium_*"}
+	}
+	switch c.Network.Plugin {
 	case v1alpha1.Flannel:
 		return []string{"cni0", "flannel*"}
 	case v1alpha1.Routed:
@@ -29,7 +32,7 @@ func pluginInterfaces(n v1alpha1.Network) []string {
 // networkManager returns the resources that make NetworkManager ignore the network plugin's interfaces, whose routes it
 // could otherwise remove. The file sorts last and uses "+=", which keeps the devices that other files list.
 func networkManager(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	names := pluginInterfaces(c.Network)
+	names := pluginInterfaces(c)
 	if !f.Services.NetworkManager || !c.IsNode(h) || len(names) == 0 {
 		return nil
 	}
