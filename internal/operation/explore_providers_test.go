@@ -60,7 +60,8 @@ func (w *clusterModel) failsForEntry(p resource.Probe) bool {
 	case workload.Provided:
 		return !network
 	case kubenode.Ready:
-		return !network || w.machines[p.Name].files[workFile(runtime.CollectedImages)] != "done"
+		_, hadImages := w.existing[p.Name]
+		return !network || !hadImages && w.machines[p.Name].files[workFile(runtime.CollectedImages)] != "done"
 	case workload.Rollout:
 		return p.Name == "coredns" && (noDNS || !network) || p.Name == "metrics-server" && !network
 	}
@@ -119,6 +120,18 @@ func TestNewWorkerGetsTheProvidersImagesFirst(t *testing.T) {
 		w := newModel(t, s, trial{})
 		if w.converge(w.apply()); strings.Contains(w.history(), "still unhealthy") {
 			w.violation("a new node was awaited before it had the images")
+		}
+	})
+}
+
+func TestRestoreLoadsTheProvidersImages(t *testing.T) {
+	s := newProviderScenario(t, alltest.Topologies(t)["running, nothing changes"])
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{})
+		delete(w.machines["w1"].files, workFile(runtime.CollectedImages))
+		err := restoreCommand{}.run(w)
+		if err != nil || w.firstStart(runtime.CollectedImages) < 0 || len(w.startedManifests()) > 0 {
+			w.violation("want the images and no manifests, got the error %v", err)
 		}
 	})
 }

@@ -40,6 +40,9 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		}
 		s.Resources = append(s.Resources, copied)
 	}
+	if selected := selectCollected(in, h); selected.forProvider {
+		s.Resources = append(s.Resources, collectedResource(in, h, selected))
+	}
 	changed := container.RuntimeSwitch{From: from.Name, To: to.Name, Pods: engineOf(from).pods}
 	if from.Name == v1alpha1.Docker {
 		changed.Unmount = changed.Pods.Namespaces // Docker never unmounts the host's network namespace

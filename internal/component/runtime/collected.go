@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
@@ -33,7 +34,6 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return nil, nil // earlier images are orphaned, which unpins them
 	}
-	providers := application.Providers(in.Cluster.Cluster)
 	unloadable := map[obstacle][]string{} // image names, by reason
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		selected := selectCollected(in, h)
@@ -45,16 +45,19 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		if len(selected.images)+len(in.Hosts[h.Name].Kubernetes.CollectedImages) == 0 {
 			continue
 		}
+		if selected.forProvider && transition.ChangesRuntime(in, h) {
+			continue // changeStep loads the images
+		}
 		s := plan.Step{
 			StepID:      plan.StepID{Host: h.Name, Name: CollectedImages},
 			Application: CollectedImages,
 			Resources:   []resource.Resource{collectedResource(in, h, selected)},
 			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}
-		for _, entry := range selected.users {
-			if !providers[entry] || !transition.ChangesRuntime(in, h) { // that change waits for the providers
-				s.Provides = append(s.Provides, component.ApplicationImages(entry))
-			}
+		if selected.forProvider && in.Restored != nil {
+			s.Application = "" // a restore runs no steps of applications, but waits for the nodes to become Ready
+		} else {
+			s.Provides = lists.Map(selected.users, component.ApplicationImages)
 		}
 		steps = append(steps, s)
 	}
@@ -67,6 +70,8 @@ type selection struct {
 	known  bool
 	images []containerd.Image // sorted by name
 	users  []string           // the entries that use the images
+	// forProvider is true if one of the users is a provider, so that the node may not work without the images.
+	forProvider bool
 	// unloadable holds, by image name, why the host cannot get an image.
 	unloadable map[string]obstacle
 }
@@ -99,6 +104,8 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 		}
 	}
 	s.users = slices.Compact(slices.Sorted(slices.Values(s.users)))
+	providers := application.Providers(in.Cluster.Cluster)
+	s.forProvider = slices.ContainsFunc(s.users, func(entry string) bool { return providers[entry] })
 	return s
 }
 

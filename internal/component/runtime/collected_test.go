@@ -76,3 +76,22 @@ func TestCollectedSteps(t *testing.T) {
 		})
 	}
 }
+
+func TestRuntimeChangeLoadsAProvidersImagesBeforeTheSwitch(t *testing.T) {
+	for provides, want := range map[v1alpha1.Capability]bool{"": false, v1alpha1.ProvidesNetwork: true} {
+		worker := server
+		worker.Kubernetes.Runtime = v1alpha1.CRIO
+		in := component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"w1": worker},
+			Bundle: bundle.NewSet(testBundle()), All: component.List{Component()}}
+		in.Cluster.Manifests = []v1alpha1.Manifest{{Name: "cni", Provides: provides}}
+		in.Cluster.Applications = application.Set{Manifests: make([]application.Manifest, 1),
+			Collected: &application.Collected{Images: []application.Image{
+				{Name: "r/cni:1", Manifests: map[string]string{"linux/amd64": "sha256:1"}, Users: []string{"cni"}}}}}
+		resources := changeStep(in, *in.Cluster.Host("w1"), plan.Step{}).Resources
+		images, _ := resources[len(resources)-2].(collected.Images)
+		later, _ := collectedSteps(in)
+		if early := images.Containerd != nil; early != want || (len(later) == 0) != want {
+			t.Errorf("provides %q: loaded before the switch: %t, and in %d later steps", provides, early, len(later))
+		}
+	}
+}
