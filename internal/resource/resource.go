@@ -205,6 +205,12 @@ type Follower interface {
 	Follows() ID
 }
 
+// CustomResourceProbe is a probe that may also check custom resources, for which it reports condition.Unreconciled.
+type CustomResourceProbe interface {
+	// WithoutCustomResources returns a probe that makes only the other checks.
+	WithoutCustomResources() Probe
+}
+
 // Slow is a probe that may need more than the default timeout to succeed.
 type Slow interface {
 	// Takes returns the probe's timeout. It applies only if it exceeds the default.

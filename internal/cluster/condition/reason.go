@@ -8,6 +8,7 @@ const (
 	NotChecked       Reason = "NotChecked"       // the state could not be queried
 	NotFound         Reason = "NotFound"         // an object or a file does not exist
 	NotReady         Reason = "NotReady"         // the subject is not ready
+	Unreconciled     Reason = "Unreconciled"     // an operator has not made its custom resource ready
 	NoResponse       Reason = "NoResponse"       // a server did not respond in time
 	ConnectionFailed Reason = "ConnectionFailed" // a connection to a server failed
 	Starting         Reason = "Starting"         // a container is being created

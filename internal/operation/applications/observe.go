@@ -67,7 +67,9 @@ func observe(ctx context.Context, x *engine.Execution, held engine.HeldBack, end
 		})
 	}
 	_ = observers.Wait() // the plan reports the errors
-	return plan.OfApplications(held.Steps, held.Findings, found), lost
+	p = plan.OfApplications(held.Steps, held.Findings, found)
+	limitCustomResourceWaits(p)
+	return p, lost
 }
 
 // observeSteps returns, for the host of each step, either how it differs from the step or an error. Only

@@ -14,6 +14,8 @@ import (
 // appliesEntry reports whether the step belongs to a single manifest or chart.
 func appliesEntry(s plan.Step) bool { return s.Application != "" && s.Application != s.Name }
 
+func creates(c plan.ResourceChange) bool { return c.Action == plan.Create }
+
 // isStuck reports whether the step cannot start, because a resource is blocked or could not be observed.
 func isStuck(s *plan.StepChange) bool { return len(s.Unknown)+len(s.Blocked) > 0 }
 
@@ -114,7 +116,6 @@ func (r *progress) nextRound(p *plan.Plan) (*plan.Plan, error) {
 // correction of an entry that comes after it.
 func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
 ) []plan.Step {
-	creates := func(c plan.ResourceChange) bool { return c.Action == plan.Create }
 	toInstall := func(c plan.Condition) bool { return c.ToInstall }
 	unmet := func(c plan.Condition) bool {
 		return c.ToInstall && slices.ContainsFunc(c.Of, func(id plan.StepID) bool { return failed[id] != nil })

@@ -87,6 +87,12 @@ func (p Ready) ID() resource.ID { return resource.ID{Kind: "release-ready", Name
 // Follows returns the ID of the Release.
 func (p Ready) Follows() resource.ID { return Release{Name: p.Name, Namespace: p.Namespace}.ID() }
 
+// WithoutCustomResources implements resource.CustomResourceProbe.
+func (p Ready) WithoutCustomResources() resource.Probe {
+	p.Scope = workload.Scope{}
+	return p
+}
+
 // Takes returns the entry's timeout.
 func (p Ready) Takes() time.Duration { return p.Timeout }
 

@@ -44,6 +44,12 @@ func (p Ready) ID() resource.ID { return resource.ID{Kind: "manifest-ready", Nam
 // Follows returns the ID of the entry.
 func (p Ready) Follows() resource.ID { return Entry{Name: p.Entry}.ID() }
 
+// WithoutCustomResources implements resource.CustomResourceProbe.
+func (p Ready) WithoutCustomResources() resource.Probe {
+	p.Scope = workload.Scope{}
+	return p
+}
+
 // Takes returns the entry's timeout.
 func (p Ready) Takes() time.Duration { return p.Wait }
 

@@ -88,7 +88,7 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 
 func notReady(u *unstructured.Unstructured, why string) Readiness {
 	name := kube.OneLine(kube.RefOf(u).String())
-	return Readiness{Why: condition.Newf(condition.NotReady, name,
+	return Readiness{Why: condition.Newf(condition.Unreconciled, name,
 		`%s is not ready: %s (the annotation %s: "false" skips this wait)`, name, kube.OneLine(why), waitAnnotation)}
 }
 
