@@ -2,6 +2,7 @@ package proof
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,20 +16,22 @@ import (
 // verdicts in the order of the nodes.
 func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	e := expectation{checks: []facts.ProofCheck{facts.CheckNode, facts.CheckStart}}
+	traffic := []facts.ProofCheck{facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService,
+		facts.CheckDNS}
+	e.checks = append(e.checks, traffic...)
 	var peers kubeapi.PodTargets
 	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
 		return kubeapi.PodTargetsReport{API: api}
 	})
-	if !restrictsTestPods(peers) {
-		e.checks = append(e.checks, facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService,
-			facts.CheckDNS)
-	}
 	verdicts, start := make([]Verdict, len(nodes)), time.Now()
 	var tests sync.WaitGroup
 	for i, node := range nodes {
 		tests.Go(func() {
 			for {
 				v := judge(t.Test(ctx, node), e)
+				if v.Failed() && slices.Contains(traffic, v.Check) && restrictsTestPods(peers) {
+					v.Inconclusive, v.Message = true, v.Message+"; a NetworkPolicy in kube-system may forbid that"
+				}
 				if verdicts[i] = v; !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
 					resource.Sleep(ctx, 2*time.Second) != nil {
 					return

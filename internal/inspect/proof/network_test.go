@@ -19,6 +19,8 @@ func TestAwaitNetworkNeedsAWorkingNewPod(t *testing.T) {
 		"no other node":        {faults: faults{deadPorts: []uint16{1, 2}}, want: facts.CheckPeerIPv4},
 		"no DNS":               {faults: faults{deadPorts: []uint16{53}}, want: facts.CheckDNS},
 		"a policy denies Pods": {faults{start: condition.Denied}, facts.CheckStart, true},
+		"a policy may block DNS": {faults{deadPorts: []uint16{53}, policies: []string{"kube-system/deny"}},
+			facts.CheckDNS, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(c.faults)

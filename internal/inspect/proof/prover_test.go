@@ -32,6 +32,7 @@ type faults struct {
 	login, api error
 	start      condition.Reason
 	deadPorts  []uint16
+	policies   []string
 	fewerPods  int64
 	unready    bool
 	evicted    bool
@@ -87,6 +88,7 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 	case testpod.Delete:
 		delete(f.pods, r.Name)
 	case kubeapi.PodTargetsReport:
+		result.(*kubeapi.PodTargets).Policies = f.policies
 		result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{
 			{Name: "a", Node: "c2", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.1.2:1")}},
 			{Name: "b", Node: "c3", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.2.2:2")}}}
