@@ -26,6 +26,7 @@ setups:
   kubeadm: >-
     for v in 1.33.4 1.34.3; do micromamba create -y -q -p "$PWD/bin/kubernetes-v$v" -c conda-forge
     kubernetes-client=$v kubernetes-node=$v kubernetes-server=$v || exit; done
+  cilium: make test-packages && test/e2e/cilium-images.sh
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
   qemu-arm64: hack/install-packages.sh qemu-system-arm qemu-user-static
@@ -101,6 +102,10 @@ tests:
     needs: [cross-tools]
   - name: debian-packages
     run: go test -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
+  - name: scan
+    gate: true
+    run: make test PACKAGES=./internal/bundle/scan FLAGS="-count=1 -v -tags=programs -run TestReal"
+    bundle: newest
   - name: reencryption
     gate: true
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
@@ -176,6 +181,8 @@ tests:
     bundle: newest
   - name: TestPulledUpgrade
     bundle: older
+  - name: TestVersions
+    bundle: newest
 
   # Releases and installation
   - name: TestMakeRelease
@@ -282,6 +289,9 @@ tests:
     realTimes: true
   - name: TestOwnPlugin
     bundle: calico
+  - name: TestCilium
+    bundle: addons
+    needs: [cilium]
   - name: TestUpstreamNetwork
     bundle: calico
   - name: TestUpstreamDualStack
@@ -444,6 +454,9 @@ tests:
   - name: TestVirtualIPIP
     bundle: calico
     needs: [qemu]
+  - name: TestVirtualCilium
+    bundle: helm
+    needs: [qemu, cilium]
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]

@@ -25,6 +25,8 @@ type Bundle struct {
 	Optional []string `json:"optional,omitempty"`
 	// Untested is true if Kubernetes is a newer patch than the program that pulled the bundle was tested with.
 	Untested bool `json:"untested,omitempty"`
+	// UntestedVersions holds the other components for which the user chose a newer patch than the tested one.
+	UntestedVersions Versions `json:"untestedVersions,omitempty"`
 
 	descriptor v1.Descriptor
 	store      string // directory of the store, or "" for the default store
@@ -32,12 +34,6 @@ type Bundle struct {
 
 // Name returns the display name of the bundle: its Kubernetes version and platform.
 func (b *Bundle) Name() string { return b.Kubernetes + " for " + b.Platform }
-
-// UntestedWarning returns the text that warns users about an untested bundle.
-func (b *Bundle) UntestedWarning() string {
-	return "Kubernetes " + b.Kubernetes + " is untested: it is newer than the patches that Kubewright was tested " +
-		"with when the bundle was pulled"
-}
 
 // Kind is the type of a bundle part.
 type Kind string
@@ -88,6 +84,8 @@ type Blob struct {
 	Commands  []string        `json:"commands,omitempty"` // command names that link to the binary
 	// Content is the digest of a binary's uncompressed archive. Bundles of early releases do not record it.
 	Content string `json:"content,omitempty"`
+	// Glibc is the oldest glibc version that runs a pulled binary. It is empty for a static one, and if unknown.
+	Glibc string `json:"glibc,omitempty"`
 }
 
 // readBundle reads the index that d points to and the manifests of all its parts.
@@ -102,7 +100,9 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true",
 		store: s.Request().Store,
 	}
-	if err := checkPrintable(b.Optional...); err != nil {
+	var invalid error
+	b.UntestedVersions, invalid = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
+	if err := errors.Join(invalid, checkPrintable(b.Optional...)); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {
@@ -176,7 +176,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		if names := l.Annotations[CommandsAnnotation]; names != "" {
 			blob.Commands = strings.Split(names, ",")
 		}
-		blob.Content = l.Annotations[ContentAnnotation]
+		blob.Content, blob.Glibc = l.Annotations[ContentAnnotation], l.Annotations[GlibcAnnotation]
 		if err := blob.check(); err != nil {
 			return p, err
 		}
@@ -216,7 +216,7 @@ func (b Blob) check() error {
 			return fmt.Errorf("%q: invalid content digest: %w", b.Title, err)
 		}
 	}
-	return checkPrintable(b.Title, b.Version, b.Licences, b.Source)
+	return checkPrintable(b.Title, b.Version, b.Licences, b.Source, b.Glibc)
 }
 
 // checkPrintable returns an error if a text contains non-printable characters, such as terminal escape sequences.

@@ -29,6 +29,9 @@ const (
 	EmptyConfig types.MediaType = "application/vnd.oci.empty.v1+json"
 )
 
+// PackagesSource starts the SourceAnnotation of a layer that was made from packages. "NAME VERSION, …" follows.
+const PackagesSource = "packages of the distribution: "
+
 // Annotations on parts and their blobs. The org.opencontainers keys are defined in the OCI specification
 // ("Annotations").
 const (
@@ -53,6 +56,8 @@ const (
 	CommandsAnnotation = "dev.kubewright.commands"
 	// ContentAnnotation is the digest of a binary's uncompressed archive. If it is unchanged, no restart is needed.
 	ContentAnnotation = "dev.kubewright.content"
+	// GlibcAnnotation is the oldest glibc version that runs a dynamically linked binary, such as "2.34".
+	GlibcAnnotation = "dev.kubewright.glibc"
 	// VerifiedAnnotation describes the checks that a part passed when it was pulled.
 	VerifiedAnnotation = "dev.kubewright.verified"
 	// TestAnnotation is "true" on test-only parts.
@@ -65,6 +70,9 @@ const (
 	OptionalAnnotation = "dev.kubewright.optional"
 	// UntestedAnnotation is "true" on a bundle of a newer Kubernetes patch than the pulling program was tested with.
 	UntestedAnnotation = "dev.kubewright.untested"
+	// UntestedVersionsAnnotation lists the components of a bundle that have a newer patch than the tested one, in the
+	// format of Versions.String.
+	UntestedVersionsAnnotation = "dev.kubewright.untested.versions"
 	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
 )

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -27,6 +28,7 @@ type collectFlags struct {
 	*bundleFlags
 	file, caFile                string
 	platforms, mirrors, exclude []string
+	apiVersions                 []string
 }
 
 func newBundleCollect(common *bundleFlags) *cobra.Command {
@@ -56,6 +58,7 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeate
 	p.StringSliceVar(&f.platforms, "platform", nil, "`platforms` of the nodes (default: those of the stored bundles)")
 	p.StringArrayVar(&f.mirrors, "mirror", nil, "mirror for a registry or repository, as `ORIGIN=URL`; repeat for each")
 	p.StringVar(&f.caFile, "ca-file", "", "PEM `file` with additional CAs to trust")
+	p.StringSliceVar(&f.apiVersions, "api-versions", nil, "`APIs` that charts require, such as monitoring.coreos.com/v1")
 	p.StringArrayVar(&f.exclude, "exclude", nil, "`image` to leave out; repeat for each")
 	return c
 }
@@ -102,6 +105,7 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 // options reads the flags and the cluster file.
 func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) {
 	o.Platforms, o.Exclude = slices.Compact(slices.Sorted(slices.Values(f.platforms))), f.exclude
+	o.APIVersions = f.apiVersions
 	for _, platform := range o.Platforms {
 		if platform != "linux/amd64" && platform != "linux/arm64" {
 			return o, cmdline.Usagef("--platform: expected linux/amd64 or linux/arm64, but got %q", platform)
@@ -130,7 +134,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 		return o, cmdline.Usagef("%s has no manifests or charts, so there is nothing to collect", in.name)
 	}
 	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
-	loaded, err := cluster.Load(c.Context(),
+	loaded, _, err := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}.Load(c.Context(),
 		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
 			Decryption: spec.Decryption}, in.dir)
 	if err != nil {

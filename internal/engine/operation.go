@@ -64,6 +64,8 @@ type Complete struct {
 	// backup, if the round completes a restore.
 	File     []byte
 	Restored history.Backup
+	// Versions holds the component versions to record in the history.
+	Versions history.Versions
 	// Last names the steps that record success. They run only when all other work is done, Hooks.Verify passes, and
 	// Applications succeeds.
 	Last string
@@ -78,7 +80,7 @@ type Complete struct {
 	Advanced func(Snapshot) bool
 	// Reminders holds the notes to show when no work is left.
 	Reminders []string
-	// Applications follows the last round. If it is nil, applications stay unchanged, as they do in partial rounds.
+	// If Applications is nil, applications stay unchanged, as they do in partial rounds, and no step waits for them.
 	Applications Applications
 }
 

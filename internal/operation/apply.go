@@ -37,6 +37,8 @@ type Apply struct {
 	Kubernetes string
 	// Bundles lists all available bundles, newest first.
 	Bundles []*bundle.Bundle
+	// Reference is the bundle that Components was made for. If it is nil, component versions are not checked.
+	Reference *bundle.Bundle
 	// Dir is the directory of the cluster file, in which the commands of its rollout settings run.
 	Dir string
 	// Limit, if not nil, names the only hosts to change. Nothing is removed then.
@@ -63,6 +65,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
 		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
 			preflight.UnfinishedAdoption(c, v.Hosts))
+		undone = preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Careful: true, Message: warning})
 		}
@@ -90,6 +93,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
+	var ofVersions []plan.Finding
+	whole.Versions, ofVersions = a.checkVersions(v)
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.Only = authority.RecordStep
 	} else if a.restored == nil {
@@ -103,7 +108,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = slices.Concat(renamed, r.Findings, undone, proof.Findings(c, v.Hosts))
+	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts))
 	for _, f := range r.Findings {
 		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())
@@ -118,6 +123,16 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
 	}
 	return r, nil
+}
+
+// checkVersions returns the component versions to record, and the findings about mismatches and downgrades.
+func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Finding) {
+	if a.Reference == nil {
+		return history.Versions{}, nil
+	}
+	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles,
+		Restoring: a.restoring != nil || a.restored != nil}
+	return state.CheckVersions(a.Reference, v.History.Versions)
 }
 
 // hurryRotation keeps a few broken hosts from delaying the replacement of a compromised key.
@@ -155,6 +170,9 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 		last, err = s.Run(ctx, a, a.hooks(s, ask))
 	}
 	d, _ := last.Details.(details)
+	if err == nil && len(d.toInstall) > 0 { // the snapshot predates the manifests and charts
+		d.toInstall = observer{last, s}.checkPrerequisites(ctx)
+	}
 	return d.toInstall, s.FinalError(ctx, err)
 }
 
@@ -168,7 +186,10 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 				return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
 					Result: run.Result{Failed: failed}, WayBack: canRollBack})
 			}
-			return verifyPodNetwork(s)(ctx, changed, canRollBack)
+			if err := verifyPodNetwork(s)(ctx, changed, canRollBack); err != nil {
+				return err
+			}
+			return a.verifyProvidedNetwork(ctx, s, changed, canRollBack)
 		}}
 }
 

@@ -115,7 +115,7 @@ const newestPackages = "the newest in the package sources of the computer that c
 func (l osLayer) annotations(title string) map[string]string {
 	return map[string]string{
 		bundle.TitleAnnotation: title, bundle.LicencesAnnotation: "see usr/share/doc/*/copyright in it",
-		bundle.SourceAnnotation: "packages of the distribution: " + strings.Join(l.Packages, ", "),
+		bundle.SourceAnnotation: bundle.PackagesSource + strings.Join(l.Packages, ", "),
 	}
 }
 
@@ -293,6 +293,9 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 	}
 	if r.untested {
 		about[bundle.UntestedAnnotation] = "true"
+	}
+	if len(w.untested) > 0 {
+		about[bundle.UntestedVersionsAnnotation] = w.untested.String()
 	}
 	if len(w.optional) > 0 {
 		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")

@@ -18,7 +18,7 @@ import (
 const shopChart = "apiVersion: v2\nname: shop\nversion: 1.2.3\n"
 
 func loadChart(c v1alpha1.Chart, resolve func(string) string) Chart {
-	return Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{c}}, resolve, nil).Charts[0]
+	return Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{c}}, resolve, nil, nil).Charts[0]
 }
 
 // packed returns the archive of the chart in the directory shop.
@@ -60,7 +60,7 @@ func TestPack(t *testing.T) {
 	if got := namesIn(t, archive); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3"}) {
+	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3", ""}) {
 		t.Errorf("got %v, %v", info, err)
 	}
 	elsewhere, old := files.write(t), time.Unix(1e9, 0)
@@ -91,12 +91,20 @@ func TestChartErrors(t *testing.T) {
 		{tree{"shop/Chart.yaml": shopChart, "shop/requirements.yaml": "dependencies: [{name: db}]"},
 			"shop: the dependency"},
 		{tree{"shop/Chart.yaml": needsDB, "shop/charts/x.tgz": "<html>"}, "shop: charts/x.tgz: not a chart archive"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/values.yaml": "\ufeffa: 1\na: 2"}, "<nil>"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/values.yaml": "a: [1"}, "shop: values.yaml is not a valid YAML map"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/charts/x/Chart.yaml": shopChart, "shop/charts/x/values.yaml": "[1]"},
+			"shop: charts/x/values.yaml is not"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/charts/x/Chart.yaml": shopChart + "type: library",
+			"shop/charts/x/values.yaml": ""}, "<nil>"},
+		{tree{"shop/Chart.yaml": shopChart + "type: library"}, `shop: Chart.yaml has the type "library"`},
 		{nil, "shop: no such file or directory"},
 		{tree{"shop/a.yaml": ""}, "shop: the directory has no Chart.yaml"},
 		{tree{"shop/Chart.yaml": "name: shop"}, "shop: Chart.yaml needs a name and a version"},
 		{tree{"shop/Chart.yaml": "a: 1\nb: c: d"}, "shop: Chart.yaml is invalid"},
 		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "*.yaml"},
-			"shop: not a Helm chart: it has no Chart.yaml"},
+			"shop/.helmignore: a pattern excludes Chart.yaml"},
+		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "!README.md"}, "shop/.helmignore: a pattern excludes"},
 		{tree{"shop/Chart.yaml": shopChart, "shop/.helmignore": "a\n**/b"}, "shop/.helmignore:2: invalid pattern"},
 		{tree{"shop/Chart.yaml": shopChart, "shop/key": "-> ../key", "key": ""},
 			"shop/key: the symbolic link leads out"},

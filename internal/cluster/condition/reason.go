@@ -8,6 +8,7 @@ const (
 	NotChecked       Reason = "NotChecked"       // the state could not be queried
 	NotFound         Reason = "NotFound"         // an object or a file does not exist
 	NotReady         Reason = "NotReady"         // the subject is not ready
+	Unreconciled     Reason = "Unreconciled"     // an operator has not made its custom resource ready
 	NoResponse       Reason = "NoResponse"       // a server did not respond in time
 	ConnectionFailed Reason = "ConnectionFailed" // a connection to a server failed
 	Starting         Reason = "Starting"         // a container is being created
@@ -87,6 +88,7 @@ const (
 const (
 	AddressDeleted       Reason = "AddressDeleted"       // an address that Kubewright added to a host was deleted
 	RulesFlushed         Reason = "RulesFlushed"         // Kubewright's nftables rules were flushed
+	NftCrashes           Reason = "NftCrashes"           // a host's rules crash the nft of kube-proxy and flannel
 	ServicesUnreachable  Reason = "ServicesUnreachable"  // Services do not work on a node
 	PodsUnreachable      Reason = "PodsUnreachable"      // the Pods on the peer node do not respond
 	ClusterIPUnreachable Reason = "ClusterIPUnreachable" // Pods do not reach the Service of the API or of DNS
@@ -164,6 +166,9 @@ const (
 
 // Other findings of a plan.
 const (
+	VersionMismatch Reason = "VersionMismatch" // a bundle disagrees with versions in the cluster file
+	Downgrade       Reason = "Downgrade"       // a bundle has an older version of a component than the cluster
+
 	Blocked  Reason = "Blocked"  // a change is refused or impossible
 	Risky    Reason = "Risky"    // a change may cause a loss or an outage
 	Advisory Reason = "Advisory" // a remark that does not stop the plan

@@ -94,6 +94,11 @@ type Host struct {
 	ContainerPolicy string `json:"containerPolicy,omitempty"`
 	// AppArmor reports whether AppArmor is enabled in the kernel.
 	AppArmor bool `json:"appArmor,omitempty"`
+	// AppArmorStacks reports whether kernel.apparmor_restrict_unprivileged_unconfined is 1, which adds "//&unconfined"
+	// to the labels of container processes.
+	AppArmorStacks bool `json:"appArmorStacks,omitempty"`
+	// Glibc is the version of the C library, such as "2.36". It is empty if that is unknown.
+	Glibc string `json:"glibc,omitempty"`
 	// Packages is the package manager: "apt", "dnf", "zypper", or empty.
 	Packages string `json:"packages,omitempty"`
 	// Brought lists, sorted, the packages that Kubewright installed and that are still present.
@@ -103,6 +108,12 @@ type Host struct {
 	Installed []string `json:"installed,omitempty"`
 	// Lacks lists common binaries and files that are missing on the host, such as Mount or CACertificates.
 	Lacks []string `json:"lacks,omitempty"`
+	// NftVersion is the version of the host's own nft, such as "v1.1.3". It is empty if that is unknown.
+	NftVersion string `json:"nftVersion,omitempty"`
+	// NftCrashes reports whether the bundle's nft crashes on the host's current rules.
+	NftCrashes bool `json:"nftCrashes,omitempty"`
+	// CalicoSetRevision is the revision of Calico's hash:ip sets in the kernel, or 0 if it is unknown.
+	CalicoSetRevision int `json:"calicoSetRevision,omitempty"`
 	// Clocks lists the active time synchronisation units, such as "chrony.service" or "systemd-timesyncd.service".
 	Clocks []string `json:"clocks,omitempty"`
 	// Chrony reports whether chronyd is installed.

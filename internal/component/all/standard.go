@@ -28,6 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/providers"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
@@ -73,6 +74,7 @@ func (w Input) contents() component.List {
 		kubeproxy.ModeRecorder(),
 		kubeproxy.Component(),
 		network.Component(),
+		providers.Component(),
 		dns.Component(),
 		metricsserver.Component(),
 		localstorage.Component(),
@@ -97,7 +99,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	steps, problems := componentSteps(c, true, omitted)
 	keys := w.Keys
 	problems = slices.Concat(problems, searched, preflight.Guards(c, w.External), onTheWay,
-		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings)
+		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true

@@ -106,6 +106,17 @@ func TestOrder(t *testing.T) {
 	}
 }
 
+func TestProviderAndItsPrerequisitesNeedNoNetwork(t *testing.T) {
+	steps, _ := Steps(input(t, hosts+`network: {plugin: none}
+charts: [{name: crds, chart: a}, {name: cni, chart: b, provides: network, after: [crds]}, {name: web, chart: c}]`))
+	for _, s := range steps {
+		got := slices.Contains(slices.Concat(s.Needs, s.NeedsToInstall), component.Networked)
+		if got != (s.Application == "web") {
+			t.Errorf("%s needs the network: %t", s.Name, got)
+		}
+	}
+}
+
 func TestUsersHelmIsLeftAlone(t *testing.T) {
 	steps, _ := Steps(input(t, file))
 	spare := steps[0].Resources[0].(helm.Removed).Spare
@@ -134,6 +145,24 @@ func TestReleasesAreInheritedFromTheStoredFileOnly(t *testing.T) {
 		steps[2].Resources[0].(helm.Release).Inherited} {
 		if !slices.Equal(got, []helm.Entry{{Name: "old", Namespace: "default"}}) {
 			t.Errorf("got %v", got)
+		}
+	}
+}
+
+func TestOnlyOrdinaryPrerequisitesAwaitCustomResources(t *testing.T) {
+	provided := strings.Replace(file, "after:", "provides: network, after:", 1) + "network: {plugin: none}\n"
+	for text, want := range map[string][]string{file: {"db"}, provided: nil} {
+		steps, _ := Steps(input(t, text))
+		var got []string
+		for _, s := range steps {
+			for _, p := range s.Ensures {
+				if ready, _ := p.(helm.Ready); ready.Scope.CustomResources {
+					got = append(got, ready.Name)
+				}
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 // RemovedStep is the name of the step that prunes the entries that are no longer in the cluster file.
@@ -63,7 +64,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var findings []plan.Finding
 	room := maxRequest
 	for i, m := range entries {
-		steps[i] = entryStep(in, m)
+		steps[i] = in.EntryStep("manifest", m.Name, m.After, m.Provides)
 		var err error
 		if size := requestSize(m, len(entries)); size > room {
 			err = fmt.Errorf("with this entry, the manifests exceed %d MiB in total; apply fewer objects, or use "+
@@ -91,17 +92,21 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		findings = append(findings, emptyFiles(m)...)
 		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
-			CreateOnce: m.CreateOnce, Wait: m.Wait}
+			CreateOnce: m.CreateOnce, Wait: m.Wait, Scope: workload.NewScope(in.AwaitsCustomResources(m.Name), m.Wait)}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
 		if len(steps[i].Ensures) > 0 {
 			steps[i].Timeout = m.Wait
+		} else if steps[i].HealthyFor > 0 { // a step without probes would not wait
+			steps[i].Restores = []resource.Probe{objectset.Ready{API: in.API, Entry: m.Name}}
 		}
 		if prunes && !m.CreateOnce {
 			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
 		}
 	}
 	if prunes {
-		removed := step(in, RemovedStep, RemovedStep)
+		removed := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep,
+			Order: plan.Order{Needs: []plan.Goal{component.Access},
+				NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
 		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
 		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
 		// frees a port or a host name that it needs.
@@ -127,20 +132,6 @@ func emptyFiles(m application.Manifest) []plan.Finding {
 		Message: fmt.Sprintf("manifest %s: %s %s empty; any objects that %s held are deleted", m.Name,
 			words.Join(m.EmptyFiles, kubeapi.MaxNames), words.Plural(n, "is", "are"), words.Plural(n, "it", "they")),
 		Remedy: "Restore the content, or delete the " + words.Plural(n, "file", "files")}}
-}
-
-func step(in component.Context, name, application string) plan.Step {
-	return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Application: application,
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.Networked, component.AddonsReady}}}
-}
-
-func entryStep(in component.Context, m application.Manifest) plan.Step {
-	s := step(in, "manifest "+m.Name, m.Name)
-	s.Provides = []plan.Goal{component.ApplicationReady(m.Name)}
-	for _, name := range m.After {
-		s.Needs = append(s.Needs, component.ApplicationReady(name))
-	}
-	return s
 }
 
 // pruning returns the resource that prunes an entry, or all removed entries if entry is empty. The listings belong to

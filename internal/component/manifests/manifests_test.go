@@ -90,6 +90,22 @@ func TestRequestsOfAnEmptyPlan(t *testing.T) {
 	}
 }
 
+func TestRemovalReadsNoSchemas(t *testing.T) {
+	s, a := fakeSite(t)
+	s.list("shop", definition(sizeField, "v1"), configMap("a", "one"))
+	s.apply()
+	s.unlist("shop")
+	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/customresourcedefinitions/") &&
+			!strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata;") {
+			t.Errorf("%s was read with its schema", r.URL.Path)
+		}
+		return nil
+	})
+	s.wantPlan("things.ns.test: managed → left behind")
+	s.apply()
+}
+
 func TestNewCluster(t *testing.T) {
 	s, a := fakeSite(t)
 	a.Close()
@@ -98,6 +114,8 @@ func TestNewCluster(t *testing.T) {
 	if p := s.plan(); p != "ConfigMap ns/a: absent → present" {
 		t.Errorf("plan = %s", p)
 	}
+	s.list("shop", "{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {port: 5432}}")
+	s.wantPlan("blocked: shop.yaml:1: Secret ns/s: stringData.port must be a string")
 	s.api.New = false
 	s.wantPlan("unknown: no API server is ready", "!absent")
 }

@@ -21,7 +21,8 @@ import (
 func TestRealAPIServer(t *testing.T) {
 	server := apiservertest.Start(t)
 	all := map[string]func(*site){"invalid": invalid, "immutable": immutable, "shared-fields": sharedFields,
-		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize}
+		"redefinition": redefinition, "webhook": deadWebhook, "large": large, "resize": resize, "removal": removal,
+		"custom-ready": customReady}
 	maps.Copy(all, scenarios)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -183,4 +184,61 @@ func large(s *site) {
 		phase.run()
 		s.Logf("%s took %s", phase.name, time.Since(start))
 	}
+}
+
+// removal logs the time to remove an entry that resembles Argo CD's install.yaml: 56 small objects, and definitions
+// with thousands of fields.
+func removal(s *site) {
+	var small, definitions []string
+	for i := range 7 {
+		small = append(small, strings.Replace(deployment("a", ""), "web", fmt.Sprint("web", i), 1),
+			fmt.Sprintf("{apiVersion: v1, kind: Service, metadata: {name: s%d}, spec: {ports: [{port: 80}]}}", i))
+	}
+	for i := range 42 {
+		small = append(small, configMap(fmt.Sprint("c", i), "one"))
+	}
+	for i, size := range []int{8000, 1500, 100} {
+		fields := make([]string, size)
+		for j := range fields {
+			fields[j] = fmt.Sprintf("f%d: {type: string}", j)
+		}
+		definitions = append(definitions,
+			strings.ReplaceAll(definition(strings.Join(fields, ", "), "v1"), "$NS.", fmt.Sprintf("$NS%d.", i)))
+	}
+	s.list("shop", slices.Concat(definitions, small)...)
+	s.apply()
+	s.unlist("shop")
+	start := time.Now()
+	s.apply()
+	s.Logf("the removal took %s", time.Since(start))
+	s.wantAbsent(append(small, record("shop"))...)
+	for i, d := range definitions {
+		if live := s.live(d); live == "" || strings.Contains(live, "kubewright.dev/manifest") {
+			s.Errorf("definition %d is gone, or still has its label", i)
+		}
+	}
+}
+
+// The test takes the place of the operator. The claim is never bound, as if only the later entry used it.
+func customReady(s *site) {
+	crd := strings.Replace(definition(sizeField, "v1"), "properties: {spec:", "properties: {status: {type: object, "+
+		"properties: {conditions: {x-kubernetes-preserve-unknown-fields: true}}}, spec:", 1)
+	s.list("db", crd, thing("v1", ""), storageClass,
+		"{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c}, spec: {"+claimSpec+"}}").Timeout = "5m"
+	s.apply()
+	wantReason := func(want string) {
+		s.Helper()
+		steps, _ := s.steps()
+		why, err := steps[0].Ensures[0].Check(s.Context(), s.env)
+		if err != nil || why.Failed() != (want != "") || !strings.Contains(why.Message, s.expand(want)) {
+			s.Errorf("got %q, %v; want %q", why.Message, err, want)
+		}
+	}
+	wantReason("")
+	s.list("web", configMap("a", "one")).After = []string{"db"}
+	wantReason("has not reported a condition")
+	s.patch(thing("v1", ""), "{status: {conditions: [{type: Ready, status: 'False', message: starting}]}}")
+	wantReason("Thing $NS/t is not ready: starting")
+	s.patch(thing("v1", ""), "{status: {conditions: [{type: Ready, status: 'True'}]}}")
+	wantReason("")
 }

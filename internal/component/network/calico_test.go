@@ -96,10 +96,18 @@ func TestOtherRelease(t *testing.T) {
 		"  containers: [{name: calico-node, image: example.com/n:4}, {name: calico-kube-controllers, image: k:4},\n" +
 		"  {name: calico-typha, image: t:4}]}}}\n"
 	whole := string(bundledRelease) + newer
+	with := func(image, field string) string { return strings.Replace(whole, image, image+", "+field, 1) }
 	for manifest, says := range map[string]string{
 		whole: "", "\ufeff" + strings.ReplaceAll(whole, "\n", "\r\n"): "",
 		strings.ReplaceAll(whole, "name: calico-typha", "name: x"): "the manifest has no container named calico-typha",
 		newer: "lacks Calico's CRDs", "404: Not Found": "lacks Calico's CRDs", "<html>": "document 1",
+
+		with("c:4", "command: [/opt/cni/bin/install]"):                      "",
+		with("n:4", "livenessProbe: {exec: {command: [/bin/calico-node]}}"): "",
+		with("c:4", "args: [component, cni, install]"):                      "unknown layout: container install-cni",
+		with("t:4", "command: [calico, component, typha]"):                  "unknown layout: container calico-typha",
+		with("k:4", "readinessProbe: {exec: {command: [calico, health]}}"):  `"calico" in its readinessProbe`,
+		strings.ReplaceAll(whole, "crd.projectcalico", "projectcalico"):     "unknown layout: no CRD",
 	} {
 		in := input(t, "network: {plugin: calico, calico: {manifest: m.yaml}}\n")
 		in.Cluster.CalicoManifest = []byte(manifest)
@@ -112,5 +120,24 @@ func TestOtherRelease(t *testing.T) {
 	_, problems := Steps(input(t, "network: {policy: true}\n"))
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
 		t.Errorf("bundle without Calico: got findings %v", problems)
+	}
+}
+
+func TestPulledCalicoWarnsAboutNewerIPSets(t *testing.T) {
+	for _, c := range []struct {
+		source   string
+		revision int
+		want     bool
+	}{{"calico@v3", 6, false}, {"node@sha256:1", 5, false}, {"node@sha256:1", 6, true}} {
+		in := withCalico(t, "plugin: calico", pool26())
+		parts, f := in.BundleOf(v1alpha1.Host{}).Parts, in.Hosts["cp1"]
+		for i := range parts {
+			parts[i].Source, parts[i].Verified = c.source, "by a pull"
+		}
+		f.CalicoSetRevision = c.revision
+		in.Hosts["cp1"] = f
+		if _, found := Steps(in); strings.Contains(fmt.Sprint(found), "next restart on cp1") != c.want {
+			t.Errorf("%+v: got %v", c, found)
+		}
 	}
 }

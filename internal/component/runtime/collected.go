@@ -8,9 +8,11 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
@@ -43,14 +45,19 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		if len(selected.images)+len(in.Hosts[h.Name].Kubernetes.CollectedImages) == 0 {
 			continue
 		}
+		if selected.forProvider && transition.ChangesRuntime(in, h) {
+			continue // changeStep loads the images
+		}
 		s := plan.Step{
 			StepID:      plan.StepID{Host: h.Name, Name: CollectedImages},
 			Application: CollectedImages,
 			Resources:   []resource.Resource{collectedResource(in, h, selected)},
 			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}
-		for _, entry := range selected.users {
-			s.Provides = append(s.Provides, component.ApplicationImages(entry))
+		if selected.forProvider && in.Restored != nil {
+			s.Application = "" // a restore runs no steps of applications, but waits for the nodes to become Ready
+		} else {
+			s.Provides = lists.Map(selected.users, component.ApplicationImages)
 		}
 		steps = append(steps, s)
 	}
@@ -63,6 +70,8 @@ type selection struct {
 	known  bool
 	images []containerd.Image // sorted by name
 	users  []string           // the entries that use the images
+	// forProvider is true if one of the users is a provider, so that the node may not work without the images.
+	forProvider bool
 	// unloadable holds, by image name, why the host cannot get an image.
 	unloadable map[string]obstacle
 }
@@ -95,6 +104,8 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 		}
 	}
 	s.users = slices.Compact(slices.Sorted(slices.Values(s.users)))
+	providers := application.Providers(in.Cluster.Cluster)
+	s.forProvider = slices.ContainsFunc(s.users, func(entry string) bool { return providers[entry] })
 	return s
 }
 
