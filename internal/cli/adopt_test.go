@@ -13,13 +13,14 @@ func TestCommandsRefuseDuringAnAdoption(t *testing.T) {
 	c.mustRun(t, "apply --yes")
 	resourcetest.WriteFile(t, c.env, facts.AdoptionFile, `{"stage":"waiting"}`)
 	for _, line := range []string{"apply --yes", "reset --all --yes", "node reboot c1 --yes", "reset c1 --yes",
-		"adopt --abort --yes --cluster prod"} {
+		"adopt --abort --yes --cluster prod", "apply --force --yes --cluster prod"} {
 		out, code := c.run(line)
 		named := strings.Contains(strings.Join(strings.Fields(out), " "), `Run "kubewright adopt"`)
 		if code != exitFailed || !named || !c.belongsTo("prod") {
 			t.Errorf("%s exits with %d:\n%s", line, code, out)
 		}
 	}
+	c.mustRun(t, "apply --allow AdoptionUnfinished --yes --cluster prod")
 }
 
 func TestAdoptLeavesOtherHostsUnchanged(t *testing.T) {

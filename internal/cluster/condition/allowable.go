@@ -40,6 +40,8 @@ type Allowed struct {
 	Reasons []Reason
 }
 
-// Has reports whether refusals with the given reason are overridden. A regression must be named, because scripts that
-// always pass --force would otherwise spread every bad change.
-func (a Allowed) Has(r Reason) bool { return a.All && r != Regression || slices.Contains(a.Reasons, r) }
+// Has reports whether refusals with the given reason are overridden. Two reasons must be named, because scripts that
+// always pass --force would otherwise spread every bad change, and take over kubeadm's hosts without drains.
+func (a Allowed) Has(r Reason) bool {
+	return a.All && r != Regression && r != AdoptionUnfinished || slices.Contains(a.Reasons, r)
+}
