@@ -57,7 +57,8 @@ func TestAdoptionChecksSettingsBeforeTheClaim(t *testing.T) {
 		{facts.Endpoint, "https://10.0.0.11:6443", ""},
 		{facts.Endpoint, "https://10.0.0.99:6443", "endpoint.name"},
 		{facts.Endpoint, "https://10.0.0.11:8443", "endpoint.name"},
-		{facts.Endpoint, "https://cp1:6443", "endpoint.name"},
+		{facts.Endpoint, "https://cp1:6443", ""},
+		{facts.Endpoint, "https://k8s-master:6443", "endpoint.name"},
 		{facts.ServiceRanges, "172.31.0.0/16", "network.serviceRanges"},
 		{facts.Encryption, "", "the API server does not use"},
 	} {

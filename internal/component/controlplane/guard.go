@@ -1,8 +1,11 @@
 package controlplane
 
 import (
+	"cmp"
 	"fmt"
-	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -73,7 +76,7 @@ func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, 
 		value, exists := k.Settings[setting]
 		switch {
 		case !exists || !k.Formed:
-		case setting == facts.Endpoint && k.Adoption != "" && keepsAddress(c, value):
+		case setting == facts.Endpoint && k.Adoption != "" && KeepsOldEndpoint(c, value):
 		case value == want:
 			return "", ""
 		case has == "":
@@ -83,10 +86,15 @@ func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, 
 	return has, on
 }
 
-// keepsAddress reports whether a server URL has an IP address at which clients can still use the API. An adoption may
-// replace such an endpoint with a name.
-func keepsAddress(c *cluster.Cluster, server string) bool {
-	at, err := netip.ParseAddrPort(strings.TrimPrefix(server, "https://"))
-	return err == nil && c.InServingCertificate(server) &&
-		(int(at.Port()) == c.Cluster.APIServer.Port || int(at.Port()) == c.Endpoint.Port)
+// KeepsOldEndpoint reports whether clients can still use a server URL after an adoption has moved the nodes to
+// endpoint.name. That name itself does not qualify, because Kubewright changes its address in /etc/hosts.
+func KeepsOldEndpoint(c *cluster.Cluster, server string) bool {
+	u, err := url.Parse(server)
+	if err != nil || u.Hostname() == c.Endpoint.Name || !c.InServingCertificate(server) {
+		return false
+	}
+	port := cmp.Or(u.Port(), "443")
+	// An extra SAN may belong to a load balancer that the cluster file does not describe, so any port is valid.
+	return port == strconv.Itoa(c.Cluster.APIServer.Port) || port == strconv.Itoa(c.Endpoint.Port) ||
+		slices.Contains(c.Cluster.APIServer.ExtraSANs, u.Hostname())
 }

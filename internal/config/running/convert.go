@@ -166,8 +166,8 @@ func (c *conversion) try(pool string, edits ...edit) bool {
 	return true
 }
 
-// endpoint keeps the user's load balancer. Validation rejects the address of a single host; the cluster then gets the
-// default endpoint.
+// endpoint keeps the user's load balancer. Validation rejects a single host, and a name without a dot. The nodes then
+// get the default endpoint, and the old name stays in the certificates like any other SAN.
 func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 	u := endpointOf(c.reference.facts)
 	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", u.Hostname())}

@@ -140,6 +140,21 @@ func TestCombinedSettingsAreImportedRepeatably(t *testing.T) {
 	}
 }
 
+func TestEndpointThatCannotBeEndpointNameKeepsWorking(t *testing.T) {
+	for endpoint, want := range map[string]string{
+		"k8s-master:6443":     "extraSANs: - k8s-master",
+		"k8s-vip:16443":       "extraSANs: - k8s-vip",
+		"cp1:6443":            "extraSANs: - cp1",
+		"lb.example.com:8443": "address: lb.example.com kind: external local: true port: 8443",
+	} {
+		f := newFixture(t, allHosts)
+		name, _, _ := strings.Cut(endpoint, ":")
+		f.certify(name)
+		f.setFact(facts.Endpoint, "https://"+endpoint)
+		expect(t, f.importWithoutObstacles(), want)
+	}
+}
+
 func TestOneHostWithoutPodCIDRGetsTheRangeOfItsPods(t *testing.T) {
 	f := newFixture(t, "cp1")
 	f.cluster.Nodes[0].Taints = nil

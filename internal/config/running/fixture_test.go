@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/survey"
 )
 
@@ -210,6 +211,12 @@ func (f *fixture) setFact(key, value string) {
 	for _, h := range strings.Fields(allPlanes) {
 		f.facts[h].Kubernetes.Settings[key] = value
 	}
+}
+
+// certify gives cp2's API server a certificate with a DNS name.
+func (f *fixture) certify(name string) {
+	f.files["cp2"][credential.PKIDir+"/apiserver.crt"], _ = resourcetest.Pair(resourcetest.NewCA(),
+		pki.Request{CA: pki.Kubernetes, CommonName: apiServer, Server: true, DNSNames: []string{name}}, 0)
 }
 
 func (f *fixture) encrypt() {

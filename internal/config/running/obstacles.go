@@ -166,10 +166,10 @@ func (c *checker) checkControlPlane(h v1alpha1.Host) {
 		}
 	}
 	server := k.Settings[facts.Endpoint]
-	if _, err := netip.ParseAddr(endpointOf(current.facts).Hostname()); err != nil && server != c.file.EndpointURL() {
+	if server != c.file.EndpointURL() && !controlplane.KeepsOldEndpoint(c.file.Cluster, server) {
 		c.refuse(h.Name, fmt.Sprintf("the endpoint would change from %q to %s", server, c.file.EndpointURL()),
-			"Set endpoint.name to the current name. If that name has no dot, belongs to a host or uses another "+
-				"port, set the server in /etc/kubernetes/admin.conf to the host's own IP address and API port instead")
+			"To keep the current endpoint working, add its name or address to apiServer.extraSANs, and use a "+
+				"different endpoint.name")
 	}
 }
 

@@ -54,7 +54,7 @@ func obstructed() []scenario {
 			[]string{"cp2: etcd does not run in a static Pod"}},
 		{"stale member", func(f *fixture) { f.facts["cp1"].Kubernetes.Etcd.Members[0].Name = "old" },
 			[]string{`member "old"`, "member remove a1"}},
-		{"endpoint without a dot", func(f *fixture) { f.setFact(facts.Endpoint, "https://master:6443") },
+		{"endpoint that no certificate names", func(f *fixture) { f.setFact(facts.Endpoint, "https://master:6443") },
 			[]string{"the endpoint would change"}},
 		{"dead node", func(f *fixture) {
 			f.cluster.Nodes[4].Ready, f.cluster.Nodes[4].Kubelet = false, "v1.33.4"
