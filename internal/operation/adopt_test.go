@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -70,6 +72,19 @@ func TestAdoptionChecksSettingsBeforeTheClaim(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAdoptionRefusesProviders(t *testing.T) {
+	onKubeadm(t, "adopt one host", func(t *testing.T, w *clusterModel) {
+		w.gather()
+		v := w.snapshot(engine.Needs{})
+		spec := *v.Cluster.Cluster
+		spec.Charts = []v1alpha1.Chart{{Name: "cilium", Provides: v1alpha1.ProvidesNetwork}}
+		v.Cluster = &cluster.Cluster{Cluster: &spec}
+		if got := w.adoption().Obstacles(v); len(got) != 1 || !strings.Contains(got[0].Remedy, "provides") {
+			t.Errorf("the obstacles are %v", got)
+		}
+	})
 }
 
 func TestAdoptionOrdersItsSteps(t *testing.T) {

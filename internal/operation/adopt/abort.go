@@ -17,9 +17,9 @@ func (Abort) Needs() engine.Needs { return engine.Needs{} }
 
 // Next returns no steps if no host is claimed.
 func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
-	switch obstacles := slices.Concat(unreachable(v), v.Conflicts); {
-	case len(obstacles) > 0:
-		return engine.Round{}, listError("cannot abort the adoption", obstacles)
+	switch findings := slices.Concat(unreachable(v), v.Conflicts); {
+	case len(findings) > 0:
+		return engine.Round{}, listError("cannot abort the adoption", findings)
 	case Managed(v):
 		return engine.Round{}, errors.New("there is no adoption to abort: Kubewright already manages this cluster")
 	case !Untouched(v):

@@ -86,7 +86,7 @@ func (s Stage) Needs() engine.Needs {
 
 // Next implements engine.Operation.
 func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
-	if err := Refusal(s.adoption.Obstacles(v)); err != nil {
+	if err := Refusal(append(s.adoption.Obstacles(v), s.adoption.mismatches(v)...)); err != nil {
 		return r, err
 	}
 	w := whole{Snapshot: v, bundle: s.adoption.Bundle}

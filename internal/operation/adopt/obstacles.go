@@ -23,42 +23,59 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
+// obstacles collects blocking findings.
+type obstacles []plan.Finding
+
+func (o *obstacles) addIf(applies bool, host, message, remedy string) {
+	if applies {
+		*o = append(*o, plan.Finding{Blocks: true, Host: host, Message: message, Remedy: remedy})
+	}
+}
+
 // Obstacles returns the reasons why no stage can run with this cluster file and these hosts.
 func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
-	c, list := v.Cluster, unreachable(v)
+	c, list := v.Cluster, obstacles(unreachable(v))
 	if len(list) == 0 {
 		list = slices.Clone(v.Conflicts)
 	}
-	add := func(applies bool, host, message, remedy string) {
-		if applies {
-			list = append(list, plan.Finding{Blocks: true, Host: host, Message: message, Remedy: remedy})
-		}
-	}
-	add(c.DeletionProtection == nil || !*c.DeletionProtection, "", "an adopted cluster needs deletion protection",
-		"Set deletionProtection: true")
-	add(!backups.Enabled(c), "", "adopt must back up etcd", "Remove backup.disabled and etcd.external")
-	add(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
+	list.addIf(c.DeletionProtection == nil || !*c.DeletionProtection, "",
+		"an adopted cluster needs deletion protection", "Set deletionProtection: true")
+	list.addIf(!backups.Enabled(c), "", "adopt must back up etcd", "Remove backup.disabled and etcd.external")
+	list.addIf(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
 		"Set network.plugin: none")
+	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
+	list.addIf(component.Provided(c).Any(), "", "adopt cannot install a network plugin or cloud controller",
+		"Add the manifests and charts that have \"provides\" after the adoption")
 	later, committed := postponeRemedy(v), Committed(v)
 	for _, l := range v.Leaving {
-		add(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
+		list.addIf(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
 	}
+	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
+		f, reachable := v.Hosts[h.Name]
+		list.addIf(reachable && f.Kubernetes.Adoption == "" && (committed || !f.Kubernetes.Joined), h.Name,
+			"the host is not one of the nodes to adopt, and adopt cannot add hosts", later)
+	}
+	return list
+}
+
+// mismatches returns the differences between the cluster file and the remaining hosts. The survey before an adoption
+// reports them too, but it cannot run after the first restart, and the file may be edited until the last.
+func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
+	c, later := v.Cluster, postponeRemedy(v)
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
 		if !reachable {
 			continue
 		}
 		k, version := f.Kubernetes, component.APIVersion(f)
-		add(k.Adoption == "" && (committed || !k.Joined), h.Name,
-			"the host is not one of the nodes to adopt, and adopt cannot add hosts", later)
-		add(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
+		list.addIf(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
 			"the host's roles differ from those in the cluster file", later)
-		add(c.RuntimeOf(h).Name != v1alpha1.Containerd, h.Name, "adopt cannot change the container runtime",
+		list.addIf(c.RuntimeOf(h).Name != v1alpha1.Containerd, h.Name, "adopt cannot change the container runtime",
 			"Set runtime.name: containerd")
-		add(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes), h.Name,
-			"the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
+		list.addIf(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes),
+			h.Name, "the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
 			"Set kubernetesVersion to the minor version that the cluster runs")
-		add(k.Shared[credential.EncryptionConfig] != "" && k.Settings[facts.Encryption] == "", h.Name,
+		list.addIf(k.Shared[credential.EncryptionConfig] != "" && k.Settings[facts.Encryption] == "", h.Name,
 			"the API server does not use "+credential.EncryptionConfig+", but would after the adoption",
 			"Move the file away")
 	}
