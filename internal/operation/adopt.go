@@ -41,7 +41,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 	}
 	findings := a.stages().Obstacles(v)
 	if adopt.Untouched(v) && len(v.Missing) == 0 {
-		found, err := running.Check(ctx, s.Fleet(), v.Cluster, adopt.Unclaimed(v.Hosts), a.Bundle)
+		found, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
 		if err != nil {
 			return nil, errors.Join(adopt.Refusal(findings), err)
 		}

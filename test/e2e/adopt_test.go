@@ -161,7 +161,7 @@ func (k kubeadmCluster) refuseObstacles(t *testing.T) {
 	defer k.on(t, "m5", "cp /root/config.toml "+config)
 	defer must(t, "rm", "-rf", filepath.Join(k.dir, "refused.yaml"), filepath.Join(k.dir, "refused-files"))
 	k.changesNothing(t, func() {
-		reasons := []string{"m4", "starting /opt/wrapper", "m5", "snapshotter"}
+		reasons := []string{"m4", "20-wrapper.conf", "starting /opt/wrapper", "m5", "snapshotter"}
 		k.refuses(t, k.importArgs(t, "refused.yaml"), reasons...)
 		k.writeFile(t, "refused.yaml",
 			must(t, "sed", "s/20000-32767/30000-32767/", filepath.Join(k.dir, "cluster.yaml")))

@@ -105,7 +105,7 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 			"If its address differs, import again with --control-plane or --worker NODE=ADDRESS")
 	case current.Installer != "":
 		c.refuse(h.Name, otherInstaller(current.Installer), migrateAdvice)
-	case current.facts.Identity.Cluster != "":
+	case current.facts.Identity.Cluster != "" && current.facts.Kubernetes.Adoption == "":
 		c.refuse(h.Name, "the host belongs to the Kubewright cluster "+current.facts.Identity.ClusterName,
 			"Correct its address in the cluster file")
 	case n.Name == "" || !c.file.IsNode(h):

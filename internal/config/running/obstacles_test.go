@@ -119,6 +119,47 @@ func TestFollowingARemedyRemovesTheObstacle(t *testing.T) {
 	}
 }
 
+func TestClaimedHostsAreNoObstacle(t *testing.T) {
+	f := newFixture(t, allHosts)
+	f.encrypt()
+	r := f.imported()
+	f.certify("api.prod.internal")
+	f.write(allPlanes, credential.EncryptionConfig, f.files["cp1"]["/srv/enc/enc.yaml"])
+	for name, h := range f.facts {
+		h.Identity, h.Kubernetes.Formed = facts.Identity{Cluster: "id", ClusterName: "prod"}, true
+		if name != "w2" {
+			h.Kubernetes.Adoption = facts.AdoptionClaimed
+		}
+		f.facts[name] = h
+	}
+	expect(t, describe(f.check(r, "v1.34.4"), true), "w2: the host belongs to", "!cp", "!w1", "!lost")
+}
+
+// The settings and the expected phrases are those of the end-to-end tests.
+func TestCustomizedClusterIsAcceptedUntilItHasObstacles(t *testing.T) {
+	f := newFixture(t, allHosts)
+	f.setFact(facts.Endpoint, "https://10.0.0.100:6443")
+	f.flags(allPlanes, apiServer, "--service-node-port-range=20000-32767")
+	f.replace(allHosts, configTOML, "restrict_oom_score_adj = false", "restrict_oom_score_adj = true")
+	f.replace(allHosts, configTOML, "/usr/lib/cni", cniBinaries)
+	f.write(allHosts, debianKubeletFlags, "KUBELET_EXTRA_ARGS=\n")
+	for _, name := range []string{"docker.io", "ghcr.io", "registry.k8s.io"} {
+		f.write(allHosts, registriesDir+"/"+name+"/hosts.toml",
+			"[host.'http://10.0.0.100:5000']\ncapabilities = ['pull', 'resolve']\n")
+	}
+	f.write("w2", configYAML, "maxPods: 50\n")
+	f.editObject("tcpCloseWaitTimeout: null", "tcpCloseWaitTimeout: 0s")
+	expect(t, f.importWithoutObstacles(), "pools:", "maxPods: 50", "host: ghcr.io", "!backup:")
+
+	r := f.imported()
+	r.Content = f.replaced(r.Content, "20000-32767", "30000-32767")
+	f.write("w1", "/etc/systemd/system/kubelet.service.d/20-wrapper.conf", "ExecStart=\nExecStart=/opt/wrapper\n")
+	f.replace("w2", configTOML, `snapshotter = "overlayfs"`, `snapshotter = "native"`)
+	want := []string{"20-wrapper.conf sets ExecStart", "starting /opt/wrapper", "snapshotter=native"}
+	expect(t, describe(f.imported().Findings, true), want...)
+	expect(t, describe(f.check(r, "v1.34.4"), true), append(want, "service-node-port-range")...)
+}
+
 func TestBundleMustHaveTheSameMinorAndNoOlderPatch(t *testing.T) {
 	f := newFixture(t, "cp1 w1")
 	r := f.imported()

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -38,18 +37,6 @@ func Untouched(v engine.Snapshot) bool {
 		}
 	}
 	return !Committed(v) && len(v.History.Revisions) == 0
-}
-
-// Unclaimed returns the facts without the effects of a claim, so that an edited cluster file can be checked again.
-func Unclaimed(hosts map[string]facts.Host) map[string]facts.Host {
-	hosts = maps.Clone(hosts)
-	for name, f := range hosts {
-		if f.Kubernetes.Adoption != "" {
-			f.Identity, f.Kubernetes.Formed = facts.Identity{Machine: f.Identity.Machine}, false
-			hosts[name] = f
-		}
-	}
-	return hosts
 }
 
 // recordedHosts returns the hosts that have a record of the adoption.
