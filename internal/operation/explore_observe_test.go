@@ -132,6 +132,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case takeover.Record, takeover.Closed, takeover.Owned, container.Replaced:
 		o := w.observeAdoption(host, r)
 		return o, o.State == resource.Unknown || len(r.Diff(o)) > 0
+	case takeover.MarkerDeleted: // the model has no Secrets
+		return absent, false
 	case drain.Cordon:
 		cordoned := w.machines[r.Node].cordoned
 		return w.observeNode(r.API, present("cordoned", resource.YesNo(cordoned)), cordoned != r.Cordoned)

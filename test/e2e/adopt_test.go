@@ -190,6 +190,7 @@ func (k kubeadmCluster) abortAdoption(t *testing.T) {
 		k.refuses(t, confirmed("apply"), "kubewright adopt")
 		mentions(t, k.must(t, confirmed("adopt", "--abort")...), "Aborted")
 	})
+	omits(t, k.kube(t, "-n kube-system get secrets"), "kubewright")
 	noError(t, os.Remove(filepath.Join(k.dir, firstBackup)))
 	k.checkOldCredentials(t)
 }

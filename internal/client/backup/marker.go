@@ -13,9 +13,11 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
-// marker is a Secret that gets a random value before each backup. Reading the value back after a restore proves that
-// the etcd snapshot and the keys in the backup belong together.
-var marker = kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "kubewright-backup"}
+// MarkerSecret returns the Secret that gets a random value before each backup. Reading the value back after a restore
+// proves that the etcd snapshot and the keys in the backup belong together.
+func MarkerSecret() kube.Ref {
+	return kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "kubewright-backup"}
+}
 
 // markerTimeout limits the API request that writes the marker. It is short because a backup works without a marker.
 const markerTimeout = 5 * time.Second
@@ -33,7 +35,7 @@ func (s Settings) writeMarker(ctx context.Context) string {
 		return ""
 	}
 	defer c.Close()
-	value := rand.Text()
+	marker, value := MarkerSecret(), rand.Text()
 	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": marker.APIVersion, "kind": marker.Kind, "metadata": map[string]any{"namespace": marker.Namespace,
 			"name": marker.Name},
@@ -47,6 +49,7 @@ func (s Settings) writeMarker(ctx context.Context) string {
 
 // readMarker returns the marker value stored in the cluster.
 func readMarker(ctx context.Context, c *kube.Client) (string, error) {
+	marker := MarkerSecret()
 	o, err := c.Get(ctx, marker)
 	if err != nil {
 		return "", err

@@ -9,6 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/takeover"
 )
 
+const abortStep = "adoption aborted"
+
 // Abort is the operation that removes everything that an adoption has added, before it replaces any service.
 type Abort struct{}
 
@@ -28,6 +30,12 @@ func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
 			takeover.ArchiveFile)
 	}
 	// A reset undoes only what the host has on record, which includes none of the cluster's data yet.
-	return engine.Round{Steps: workersFirst(v,
-		plan.Step{StepID: plan.StepID{Name: "adoption aborted"}, Action: plan.Reset{WithData: true}})}, nil
+	steps := workersFirst(v, plan.Step{StepID: plan.StepID{Name: abortStep}, Action: plan.Reset{WithData: true}})
+	w, host := whole{Snapshot: v, Round: engine.Round{Steps: steps}}, BackupHost(v.Cluster)
+	if v.Hosts[host].Kubernetes.Adoption != "" {
+		marker := newStep(host, "backup marker", takeover.MarkerDeleted{API: w.api(host)})
+		require(w.step(host, abortStep), marker)
+		w.Steps = slices.Insert(w.Steps, 0, marker) // a host whose first step is a reset is not observed
+	}
+	return w.Round, nil
 }

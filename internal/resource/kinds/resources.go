@@ -131,7 +131,7 @@ var resourceKinds, resourceTraits = register(
 			kubenode.Node{}, drain.Cordon{}, drain.Drain{}, drain.BackInService{},
 			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
 			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Disarmed{},
-			takeover.Fields{},
+			takeover.Fields{}, takeover.MarkerDeleted{},
 		},
 	},
 	group{

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -120,5 +121,18 @@ func TestObjectsAreSavedAndOnlyKubeadmsFieldsMove(t *testing.T) {
 	o, err := fields.Observe(t.Context(), env)
 	if got := fields.Diff(o); err != nil || len(got) != 1 || got[0].What != refs[1].String() {
 		t.Errorf("the changes are %v, %v", got, err)
+	}
+}
+
+func TestMarkerIsDeletedUnlessTheAPIIsUnusable(t *testing.T) {
+	server, env, api := kubeapitest.Start(t)
+	server.Put("{apiVersion: v1, kind: Secret, metadata: {name: kubewright-backup, namespace: kube-system}}")
+	unusable := api
+	unusable.Kubeconfig = "/missing"
+	if ensure(t, env, takeover.MarkerDeleted{API: unusable}); server.Object(backup.MarkerSecret()) == nil {
+		t.Fatal("the Secret is missing")
+	}
+	if ensure(t, env, takeover.MarkerDeleted{API: api}); server.Object(backup.MarkerSecret()) != nil {
+		t.Error("the Secret remains")
 	}
 }
