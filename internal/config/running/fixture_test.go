@@ -216,7 +216,8 @@ func (f *fixture) setFact(key, value string) {
 // certify gives cp2's API server a certificate with a DNS name.
 func (f *fixture) certify(name string) {
 	f.files["cp2"][credential.PKIDir+"/apiserver.crt"], _ = resourcetest.Pair(resourcetest.NewCA(),
-		pki.Request{CA: pki.Kubernetes, CommonName: apiServer, Server: true, DNSNames: []string{name}}, 0)
+		pki.Request{CA: pki.Kubernetes, CommonName: apiServer, Server: true, DNSNames: []string{name},
+			Algorithm: pki.ECDSAP256, Validity: resourcetest.Year}, 0)
 }
 
 func (f *fixture) encrypt() {
