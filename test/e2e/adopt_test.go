@@ -166,7 +166,7 @@ func (k kubeadmCluster) refuseObstacles(t *testing.T) {
 		k.writeFile(t, "refused.yaml",
 			must(t, "sed", "s/20000-32767/30000-32767/", filepath.Join(k.dir, "cluster.yaml")))
 		k.refuses(t, confirmed("adopt", "refused.yaml"), append(reasons, "service-node-port-range")...)
-		k.refuses(t, confirmed("apply"), "already runs")
+		k.refuses(t, confirmed("apply"), "already runs", "kubewright adopt")
 	})
 }
 

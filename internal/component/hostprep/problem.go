@@ -187,7 +187,8 @@ func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 	}
 	return []plan.Finding{{Blocks: true, Message: "the host already runs " + strings.Join(f.Carries, ", ") +
 		"; Kubewright would take it over",
-		Remedy: "Use a fresh host, or first stop and disable these services and remove their data"}}
+		Remedy: "Use a fresh host, or first stop and disable these services and remove their data. To keep a " +
+			"running kubeadm cluster, use \"kubewright adopt\" instead"}}
 }
 
 // checkCloudInit warns if cloud-init overwrites /etc/hosts and there is no template that Kubewright could add its
