@@ -570,3 +570,18 @@ hosts:
 #upgrade:
 #  # soak is how long the control plane runs the new binaries while emulating the old version, before the upgrade continues, such as 24h; 0s by default. To roll back during this time, restore the old kubernetesVersion and apply.
 #  soak: "0s"
+
+## versions chooses a newer, untested patch of a component, such as a security fix. After a change, run "kubewright bundle pull" or "bundle build" with --file. A bundle with other versions is refused.
+#versions:
+#  # cni is the version of the CNI plugins, such as v1.9.2.
+#  cni: ""
+#  # containerd is the version of containerd, such as v2.4.4.
+#  containerd: ""
+#  # coredns is the version of CoreDNS, such as v1.14.7.
+#  coredns: ""
+#  # etcd is the version of etcd, such as v3.7.5.
+#  etcd: ""
+#  # flannel is the version of flannel, such as v0.28.12.
+#  flannel: ""
+#  # runc is the version of runc, such as v1.5.4.
+#  runc: ""
