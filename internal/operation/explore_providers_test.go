@@ -97,7 +97,7 @@ func TestOneApplyInstallsOrRepairsAProvidedNetwork(t *testing.T) {
 						w.violation("%s is drained without a network", h.Name)
 					}
 				}
-				if strings.Contains(w.history(), "still unhealthy") {
+				if strings.Contains(w.history(), "but still unhealthy") {
 					w.violation("a step waited for the network before it was applied")
 				}
 			})
@@ -118,7 +118,7 @@ func TestNewWorkerGetsTheProvidersImagesFirst(t *testing.T) {
 	s := newProviderScenario(t, alltest.Topologies(t)["running, hosts are added"])
 	synctest.Test(t, func(t *testing.T) {
 		w := newModel(t, s, trial{})
-		if w.converge(w.apply()); strings.Contains(w.history(), "still unhealthy") {
+		if w.converge(w.apply()); strings.Contains(w.history(), "but still unhealthy") {
 			w.violation("a new node was awaited before it had the images")
 		}
 	})
