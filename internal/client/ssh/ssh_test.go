@@ -184,7 +184,7 @@ func TestTooManyKeys(t *testing.T) {
 	s := newServer(t)
 	p := newPerson(t)
 	config := "Host *\n"
-	for i := range 8 {
+	for i := range 14 { // Go's server allows six rejected keys, and then six failures
 		newKey(t, p.file(fmt.Sprint("k", i)))
 		config += fmt.Sprintf("  IdentityFile ~/.ssh/k%d\n", i)
 	}
