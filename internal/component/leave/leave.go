@@ -28,38 +28,25 @@ const (
 	Ended = "etcd leaves"
 )
 
-// Component returns the component that removes departing hosts. Workers are removed in batches of a tenth of the
-// cluster's hosts.
+// Component returns the component that removes departing hosts.
 func Component() component.Component {
-	return component.Component{
-		Name: "removal of hosts",
-		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
-			return Steps(Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
-		},
-	}
-}
-
-// Input holds the data from which the steps are built.
-type Input struct {
-	component.Context
-	// Together is the number of workers that are removed in parallel, at least 1.
-	Together int
+	return component.Component{Name: "removal of hosts", Steps: Steps}
 }
 
 // losesEtcdMember reports whether a host that stays in the cluster still has an etcd manifest but should no longer run
 // a member.
-func losesEtcdMember(in Input, h v1alpha1.Host) bool {
+func losesEtcdMember(in component.Context, h v1alpha1.Host) bool {
 	f, answered := in.Hosts[h.Name]
 	return answered && f.Kubernetes.Manifests["etcd.yaml"] != "" && !in.Cluster.HasMember(h)
 }
 
 // Steps returns the steps for hosts that are being removed, and for remaining hosts that lose their control plane role
 // or etcd member. It also returns a warning for each of these destructive changes.
-func Steps(in Input) ([]plan.Step, []plan.Finding) {
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops, ends := transition.StopsAPIServer(in.Context, h.Name), losesEtcdMember(in, h)
+		stops, ends := transition.StopsAPIServer(in, h.Name), losesEtcdMember(in, h)
 		if !stops && !ends {
 			continue
 		}
@@ -70,7 +57,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
 			Order: plan.Order{Needs: membersRemoved(in, h.Name)}}
 		if ends {
-			ended.Resources = transition.RetireMember(in.Context, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
+			ended.Resources = transition.RetireMember(in, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
 		steps = append(steps, ended)
 		p := plan.Finding{Host: h.Name, Careful: true,
@@ -94,7 +81,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
 		together := 1
 		if !plane {
-			together = max(1, in.Together)
+			together = in.Cluster.Rollout.AtOnce(len(in.Cluster.Hosts))
 		}
 		var begin []plan.Condition
 		if n := len(lanes[plane]); n >= together {
@@ -133,7 +120,7 @@ func removalWarning(l facts.Leaver) plan.Finding {
 }
 
 // removalSteps returns the steps that remove one host, and the condition that the removal is complete.
-func removalSteps(in Input, l facts.Leaver, d drain.Drain, begin []plan.Condition) (steps []plan.Step,
+func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []plan.Condition) (steps []plan.Step,
 	left plan.Condition) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
@@ -153,8 +140,8 @@ func removalSteps(in Input, l facts.Leaver, d drain.Drain, begin []plan.Conditio
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
 	if l.Host != nil {
-		retire := slices.Concat(transition.RetireMember(in.Context, in.Cluster.MainEtcd(), l.Name, *l.Host),
-			transition.RetireMember(in.Context, in.Cluster.EventsEtcd(), l.Name, *l.Host))
+		retire := slices.Concat(transition.RetireMember(in, in.Cluster.MainEtcd(), l.Name, *l.Host),
+			transition.RetireMember(in, in.Cluster.EventsEtcd(), l.Name, *l.Host))
 		if len(retire) > 0 {
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Disruption: plan.Disruption{Leaves: l.Name},
 				Order: plan.Order{Requires: done, Needs: needs}, Resources: retire}
@@ -174,13 +161,13 @@ func removalSteps(in Input, l facts.Leaver, d drain.Drain, begin []plan.Conditio
 }
 
 // membersRemoved returns the goals that the host's members have been removed from both etcd clusters.
-func membersRemoved(in Input, host string) []plan.Goal {
+func membersRemoved(in component.Context, host string) []plan.Goal {
 	return []plan.Goal{component.MemberRemoved(in.Cluster.MainEtcd(), host),
 		component.MemberRemoved(in.Cluster.EventsEtcd(), host)}
 }
 
 // stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it.
-func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
+func stop(in component.Context, name, leaves string, after ...plan.Condition) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop},
 		Disruption: plan.Disruption{Leaves: leaves,
 			Outages: []plan.Outage{component.APIServerOutage(in.Cluster, name)}},

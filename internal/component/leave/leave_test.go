@@ -86,7 +86,7 @@ func TestSteps(t *testing.T) {
 		name     string
 		leaving  []facts.Leaver
 		hosts    map[string]facts.Host
-		together int
+		settings string
 		want     string
 	}{
 		{name: "no removals", hosts: map[string]facts.Host{"cp1": stays, "w1": {}}},
@@ -103,7 +103,8 @@ careful true: w9: was removed from the cluster file and is unreachable (no route
 `},
 		{name: "control plane nodes are removed one at a time, workers two at a time",
 			leaving: []facts.Leaver{plane("cp8"),
-				dead(plane("cp9")), worker("w7"), worker("w8"), worker("w9")}, together: 2, want: `
+				dead(plane("cp9")), worker("w7"), worker("w8"), worker("w9")},
+			settings: "rollout: {maxUnavailable: 2}", want: `
 cp1 drain cp8 [drain cp8] after roles of the cluster
 cp8 control plane leaves [static-pods-gone kube-apiserver,kube-controller-manager,kube-scheduler] after cp1 drain cp8; load balancers know the control planes
 cp8 etcd leaves [etcd-data-retired /var/lib/etcd] after cp1 drain cp8; cp8 control plane leaves; cp8 etcd member removed; cp8 etcd-events member removed
@@ -154,8 +155,8 @@ careful true: w1: is no longer a control plane node: its API server will be stop
 `},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			steps, problems := Steps(Input{Context: component.Context{Cluster: load(t, three), Hosts: c.hosts,
-				Leaving: c.leaving, Executor: "cp1"}, Together: c.together})
+			steps, problems := Steps(component.Context{Cluster: load(t, three+c.settings), Hosts: c.hosts,
+				Leaving: c.leaving, Executor: "cp1"})
 			if got := summarize(steps, problems); got != strings.TrimPrefix(c.want, "\n") {
 				t.Errorf("got\n%s\nwant%s", got, c.want)
 			}
