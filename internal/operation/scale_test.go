@@ -93,19 +93,21 @@ func BenchmarkScale(b *testing.B) {
 func BenchmarkPools(b *testing.B) {
 	const maxRatio = 1.2
 	for b.Loop() {
-		without, with := measured(b, 5000, "-plan-only"), measured(b, 5000, "-plan-only", "-pools")
-		fmt.Printf("%-16s %10s %10s %6s\n", "", "no pools", "20 pools", "ratio")
-		compare := func(name string, without, with float64) float64 {
-			fmt.Printf("%-16s %10.1f %10.1f %6.2f\n", name, without, with, with/without)
-			return with / without
+		seconds, mebibytes := map[bool]float64{}, map[bool]float64{}
+		// In this order, a machine whose speed drifts favors neither side.
+		for _, pools := range []bool{false, true, true, false} {
+			s := measured(b, 5000, "-plan-only", fmt.Sprintf("-pools=%t", pools))
+			fmt.Printf("pools=%-5t %5.1f s, %5.1f s of CPU, %d MiB\n", pools, s.Phases[0].Wall.Seconds(),
+				s.Phases[0].CPU.Seconds(), s.Peak>>20)
+			seconds[pools] += s.Phases[0].CPU.Seconds()
+			mebibytes[pools] += float64(s.Peak >> 20)
 		}
-		compare("time, s", without.Phases[0].Wall.Seconds(), with.Phases[0].Wall.Seconds())
-		cpu := compare("processor, s", without.Phases[0].CPU.Seconds(), with.Phases[0].CPU.Seconds())
-		peak := compare("memory, MiB", float64(without.Peak>>20), float64(with.Peak>>20))
+		cpu, peak := seconds[true]/seconds[false], mebibytes[true]/mebibytes[false]
 		if max(cpu, peak) > maxRatio {
 			b.Errorf("pools take %.2f times the CPU and %.2f times the memory, want at most %.2f", cpu, peak, maxRatio)
 		}
 		b.ReportMetric(cpu, "cpu-ratio")
+		b.ReportMetric(peak, "memory-ratio")
 	}
 }
 
