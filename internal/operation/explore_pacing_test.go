@@ -152,7 +152,7 @@ func TestFailedHookHoldsLaterRunsButNoRepair(t *testing.T) {
 	for _, hook := range []string{"beforeDrain", "afterReady"} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newModel(t, s, trial{rollout: true, faults: []injection{{kind: stepFails, host: "w1", subject: hook}}})
-			if w.apply() == nil || w.apply() == nil {
+			if first, second := w.apply(), w.apply(); first == nil || second == nil {
 				w.violation("apply succeeds although %s fails", hook)
 			}
 			w.machines["w2"].inactive[systemd.KubeletUnit] = true

@@ -53,11 +53,13 @@ func (r referrer) checkKustomization(content []byte) {
 	r.addYAML("crds", k.Crds...)
 	r.addYAML("configurations", k.Configurations...)
 	r.addYAML("openapi", k.OpenAPI["path"])
-	for _, p := range slices.Concat(k.Patches, k.PatchesJson6902) {
+	//lint:ignore SA1019 The library still reads these deprecated fields, so they can name a URL.
+	jsonPatches, mergePatches := k.PatchesJson6902, k.PatchesStrategicMerge
+	for _, p := range slices.Concat(k.Patches, jsonPatches) {
 		r.addYAML("a patch", p.Path)
 		r.checkInline(p.Patch)
 	}
-	r.addMergePatches(k.PatchesStrategicMerge)
+	r.addMergePatches(mergePatches)
 	r.addReplacements(k.Replacements)
 	for _, g := range k.ConfigMapGenerator {
 		r.addData("configMapGenerator", g.KvPairSources)
