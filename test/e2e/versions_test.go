@@ -14,7 +14,7 @@ import (
 // The etcd of the newest bundle, and a newer patch that distro/ does not pin.
 const testedEtcd, patchedEtcd = "3.7.4", "3.7.5"
 
-// TestVersions patches the etcd of a running cluster through the cluster file alone. Only etcd restarts, no write is
+// TestVersions patches the etcd of a running cluster through the cluster file alone. Only etcd changes, no write is
 // lost, and a second workstation with the old bundle cannot undo the patch unnoticed.
 func TestVersions(t *testing.T) {
 	old := showJSON(t)
@@ -40,15 +40,15 @@ func TestVersions(t *testing.T) {
 	writer := o.writes(t, "m1")
 	writer.more(t, 10)
 	before := o.runningExceptEtcd(t)
-	testlog.Printf(t, "%s", o.must(t, "apply", "--yes", "--store", ownStore))
+	mentions(t, o.must(t, "apply", "--yes", "--store", ownStore), "etcd restarts (kube-apiserver also restarts)")
 	writer.more(t, 10)
 	writer.stop()
-	testlog.Printf(t, "API: %s", writer.end())
+	testlog.Printf(t, "the API server of m1 alone: %s", writer.end())
 	if lost := writer.missing(t); len(lost) > 0 {
 		t.Errorf("missing writes: %q", lost)
 	}
 	if after := o.runningExceptEtcd(t); after != before {
-		t.Errorf("more than etcd was restarted; before:\n%s\nafter:\n%s", before, after)
+		t.Errorf("the patch changed or restarted too much; before:\n%s\nafter:\n%s", before, after)
 	}
 	o.checkEtcdIsPatched(t)
 
@@ -95,10 +95,13 @@ func buildOnlyEtcd(t *testing.T, file, store string) {
 }
 
 // runningExceptEtcd identifies the running instances of the kubelets, the runtimes and all containers other than etcd.
+// For the control plane, it identifies only the manifests: an API server stops before its host's member does, and a
+// leading scheduler or controller manager then exits, because it loses its lease.
 func (o operator) runningExceptEtcd(t *testing.T) string {
 	t.Helper()
 	const script = `systemctl show --property=Id,InvocationID kubelet containerd
-crictl ps | awk 'NR > 1 && !/ etcd / {print $1, $(NF-1)}' | sort`
+sha256sum /etc/kubernetes/manifests/kube-*.yaml
+crictl ps | awk 'NR > 1 && !/ (etcd|kube-apiserver|kube-scheduler|kube-controller-manager) / {print $1, $(NF-1)}' | sort`
 	var all []string
 	for _, m := range o.names(t) {
 		all = append(all, m, o.on(t, m, script))
