@@ -23,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/operation/applications"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
@@ -80,6 +81,9 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 			External: d.external, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
 			Stored: v.Stored, FirstStep: inventory.IdentityStep})
 		steps = append(steps, more...)
+	}
+	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption
+		adopt.TransferFields(v, steps)
 	}
 	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
 	if a.Limit != nil {

@@ -71,6 +71,8 @@ func (k kubeadmCluster) managedAt(version string) []part {
 		}
 		mentions(t, k.kube(t, "-n kube-system get daemonset kube-proxy -o wide"), "kube-proxy:"+version)
 		mentions(t, k.kube(t, "-n kube-flannel get daemonsets -o wide"), "flannel:own")
+		omits(t, k.kube(t, "-n kube-system get daemonset/kube-proxy deployment/coredns --show-managed-fields "+
+			"-o jsonpath={..manager}"), "kubeadm")
 	}}, part{"empty plan", func(t *testing.T) {
 		k.nothing(t, "on the adopted cluster")
 		k.must(t, "status")

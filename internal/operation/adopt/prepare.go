@@ -87,15 +87,22 @@ func (w whole) certificateSteps() (steps []plan.Step) {
 // group. The images are loaded into the old containerd, so that Pods can start as soon as it is replaced, and so that
 // "etcd recover" works on every host.
 func (w whole) preparationSteps() []plan.Step {
-	executor := w.executor()
-	roles := newStep(executor, clusterobjects.Roles, takeover.Fields{API: w.api(executor), Refs: w.objects()})
-	roles.Resources = append(roles.Resources, w.step(executor, clusterobjects.Roles).Resources...)
-	steps := []plan.Step{roles}
+	TransferFields(w.Snapshot, w.Steps)
+	roles := w.step(w.executor(), clusterobjects.Roles)
+	steps := []plan.Step{newStep(w.executor(), clusterobjects.Roles, roles.Resources...)}
 	for _, h := range recordedHosts(w.Snapshot) {
 		steps = append(steps, w.retirementStep(h),
 			newStep(h.Name, runtime.Images, w.step(h.Name, runtime.Images).Resources...))
 	}
 	return steps
+}
+
+// TransferFields edits the steps of an apply so that they take over the fields that kubeadm set in API objects.
+func TransferFields(v engine.Snapshot, steps []plan.Step) {
+	w := whole{Snapshot: v, Round: engine.Round{Steps: steps}}
+	roles := w.step(w.executor(), clusterobjects.Roles)
+	fields := takeover.Fields{API: w.api(w.executor()), Refs: w.objects()}
+	roles.Resources = append([]resource.Resource{fields}, roles.Resources...)
 }
 
 // retirementStep returns the step that keeps the former installation from changing a host.
