@@ -58,6 +58,11 @@ done
 for program in kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
 	tar -C "$kubernetes" -chf "$program.tar" --transform 's|^|usr/local/bin/|' "$program"
 done
+# The programs are position-independent, so they need a loader. The base image of kube-proxy has one.
+loader=$(ldd /bin/sh | grep -o 'lib[^ ]*/ld-[^ ]*')
+for program in kube-apiserver kube-controller-manager kube-scheduler; do
+	tar -C / -rhf "$program.tar" "$loader"
+done
 
 # One layer serves the workloads and flannel's init containers.
 programs="/bin/cat /bin/cp /bin/sh"
