@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -230,7 +231,8 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 			fmt.Errorf("the host offers key types %s, but its known key is of type %s",
 				strings.Join(negotiation.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
 	case proxy != nil && verified == nil:
-		return nil, fails(Unreachable, fmt.Errorf("ProxyCommand failed with output %q: %w", &proxy.stderr,
+		output := bytes.TrimSpace(proxy.stderr.Bytes())
+		return nil, fails(Unreachable, fmt.Errorf("ProxyCommand failed with output %q: %w", output,
 			cmp.Or(within.Err(), err)), "Check that ssh reaches the host without prompting")
 	case within.Err() != nil:
 		return nil, fails(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not finish within %s: %w",

@@ -5,17 +5,18 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // proxied is a connection over the standard input and output of a ProxyCommand.
 type proxied struct {
 	net.Conn
-	end    func() // stops the command and waits for it to exit
-	stderr tail   // complete after Close
+	end    func()       // stops the command and waits for it to exit
+	stderr limited.Tail // complete after Close
 }
 
 func startProxy(ctx context.Context, command string) (net.Conn, error) {
@@ -32,7 +33,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	}
 	ours, theirs := os.NewFile(uintptr(pair[0]), "proxy"), os.NewFile(uintptr(pair[1]), "proxy")
 	defer func() { _, _ = ours.Close(), theirs.Close() }()
-	p := &proxied{}
+	p := &proxied{stderr: limited.Tail{Keep: 500}}
 	if p.Conn, err = net.FileConn(ours); err != nil {
 		return nil, err
 	}
@@ -57,14 +58,3 @@ func (p *proxied) Close() error {
 	defer p.end()
 	return p.Conn.Close()
 }
-
-// tail keeps the last 500 bytes written to it.
-type tail struct{ text string }
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.text += string(p)
-	t.text = t.text[max(0, len(t.text)-500):]
-	return len(p), nil
-}
-
-func (t *tail) String() string { return strings.TrimSpace(t.text) }

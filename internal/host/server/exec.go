@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"io"
 	"os/exec"
 
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -33,7 +35,7 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 	if len(r.Command) != 1 {
 		args = append(args, `"$@"`, "sh")
 	}
-	stdout, stderr := &tailWriter{keep: r.Keep, hash: sha256.New()}, &tailWriter{keep: r.Keep, hash: sha256.New()}
+	stdout, stderr := newHashedTail(r.Keep), newHashedTail(r.Keep)
 	o, err := env.Exec.Run(ctx,
 		resource.Command{Name: "/bin/sh", Args: append(args, r.Command...), Stdout: stdout, Stderr: stderr})
 	timedOut := errors.Is(err, context.DeadlineExceeded)
@@ -59,21 +61,16 @@ func checkClusterName(env *resource.Env, name string) error {
 	return identity.CheckCluster(name)
 }
 
-// tailWriter keeps the end of a stream of any length.
-type tailWriter struct {
-	keep int
+// hashedTail keeps the end and the digest of a stream of any length.
+type hashedTail struct {
+	tail limited.Tail
 	hash hash.Hash
-	tail []byte
-	size int64
 }
 
-func (w *tailWriter) Write(p []byte) (int, error) {
-	w.size += int64(len(p))
-	w.tail = append(w.tail, p...)
-	w.tail = w.tail[max(0, len(w.tail)-w.keep):]
-	return w.hash.Write(p)
-}
+func newHashedTail(keep int) *hashedTail { return &hashedTail{limited.Tail{Keep: keep}, sha256.New()} }
 
-func (w *tailWriter) output() protocol.ExecOutput {
-	return protocol.ExecOutput{Tail: w.tail, Size: w.size, Digest: [sha256.Size]byte(w.hash.Sum(nil))}
+func (w *hashedTail) Write(p []byte) (int, error) { return io.MultiWriter(&w.tail, w.hash).Write(p) }
+
+func (w *hashedTail) output() protocol.ExecOutput {
+	return protocol.ExecOutput{Tail: w.tail.Bytes(), Size: w.tail.Size(), Digest: [sha256.Size]byte(w.hash.Sum(nil))}
 }

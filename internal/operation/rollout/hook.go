@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
@@ -36,7 +37,7 @@ func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
 	ctx, cancel := context.WithTimeout(ctx, hook.Timeout)
 	defer cancel()
 	h := t.Cluster.Host(host)
-	var output tail
+	output := limited.Tail{Keep: maxOutputBytes}
 	cmd := exec.CommandContext(ctx, hook.Command[0], hook.Command[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.Dir, &output, &output
 	cmd.Env = append(cmd.Environ(), "KUBEWRIGHT_CLUSTER="+t.Cluster.Name, "KUBEWRIGHT_HOST="+host,
@@ -53,27 +54,13 @@ func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
 		err = fmt.Errorf("it did not finish within %s (rollout.commandTimeout)", hook.Timeout)
 	}
 	return fmt.Errorf("rollout.%s failed for %s: %w. Fix the cause or change the command; the next run repeats it%s",
-		hook.Name, host, err, output.quote())
-}
-
-// tail keeps the end of what is written to it.
-type tail struct {
-	kept []byte
-	cut  bool
-}
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.kept = append(t.kept, p...)
-	if excess := len(t.kept) - maxOutputBytes; excess > 0 {
-		t.kept, t.cut = t.kept[excess:], true
-	}
-	return len(p), nil
+		hook.Name, host, err, quote(&output))
 }
 
 // quote returns the last lines, indented, and without secrets and control characters.
-func (t *tail) quote() string {
-	text := string(t.kept)
-	if t.cut { // part of a line could hold a secret without its name
+func quote(output *limited.Tail) string {
+	text := string(output.Bytes())
+	if output.Size() > maxOutputBytes { // part of a line could hold a secret without its name
 		_, text, _ = strings.Cut(text, "\n")
 	}
 	lines := strings.FieldsFunc(resource.Mask(strings.ReplaceAll(text, "\t", " ")), unicode.IsControl)
