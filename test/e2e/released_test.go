@@ -20,11 +20,18 @@ const (
 // replanAdvice is part of the error for a saved plan that can no longer be applied.
 const replanAdvice = `run "kubewright plan" again`
 
-// releasedProgram builds a release from the history of this repository. It returns the program and its source.
+// releasedSource extracts a release from the history of this repository, and returns its directory.
+func releasedSource(t testing.TB, release string) string {
+	t.Helper()
+	source := t.TempDir()
+	must(t, "sh", "-c", "git -C ../.. archive "+release+" | tar -x -C "+source)
+	return source
+}
+
+// releasedProgram builds a release. It returns the program and its source.
 func releasedProgram(t testing.TB, release string) (program, source string) {
 	t.Helper()
-	source, program = t.TempDir(), filepath.Join(t.TempDir(), "kubewright")
-	must(t, "sh", "-c", "git -C ../.. archive "+release+" | tar -x -C "+source)
+	source, program = releasedSource(t, release), filepath.Join(t.TempDir(), "kubewright")
 	build := exec.Command("go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", program, "./cmd/kubewright")
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
