@@ -161,6 +161,20 @@ func TestOneApplyCorrectsOrRemovesAnEntryThatBrokeDNS(t *testing.T) {
 	}
 }
 
+func TestUnhealthyClusterNamesTheProvidersThatChanged(t *testing.T) {
+	s := newProviderScenario(t, alltest.Topologies(t)["running, nothing changes"])
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{})
+		w.machines["w1"].files[workFile("manifest web")] = breaksDNS // no step repairs this
+		delete(w.machines["cp1"].files, workFile("manifest cni"))
+		for _, changes := range []bool{true, false} {
+			if err := w.apply(); err == nil || strings.Contains(err.Error(), "changed manifest cni,") != changes {
+				w.violation("the provider changes: %t; got the error %v", changes, err)
+			}
+		}
+	})
+}
+
 func TestLimitLeavesProvidersUnchanged(t *testing.T) {
 	s := newProviderScenario(t, alltest.Topologies(t)["running, nothing changes"])
 	synctest.Test(t, func(t *testing.T) {

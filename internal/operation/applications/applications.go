@@ -53,6 +53,7 @@ func (Apply) Run(ctx context.Context, x *engine.Execution, shown *plan.Plan) (cl
 		clusterErr = r.applyCluster(ctx)
 		r.applyRest(ctx, clusterErr)
 	}
+	clusterErr = r.suspectProviders(clusterErr)
 	if len(r.failures) == 0 {
 		return clusterErr, r.err
 	}

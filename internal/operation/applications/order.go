@@ -65,7 +65,7 @@ func (r *progress) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	failed, graph := failures(cluster), p.Graph
 	maps.Copy(failed, r.failedByProviders())
 	switch {
-	case !r.changedProvider():
+	case len(r.changedProviders()) == 0:
 		graph = allowCorrections(graph, left, failed)
 	case r.x.OnlyUnhealthy(): // the provider's change is the likely cause, so other entries stay unchanged
 		for id := range r.x.Awaited() {

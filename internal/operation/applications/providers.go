@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -49,10 +50,27 @@ func (r *progress) providers() engine.HeldBack {
 	return held
 }
 
-// changedProvider reports whether this apply has changed an entry that the cluster requires.
-func (r *progress) changedProvider() bool {
-	changed := func(s plan.Step) bool { return appliesEntry(s) && r.started[s.StepID] }
-	return slices.ContainsFunc(r.providers().Steps, changed)
+// changedProviders names the entries that the cluster requires, and that this apply has changed.
+func (r *progress) changedProviders() (names []string) {
+	for _, s := range r.providers().Steps {
+		if appliesEntry(s) && r.started[s.StepID] {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// suspectProviders adds the changed providers to the error of an unhealthy cluster. A wrong value often leaves the
+// provider ready, so the error would name only its victim, such as CoreDNS.
+func (r *progress) suspectProviders(clusterErr error) error {
+	if clusterErr == nil || !r.x.OnlyUnhealthy() {
+		return clusterErr
+	}
+	if names := r.changedProviders(); len(names) > 0 {
+		return fmt.Errorf("%w\nThis run changed %s, which the cluster depends on. If that change is the cause, "+
+			"correct it and apply again", clusterErr, strings.Join(names, ", "))
+	}
+	return clusterErr
 }
 
 // failedByProviders returns the cluster's steps that require a provider which failed. A provider that could not even
@@ -72,7 +90,7 @@ func (r *progress) failedByProviders() map[plan.StepID]error {
 // verifyBeforeDrains tests the cluster if a provider has changed and nodes are about to be drained. A provider can be
 // ready although the Pods that replace the evicted ones would not work.
 func (r *progress) verifyBeforeDrains(ctx context.Context) error {
-	if !r.changedProvider() || !r.x.MayPostpone() || len(r.failedByProviders()) > 0 ||
+	if len(r.changedProviders()) == 0 || !r.x.MayPostpone() || len(r.failedByProviders()) > 0 ||
 		!slices.ContainsFunc(r.x.ClusterPlan().Graph, plan.Step.Drains) {
 		return nil
 	}
