@@ -13,8 +13,11 @@ import (
 )
 
 // ciliumOnMachines holds the values for local machines. The lists are the chart's, without SYS_MODULE, which machines
-// never have, and SYS_RESOURCE, which this computer may lack.
-const ciliumOnMachines = ciliumWithoutEnvoy + `securityContext:
+// never have, and SYS_RESOURCE, which this computer may lack. As in Cilium's own CI, changed labels take effect at
+// once, because the upstream cases wait for only 20 seconds.
+const ciliumOnMachines = ciliumWithoutEnvoy + `identityChangeGracePeriod: 0s
+extraConfig: {identity-max-jitter: 0s}
+securityContext:
   capabilities:
     ciliumAgent: [CHOWN, KILL, NET_ADMIN, NET_RAW, IPC_LOCK, SYS_ADMIN, DAC_OVERRIDE, FOWNER, SETGID, SETUID, SYSLOG]
     cleanCiliumState: [NET_ADMIN, SYS_ADMIN]
