@@ -153,12 +153,13 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 
 // applyRound returns the round of an ordinary apply, without the findings that are wrong for an adoption.
 func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
-	r, err := s.adoption.Apply.Next(s.asClaimed(v))
+	claimed := s.asClaimed(v)
+	r, err := s.adoption.Apply.Next(claimed)
 	if err != nil {
 		return r, err
 	}
 	// The warning about a patch upgrade promises that Pods keep running, and that apply can roll back.
-	_, ofUpgrade := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts}.Stage(s.adoption.Bundle)
+	_, ofUpgrade := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
 	r.Findings = slices.DeleteFunc(r.Findings, func(f plan.Finding) bool {
 		return f.Reason == condition.AdoptionUnfinished || !f.Blocks && slices.Contains(ofUpgrade, f)
 	})
