@@ -111,7 +111,10 @@ func (w *clusterModel) run(op engine.Operation) error {
 		}
 	}
 	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover, Turns: modelTurns{w}}}
-	loop.ConfirmRemovals = func(*engine.ProtectedError) error { return nil }
+	switch op.(type) {
+	case adopt.Stage, adopt.Abort: // the user has typed the cluster's name
+		loop.ConfirmRemovals = func(*engine.ProtectedError) error { return nil }
+	}
 	_, err := loop.Run(ctx, modelledOperation{op, w})
 	w.note("the run ends: %v", err)
 	switch {
