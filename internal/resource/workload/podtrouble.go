@@ -114,6 +114,9 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
 	if c := kube.PodCondition(p, corev1.PodReady); c.Reason != "" {
 		return resource.WithReason(c.Reason, c.Message), rankUnready, ""
 	}
+	if p.Spec.NodeName == "" {
+		return "the scheduler has not assigned it to a node yet", rankStarting, ""
+	}
 	return "its kubelet has not reported a status yet", rankStarting, ""
 }
 
