@@ -11,7 +11,7 @@ import (
 
 // KubeletCertificate ensures that a kubelet's client or serving certificate, if it has one, was issued by the current
 // signing CA. Kubelets renew their certificates before expiry, but not when the CA changes, and a kubelet that missed a
-// CA rotation cannot request a new one.
+// CA rotation cannot request a new one. The certificate belongs to the kubelet, and is removed with its directory.
 type KubeletCertificate struct {
 	// Request has Trust set, and describes either a serving or a client certificate.
 	Request pki.Request `json:"request"`
@@ -59,9 +59,6 @@ func (k KubeletCertificate) Diff(o resource.Observed) []resource.Change {
 func (k KubeletCertificate) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	return newKubeletPair(ctx, env, k.ID(), k.use(), k.Request)
 }
-
-// Undo does nothing. The certificate belongs to the kubelet and is removed with its directory.
-func (KubeletCertificate) Undo(context.Context, *resource.Env, resource.Observed) error { return nil }
 
 func kubeletPair(use, version string) string {
 	return kubeletPKIDir + "/kubelet-" + use + "-" + version + ".pem"

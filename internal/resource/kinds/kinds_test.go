@@ -189,6 +189,7 @@ func TestRemembered(t *testing.T) {
 	}{
 		{kernel.Sysctl{}, true}, {files.File{}, true}, {systemd.UnitStopped{}, false}, {files.SetAside{}, false},
 		{staticpod.Stopped{}, false},
+		{credential.KubeletCertificate{}, false}, // removing its record after an adoption would restart the kubelet
 		{staticpod.Started{}, false}, {drain.Cordon{}, false}, {kubeapi.Object{}, false},
 	} {
 		if resource.Remembered(c.of) != c.want {

@@ -60,10 +60,14 @@ var resourceKinds, resourceTraits = register(
 			docker.Images{},
 			collected.Images{},
 			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
-			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletCertificate{},
-			credential.KeyRecord{},
+			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KeyRecord{},
 			etcdmember.BackupFetched{},
 		},
+	},
+	group{
+		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever,
+			Passive: true},
+		[]resource.Resource{credential.KubeletCertificate{}},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast,
