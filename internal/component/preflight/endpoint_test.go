@@ -28,6 +28,8 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 			[]string{"w2"}},
 		{"no worker has joined", external, map[string]facts.Host{"cp2": plane, "cp3": plane}, []string{"cp2"}},
 		{"no API server is ready", external, map[string]facts.Host{"cp1": {}, "w1": joined}, nil},
+		{"during an adoption", external, map[string]facts.Host{"w1": joined,
+			"cp1": {Kubernetes: facts.Kubernetes{API: true, Adoption: facts.AdoptionClaimed}}}, nil},
 		{"there is no cluster yet", external, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
