@@ -39,7 +39,9 @@ func TestAdoptedClusterUpgrades(t *testing.T) {
 	showJSON(t, upgradedVersion)
 	k := newKubeadmCluster(t, "adoptupgrade", fiveNodes())
 	k.importOnce(t)
-	k.must(t, confirmed("adopt")...)
+	if !k.isAdopted(t) {
+		k.must(t, confirmed("adopt")...)
+	}
 	k.runParts(t, part{"upgrade", func(t *testing.T) {
 		k.writeWithVersion(t, "cluster.yaml", upgradedVersion)
 		k.underLoad(t, func() { k.staged(t) })
