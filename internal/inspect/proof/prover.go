@@ -65,8 +65,8 @@ func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events 
 	for name := range renamed {
 		hosts[name] = facts.Host{}
 	}
-	p := &Prover{tester: NewTester(f, c, hosts), record: &record{fleet: f, proofs: Stored(c, hosts)}, events: events,
-		accept: accept, hosts: map[string]*subject{}}
+	p := &Prover{tester: NewTester(f, c, hosts), events: events, accept: accept, hosts: map[string]*subject{},
+		record: &record{fleet: f, proofs: Stored(c, hosts), outsideFile: storedOutsideFile(c, hosts)}}
 	running := inventory.Bootstrapped(hosts)
 	for _, h := range c.Hosts {
 		of, reachable := hosts[h.Name]

@@ -122,6 +122,7 @@ hosts:
 	c := &cluster.Cluster{Cluster: spec}
 	h := facts.Host{Identity: facts.Identity{Cluster: "id", ClusterName: "demo"}}
 	h.Kubernetes.Formed = true
+	h.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "omitted"}, {Name: "left", Left: true}}}
 	h.Kubernetes.Joined, h.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "digest"}
 	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
 		t.Fatal(err)
@@ -205,6 +206,17 @@ func TestKilledCommandLeavesItsProofToTheNext(t *testing.T) {
 		f.start = condition.Starting
 		if f.change(t, "w1", f.faults) == nil {
 			t.Error("the fault counts as older than the change")
+		}
+	})
+}
+
+func TestRecordKeepsMembersThatTheFileOmits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		f.record = []byte(`{"serial":1,"pending":{"omitted":{},"left":{}},"turns":{"omitted":{},"unknown":{}}}`)
+		const want = `"pending":{"omitted":{"steps":null}},"turns":{"omitted":{}}}`
+		if err := f.change(t, "w1", faults{}); err != nil || !strings.HasSuffix(string(f.record), want) {
+			t.Errorf("the record is %s, want %s: %v", f.record, want, err)
 		}
 	})
 }

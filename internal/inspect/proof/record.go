@@ -12,23 +12,37 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 )
 
-// Stored returns the newest record of pending proofs, without the hosts that are no longer in the cluster file.
+// Stored returns the newest record of pending proofs, without the hosts that are not in the cluster file.
 func Stored(c *cluster.Cluster, hosts map[string]facts.Host) facts.Proofs {
+	return storedFor(c, hosts, func(host string) bool { return c.Host(host) != nil })
+}
+
+// storedOutsideFile returns the entries of the hosts that the file omits, but that have not left the cluster.
+func storedOutsideFile(c *cluster.Cluster, hosts map[string]facts.Host) facts.Proofs {
+	members := inventory.Merged(hosts)
+	return storedFor(c, hosts, func(host string) bool {
+		m, isMember := members[host]
+		return isMember && !m.Left && c.Host(host) == nil
+	})
+}
+
+func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host string) bool) facts.Proofs {
 	var newest facts.Proofs
 	for _, h := range c.CoreHosts() {
 		if p := hosts[h.Name].Proofs; p.Serial > newest.Serial {
 			newest = p
 		}
 	}
-	return facts.Proofs{Serial: newest.Serial, Pending: inFile(c, newest.Pending), Turns: inFile(c, newest.Turns)}
+	return facts.Proofs{Serial: newest.Serial, Pending: only(newest.Pending, keep), Turns: only(newest.Turns, keep)}
 }
 
-func inFile[T any](c *cluster.Cluster, byHost map[string]T) map[string]T {
+func only[T any](byHost map[string]T, keep func(host string) bool) map[string]T {
 	kept := map[string]T{}
 	for name, entry := range byHost {
-		if c.Host(name) != nil {
+		if keep(name) {
 			kept[name] = entry
 		}
 	}
@@ -38,6 +52,8 @@ func inFile[T any](c *cluster.Cluster, byHost map[string]T) map[string]T {
 // record keeps the pending proofs on the control plane and etcd hosts. It is safe for concurrent use.
 type record struct {
 	fleet Fleet
+	// outsideFile is written back unchanged, so that a truncated cluster file cannot erase a failure or an open turn.
+	outsideFile facts.Proofs
 
 	mu     sync.Mutex
 	proofs facts.Proofs
@@ -81,6 +97,8 @@ func (r *record) update(ctx context.Context, change func(*facts.Proofs)) error {
 
 func (r *record) save(ctx context.Context) error {
 	proofs := r.current()
+	maps.Copy(proofs.Pending, r.outsideFile.Pending)
+	maps.Copy(proofs.Turns, r.outsideFile.Turns)
 	content, err := json.Marshal(proofs)
 	if err != nil {
 		return err
