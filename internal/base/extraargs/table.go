@@ -107,7 +107,7 @@ var table = []Flag{
 	{Name: "api-audiences", List: true},
 	{Name: "authorization-mode", List: true,
 		Off: map[string]string{"AlwaysAllow": "every authenticated client, including every Pod, can do anything"}},
-	{Name: "controllers", List: true, Off: controllersOff},
+	{Name: "controllers", List: true, Off: controllersOff()},
 	{Name: "disable-admission-plugins", Off: map[string]string{
 		"NodeRestriction": "a kubelet can modify other nodes and delete their Pods",
 	}},
@@ -139,14 +139,3 @@ var table = []Flag{
 	{Name: "token-auth-file", Files: oneFile},
 	{Name: "tracing-config-file", Files: oneFile},
 }
-
-// controllersOff holds both the current and the legacy controller names (cmd/kube-controller-manager/names).
-var controllersOff = map[string]string{
-	"-bootstrapsigner": noSigner, "-bootstrap-signer-controller": noSigner,
-	"-tokencleaner": noCleaner, "-token-cleaner-controller": noCleaner,
-}
-
-const (
-	noSigner  = "\"kubeadm join\" fails, because kube-public/cluster-info is not signed"
-	noCleaner = "expired bootstrap tokens are not deleted"
-)

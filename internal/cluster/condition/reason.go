@@ -30,6 +30,7 @@ const (
 	DuplicateManifest   Reason = "DuplicateManifest"   // one of the cluster's static Pods has a second manifest
 	StrayManifest       Reason = "StrayManifest"       // the static Pod directory has a stray file
 	AuditLogLost        Reason = "AuditLogLost"        // an API server no longer writes its audit log
+	ControllerOff       Reason = "ControllerOff"       // a controller that the cluster needs is turned off
 )
 
 // Pods and workloads.

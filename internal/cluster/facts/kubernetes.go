@@ -206,6 +206,7 @@ type EtcdMember struct {
 const (
 	ServiceRanges = "service ranges" // the API server's Service CIDRs
 	PodRanges     = "pod ranges"     // the controller manager's Pod CIDRs
+	Controllers   = "controllers"    // the controllers that the controller manager turns on or off
 	TokenIssuer   = "token issuer"   // the API server's issuers; it signs as the first
 	Encryption    = "encryption"     // the path of the API server's encryption configuration
 	EtcdServers   = "etcd servers"   // the API server's etcd endpoints

@@ -248,7 +248,7 @@ func kubeconfigServer(kubeconfig []byte) string {
 	return c.Clusters[0].Cluster.Server
 }
 
-// settings maps, for each manifest, the flags that are fixed at cluster creation to their keys in
+// settings maps, for each manifest, the flags that plans and status depend on to their keys in
 // facts.Kubernetes.Settings.
 var settings = map[string]map[string]string{
 	"kube-apiserver.yaml": {
@@ -260,7 +260,7 @@ var settings = map[string]map[string]string{
 		"goaway-chance":          facts.GoawayChance,
 	},
 	"etcd.yaml":                    {facts.KeysAnnotation: facts.EtcdKeys},
-	"kube-controller-manager.yaml": {"cluster-cidr": facts.PodRanges},
+	"kube-controller-manager.yaml": {"cluster-cidr": facts.PodRanges, "controllers": facts.Controllers},
 }
 
 // content returns a file's content, or nil if the file does not exist.

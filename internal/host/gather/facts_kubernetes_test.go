@@ -83,15 +83,15 @@ func TestManifests(t *testing.T) {
 			"--service-account-issuer=https://own.example",
 			"--service-account-issuer=https://kubernetes.default.svc.x"),
 		dir + "kube-controller-manager.yaml": manifestOf("x", "kube-controller-manager", "--cluster-cidr=10.244.0.0/16",
-			"--service-cluster-ip-range=10.96.0.0/16"),
+			"--service-cluster-ip-range=10.96.0.0/16", "--controllers=*,-job"),
 		credential.EncryptionConfig: "resources:\n- resources:\n  - secrets\n  - configmaps\n  providers:\n  " +
 			"- aesgcm: {keys: [{name: key1, secret: tiger}]}\n  - identity: {}\n",
 	}).Kubernetes.Settings
 	if want := map[string]string{facts.ServiceRanges: "10.96.0.0/16,fd00::/108", facts.PodRanges: "10.244.0.0/16",
-		facts.Endpoint:    "https://api.x.internal:6443",
+		facts.Endpoint: "https://api.x.internal:6443", facts.Controllers: "*,-job",
 		facts.TokenIssuer: "https://own.example,https://kubernetes.default.svc.x", facts.EncryptionProvider: "aesgcm",
 		facts.EncryptedResources: "secrets,configmaps"}; !maps.Equal(settings, want) {
-		t.Errorf("its immutable settings are %v; want %v", settings, want)
+		t.Errorf("its settings are %v; want %v", settings, want)
 	}
 	if s := gather(t, map[string]string{credential.EncryptionConfig: "resources:\n- resources:\n  - " +
 		"*.*\n"}).Kubernetes.Settings; !maps.Equal(s, map[string]string{facts.EncryptionProvider: "",

@@ -32,6 +32,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addAPIFindings},
 		{evaluate: c.addStaleDataFindings},
 		{evaluate: c.addManifestFindings},
+		{evaluate: c.addControllerFindings},
 		{evaluate: c.addProbeFindings},
 		{evaluate: c.addAuditFindings},
 		{evaluate: c.addPrerequisiteFindings},

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
@@ -87,6 +88,13 @@ func TestCheckFindings(t *testing.T) {
 			}
 		}
 	}
+	controllers := func(value string) func(*world) {
+		return func(w *world) {
+			h := w.hosts["cp2"]
+			h.Kubernetes.Settings = map[string]string{facts.Controllers: value}
+			w.hosts["cp2"] = h
+		}
+	}
 	taintWorkers := func(name string) func(*world) {
 		return func(w *world) {
 			taint(w)
@@ -113,6 +121,8 @@ func TestCheckFindings(t *testing.T) {
 			dead(w, kubehealth.RenewLeaderLeases).Selective = true
 			stale(w, 1)
 		}, false, []string{"may be blocked by " + named}},
+		{"essential controller off", controllers("*,-endpointslice"), false, []string{"Services do not reach new Pods"}},
+		{"optional controller off", controllers("*,-tokencleaner,-endpointslice-mirroring-controller"), true, nil},
 		{"absent Lease", func(w *world) { w.checked.leases[1] = kubehealth.Lease{} },
 			false, []string{`does not exist. "kubewright logs cp1 kube-scheduler"`}},
 		{"Lease held for a day", func(w *world) { stale(w, 1).Duration = 24 * time.Hour },

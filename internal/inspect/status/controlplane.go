@@ -6,6 +6,7 @@ import (
 	"path"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/extraargs"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
@@ -67,6 +68,17 @@ func (c *checker) addAPIFindings() {
 				c.fail(condition.RuntimeDown, cp.Host, "the state of "+p.name+" is unknown: "+p.Why,
 					"Run \"journalctl -u "+unit+"\" on the host to see the log of the container runtime")
 			}
+		}
+	}
+}
+
+// addControllerFindings reports essential controllers that are turned off. The cluster seems to work without them,
+// until a Pod is replaced.
+func (c *checker) addControllerFindings() {
+	for _, h := range c.cluster.With(v1alpha1.ControlPlane) {
+		for _, off := range extraargs.EssentialControllersOff(c.hosts[h.Name].Kubernetes.Settings[facts.Controllers]) {
+			c.fail(condition.ControllerOff, h.Name, off.Name+" is turned off, so "+off.Without,
+				"Remove it from controllerManager.extraArgs.controllers, and run \"kubewright apply\"")
 		}
 	}
 }
