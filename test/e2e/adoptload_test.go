@@ -70,7 +70,7 @@ func (k kubeadmCluster) underLoad(t *testing.T, change func()) (cordoned []strin
 	testlog.Printf(t, "RESULT: %d workload containers restarted or moved:\n%s", len(stopped),
 		strings.Join(stopped, "\n"))
 	if len(k.workers) > 0 {
-		w.checkAttempts(t, attempts)
+		w.checkAttempts(t, attempts, k.planes)
 	}
 	return slices.Sorted(maps.Keys(w.cordoned))
 }
@@ -149,8 +149,9 @@ func (k kubeadmCluster) tryAgent(ctx context.Context, node string) agentAttempt 
 }
 
 // checkAttempts checks that logs and exec failed only during restarts. A restart is short, and causes no errors about
-// trust or permissions.
-func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt) {
+// trust or permissions, with one exception: the kubelet of a control plane node asks its own API server, which may deny
+// a request before it has loaded the roles (kubernetes/kubernetes#121635).
+func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt, planes []string) {
 	t.Helper()
 	const longestRestart = 45 * time.Second
 	distrust, failingSince := regexp.MustCompile(`x509|Forbidden|Unauthorized|logged in`), map[string]time.Time{}
@@ -163,7 +164,9 @@ func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt) {
 			failingSince[a.node] = a.at
 		}
 		failure := fmt.Sprintf("%s logs or exec on %s: %v", a.at.Format(clock), a.node, a.err)
-		if distrust.MatchString(failure) || a.at.Sub(failingSince[a.node]) > longestRestart {
+		mayBeStarting := slices.Contains(planes, a.node) &&
+			strings.Contains(failure, "Forbidden (user=kube-apiserver-kubelet-client")
+		if distrust.MatchString(failure) && !mayBeStarting || a.at.Sub(failingSince[a.node]) > longestRestart {
 			t.Error(failure)
 		} else {
 			testlog.Print(t, failure)
