@@ -185,7 +185,7 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 	}
 	digest, err := v1.NewHash(part.Digest)
 	noError(t, err)
-	image, err := layout.Path(store(t)).Image(digest)
+	image, err := partsOf(t, b).Image(digest)
 	noError(t, err)
 	file, err := image.ConfigFile()
 	noError(t, err)
@@ -205,6 +205,18 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 	tag, err := name.NewTag(k.address(t, k.site)+":5000/"+repositoryAndTag, name.Insecure)
 	noError(t, err)
 	noError(t, remote.Write(tag, image, remote.WithContext(t.Context()), remote.WithTransport(&http.Transport{})))
+}
+
+// partsOf returns a bundle's own index. The store's index lacks an image whose name a newer bundle also uses.
+func partsOf(t *testing.T, b bundle.Bundle) v1.ImageIndex {
+	t.Helper()
+	digest, err := v1.NewHash(b.Digest)
+	noError(t, err)
+	root, err := layout.ImageIndexFromPath(store(t))
+	noError(t, err)
+	parts, err := root.ImageIndex(digest)
+	noError(t, err)
+	return parts
 }
 
 // plainKubeadmConfig has kubeadm's defaults, except that kube-proxy leaves the shared kernel's conntrack limits alone.
