@@ -26,8 +26,8 @@ func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	var users, planes []string
 	for _, h := range c.Nodes() {
 		switch k := hosts[h.Name].Kubernetes; {
-		case k.Adoption != "": // kubeadm's certificates lack the name that the probe verifies
-			return nil
+		case k.Adoption != "", k.API && hosts[h.Name].Identity.Cluster == "":
+			return nil // kubeadm's certificates lack the name that the probe verifies
 		case c.UsesEndpoint(h) && k.Joined:
 			users = append(users, h.Name)
 		case slices.Contains(h.Roles, v1alpha1.ControlPlane) && k.API:

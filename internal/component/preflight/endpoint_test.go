@@ -15,6 +15,10 @@ const external = "{kind: external, address: 10.0.0.10}"
 func TestAskersOfAnEndpoint(t *testing.T) {
 	plane, joined := facts.Host{Kubernetes: facts.Kubernetes{API: true}},
 		facts.Host{Kubernetes: facts.Kubernetes{Joined: true}}
+	unclaimed := plane
+	plane.Identity.Cluster = "id"
+	claimed := plane
+	claimed.Kubernetes.Adoption = facts.AdoptionClaimed
 	all := map[string]facts.Host{"cp1": plane, "cp2": plane, "cp3": plane, "w1": joined, "w2": joined}
 	for _, c := range []struct {
 		name, endpoint string
@@ -28,8 +32,8 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 			[]string{"w2"}},
 		{"no worker has joined", external, map[string]facts.Host{"cp2": plane, "cp3": plane}, []string{"cp2"}},
 		{"no API server is ready", external, map[string]facts.Host{"cp1": {}, "w1": joined}, nil},
-		{"during an adoption", external, map[string]facts.Host{"w1": joined,
-			"cp1": {Kubernetes: facts.Kubernetes{API: true, Adoption: facts.AdoptionClaimed}}}, nil},
+		{"before an adoption", external, map[string]facts.Host{"cp1": unclaimed, "w1": joined}, nil},
+		{"during an adoption", external, map[string]facts.Host{"cp1": claimed, "w1": joined}, nil},
 		{"there is no cluster yet", external, nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
