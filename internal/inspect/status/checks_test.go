@@ -121,7 +121,8 @@ func TestCheckFindings(t *testing.T) {
 			dead(w, kubehealth.RenewLeaderLeases).Selective = true
 			stale(w, 1)
 		}, false, []string{"may be blocked by " + named}},
-		{"essential controller off", controllers("*,-endpointslice"), false, []string{"Services do not reach new Pods"}},
+		{"essential controller off", controllers("*,-endpointslice"), false,
+			[]string{"Services do not reach new Pods"}},
 		{"optional controller off", controllers("*,-tokencleaner,-endpointslice-mirroring-controller"), true, nil},
 		{"absent Lease", func(w *world) { w.checked.leases[1] = kubehealth.Lease{} },
 			false, []string{`does not exist. "kubewright logs cp1 kube-scheduler"`}},
