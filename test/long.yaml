@@ -48,7 +48,7 @@ setups:
 # bundle     the setup that builds the test's bundles; tests with the same bundle run together
 # needs      other setups
 # gate       part of "make test-gate", which may take at most 3 hours
-# realTimes  use the released timings, because the test counts failed requests or depends on the 12-second hold
+# realTimes  use the released timings, because the test counts failed requests, reports times or needs the 12-second hold
 # timeout    default: 1h
 tests:
   # Without machines
@@ -364,9 +364,11 @@ tests:
   - name: TestBackups
     gate: true
     bundle: newest
+    realTimes: true
   - name: TestRestore
     gate: true
     bundle: newest
+    realTimes: true
 
   # Certificates and keys
   - name: TestRenewal
