@@ -98,8 +98,10 @@ func adoptable() []scenario {
 		{"labels and taints", func(f *fixture) {
 			f.cluster.Nodes[3].Labels["disk"] = "ssd"
 			f.cluster.Nodes[3].Taints = []corev1.Taint{{Key: "gpu", Effect: "NoSchedule"},
-				{Key: corev1.TaintNodeUnschedulable, Effect: "NoSchedule"}}
-		}, []string{"labels: disk: ssd name: w1", "key: gpu", "!unschedulable"}},
+				{Key: corev1.TaintNodeUnschedulable, Effect: "NoSchedule"},
+				{Key: "DeletionCandidateOfClusterAutoscaler", Effect: "PreferNoSchedule"},
+				{Key: "ebs.csi.aws.com/agent-not-ready", Effect: "NoExecute"}}
+		}, []string{"labels: disk: ssd name: w1", "key: gpu", "!unschedulable", "!Autoscaler", "!agent-not-ready"}},
 	}
 }
 

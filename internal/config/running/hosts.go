@@ -74,7 +74,7 @@ func hostOf(n survey.Node) v1alpha1.Host {
 		switch {
 		case controlPlane && taint == v1alpha1.Taint{Key: cluster.ControlPlaneRole, Effect: v1alpha1.NoSchedule}:
 			worker = false
-		case !strings.HasPrefix(t.Key, "node."): // such as node.kubernetes.io/unschedulable
+		case !isTemporaryTaint(t.Key):
 			h.Taints = append(h.Taints, taint)
 		}
 	}
@@ -82,6 +82,13 @@ func hostOf(n survey.Node) v1alpha1.Host {
 		h.Roles = append(h.Roles, v1alpha1.Worker)
 	}
 	return h
+}
+
+// isTemporaryTaint reports whether Kubernetes, an autoscaler, a CSI driver or kured sets and removes a taint. If the
+// cluster file listed it, every apply would bring it back.
+func isTemporaryTaint(key string) bool {
+	return strings.HasPrefix(key, "node.") || strings.HasSuffix(key, "/agent-not-ready") ||
+		oneOf(key, "ToBeDeletedByClusterAutoscaler DeletionCandidateOfClusterAutoscaler weave.works/kured-node-reboot")
 }
 
 const roleDomain = "node-role.kubernetes.io"
