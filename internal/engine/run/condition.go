@@ -1,8 +1,8 @@
 package run
 
 import (
+	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -33,15 +33,15 @@ type tally struct {
 	failure, taint *becauseError
 }
 
-// tally counts the condition's steps by outcome, as seen by a waiting step on the given host. A step on the same host
-// counts as done as soon as it is healthy again; steps on other hosts count only once they have stayed healthy.
+// tally counts the condition's steps by outcome, as seen by a waiting step on the given host.
 func (c need) tally(host string) (t tally) {
 	for _, other := range c.of {
-		finished := other.state == done || other.state == running && other.healthy && other.Host == host
+		unfinished, failure := other.earlyStartOutcome(host)
+		finished, taint := other.finishedFor(host) && len(unfinished) == 0, cmp.Or(other.taint, failure)
 		switch {
-		case finished && other.taint != nil:
+		case finished && taint != nil:
 			t.tainted++
-			t.taint = other.taint
+			t.taint = taint
 		case finished:
 			t.clean++
 		case other.state == failed, other.state == skipped:
@@ -142,6 +142,7 @@ func (e *execution) considerWork(n, because *node) {
 		}
 	}
 	n.state, n.taint = ready, taint
+	n.recordEarlyStart()
 	if because != nil {
 		n.after = because.StepID.String()
 	}
@@ -156,28 +157,4 @@ func (n *node) harmless() bool {
 		return false
 	}
 	return !n.disruptive() || n.change.Repairs()
-}
-
-// setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
-// on that host.
-func (e *execution) setHealthy(n *node, now bool) {
-	n.healthy = now && !n.Steady
-	if !n.healthy {
-		e.unready(n)
-	}
-	for _, other := range n.blocks {
-		e.consider(other, n)
-	}
-}
-
-// unready takes back the early start of steps that follow step n on the same host: they were ready while that host was
-// healthy, and now wait again.
-func (e *execution) unready(n *node) {
-	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
-		back := other.Host == n.Host && slices.Contains(n.blocks, other)
-		if back {
-			other.state = waiting
-		}
-		return back
-	})
 }

@@ -61,10 +61,12 @@ type node struct {
 	disrupts bool
 	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
 	healthy bool
+	// reliesOn lists the earlier steps on this host that were healthy, but unfinished, when this step became ready.
+	reliesOn []*node
 	// after names the prerequisite step that finished last.
 	after  string
 	needs  []need
-	blocks []*node // steps that have this step as a prerequisite
+	blocks []*node // steps that wait for this step, or for one that relies on it
 	// ends lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
 	ends []*node
 }

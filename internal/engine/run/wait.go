@@ -66,6 +66,9 @@ func (e *execution) pendingCondition(n *node) (name string, of []plan.StepID) {
 			switch other.state {
 			case idle, waiting, ready, running:
 				of = append(of, other.StepID)
+			case done:
+				unfinished, _ := other.earlyStartOutcome(n.Host)
+				of = append(of, unfinished...)
 			}
 		}
 		return c.Name, of

@@ -1,0 +1,75 @@
+package run
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// finishedFor reports whether a step counts as finished for a step that waits on the given host. On its own host it
+// does as soon as it is healthy again; for other hosts, only once it has stayed healthy.
+func (n *node) finishedFor(host string) bool {
+	return n.state == done || n.state == running && n.healthy && n.Host == host
+}
+
+// recordEarlyStart notes which unfinished steps a ready step relies on. They can still fail after it is done, so the
+// steps that follow it depend on them too.
+func (n *node) recordEarlyStart() {
+	n.reliesOn = nil
+	for _, c := range n.needs {
+		if v, _ := c.judge(c.tally("")); v != pending {
+			continue
+		}
+		for _, other := range c.of {
+			if other.Host == n.Host && other.finishedFor(n.Host) {
+				n.relyOn(other)
+				n.relyOn(other.reliesOn...)
+			}
+		}
+	}
+}
+
+func (n *node) relyOn(steps ...*node) {
+	for _, other := range steps {
+		if other.state == running && !slices.Contains(n.reliesOn, other) {
+			n.reliesOn, other.blocks = append(n.reliesOn, other), append(other.blocks, n.blocks...)
+		}
+	}
+}
+
+// earlyStartOutcome returns what became of the steps that n relies on, as seen from the given host: those that have not
+// finished, and a failure.
+func (n *node) earlyStartOutcome(host string) (unfinished []plan.StepID, failure *becauseError) {
+	for _, other := range n.reliesOn {
+		if other.state == failed || other.state == skipped {
+			failure = other.cause()
+		} else if !other.finishedFor(host) {
+			unfinished = append(unfinished, other.StepID)
+		}
+	}
+	return unfinished, failure
+}
+
+// setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
+// on that host.
+func (e *execution) setHealthy(n *node, now bool) {
+	n.healthy = now && !n.Steady
+	if !n.healthy {
+		e.unready(n)
+	}
+	for _, other := range n.blocks {
+		e.consider(other, n)
+	}
+}
+
+// unready takes back the early start of steps that follow step n on the same host: they were ready while that host was
+// healthy, and now wait again.
+func (e *execution) unready(n *node) {
+	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
+		back := other.Host == n.Host && slices.Contains(n.blocks, other)
+		if back {
+			other.state = waiting
+		}
+		return back
+	})
+}
