@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// logDir holds the output of the last run of each test.
+	// logDir holds the output of the last two runs of each test.
 	logDir = "bin/long"
 	// journalDir holds the journals of the machines of failed tests.
 	journalDir = "bin/journals"
@@ -76,6 +76,10 @@ func (r runner) run(ctx context.Context, tests []assessment) (err error) {
 // runAndRecord runs one test, and adds its result to the record and to the summary. A failed test is not an error.
 func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summary) error {
 	logFile := r.repo.path(filepath.Join(logDir, t.Name+".log"))
+	// Failed tests run first, so the next run would destroy the evidence at once.
+	if err := os.Rename(logFile, logFile+".previous"); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	log, err := os.Create(logFile)
 	if err != nil {
 		return err

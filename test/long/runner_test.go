@@ -97,6 +97,9 @@ tests:
 	second := p.commit()
 	p.expect("run a", true, "PASS  a")
 	p.expectCommits(map[string]string{"a": second, "b": first})
+	if log, err := os.ReadFile(p.path(logDir + "/a.log.previous")); !strings.Contains(string(log), "this is bad") {
+		t.Errorf("the log of the failure was not kept: %q, %v", log, err)
+	}
 
 	p.expect("status", true, `\nc .*FAILED.*\nb [^\n]*`+first+` +0 hours.*1 failed, 0 never run, 2 passed`)
 	p.expect("stale 60", false, "RUN   c.*RUN .*RUN .*2 passed, 1 failed")
