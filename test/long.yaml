@@ -407,6 +407,7 @@ tests:
   - name: TestReleased
     gate: true
     bundle: newest
+    timeout: 2h # it compiles the bundles of the releases
   - name: TestOlderKubernetes
     bundle: older
   - name: TestMinorUpgrade
