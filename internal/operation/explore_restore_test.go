@@ -179,3 +179,17 @@ func TestResumedRestoreStopsAFormerHostThatCameBack(t *testing.T) {
 		t.Error("no restore was resumed")
 	}
 }
+
+func TestNewRestoreStopsAFormerHostThatCameBack(t *testing.T) {
+	s := newCommandScenario(t, exploredCommands()["restore onto other hosts"])
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{faults: []injection{{kind: hostIsLost, host: "cp3"}}})
+		w.converge(restoreCommand{}.run(w)) // removes cp3 without a reset
+		w.converge(restoreCommand{}.run(w)) // must not need cp3
+		w.heal()
+		w.converge(restoreCommand{}.run(w))
+		if m := w.machines["cp3"]; component.HasAPIServer(m.facts) || m.data[facts.MainEtcd] {
+			w.violation("cp3 still has its API server or its old etcd member")
+		}
+	})
+}

@@ -186,11 +186,9 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 			preview.Instead = was.Backup
 		}
 	}
-	if preview.Again {
-		former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
-		op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
-			func(h facts.InventoryHost) bool { return !h.Left })
-	}
+	former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
+	op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
+		func(h facts.InventoryHost) bool { return !h.Left })
 	then := backupInventory(a.Archive)
 	preview.Old = oldHosts(v.Cluster.Cluster, then)
 	for _, h := range then.Hosts {

@@ -53,8 +53,8 @@ type restoration struct {
 	// taken is the time of the backup, and hostsThen names the hosts that the cluster had at that time.
 	taken     time.Time
 	hostsThen []string
-	// removed lists the control-plane and etcd hosts that left the cluster without a reset. It is set only when a
-	// restore is resumed, because the earlier attempt may have removed them while they were unreachable.
+	// removed lists the control-plane and etcd hosts that left the cluster without a reset. They were unreachable
+	// then, and may have come back with their old data.
 	removed []facts.InventoryHost
 }
 
