@@ -269,3 +269,10 @@ func TestUnannouncedRemovalStopsApply(t *testing.T) {
 		}
 	})
 }
+
+// The first run starts one member of a new etcd cluster. In the second, its peers wait for the test of the host that
+// failed, whose remaining steps wait for that cluster.
+func TestPendingTestDoesNotFailANewQuorum(t *testing.T) {
+	newScenario(t, alltest.Topologies(t)["running, etcd for events is added"]).explore(t, trial{rollout: true,
+		faults: []injection{{kind: stepFails, host: "cp2", subject: "container runtime"}}})
+}

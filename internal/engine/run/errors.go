@@ -19,6 +19,9 @@ func (e BlockedForNowError) Unwrap() error { return e.error }
 // ErrHostLost is the error of a step that waits for a host with which the run has lost contact.
 var ErrHostLost = errors.New("became unreachable")
 
+// errStillUnhealthy is the error of a step whose probes did not pass in time.
+var errStillUnhealthy = errors.New("the configuration is applied, but still unhealthy")
+
 // errInterrupted is the error of a step that still had work left when the run was interrupted.
 var errInterrupted = errors.New("interrupted")
 

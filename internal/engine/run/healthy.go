@@ -89,8 +89,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 		case lastReason == "":
 			return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
 		default:
-			return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s%s", within, lastReason,
-				advice)
+			return fmt.Errorf("%w after %s: %s%s", errStillUnhealthy, within, lastReason, advice)
 		}
 	}
 }
