@@ -270,9 +270,12 @@ func TestUnannouncedRemovalStopsApply(t *testing.T) {
 	})
 }
 
-// The first run starts one member of a new etcd cluster. In the second, its peers wait for the test of the host that
-// failed, whose remaining steps wait for that cluster.
+// In the second run, one member of a new etcd cluster waits for its peers. They wait for the test of the host that
+// failed in the first run, whose remaining steps need that cluster.
 func TestPendingTestDoesNotFailANewQuorum(t *testing.T) {
-	newScenario(t, alltest.Topologies(t)["running, etcd for events is added"]).explore(t, trial{rollout: true,
-		faults: []injection{{kind: stepFails, host: "cp2", subject: "container runtime"}}})
+	s := newScenario(t, alltest.Topologies(t)["running, etcd for events is added"])
+	for _, host := range []string{"cp2", "e2"} {
+		s.explore(t, trial{rollout: true,
+			faults: []injection{{kind: stepFails, host: host, subject: "container runtime"}}})
+	}
 }

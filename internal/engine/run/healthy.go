@@ -94,6 +94,22 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 	}
 }
 
+// recheckPeers allows another round for the members of a quorum that timed out before step n brought up one more. A
+// rollout can hold a member back for longer than the others wait. Steps that disrupted a healthy member do not qualify.
+func (e *execution) recheckPeers(n *node) {
+	if g := e.groups[n.Group]; g == nil || g.MinHealthy == 0 || n.disrupts {
+		return
+	}
+	for i, f := range e.result.Failed {
+		if f.Step.Name != n.Name || !errors.Is(f.Err, errStillUnhealthy) {
+			continue
+		}
+		if peer := e.nodes[f.Step]; peer.Group == n.Group && !peer.disrupts {
+			e.result.Failed[i].Err = BlockedForNowError{peer.err}
+		}
+	}
+}
+
 // adviceFor returns the advice for the first failing probe that apply cannot repair, as a suffix for an error message.
 func adviceFor(probes []resource.Probe, unhealthy condition.Set) string {
 	for _, p := range probes {

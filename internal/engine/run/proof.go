@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -289,20 +288,9 @@ func (e *execution) unblockProofs() bool {
 		} else {
 			p.remedies = nil
 		}
-		e.retryWaitsNextRound()
 		return true
 	}
 	return false
-}
-
-// retryWaitsNextRound allows another round for the steps that broke nothing, but waited in vain for their service. It
-// may need the hosts that a proof held back, as a new etcd member needs its peers.
-func (e *execution) retryWaitsNextRound() {
-	for i, f := range e.result.Failed {
-		if errors.Is(f.Err, errStillUnhealthy) && !e.nodes[f.Step].disrupts {
-			e.result.Failed[i].Err = BlockedForNowError{f.Err}
-		}
-	}
 }
 
 // proofsDue reports whether a changed host has not been tested.

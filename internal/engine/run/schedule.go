@@ -279,6 +279,7 @@ func (e *execution) end(end stepUpdate) {
 	case end.err == nil:
 		n.state = done
 		e.releaseHeldSlots(n, true)
+		e.recheckPeers(n)
 		if !n.resumed() {
 			e.result.Done++
 		}
