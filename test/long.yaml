@@ -18,6 +18,7 @@ setups:
   calico-crio: make bundles WITH=calico,cri-o
   crio-docker: make bundles WITH=cri-o,docker
   helm: make bundles WITH=helm
+  helm-storage: make bundles WITH=helm,local-storage
   docker-registry: make bundles WITH=docker,registry
   older: make bundles ALSO=v1.36.8
   oldest: make bundles ALSO="v1.36.8 v1.35.12"
@@ -290,7 +291,7 @@ tests:
   - name: TestOwnPlugin
     bundle: calico
   - name: TestCilium
-    bundle: addons
+    bundle: helm-storage
     needs: [cilium]
   - name: TestUpstreamNetwork
     bundle: calico
