@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -133,5 +134,24 @@ func TestBundleWithoutEtcd(t *testing.T) {
 	if len(s) > 0 || len(problems) != 1 || !problems[0].Blocks ||
 		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the etcd image" {
 		t.Errorf("%d steps, problems %v", len(s), problems)
+	}
+}
+
+func TestOnlyTheLeadersStepIsMarked(t *testing.T) {
+	member := func(id string) facts.Host {
+		return facts.Host{Kubernetes: facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true, ID: id, Leader: "2"}}}
+	}
+	// A stopped member reports neither its ID nor a leader, so the two are equal.
+	stopped := facts.Host{Kubernetes: facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true}}}
+	c := load(t, three, "")
+	all, _ := steps(t, c, map[string]facts.Host{"cp1": member("1"), "cp2": member("2"), "cp3": stopped})
+	got := map[string]bool{}
+	for _, s := range all {
+		if s.Name == StepOf(c.MainEtcd()) {
+			got[s.Host] = s.Leads
+		}
+	}
+	if want := map[string]bool{"cp1": false, "cp2": true, "cp3": false}; !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
