@@ -208,6 +208,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 			}
 			outage := component.APIServerOutage(c, h.Name)
 			outage.Causes = []resource.ID{manifest.ID(), copies.ID(), inputs.ID()}
+			// Both use only the local API server, and exit if they cannot renew their Leases.
+			outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
 			s.Outages = []plan.Outage{outage}
 		}
 		s.Resources, s.Ensures = append(s.Resources, inputs, manifest, copies), append(s.Ensures, runs)

@@ -392,3 +392,22 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnAPIServerRestartWarnsAboutLeaders(t *testing.T) {
+	s, _ := steps(t, load(t, hosts, ""), facts.Host{})
+	for _, c := range []struct {
+		pod            string
+		restarts, want bool
+	}{{apiServer, true, true}, {apiServer, false, false}, {scheduler, true, false}} {
+		p := plan.Plan{Steps: []plan.StepChange{{Step: s[0], Changes: []plan.ResourceChange{{
+			Resource: files.File{Path: "/etc/kubernetes/manifests/" + c.pod + ".yaml"}.ID(),
+			Changes:  []resource.Change{{What: resource.WhatContent, Disturbs: c.restarts}},
+		}}}}}
+		got := slices.ContainsFunc(p.Warnings(), func(w plan.Warning) bool {
+			return w.Host == "cp1" && strings.Contains(w.Message, "leading controller manager")
+		})
+		if got != c.want {
+			t.Errorf("%+v: got the warnings %v", c, p.Warnings())
+		}
+	}
+}

@@ -19,6 +19,8 @@ type Outage struct {
 	// Causes lists the resources whose change stops the service replica. If the list is empty, every disruptive change
 	// stops it.
 	Causes []resource.ID
+	// SideEffect is a warning about what else the outage disrupts. The plan shows it if the outage is expected.
+	SideEffect string
 }
 
 // Instance is one replica of a service.

@@ -252,6 +252,11 @@ func dangers(p *Plan, maxDeleted int) []*danger {
 				add(color, host, describeDisruption(r.Resource, c)+at)
 			}
 		}
+		for _, o := range s.ExpectedOutages() {
+			if o.SideEffect != "" {
+				add(yellow, s.Host, o.SideEffect)
+			}
+		}
 	}
 	colors := []string{red, yellow, ""}
 	slices.SortStableFunc(all,
