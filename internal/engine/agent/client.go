@@ -405,7 +405,7 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 		return nil, err
 	}
 	for _, id := range r.Hopeless {
-		return r.Unhealthy, fmt.Errorf("%s: %s", id, r.Unhealthy[id])
+		return r.Unhealthy, errors.New(resource.DescribeFailure(id, r.Unhealthy[id].Message))
 	}
 	return r.Unhealthy, nil
 }

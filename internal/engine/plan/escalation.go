@@ -151,7 +151,8 @@ func (a Announcement) Withhold(later *Plan) {
 func (t *textWriter) health(s *StepChange) {
 	if len(s.Changes) == 0 {
 		for _, r := range s.Unhealthy {
-			t.printf(yellow, "    ! up to date but unhealthy: %s: %s\n", r.Resource, r.Text)
+			t.printf(yellow, "    ! up to date but unhealthy: %s\n",
+				resource.DescribeFailure(r.Resource.String(), r.Text))
 			if i := slices.IndexFunc(s.Escalations, func(e Escalation) bool { return e.Probe == r.Resource }); i >= 0 {
 				t.printf(yellow, "        %s\n", s.Escalations[i])
 			}

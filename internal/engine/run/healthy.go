@@ -125,7 +125,7 @@ func adviceFor(probes []resource.Probe, unhealthy condition.Set) string {
 func describe(unhealthy condition.Set) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(unhealthy)) {
-		all = append(all, id+": "+unhealthy[id].Message)
+		all = append(all, resource.DescribeFailure(id, unhealthy[id].Message))
 	}
 	return strings.Join(all, "; ")
 }
