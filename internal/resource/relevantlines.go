@@ -155,6 +155,9 @@ func klogText(severity, text string) (string, weight) {
 	switch {
 	case message == "command failed": // the last message of k8s.io/component-base/cli
 		return err, weightFatal
+	case strings.HasPrefix(strings.ToLower(message), "leaderelection lost"):
+		// The controller manager and the scheduler log this as one error among many, and then exit.
+		w = weightFatal
 	case severity == "W" && err != "":
 		w = weightWarning
 	}

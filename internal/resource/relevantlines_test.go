@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestTelling uses real output, shortened to its end where it was long, from Kubernetes v1.37.1, etcd v3.7.3, CoreDNS
+// TestTelling uses real output, shortened to its end where it was long, from Kubernetes v1.37, etcd v3.7.3, CoreDNS
 // v1.14.6 and the containerd of the same bundle.
 func TestTelling(t *testing.T) {
 	const help = `      --tls-cert-file string                           File containing the default x509 Certificate for HTTPS.
@@ -31,6 +31,14 @@ Global flags:
 			"unknown flag: --no-such-flag"},
 		{"kube-controller-manager, value",
 			`E1220 10:51:37.798320   11689 run.go:72] "command failed" err="\"nosuch\" is not in the list of known controllers"`, `"nosuch" is not in the list of known controllers`},
+		{"kube-controller-manager, lost Lease",
+			`E0102 06:43:26.908259       1 leaderelection.go:473] "Error retrieving lease lock" err="client rate limiter Wait returned an error: rate: Wait(n=1) would exceed context deadline" lock="kube-system/kube-controller-manager"
+E0102 06:43:26.908504       1 controllermanager.go:413] "leaderelection lost/stopped"
+`, "leaderelection lost/stopped"},
+		{"kube-scheduler, lost Lease",
+			`E0102 06:42:46.923533       1 reflector.go:227] "Failed to watch" err="poddisruptionbudgets.policy is forbidden: User \"system:kube-scheduler\" cannot watch resource \"poddisruptionbudgets\" in API group \"policy\" at the cluster scope" logger="UnhandledError"
+E0102 06:42:46.928380       1 server.go:337] "Leaderelection lost"
+`, "Leaderelection lost"},
 		{"kube-scheduler, flag", help + "Error: unknown flag: --no-such-flag\n", "unknown flag: --no-such-flag"},
 		{"kube-scheduler, truncated output", help, "Global flags: | -h, --help                     help for kube-scheduler | " +
 			"--version version[=true]   --version, --version=raw prints version information and quits; " +
