@@ -160,7 +160,8 @@ func (i *identities) askAgent(socket string) agentAnswer {
 		var answer agentAnswer
 		conn, err := net.DialTimeout("unix", socket, i.patience)
 		if err == nil {
-			answer.keys, err = agent.NewClient(&timeoutConn{conn, i.patience}).Signers()
+			// Hide Close, or the client reads in the background, and fails for good when an idle read times out.
+			answer.keys, err = agent.NewClient(struct{ io.ReadWriter }{&timeoutConn{conn, i.patience}}).Signers()
 		}
 		answer.err = err
 		i.mu.Lock()
