@@ -2,7 +2,12 @@ package ssh
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
 	"os/exec"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,4 +36,83 @@ func TestAgentWorksAfterBeingIdle(t *testing.T) {
 		return true, nil
 	}
 	checkConnects(t, p.dialer(), s.target(), "root ran true")
+}
+
+// dialAll logs in n times at once, and returns the errors.
+func dialAll(t *testing.T, d *Dialer, target Target, n int) []error {
+	errs := make([]error, n)
+	var logins sync.WaitGroup
+	for i := range n {
+		logins.Go(func() {
+			var c *Client
+			if c, errs[i] = d.Dial(t.Context(), target); errs[i] == nil {
+				c.Close()
+			}
+		})
+	}
+	logins.Wait()
+	return errs
+}
+
+// confirmations makes a script answer the agent's questions, and returns a function that counts them.
+func confirmations(t *testing.T, p *person, a *sshtest.Agent, script string) func() int {
+	a.ConfirmWith(t, fmt.Sprintf("cd '%s'; echo >>asked; %s", p.file(""), script))
+	return func() int {
+		asked, _ := os.ReadFile(p.file("asked"))
+		return strings.Count(string(asked), "\n")
+	}
+}
+
+func TestEachLoginNeedsOneTouchHoweverLongTheQueue(t *testing.T) {
+	s, p, a := newServerAndAgent(t, "-c")
+	asked := confirmations(t, p, a, "sleep 0.2")
+	d := p.dialer()
+	if d.NeedsTouch() {
+		t.Error("a touch is needed before the first login")
+	}
+	if err := errors.Join(dialAll(t, d, s.target(), 12)...); err != nil || asked() != 12 || !d.NeedsTouch() {
+		t.Errorf("12 logins took %d touches, and NeedsTouch is %t: %v", asked(), d.NeedsTouch(), err)
+	}
+}
+
+func TestMissedTouchIsRequestedAgain(t *testing.T) {
+	s, p, a := newServerAndAgent(t, "-c")
+	confirmations(t, p, a, "[ -e back ] || { touch back; sleep 1.1; false; }")
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
+}
+
+func TestAbsentUserFailsAllLoginsTogether(t *testing.T) {
+	s, p, a := newServerAndAgent(t, "-c")
+	asked := confirmations(t, p, a, "[ -e back ] || { sleep 1.1; false; }")
+	d := p.dialer()
+	for _, err := range dialAll(t, d, s.target(), 6) {
+		if !FailedBeforeHost(err) || !errors.Is(err, errNotConfirmed) {
+			t.Errorf("got %v", err)
+		}
+	}
+	if asked() != maxMissed {
+		t.Errorf("the absent user was asked %d times", asked())
+	}
+	p.write("back", "")
+	checkConnects(t, d, s.target(), "root ran true")
+}
+
+func TestOnlyTheHostsRefusalIsBlamedOnIt(t *testing.T) {
+	s, p, a := newServerAndAgent(t)
+	newKey(t, p.file("id_ed25519")) // a key for other hosts
+	d := p.dialer()
+	checkConnects(t, d, s.target(), "root ran true")
+	a.Add(t, "-D")
+	checkDialFails(t, d, s.target(), WorkstationFailed, "is gone", "ssh-add -l")
+	a.Add(t, "-c", p.file("token"))
+	asked := confirmations(t, p, a, "false")
+	if checkDialFails(t, d, s.target(), WorkstationFailed, "did not sign"); asked() != 1 {
+		t.Errorf("a user who refuses was asked %d times", asked())
+	}
+	a.Add(t, p.file("token"))
+	checkConnects(t, d, s.target(), "root ran true")
+	s.locked(func() { clear(s.users) })
+	checkDialFails(t, d, s.target(), LoginRefused, "authorized_keys")
+	a.Stop()
+	checkDialFails(t, d, s.target(), WorkstationFailed, "ssh-agent (dial unix")
 }

@@ -5,68 +5,78 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/agent"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
-// identities provides the keys to log in with, from files and from agents. Each key is unlocked once, and each agent is
-// queried once.
+// identities provides the keys to log in with, from files and from agents. Each key is unlocked once.
 type identities struct {
 	passphrase func(ctx context.Context, file string) ([]byte, error)
-	patience   time.Duration // timeout for an agent's response
-
-	agents singleflight.Group
+	newAgent   func(socket string) *keyAgent
 
 	mu       sync.Mutex
 	unlocked map[string]ssh.Signer // encrypted key files that were unlocked
 	skipped  map[string]error      // encrypted key files that could not be unlocked
-	answers  map[string]agentAnswer
-	conns    []net.Conn
+	agents   map[string]*keyAgent  // by socket
+	// usable holds the number of usable keys at the latest successful login, by route ID.
+	usable map[string]int
 
 	asking chan struct{} // one-slot semaphore that serializes prompts
 }
 
-// agentAnswer is the result of listing an agent's keys.
-type agentAnswer struct {
-	keys []ssh.Signer
-	err  error
-}
-
-func newIdentities(passphrase func(context.Context, string) ([]byte, error), patience time.Duration) *identities {
+func newIdentities(ctx context.Context, c Config) *identities {
 	return &identities{
-		passphrase: passphrase, patience: patience, unlocked: map[string]ssh.Signer{}, skipped: map[string]error{},
-		answers: map[string]agentAnswer{},
-		asking:  make(chan struct{}, 1),
+		passphrase: c.Passphrase, newAgent: func(socket string) *keyAgent { return newKeyAgent(ctx, socket, c) },
+		unlocked: map[string]ssh.Signer{}, skipped: map[string]error{}, agents: map[string]*keyAgent{},
+		usable: map[string]int{}, asking: make(chan struct{}, 1),
 	}
 }
 
-func (i *identities) close() {
+// NeedsTouch reports whether a login has waited for the user to touch a key or to confirm its use.
+func (d *Dialer) NeedsTouch() (needed bool) {
+	d.keys.mu.Lock()
+	defer d.keys.mu.Unlock()
+	for _, a := range d.keys.agents {
+		a.mu.Lock()
+		needed = needed || a.needsTouch
+		a.mu.Unlock()
+	}
+	return needed
+}
+
+// recordSuccess remembers how many usable keys a successful login had.
+func (i *identities) recordSuccess(r *route, l *login) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	for _, c := range i.conns {
-		_ = c.Close()
-	}
-	i.conns = nil
+	i.usable[r.id()] = l.usableKeys()
 }
 
 // login returns a login attempt with a route's keys in the order in which they are tried: certificates, then key files
 // (through the agent if it holds them), then the agent's other keys.
-func (i *identities) login(r *route) *login {
-	l := &login{}
+func (i *identities) login(ctx context.Context, r *route) *login {
+	i.mu.Lock()
+	if r.agent != "" && i.agents[r.agent] == nil {
+		i.agents[r.agent] = i.newAgent(r.agent)
+	}
+	l := &login{agent: i.agents[r.agent], usableBefore: i.usable[r.id()]}
+	i.mu.Unlock()
 	var held, keys []ssh.Signer
-	if r.agent != "" {
-		answer := i.askAgent(r.agent)
-		if held = answer.keys; answer.err != nil {
-			l.tried = append(l.tried, "ssh-agent ("+answer.err.Error()+")")
+	if l.agent != nil {
+		listed, err := l.agent.keys(ctx)
+		if err != nil {
+			l.tried = append(l.tried, "ssh-agent ("+err.Error()+")")
+		}
+		for _, key := range listed {
+			held = append(held, agentKey{key, l})
+			if note := expiryNote(key); note != "" {
+				l.tried = append(l.tried, "a certificate in ssh-agent"+note)
+			}
 		}
 	}
 	certificates := slices.Clone(r.certificates)
@@ -127,9 +137,7 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 	if !ok {
 		return nil, " (not a readable certificate)"
 	}
-	if cert.ValidBefore <= uint64(time.Now().Unix()) {
-		note = " (expired " + time.Unix(int64(cert.ValidBefore), 0).UTC().Format(time.RFC3339) + ")"
-	}
+	note = expiryNote(cert)
 	if held := findSigner(keys, cert); held != nil {
 		return held, note
 	}
@@ -148,47 +156,29 @@ func readPublic(file string) ssh.PublicKey {
 	return key
 }
 
-// askAgent returns an agent's keys. It queries each agent only once, with a timeout.
-func (i *identities) askAgent(socket string) agentAnswer {
-	i.mu.Lock()
-	answer, known := i.answers[socket]
-	i.mu.Unlock()
-	if known {
-		return answer
+// expiryNote states when a certificate expired. It returns "" for a valid certificate and for a plain key.
+func expiryNote(key ssh.PublicKey) string {
+	cert := asCertificate(key)
+	if cert == nil || cert.ValidBefore > uint64(time.Now().Unix()) {
+		return ""
 	}
-	v, _, _ := i.agents.Do(socket, func() (any, error) {
-		var answer agentAnswer
-		conn, err := net.DialTimeout("unix", socket, i.patience)
-		if err == nil {
-			// Hide Close, or the client reads in the background, and fails for good when an idle read times out.
-			answer.keys, err = agent.NewClient(struct{ io.ReadWriter }{&timeoutConn{conn, i.patience}}).Signers()
-		}
-		answer.err = err
-		i.mu.Lock()
-		defer i.mu.Unlock()
-		switch {
-		case conn != nil && err == nil:
-			i.conns = append(i.conns, conn)
-		case conn != nil:
-			_ = conn.Close()
-		}
-		i.answers[socket] = answer
-		return answer, nil
-	})
-	return v.(agentAnswer)
+	return " (expired " + time.Unix(int64(cert.ValidBefore), 0).UTC().Format(time.RFC3339) + ")"
 }
 
-// timeoutConn is a connection on which every read has a timeout.
-type timeoutConn struct {
-	net.Conn
-	patience time.Duration
+// agentKey is a key that ssh-agent holds.
+type agentKey struct {
+	public ssh.PublicKey
+	login  *login
 }
 
-func (c *timeoutConn) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(c.patience)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(p)
+func (k agentKey) PublicKey() ssh.PublicKey { return k.public }
+
+func (k agentKey) Sign(_ io.Reader, data []byte) (*ssh.Signature, error) {
+	return k.login.sign(k.public, data, "")
+}
+
+func (k agentKey) SignWithAlgorithm(_ io.Reader, data []byte, algorithm string) (*ssh.Signature, error) {
+	return k.login.sign(k.public, data, algorithm)
 }
 
 // passphraseNeededError aborts a handshake when the host accepts a key that has not been unlocked yet.

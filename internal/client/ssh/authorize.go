@@ -50,7 +50,7 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 	if refused, ok := errors.AsType[*Error](err); !ok || !refused.takesPassword {
 		return "", err
 	}
-	keys := d.keys.login(r)
+	keys := d.keys.login(ctx, r)
 	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return asCertificate(s.PublicKey()) == nil })
 	if first < 0 {
 		return "", r.newError(Misconfigured, fmt.Errorf("no key to install; %s", keys.describeKeys()),

@@ -1,15 +1,14 @@
 package ssh
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -37,7 +36,8 @@ type Config struct {
 	FirstContact func(context.Context, FirstContact) (bool, error)
 	// Passphrase returns the passphrase of a key. If it is nil, encrypted keys are skipped. Calls are serialized.
 	Passphrase func(ctx context.Context, file string) ([]byte, error)
-	// Timeout limits the time to connect and log in. The default is 15 s.
+	// Timeout limits the time to connect and log in. The default is 15 s. Waiting for ssh-agent does not count; the
+	// user has four times as long to confirm a signature.
 	Timeout time.Duration
 	// KeepAlive is the keepalive interval. The default is 5 s. The connection is closed after three intervals without a
 	// response.
@@ -54,6 +54,8 @@ type Dialer struct {
 	keys   *identities
 	ctx    context.Context // for bastion connections, which outlive the call that opened them
 	stop   context.CancelFunc
+
+	proxyLogins chan struct{} // semaphore for maxProxyLogins
 
 	mu       sync.Mutex
 	bastions map[string]*Client // keyed by route ID
@@ -91,10 +93,10 @@ func NewDialer(c Config) (*Dialer, error) {
 			notice(message)
 		}
 	}
-	d := &Dialer{config: c, keys: newIdentities(c.Passphrase, c.Timeout), hosts: newHostKeys(c),
-		bastions: map[string]*Client{}}
+	d := &Dialer{config: c, hosts: newHostKeys(c), bastions: map[string]*Client{},
+		proxyLogins: make(chan struct{}, maxProxyLogins)}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	d.local = newWorkstation(d.ctx, c)
+	d.local, d.keys = newWorkstation(d.ctx, c), newIdentities(d.ctx, c)
 	return d, nil
 }
 
@@ -107,7 +109,6 @@ func (d *Dialer) Close() {
 		b.Close()
 	}
 	clear(d.bastions)
-	d.keys.close()
 }
 
 // Dial connects to a host. The error is an *Error, unless the context ended.
@@ -127,121 +128,62 @@ func (d *Dialer) route(ctx context.Context, t Target) (*route, error) {
 	return r, ctx.Err()
 }
 
-// maxTries limits the connection attempts. An attempt is repeated after a prompt, or after the connection to a bastion
-// was lost.
-const maxTries = 5
+const (
+	// maxTries limits the connection attempts, for all the reasons that dial has to repeat one.
+	maxTries = 8
+	// maxDrops limits the attempts that the other side ends without an answer, as a busy sshd does at random.
+	maxDrops = 3
+)
 
 // dial connects, using keys if password is nil. The user is prompted between handshakes, because a handshake would time
 // out while waiting for the answer.
 func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, error) {
 	var err error
+	began, queues, drops := time.Now(), false, 0
 	for range maxTries {
+		h := &handshake{dialer: d, route: r, login: d.keys.login(ctx, r), began: began, queuesFirst: queues}
+		h.login.password = password
 		var c *Client
-		c, err = d.connect(ctx, r, password)
+		c, err = h.run(ctx)
 		var unknown unknownKeyError
 		var locked passphraseNeededError
 		switch {
+		case err == nil:
+			return c, nil
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
 		case errors.As(err, &unknown):
 			err = d.hosts.acceptNewKey(ctx, r, unknown)
 		case errors.As(err, &locked):
 			err = d.keys.unlock(ctx, locked.file)
-		case errors.Is(err, errBastionEnded) && ctx.Err() == nil:
+		case errors.Is(err, errBastionEnded):
 			continue // reconnect to the bastion, or get its actual error
-		default:
-			return c, err
+		case h.maySignLater():
+			queues = true
+			continue
+		case h.dropped && drops+1 < maxDrops:
+			drops++
+			queues = queues || h.waited
+			err = pause(ctx, time.Duration(drops)*d.config.Timeout/30)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err == nil {
-		err = errors.New("the login still needs another prompt")
-	}
-	return nil, &Error{Host: r.name, Address: r.address, Reason: Unreachable, Err: fmt.Errorf("after %d attempts: %w",
-		maxTries, err)}
-}
-
-func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Client, error) {
-	fails := func(reason Reason, err error, fix string) error {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return r.newError(reason, err, fix)
-	}
-	// Do this before the timeout starts, since none of it depends on the host.
-	login := d.keys.login(r)
-	login.password = password
-	trust, err := d.hosts.trust(r)
-	if err != nil {
+	if _, explained := errors.AsType[*Error](err); explained {
 		return nil, err
 	}
-	var bastion *Client
-	if r.via != nil {
-		if bastion, err = d.bastion(ctx, r.via); err != nil {
-			return nil, err
-		}
+	return nil, r.newError(Unreachable, fmt.Errorf("the login was not complete after %d attempts", maxTries), "")
+}
+
+// pause waits between d and twice as long, so that logins that failed together do not return together.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d + rand.N(d)):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	within, cancel := context.WithTimeout(ctx, d.config.Timeout)
-	defer cancel()
-	raw, err := dialTransport(within, r, bastion)
-	if err != nil {
-		return nil, fails(Unreachable, err, "Check that the host is running, that its address is correct, "+
-			"and that no firewall blocks port "+port(r.address))
-	}
-	conn := &activityConn{Conn: raw}
-	algorithms, known := trust.algorithms()
-	// The SSH library wraps callback errors in indistinguishable messages, so save the error here.
-	var key error
-	var verified ssh.PublicKey
-	config := &ssh.ClientConfig{
-		User: r.user, HostKeyAlgorithms: algorithms,
-		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
-			if verified != nil && sameKey(verified, k) { // rekeying, perhaps after a certificate has expired
-				return nil
-			}
-			if key = cmp.Or(checkRevoked(within, r, k), trust.check(k)); key == nil {
-				verified = k
-			}
-			return key
-		},
-		BannerCallback: func(string) error { return nil },
-	}
-	login.configure(config)
-	// Closing the connection on timeout aborts the handshake.
-	stop := context.AfterFunc(within, func() { _ = conn.Close() })
-	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
-	if !stop() && err == nil {
-		err = within.Err()
-	}
-	if err == nil {
-		return newClient(ssh.NewClient(c, channels, requests), conn, d.config.KeepAlive), nil
-	}
-	_ = conn.Close()
-	var negotiation *ssh.AlgorithmNegotiationError
-	proxy, _ := raw.(*proxied)
-	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case login.locked != nil:
-		return nil, login.locked
-	case key != nil:
-		return nil, key
-	case errors.As(err, &negotiation) && known && strings.Contains(negotiation.What, "host key"):
-		return nil, keyChanged(r,
-			fmt.Errorf("the host offers key types %s, but its known key is of type %s",
-				strings.Join(negotiation.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
-	case proxy != nil && verified == nil:
-		output := bytes.TrimSpace(proxy.stderr.Bytes())
-		return nil, fails(Unreachable, fmt.Errorf("ProxyCommand failed with output %q: %w", output,
-			cmp.Or(within.Err(), err)), "Check that ssh reaches the host without prompting")
-	case within.Err() != nil:
-		return nil, fails(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not finish within %s: %w",
-			d.config.Timeout, within.Err()), "Check that sshd is listening on that port and is healthy")
-	}
-	if refusal := login.refusal(r, err); refusal != nil {
-		return nil, refusal
-	}
-	return nil, fails(Unreachable, err, "Check that sshd is listening on that port")
 }
 
 // errBastionEnded means that a connection through a bastion failed because the shared, possibly stale, connection to

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -16,6 +17,8 @@ const (
 	HostKeyChanged Reason = "host key changed" // the key differs from the known one, or is revoked
 	LoginRefused   Reason = "login refused"
 	Misconfigured  Reason = "misconfigured" // an error in the local configuration
+	// WorkstationFailed means that ssh-agent did not sign, or that a key is missing or has expired.
+	WorkstationFailed Reason = "the login failed on this workstation"
 )
 
 // Error describes a connection failure and its remedy.
@@ -26,10 +29,18 @@ type Error struct {
 	Remedy        string
 
 	takesPassword bool // the host refused all keys but offers password authentication
+	ofBastion     bool // Host is a bastion on the way to the target
+}
+
+// FailedBeforeHost reports whether a connection failed on the workstation or at a bastion. Such a failure says nothing
+// about the host.
+func FailedBeforeHost(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Reason == WorkstationFailed || e.Reason == Misconfigured || e.ofBastion)
 }
 
 func (r *route) newError(reason Reason, err error, fix string) *Error {
-	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix}
+	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, ofBastion: r.isBastion}
 }
 
 func (e *Error) Error() string {

@@ -12,12 +12,20 @@ import (
 // ErrWrongPassword is wrapped in the error of a login whose password the host rejected.
 var ErrWrongPassword = errors.New("the password was rejected")
 
+const restoreKey = `Check that "ssh-add -l" lists your key, and that its certificate, if any, is valid`
+
 // login is one login attempt, with a password if one is set and otherwise with keys. It also records what happened in
 // the callbacks, because the SSH library wraps their errors in indistinguishable messages.
 type login struct {
 	password []byte
 	signers  []ssh.Signer
 	tried    []string // descriptions of the keys, for error messages
+	// usableBefore is the number of usable keys at the route's latest successful login, or 0 if there was none.
+	usableBefore int
+
+	agent *keyAgent // nil if the route has none
+	// sign requests a signature from the agent.
+	sign func(key ssh.PublicKey, data []byte, algorithm string) (*ssh.Signature, error)
 
 	locked   error    // set if the host accepts a key that is not unlocked yet
 	methods  []string // authentication methods that the host offers
@@ -69,6 +77,16 @@ func (l *login) describeKeys() string {
 	return "keys tried: " + strings.Join(l.tried, ", ")
 }
 
+// usableKeys returns the number of keys and certificates that have not expired.
+func (l *login) usableKeys() (n int) {
+	for _, s := range l.signers {
+		if expiryNote(s.PublicKey()) == "" {
+			n++
+		}
+	}
+	return n
+}
+
 // refusal explains a failed handshake. It returns nil if the failure was not an authentication failure.
 func (l *login) refusal(r *route, err error) *Error {
 	tooMany := strings.Contains(err.Error(), "oo many authentication failures")
@@ -97,6 +115,14 @@ func (l *login) refusal(r *route, err error) *Error {
 	}
 	e.takesPassword = l.password == nil &&
 		(slices.Contains(l.methods, "password") || slices.Contains(l.methods, "keyboard-interactive"))
+	usable := l.usableKeys()
+	if usable < l.usableBefore {
+		return r.newError(WorkstationFailed, fmt.Errorf("a key that was available for the last login has expired or "+
+			"is gone; %s", l.describeKeys()), restoreKey)
+	}
+	if l.usableBefore == 0 && (usable < len(l.signers) || usable == 0 && l.agent != nil) {
+		e.Reason, e.Remedy = WorkstationFailed, restoreKey+", or specify a key in the cluster file"
+	}
 	if e.takesPassword {
 		e.Remedy += `. If you have a password, "kubewright authorize" installs your key`
 	} else {

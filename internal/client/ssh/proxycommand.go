@@ -12,11 +12,17 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
+// maxProxyLogins limits the concurrent logins through ProxyCommand. Each command usually logs in to the same bastion,
+// and sshd starts to drop connections when ten are not authenticated yet (MaxStartups).
+const maxProxyLogins = 8
+
 // proxied is a connection over the standard input and output of a ProxyCommand.
 type proxied struct {
 	net.Conn
 	end    func()       // stops the command and waits for it to exit
 	stderr limited.Tail // complete after Close
+	// notRun is true after Close if the shell could not find or execute the command.
+	notRun bool
 }
 
 func startProxy(ctx context.Context, command string) (net.Conn, error) {
@@ -46,6 +52,8 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	p.end = sync.OnceFunc(func() {
 		cancel()
 		_ = cmd.Wait()
+		code := cmd.ProcessState.ExitCode()
+		p.notRun = code == 126 || code == 127
 	})
 	if err := cmd.Start(); err != nil {
 		_ = p.Close()

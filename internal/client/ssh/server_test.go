@@ -32,6 +32,7 @@ type server struct {
 	users     map[string][]ssh.PublicKey
 	banner    string
 	deaf      bool // accepts connections and requests but never responds
+	busyFor   int  // the number of further connections that are closed at once
 	conns     []net.Conn
 	logins    int
 	forwarded []string
@@ -126,6 +127,10 @@ func (s *server) accept() {
 		s.mu.Lock()
 		s.conns = append(s.conns, conn)
 		deaf := s.deaf
+		if s.busyFor > 0 {
+			s.busyFor--
+			_ = conn.Close()
+		}
 		s.mu.Unlock()
 		if !deaf {
 			s.served.Go(func() { s.serve(conn) })

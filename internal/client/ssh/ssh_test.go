@@ -386,6 +386,8 @@ func TestKnownHostInOtherWords(t *testing.T) {
 	checkDialFails(t, p.dialer(), s.target(), Misconfigured, "/dev/null")
 	p.write("config", "Host 127.0.0.1\n  ProxyCommand echo no way to %h >&2\n")
 	checkDialFails(t, p.dialer(), s.target(), Unreachable, "ProxyCommand", "no way to 127.0.0.1")
+	p.write("config", "Host 127.0.0.1\n  ProxyCommand /no/such/program\n")
+	checkDialFails(t, p.dialer(), s.target(), Misconfigured, "Install the program")
 	p.write("config", "")
 
 	// The host is known by one key type but offers only another.
@@ -463,6 +465,9 @@ func TestBastion(t *testing.T) {
 
 	target.Bastion = "nobody@" + bastion.address
 	checkDialFails(t, d, target, LoginRefused, "bastion nobody@"+bastion.address)
+	if _, err := d.Dial(t.Context(), target); !FailedBeforeHost(err) {
+		t.Errorf("the host is blamed for %v", err)
+	}
 	target.Bastion = "jump@" + bastion.address
 	target.Port = 1
 	checkDialFails(t, d, target, Unreachable, "through bastion")
@@ -490,6 +495,14 @@ func TestUnreachable(t *testing.T) {
 	if _, err := p.dialer().Dial(ctx, s.target()); !errors.Is(err, context.Canceled) {
 		t.Errorf("a cancelled connection: %v", err)
 	}
+}
+
+func TestDroppedConnectionIsTriedAgain(t *testing.T) {
+	s, p := newServerAndUser(t)
+	s.locked(func() { s.busyFor = maxDrops - 1 })
+	checkConnects(t, p.dialer(), s.target(), "root ran true")
+	s.locked(func() { s.busyFor = maxDrops })
+	checkDialFails(t, p.dialer(), s.target(), Unreachable, "sshd")
 }
 
 // The connection to an unresponsive host is closed, and its running commands fail.

@@ -30,6 +30,8 @@ type route struct {
 	via     *route // the bastion
 	proxy   string // the ProxyCommand
 
+	isBastion bool
+
 	principal string   // the name that a host certificate must be valid for
 	knownAs   string   // the name in known_hosts: principal, or [principal]:port
 	known     []string // known hosts files; new hosts are added to the first
@@ -98,6 +100,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	if r.via, err = w.resolve(ctx, via, depth+1); err != nil {
 		return nil, err
 	}
+	r.via.isBastion = true
 	for hop := r.via; hop != nil; hop = hop.via {
 		if hop.address == r.address && hop.user == r.user {
 			return nil, fmt.Errorf("the host is its own bastion (%s)", bastion)

@@ -1,0 +1,221 @@
+package ssh
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// handshake is one attempt to connect and log in.
+type handshake struct {
+	dialer *Dialer
+	route  *route
+	login  *login
+	// began is the start of the first attempt.
+	began time.Time
+	// queuesFirst makes the attempt wait for its turn at ssh-agent before it connects, because sshd waits only so long
+	// for a signature (LoginGraceTime). A first attempt does not, or every host that is down would hold up the others.
+	queuesFirst bool
+
+	signing  atomic.Bool  // the attempt is waiting for ssh-agent
+	signedAt atomic.Int64 // Unix time in nanoseconds
+
+	// The SSH library wraps the errors of callbacks in indistinguishable messages, so they are saved here.
+	keyErr, signErr error
+	verified        ssh.PublicKey
+	// waited is true if the signature took long, and dropped if the other side closed the connection without an answer.
+	waited, dropped bool
+}
+
+// run waits for everything that does not depend on the host, and then connects.
+func (h *handshake) run(ctx context.Context) (*Client, error) {
+	d, r := h.dialer, h.route
+	var bastion *Client
+	if r.via != nil {
+		var err error
+		if bastion, err = d.bastion(ctx, r.via); err != nil {
+			return nil, err
+		}
+	}
+	if r.proxy != "" {
+		select {
+		case d.proxyLogins <- struct{}{}:
+			defer func() { <-d.proxyLogins }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if h.queuesFirst {
+		if h.signErr = h.login.agent.takeTurn(ctx, h.began); h.signErr != nil {
+			return nil, h.agentError(h.signErr)
+		}
+		defer h.login.agent.endTurn()
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go h.limitTime(ctx, cancel)
+	return h.connect(ctx, bastion)
+}
+
+// limitTime cancels the attempt when the host has had a whole timeout in which nothing waited for ssh-agent.
+func (h *handshake) limitTime(ctx context.Context, cancel context.CancelCauseFunc) {
+	for ctx.Err() == nil {
+		start := time.Now()
+		select {
+		case <-ctx.Done():
+		case <-time.After(h.dialer.config.Timeout):
+			// A ProxyCommand may wait for the same agent.
+			proxyWaited := h.route.proxy != "" && h.login.agent != nil && h.login.agent.waitedSince(start)
+			if !h.signing.Load() && h.signedAt.Load() < start.UnixNano() && !proxyWaited {
+				cancel(context.DeadlineExceeded)
+			}
+		}
+	}
+}
+
+func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, error) {
+	d, r := h.dialer, h.route
+	trust, err := d.hosts.trust(r)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := dialTransport(ctx, r, bastion)
+	if err != nil {
+		return nil, h.transportError(ctx, err)
+	}
+	conn := &activityConn{Conn: raw}
+	algorithms, known := trust.algorithms()
+	config := &ssh.ClientConfig{
+		User: r.user, HostKeyAlgorithms: algorithms,
+		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
+			if h.verified != nil && sameKey(h.verified, k) { // rekeying, perhaps after a certificate has expired
+				return nil
+			}
+			if h.keyErr = cmp.Or(checkRevoked(ctx, r, k), trust.check(k)); h.keyErr == nil {
+				h.verified = k
+			}
+			return h.keyErr
+		},
+		BannerCallback: func(string) error { return nil },
+	}
+	h.login.sign = func(key ssh.PublicKey, data []byte, algorithm string) (signature *ssh.Signature, _ error) {
+		signature, h.signErr = h.sign(ctx, key, data, algorithm)
+		return signature, h.signErr
+	}
+	h.login.configure(config)
+	// Closing the connection on timeout aborts the handshake.
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
+	if !stop() && err == nil {
+		err = context.Cause(ctx)
+	}
+	if err == nil {
+		d.keys.recordSuccess(r, h.login)
+		return newClient(ssh.NewClient(c, channels, requests), conn, d.config.KeepAlive), nil
+	}
+	_ = conn.Close()
+	e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err)
+	if ok && known && strings.Contains(e.What, "host key") {
+		return nil, keyChanged(r, fmt.Errorf("the host offers key types %s, but its known key is of type %s",
+			strings.Join(e.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
+	}
+	return nil, h.explain(err, context.Cause(ctx), raw)
+}
+
+// sign requests a signature from ssh-agent, after those of the logins that asked earlier.
+func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, algorithm string) (
+	*ssh.Signature, error) {
+	a, start := h.login.agent, time.Now()
+	h.signing.Store(true)
+	defer func() {
+		h.waited = time.Since(start) > a.timeout
+		h.signedAt.Store(time.Now().UnixNano())
+		h.signing.Store(false)
+	}()
+	if !h.queuesFirst {
+		patience := a.timeout
+		if h.route.proxy != "" { // only a few logins wait, and another ProxyCommand may cost another touch
+			patience = a.userTimeout
+		}
+		queued, cancel := context.WithTimeoutCause(ctx, patience, errAgentBusy)
+		defer cancel()
+		if err := a.takeTurn(queued, h.began); err != nil {
+			return nil, err
+		}
+		defer a.endTurn()
+	}
+	return a.sign(ctx, key, data, algorithm)
+}
+
+// maySignLater reports whether the attempt failed for lack of a signature that another attempt may get.
+func (h *handshake) maySignLater() bool {
+	return errors.Is(h.signErr, errAgentBusy) ||
+		errors.Is(h.signErr, errNotConfirmed) && !h.login.agent.unattendedSince(h.began)
+}
+
+func (h *handshake) agentError(err error) error {
+	return h.route.newError(WorkstationFailed, err,
+		"Check that ssh-agent is running and unlocked, and touch or confirm the key when it asks")
+}
+
+// transportError explains why no connection could be opened.
+func (h *handshake) transportError(ctx context.Context, err error) error {
+	r := h.route
+	switch {
+	case r.proxy != "", errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		return r.newError(WorkstationFailed, err, `Check the limits that "ulimit -a" shows`)
+	case ctx.Err() != nil && !errors.Is(err, errBastionEnded):
+		err = fmt.Errorf("the connection timed out after %s", h.dialer.config.Timeout)
+		if r.via != nil {
+			err = fmt.Errorf("through %s: %w", r.via.name, err)
+		}
+	}
+	return r.newError(Unreachable, err, "Check that the host is running, that its address is correct, "+
+		"and that no firewall blocks port "+port(r.address))
+}
+
+// explain turns the error of the SSH handshake into its cause and a remedy. The timeout is nil unless the time ran out.
+func (h *handshake) explain(err, timeout error, transport net.Conn) error {
+	r := h.route
+	// A password is never sent twice, because each failure counts towards locking the account.
+	closed := timeout == nil && !h.login.sent &&
+		(errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE))
+	proxy, _ := transport.(*proxied)
+	switch {
+	case h.login.locked != nil:
+		return h.login.locked
+	case h.keyErr != nil:
+		return h.keyErr
+	case h.signErr != nil:
+		return h.agentError(h.signErr)
+	case proxy != nil && h.verified == nil:
+		err = fmt.Errorf("ProxyCommand failed with output %q: %w", bytes.TrimSpace(proxy.stderr.Bytes()),
+			cmp.Or(timeout, err))
+		if proxy.notRun {
+			return r.newError(Misconfigured, err, "Install the program, or correct your SSH configuration")
+		}
+		h.dropped = closed
+		return r.newError(Unreachable, err, "Check that ssh reaches the host without prompting")
+	case timeout != nil:
+		return r.newError(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not "+
+			"finish within %s: %w", h.dialer.config.Timeout, timeout),
+			"Check that sshd is listening on that port and is healthy")
+	}
+	if refusal := h.login.refusal(r, err); refusal != nil {
+		return refusal
+	}
+	if h.dropped = closed || h.waited; h.waited {
+		return h.agentError(errors.New("sshd stopped waiting before ssh-agent had signed"))
+	}
+	return r.newError(Unreachable, err, "Check that sshd is listening on that port")
+}
