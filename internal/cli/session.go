@@ -168,6 +168,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return w, nil
 	}
 	o.Events, o.Holder = w.events, lockHolder(w.runID, doing+" "+w.cluster.Name)
+	o.NeedsTouch = w.dialer.NeedsTouch
 	w.Session, err = operation.Open(ctx, o)
 	if err != nil {
 		return nil, err

@@ -20,6 +20,8 @@ type Loop struct {
 	// ConfirmRemovals is called before removals from a cluster with deletion protection, and returns nil once the user
 	// has given the cluster's name. Without it, such removals are refused.
 	ConfirmRemovals func(*ProtectedError) error
+	// NeedsTouch reports whether the user must confirm each login. It may be nil.
+	NeedsTouch func() bool
 	// Steps holds further options for running steps. The zero value is valid.
 	Steps run.Options
 	// Recorder writes the run into the history. It may be nil.

@@ -155,6 +155,10 @@ func (x *Execution) shown() *plan.Plan {
 	}
 	p = x.latest.withSafeguards(p)
 	p.Problems = slices.Concat(p.PacingWarnings(), p.Problems)
+	if x.loop.NeedsTouch != nil && x.loop.NeedsTouch() {
+		belongs := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
+		p.Problems = slices.Concat(p.LoginWarnings(belongs), p.Problems)
+	}
 	if p.Limited {
 		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Careful: true, Message: p.LeftSummary()})
 	}

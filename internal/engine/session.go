@@ -27,6 +27,8 @@ type Options struct {
 	Cluster *cluster.Cluster
 	// Connect starts the agent on a host.
 	Connect fleet.Connect
+	// NeedsTouch sets Loop.NeedsTouch.
+	NeedsTouch func() bool
 	// Blobs provides the content that hosts need in addition to the files in steps. If it is a fleet.Store, hosts
 	// pass this content to each other.
 	Blobs agent.Blobs
@@ -161,7 +163,7 @@ func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 
 // Plan returns the plan of an operation's first round. It takes no locks and changes nothing.
 func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
-	p, err := Loop{Target: s, Allow: s.o.Allow}.Plan(ctx, op)
+	p, err := Loop{Target: s, Allow: s.o.Allow, NeedsTouch: s.o.NeedsTouch}.Plan(ctx, op)
 	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
 		p.Problems = append(p.Problems, plan.Finding{Careful: true, Message: outdated.Error()})
 	}
@@ -171,7 +173,7 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 // Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
 	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: s.o.Run, Hooks: hooks,
-		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder()}.Run(ctx, op)
+		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder(), NeedsTouch: s.o.NeedsTouch}.Run(ctx, op)
 	if superseded := s.fleet.Superseded(); err != nil && superseded != nil {
 		return v, superseded // every remaining step failed for this reason
 	}

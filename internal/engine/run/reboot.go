@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -16,6 +17,9 @@ import (
 
 // bootPause is the time between attempts to reach a host that reboots.
 const bootPause = time.Second
+
+// loginPause replaces bootPause while the workstation cannot log in, because sshd penalizes frequent failed logins.
+const loginPause = 10 * time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
@@ -27,36 +31,49 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) 
 	}
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
-	for deadline := time.Now().Add(r.Timeout); e.pause(ctx, bootPause); {
+	for deadline, pause := time.Now().Add(r.Timeout), bootPause; e.pause(ctx, pause); {
 		h, why, err := e.checkBooted(n, r)
+		unknown := ssh.FailedBeforeHost(why)
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
-		case err != nil || why == "":
+		case err != nil || why == nil:
 			return h, err
+		case time.Now().After(deadline) && unknown:
+			return nil, fmt.Errorf("it is unknown whether the host is back from its reboot: %v", why)
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %s", r.Timeout, why)
+			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %v", r.Timeout, why)
+		case unknown && pause == bootPause:
+			pause = loginPause
+			e.event(event.Event{Kind: event.Warning, Host: n.Host,
+				Message: "the reboot continues when this workstation can log in again: " + why.Error()})
 		}
 	}
 	return nil, errInterrupted
 }
 
-// checkBooted returns the host of a step, or the reason why it is not back yet. An error means that waiting will not
-// help.
-func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why string, err error) {
+// checkBooted returns the host of a step, or the reason why it is not back yet. The result err means that waiting will
+// not help.
+func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
 	if _, busy := errors.AsType[*BusyError](err); busy || superseded {
-		return nil, "", err
+		return nil, nil, err
+	}
+	if failure, ok := errors.AsType[*ssh.Error](err); ok {
+		return nil, failure, nil // without the lost connection, which is expected
 	}
 	if err != nil {
-		return nil, err.Error(), nil
+		return nil, err, nil
 	}
 	unhealthy, err := h.Check(e.connecting, []resource.Probe{r.Booted})
 	if err != nil && unhealthy == nil { // the call failed, not the probe
-		return nil, err.Error(), nil
+		return nil, err, nil
 	}
-	return h, unhealthy[r.Booted.ID().String()].Message, err
+	if message := unhealthy[r.Booted.ID().String()].Message; message != "" {
+		why = errors.New(message)
+	}
+	return h, why, err
 }
 
 // showOutput emits a note for each line of a command's output.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -32,7 +33,7 @@ type outcome struct {
 	unready []string
 	// probeTime is how long the Pods on the node need to report a failure.
 	probeTime time.Duration
-	// lost is set if the host is unreachable.
+	// lost is set if the host is unreachable, or cannot be tested from this workstation.
 	lost error
 }
 
@@ -41,10 +42,15 @@ func (p *Prover) await(ctx context.Context, s *subject, pending facts.PendingPro
 	start, announced := time.Now(), false
 	o := outcome{result: Result{}}
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
-		o = p.attempt(ctx, s, pending, o.result)
+		o = p.attempt(ctx, s, &pending, o.result)
 		wait := pause
 		switch {
-		case ctx.Err() != nil, o.Failed() && time.Since(start) >= s.patience(pending, o):
+		case ctx.Err() != nil:
+			return o
+		case o.Failed() && time.Since(start) >= s.patience(pending, o):
+			if o.Reason == condition.LoginFailed {
+				o.lost = cmp.Or(p.compareLogins(ctx, s.name, o.Condition), o.lost)
+			}
 			return o
 		case !o.Failed():
 			// Kubelets notice failing Pods and a shortage of resources only at their next periodic check.
@@ -79,8 +85,8 @@ func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration 
 }
 
 // attempt makes the checks that passed before the change. It does not repeat a login or a test Pod that passed in the
-// previous attempt.
-func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingProof, previous Result) (o outcome) {
+// previous attempt, and drops the login from the checks if the workstation cannot make one.
+func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
 	c := p.tester.cluster
 	e := expectation{checks: pending.Passed, controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
 	e.onlyAPI = e.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
@@ -91,6 +97,12 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingP
 	if !r.passed(facts.CheckLogin) && slices.Contains(e.checks, facts.CheckLogin) {
 		r[facts.CheckLogin], o.lost = p.login(ctx, s.name)
 	}
+	if login := r[facts.CheckLogin]; login.Reason == condition.NotChecked && o.lost == nil &&
+		pending.Failure.Reason != condition.LoginFailed {
+		p.warnUnproven(s, Verdict{Condition: login, Check: facts.CheckLogin})
+		delete(r, facts.CheckLogin)
+		pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })
+	}
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, r, s.name, slices.Concat(s.stable, pending.Pods))
 		e.shrunk, o.probeTime = state.MaxPods < pending.MaxPods, state.ProbeTime
@@ -99,7 +111,7 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending facts.PendingP
 			p.tester.testPod(ctx, r, s.name)
 		}
 		for _, pod := range state.Unready {
-			if s.expectsReady(pod, pending, state.BootID) && len(o.unready) < maxStored {
+			if s.expectsReady(pod, *pending, state.BootID) && len(o.unready) < maxStored {
 				r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
 				o.unready = append(o.unready, pod.UID)
 			}

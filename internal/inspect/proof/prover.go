@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -123,7 +122,8 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 	r := Result{}
 	if time.Since(s.passed) < reuseTime {
 		maps.Copy(r, s.last)
-	} else {
+	}
+	if !r.passed(facts.CheckLogin) {
 		r[facts.CheckLogin], _ = p.login(ctx, s.name)
 	}
 	if s.address != "" {
@@ -233,20 +233,6 @@ func (p *Prover) ForgetUntested(ctx context.Context, steps ...string) {
 			p.store(ctx, host, nil)
 		}
 	}
-}
-
-// login tries a new SSH login. The error is not nil if the host is unreachable altogether.
-func (p *Prover) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
-	defer cancel()
-	err := p.tester.fleet.Login(ctx, host)
-	if err == nil {
-		return condition.Condition{}, nil
-	}
-	if agent.IsLost(err) {
-		lost = err
-	}
-	return condition.Newf(condition.LoginFailed, "", "a new SSH login fails: %v", err), lost
 }
 
 // store only warns of a failure, because a full disk must not prevent repairs.

@@ -29,7 +29,8 @@ import (
 
 // faults describes how the fake cluster responds. The zero value is a healthy cluster.
 type faults struct {
-	login, api error
+	login, api error // login affects only w1
+	allLogins  error
 	start      condition.Reason
 	deadPorts  []uint16
 	policies   []string
@@ -49,7 +50,12 @@ type fakeFleet struct {
 	record []byte
 }
 
-func (f *fakeFleet) Login(context.Context, string) error { return f.login }
+func (f *fakeFleet) Login(_ context.Context, host string) error {
+	if host == "w1" && f.login != nil {
+		return f.login
+	}
+	return f.allLogins
+}
 
 func (f *fakeFleet) Differing(_ context.Context, _ string, all []resource.Resource) ([]resource.Resource, error) {
 	return lists.Filter(all, func(resource.Resource) bool { return f.reverts }), nil

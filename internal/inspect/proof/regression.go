@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +24,9 @@ type RegressionError struct {
 }
 
 func (e *RegressionError) Error() string {
+	if errors.Is(e.lost, errNotTheHost) {
+		return e.summary() + "\n    Check this workstation's keys, network and bastion, then run the command again"
+	}
 	lines := []string{e.summary()}
 	if len(e.Resources) > 0 {
 		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
@@ -41,6 +45,9 @@ func (e *RegressionError) Error() string {
 func (e *RegressionError) Unwrap() error { return e.lost }
 
 func (e *RegressionError) summary() string {
+	if errors.Is(e.lost, errNotTheHost) {
+		return "after " + changeOf(e.PendingProof) + ", " + e.lost.Error()
+	}
 	if !e.Failure.Failed() {
 		return "the host is unreachable since " + changeOf(e.PendingProof)
 	}

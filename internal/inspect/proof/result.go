@@ -86,7 +86,7 @@ func judge(r Result, e expectation) (v Verdict) {
 func (e expectation) blamesHost(check facts.ProofCheck, c condition.Condition) bool {
 	switch c.Reason {
 	case condition.NotChecked:
-		return e.onlyAPI
+		return e.onlyAPI && check != facts.CheckLogin
 	case condition.NodeFull:
 		return e.shrunk || check != facts.CheckStart
 	case condition.Denied, condition.PolicyBroken:

@@ -36,7 +36,7 @@ type Fleet interface {
 }
 
 const (
-	// queryTime limits a login or a request to a host. podTime replaces it for starting a Pod.
+	// queryTime limits a request to a host. podTime replaces it for starting a Pod.
 	queryTime = 20 * time.Second
 	podTime   = 45 * time.Second
 	// maxPeers is the number of Pods on other nodes that a test Pod tries to reach.

@@ -1,0 +1,65 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+)
+
+const (
+	// loginTime is only a last resort. Each phase of a login has its own limit, which excludes waiting for the user.
+	loginTime = 10 * time.Minute
+	// maxControls is the number of unchanged hosts with which a failed login is compared.
+	maxControls = 2
+)
+
+// errNotTheHost marks a failed login that says nothing about the host.
+var errNotTheHost = errors.New("the host could not be tested from this workstation")
+
+// login tries a new SSH login. A failure on the way to the host has the reason NotChecked. The error is not nil if the
+// existing connection is lost too.
+func (p *Prover) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
+	ctx, cancel := context.WithTimeout(ctx, loginTime)
+	defer cancel()
+	err := p.tester.fleet.Login(ctx, host)
+	if err == nil {
+		return condition.Condition{}, nil
+	}
+	failure = condition.Newf(condition.LoginFailed, "", "a new SSH login fails: %v", err)
+	if ssh.FailedBeforeHost(err) {
+		failure.Reason, err = condition.NotChecked, fmt.Errorf("%w: %w", errNotTheHost, err)
+	}
+	if agent.IsLost(err) {
+		lost = err
+	}
+	return failure, lost
+}
+
+// compareLogins returns an error if logins also fail on other hosts that have the same SSH settings and no untested
+// change. This finds the causes that an error does not reveal, such as a lost VPN or a ProxyCommand's expired token.
+func (p *Prover) compareLogins(ctx context.Context, host string, failure condition.Condition) error {
+	pending, settings := p.Pending(), p.tester.cluster.Host(host).SSH
+	var failed []string
+	for _, h := range p.tester.cluster.Hosts {
+		if _, changed := pending[h.Name]; changed || !p.Covers(h.Name) || h.SSH != settings {
+			continue
+		}
+		if c, _ := p.login(ctx, h.Name); !c.Failed() {
+			return nil
+		}
+		if failed = append(failed, h.Name); len(failed) == maxControls {
+			break
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, which cannot log in to %s either; %s", errNotTheHost, words.List(failed, maxControls),
+		failure.Message)
+}
