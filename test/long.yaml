@@ -146,6 +146,10 @@ tests:
   - name: TestFailureIsReported
   - name: TestSSH
     gate: true
+  - name: TestManyLogins
+    gate: true
+  - name: TestKeyTrouble
+    bundle: newest
   - name: TestLikeSSH
   - name: TestAuthorize
   - name: TestLaunch

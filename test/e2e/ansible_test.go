@@ -52,7 +52,9 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 		Memory: 4 << 30, Disk: 20 << 30}}); err != nil {
 		b.Fatal(err)
 	}
-	o := newOperator(b, f, "")
+	// Both tools log in as root with a key file.
+	o := newOperator(b, f, "").withKeyFile(b)
+	o.write(b, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.file(b, ""), "user: admin", "user: root", 1))
 	b.Setenv(prepareAgent, buildAgent(b))
 	playbook := newPlaybook(b, o)
 	took := map[string][]cost{}

@@ -111,8 +111,8 @@ func prepareCiliumSite(t *testing.T, o operator) ciliumCluster {
 	upstream := newOrigin(t)
 	defer upstream.Close()
 	upstream.publishImage(t, "library/busybox", "test/busybox:1")
-	file := upstream.publishCilium(t, o.must(t, "init", "-", "--network", "cilium", "--name", "e2e", "--user", "root",
-		"--key", o.IdentityFile(), "m1="+o.address(t, "m1"), "m2="+o.address(t, "m2"))) +
+	file := upstream.publishCilium(t, o.must(t, "init", "-", "--network", "cilium", "--name", "e2e", "--user", "admin",
+		"m1="+o.address(t, "m1"), "m2="+o.address(t, "m2"))) +
 		withoutAddons + "manifests:\n- {name: web, path: web.yaml, namespace: default}\n"
 	file = strings.Replace(file, "timeout: 10m", "timeout: 5m", 1)
 	o.writeFile(t, "cluster.yaml", file)
@@ -226,7 +226,7 @@ func TestVirtualCilium(t *testing.T) {
 	o := newOperator(t, f, "")
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
-	file := o.file(t, `- {name: vm, address: `+vm.address+`, roles: [worker]}
+	file := o.file(t, `- {name: vm, ssh: {user: root}, address: `+vm.address+`, roles: [worker]}
 controlPlane: {standalone: true}
 timeSync: {servers: [`+vm.gateway+`]}
 network: {plugin: none}

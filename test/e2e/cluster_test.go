@@ -23,7 +23,9 @@ import (
 // operator simulates a user, with a cluster file and a separate home directory, who manages a fixture's machines.
 type operator struct {
 	fixture
-	home, dir string
+	workstation
+	// bastion is the machine that useBastion added, if any.
+	bastion string
 	// program is the path of kubewright, or of a variant that only prepares hosts.
 	program string
 }
@@ -32,10 +34,8 @@ type operator struct {
 // more is appended to the file.
 func newOperator(t testing.TB, f fixture, more string) operator {
 	t.Helper()
-	o := operator{f, t.TempDir(), t.TempDir(), kubewright}
-	if err := os.MkdirAll(filepath.Join(o.home, ".ssh"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	o := operator{fixture: f, program: kubewright, workstation: newWorkstation(t,
+		filepath.Join(t.TempDir(), "home directory"), filepath.Join(t.TempDir(), "my clusters"), f.IdentityFile())}
 	o.trustKeys(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, more))
 	return o
@@ -66,6 +66,9 @@ func (o operator) write(t testing.TB, path, content string) {
 	}
 }
 
+// fileHeader starts a cluster file. The user has sudo rights, and the key comes from ssh-agent.
+const fileHeader = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: e2e\nssh: {user: admin}\nhosts:\n"
+
 // file returns a cluster file for all machines.
 func (o operator) file(t testing.TB, more string) string {
 	t.Helper()
@@ -74,9 +77,7 @@ func (o operator) file(t testing.TB, more string) string {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b,
-		"apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: e2e\nssh: {user: root, key: %s}\nhosts:\n",
-		filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
+	b.WriteString(fileHeader)
 	for i, m := range list {
 		role := "worker"
 		if i < 3 {
@@ -86,18 +87,6 @@ func (o operator) file(t testing.TB, more string) string {
 	}
 	b.WriteString(more)
 	return b.String()
-}
-
-func (o operator) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(o.program, args...)
-	cmd.Dir = o.dir
-	data := os.Getenv("XDG_DATA_HOME")
-	if home, err := os.UserHomeDir(); data == "" && err == nil {
-		data = filepath.Join(home, ".local", "share") // where make stores the bundles
-	}
-	cmd.Env = append(os.Environ(), "HOME="+o.home, "XDG_DATA_HOME="+data, "XDG_STATE_HOME="+filepath.Join(o.home,
-		"state"), "SSH_AUTH_SOCK=", "KUBECONFIG=")
-	return cmd
 }
 
 // run runs kubewright and returns its output and exit code.
@@ -165,7 +154,7 @@ func (p planned) changes() []string {
 	return all
 }
 
-// names returns the names of the machines.
+// names returns the names of the machines, without the bastion.
 func (o operator) names(t testing.TB) []string {
 	t.Helper()
 	list, err := o.List()
@@ -174,7 +163,9 @@ func (o operator) names(t testing.TB) []string {
 	}
 	var names []string
 	for _, m := range list {
-		names = append(names, m.Name)
+		if m.Name != o.bastion {
+			names = append(names, m.Name)
+		}
 	}
 	return names
 }
@@ -507,6 +498,7 @@ func (o operator) interrupted(t *testing.T) {
 // snapshot describes, one item per line, all the state of a machine that a reset must restore.
 func (o operator) snapshot(t testing.TB, machine string) []string {
 	t.Helper()
+	o.on(t, machine, "sudo -u admin sudo true") // sudo creates its state directories at its first use
 	return snapshotOf(o.on(t, machine, snapshotScript))
 }
 

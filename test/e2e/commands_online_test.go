@@ -94,7 +94,7 @@ func (o operator) runAuthorize(t *testing.T, machine string) {
 	o.on(t, machine, "rm -r ~ops/.ssh && echo 'PasswordAuthentication yes' >/etc/ssh/sshd_config.d/00-test.conf && "+
 		"systemctl restart ssh")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(
-		o.fileWith(t, map[string]string{"control-plane, worker": machine}), "user: root", "user: ops", 1))
+		o.fileWith(t, map[string]string{"control-plane, worker": machine}), "user: admin", "user: ops", 1))
 	o.must(t, "authorize", "--password-command=echo ops")
 	mentions(t, o.on(t, machine, "cat ~ops/.ssh/authorized_keys"), "ssh-ed25519")
 }

@@ -45,7 +45,7 @@ func TestDistributions(t *testing.T) {
 	}
 	cluster := func(priority int) {
 		file := o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3", "worker": "m4 m5"})
-		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "user: root", "user: admin", 1)+
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+
 			"addons: {nodeLocalDNS: {enabled: true}}\n"+
 			fmt.Sprintf("endpoint: {kind: keepalived, address: %s, keepalived: {priorities: {m3: %d}}}\n",
 				o.virtualIP(t), priority))
@@ -53,7 +53,6 @@ func TestDistributions(t *testing.T) {
 	const packages = "cat /var/lib/dpkg/status 2>&1 | md5sum"
 	before, had := map[string][]string{}, map[string]string{}
 	for _, m := range o.names(t) {
-		o.on(t, m, "sudo -u admin sudo true") // creates sudo's state directories
 		before[m], had[m] = o.snapshot(t, m), o.on(t, m, packages)
 	}
 	cluster(50)

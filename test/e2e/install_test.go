@@ -116,8 +116,7 @@ func TestDebianPackage(t *testing.T) {
 		".ssh/known_hosts": f.KnownHosts()} {
 		must(t, "install", "-D", "-m", "600", source, filepath.Join(home, name))
 	}
-	o.write(t, filepath.Join(home, "cluster.yaml"), strings.NewReplacer("user: root", "user: admin",
-		f.IdentityFile(), "/home/alice/.ssh/id_ed25519").Replace(o.oneNodeFile(t)))
+	o.write(t, filepath.Join(home, "cluster.yaml"), o.oneNodeFile(t))
 	o.on(t, "m2", "useradd --create-home alice && ! command -v go && ! command -v gcc && ! command -v apt-ftparchive")
 	o.copyTo(t, "m2", home, "/home/alice")
 	o.on(t, "m2", "chown -R alice: /home/alice && dpkg --install /home/alice/kubewright.deb")

@@ -62,14 +62,18 @@ func (o operator) checkKubeadm(t *testing.T) {
 		t.Errorf("unexpected kubeadm upgrade plan:\n%s", plan)
 	}
 
-	o.machines(t, "up", "--count", "6")
-	o.install(t, "m6", v)
+	existing, err := o.List()
+	noError(t, err)
+	count := fmt.Sprint(len(existing) + 1)
+	guest := "m" + count
+	o.machines(t, "up", "--count", count)
+	o.install(t, guest, v)
 	// Copy containerd's configuration, because local test machines may not allow it to lower OOM scores.
-	o.on(t, "m6", "mkdir -p /etc/containerd && cat >/etc/containerd/config.toml <<'END'\n"+
+	o.on(t, guest, "mkdir -p /etc/containerd && cat >/etc/containerd/config.toml <<'END'\n"+
 		o.on(t, "m5", "cat /etc/containerd/config.toml")+"\nEND")
-	o.runtime(t, "m6", "k8s.io", v)
+	o.runtime(t, guest, "k8s.io", v)
 	// Local test machines may use cgroup v1.
-	o.on(t, "m6", kubeletUnits+
+	o.on(t, guest, kubeletUnits+
 		"sysctl -qw net.ipv4.ip_forward=1; mkdir -p /etc/cni/net.d /root/patches; echo 'failCgroupV1: false' "+
 		">/root/patches/kubeletconfiguration.yaml")
 	// Provide what docs/operate/nodes.md requires: a line in /etc/hosts, and the CNI configuration.
@@ -87,11 +91,11 @@ func (o operator) checkKubeadm(t *testing.T) {
 		!slices.Equal(slices.Delete(own, 4, 5), slices.Delete(slices.Clone(ours), 4, 5)) {
 		t.Errorf("the join commands differ in more than the token: kubeadm %q, Kubewright %q", own, ours)
 	}
-	o.on(t, "m6", "echo '"+join.Hosts+"' >>/etc/hosts")
-	o.on(t, "m6", "cat >/etc/cni/net.d/10-flannel.conflist <<'END'\n"+
+	o.on(t, guest, "echo '"+join.Hosts+"' >>/etc/hosts")
+	o.on(t, guest, "cat >/etc/cni/net.d/10-flannel.conflist <<'END'\n"+
 		o.on(t, "m5", "cat /etc/cni/net.d/10-flannel.conflist")+"\nEND")
-	o.on(t, "m6", join.Command+" --patches=/root/patches"+ignorePreflight+" 2>&1")
-	o.eventually(t, "the node of m6 to be ready", kubectl+"get node m6 --no-headers | grep -cw Ready", "1")
+	o.on(t, guest, join.Command+" --patches=/root/patches"+ignorePreflight+" 2>&1")
+	o.eventually(t, guest+" to be ready", kubectl+"get node "+guest+" --no-headers | grep -cw Ready", "1")
 	o.kube(t, "-n kube-system rollout status daemonset/kube-proxy --timeout=10m")
 	o.kube(t, "-n kube-flannel rollout status daemonset/kube-flannel-ds --timeout=10m")
 	if got := o.on(t, "m1", "kubeadm token list 2>/dev/null"); !strings.Contains(got,
@@ -103,12 +107,12 @@ func (o operator) checkKubeadm(t *testing.T) {
 		t.Errorf("the bootstrap token was written to the workstation's disk:\n%s%s", r.stdout, r.stderr)
 	}
 	if got := o.must(t, "status"); !strings.Contains(got,
-		"m6: this node is in the cluster but not in the cluster file") {
-		t.Errorf("status does not report m6:\n%s", got)
+		guest+": this node is in the cluster but not in the cluster file") {
+		t.Errorf("status does not report %s:\n%s", guest, got)
 	}
-	o.kube(t, "delete node m6")
-	o.machines(t, "down", "m6")
-	o.nothing(t, "after m6 joined and was removed")
+	o.kube(t, "delete node "+guest)
+	o.machines(t, "down", guest)
+	o.nothing(t, "after "+guest+" joined and was removed")
 }
 
 // nextPatch returns the patch release that follows a version.

@@ -83,15 +83,20 @@ func newKubeadmCluster(t *testing.T, test string, shape kubeadmShape) kubeadmClu
 	// The workstation's files last as long as the machines.
 	home, err := filepath.Abs(filepath.Join("../../bin/workstations", f.Name()))
 	noError(t, err)
-	k := kubeadmCluster{operator{f, home, home, kubewright}, shape}
+	if len(existing) == 0 {
+		noError(t, os.RemoveAll(home))
+	}
+	k := kubeadmCluster{operator{fixture: f, program: kubewright,
+		workstation: newWorkstation(t, home, home, f.IdentityFile())}, shape}
 	t.Cleanup(func() {
 		if *kubeadmSet == "" && (!*keep || !t.Failed()) {
 			noError(t, os.RemoveAll(home))
 			return
 		}
 		testlog.Printf(t, "to use this cluster again, pass -kubeadm-set %s. To continue by hand:\n"+
-			"cd %s && export XDG_DATA_HOME=${XDG_DATA_HOME:-$HOME/.local/share} HOME=$PWD XDG_STATE_HOME=$PWD/state",
-			f.Name(), home)
+			"ssh-add %s && cd %s && "+
+			"export XDG_DATA_HOME=${XDG_DATA_HOME:-$HOME/.local/share} HOME=$PWD XDG_STATE_HOME=$PWD/state",
+			f.Name(), f.IdentityFile(), home)
 	})
 	const created = "/root/cluster-created"
 	if k.try(t, k.site, "test -e "+created).ExitCode == 0 {
@@ -100,8 +105,6 @@ func newKubeadmCluster(t *testing.T, test string, shape kubeadmShape) kubeadmClu
 	if len(existing) > 0 {
 		t.Fatalf("the set has no complete cluster of this shape; run kubewright machines down --all --set %s", f.Name())
 	}
-	noError(t, os.RemoveAll(home))
-	k.writeFile(t, ".ssh/id_ed25519", must(t, "cat", filepath.Join(filepath.Dir(f.SSHConfig()), "id_ed25519")))
 	k.trustKeys(t)
 	k.create(t)
 	k.on(t, k.site, "touch "+created)

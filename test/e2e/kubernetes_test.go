@@ -78,8 +78,8 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 	return testImage
 }
 
-// TestCluster covers the life cycle of a cluster on five fresh machines: creation, use, a no-op apply, manual changes,
-// a power failure, and reset.
+// TestCluster covers the life cycle of a cluster on five fresh machines behind a bastion: creation, use, a no-op apply,
+// manual changes, a power failure, and reset.
 func TestCluster(t *testing.T) {
 	newest := versions(t)[0]
 	runClusterLifecycle(t, newest, newest)
@@ -99,6 +99,8 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 		t.Fatal(err)
 	}
 	o.must(t, "init", "--name", "e2e", "--from-machines", "--set", f.Name())
+	o.useAgentAndSudo(t)
+	o.useBastion(t)
 	o.runFileCommands(t)
 	o.runBundleCommands(t, newer)
 	if older != newer {
@@ -119,6 +121,7 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 	if made.code != 0 {
 		t.Fatalf("apply exits with %d and says:\n%s%s", made.code, made.stdout, made.stderr)
 	}
+	mentions(t, o.on(t, "m1", "journalctl -u ssh"), "Accepted publickey for admin from "+o.address(t, o.bastion)+" ")
 	o.checkSharing(t, traffic, made)
 	o.ready(t)
 	running := map[string]string{}
@@ -186,6 +189,7 @@ func (o operator) checkUserAccess(t *testing.T) {
 	}
 	o.checkLogsFollow(t)
 	o.must(t, "kubeconfig", "--merge")
+	mentions(t, must(t, "cat", filepath.Join(o.home, ".kube", "config")), "https://127.0.0.1:1") // the other cluster
 	o.copyTo(t, "m5", filepath.Join(o.home, ".kube"), "/root/merged")
 	if got := o.on(t, "m5",
 		"kubectl --kubeconfig=/root/merged/config get nodes --output name && rm -r /root/merged /root/.kube"); strings.Count(got, "node/") != 5 {

@@ -275,8 +275,7 @@ func (o operator) checkRecoverConfig(t *testing.T, plane string) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	o.must(t, "recover-config", "--from", "root@"+o.address(t, plane), "--key",
-		filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
+	o.must(t, "recover-config", "--from", "admin@"+o.address(t, plane))
 	if is, err := os.ReadFile(file); err != nil || string(is) != string(was) {
 		t.Errorf("the recovered cluster file is\n%s\nwant\n%s\n%v", is, was, err)
 	}
@@ -314,9 +313,7 @@ func (o operator) fileOf(t *testing.T, planes, workers string) string {
 func (o operator) fileWith(t *testing.T, roles map[string]string) string {
 	t.Helper()
 	var b strings.Builder
-	fmt.Fprintf(&b,
-		"apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: e2e\nssh: {user: root, key: %s}\nhosts:\n",
-		filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
+	b.WriteString(fileHeader)
 	for role, names := range roles {
 		for _, m := range strings.Fields(names) {
 			fmt.Fprintf(&b, "- {name: %s, address: %s, roles: [%s]}\n", m, o.address(t, m), role)

@@ -159,7 +159,7 @@ func usePrivateStore(t *testing.T) {
 	must(t, "cp", "-a", original+"/.", private)
 }
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -139,7 +139,8 @@ ls /proc/sys/fs/binfmt_misc >/dev/null`) // the first access automounts binfmt_m
 // ownOperator returns an operator on this computer, with a cluster file whose only host is this computer.
 func ownOperator(t *testing.T) operator {
 	t.Helper()
-	o := operator{fixture{ran: &commandLog{}}, t.TempDir(), t.TempDir(), kubewright}
+	o := operator{fixture: fixture{ran: &commandLog{}}, program: kubewright,
+		workstation: workstation{home: t.TempDir(), dir: t.TempDir()}}
 	shell(t, `set -e
 systemctl start ssh
 mkdir -p -m 700 /root/.ssh `+o.home+`/.ssh

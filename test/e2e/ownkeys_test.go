@@ -47,7 +47,7 @@ func (s small) verifies(t *testing.T, ca, name string) bool {
 // kubelet CA.
 func TestOwnCAs(t *testing.T) {
 	s := newSmall(t, "owncas")
-	must(t, "sh", "-ec", "cd "+s.dir+`; for n in 1 2; do
+	must(t, "sh", "-ec", "cd '"+s.dir+`'; for n in 1 2; do
 		openssl req -x509 -newkey rsa:2048 -nodes -days 900 -subj /CN=root$n -keyout root$n.key -out root$n.crt
 		openssl req -x509 -newkey rsa:2048 -nodes -days 800 -subj /O=Example/CN=cluster -CA root$n.crt -CAkey root$n.key \
 			-addext basicConstraints=critical,CA:TRUE,pathlen:0 -keyout own$n.key -out own$n.crt

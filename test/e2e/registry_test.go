@@ -165,7 +165,7 @@ func (o operator) waitForRegistry(t *testing.T, machine, health string) {
 func registryMachines(t *testing.T, set, count string) operator {
 	f := newFixture(t, set)
 	f.machines(t, "up", "--count", count)
-	o := newOperator(t, f, "")
+	o := newOperator(t, f, "").withoutProxy() // "bundle push" connects to the registry
 	o.write(t, filepath.Join(o.dir, "registry-password"), registryPassword+"\n")
 	return o
 }

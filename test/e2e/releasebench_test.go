@@ -19,7 +19,7 @@ func BenchmarkAgainstRelease(b *testing.B) {
 	must(b, "make", "-C", source, "build") // a plain "go build" would send a larger agent to the hosts
 	f := newFixture(b, "release-bench")
 	f.machines(b, "up", "--count", "5")
-	o := newOperator(b, f, "")
+	o := newOperator(b, f, "").withKeyFile(b) // earlier releases lose an idle ssh-agent
 	turns := []struct{ name, program string }{{"released", filepath.Join(source, "bin/kubewright")},
 		{"current", kubewright}}
 	series := map[string][]time.Duration{}

@@ -52,7 +52,7 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	f := newFixture(t, "released")
 	f.machines(t, "up", "--count", machines)
 	current = newOperator(t, f, "")
-	old = current
+	old = current.withKeyFile(t).withoutProxy() // these releases lose an idle ssh-agent
 	old.program = program
 	old.must(t, append([]string{"bundle", "build", "--distro", filepath.Join(source, "distro")}, buildFlags...)...)
 	return old, current

@@ -1,15 +1,14 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/ssh"
+	"github.com/kubewright/kubewright/internal/client/ssh/sshtest"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -65,19 +64,7 @@ func TestLikeSSH(t *testing.T) {
 		h.write(t, m+".pub", h.on(t, m, "ssh-keygen -qA >&2; ssh-keygen -yf /etc/ssh/ssh_host_ed25519_key"))
 	}
 	h.write(t, "m2rsa.pub", h.on(t, "m2", "cat /etc/ssh/ssh_host_rsa_key.pub"))
-	agent := exec.Command("ssh-agent", "-D", "-a", filepath.Join(h.dir, "agent"))
-	said, err := agent.StdoutPipe()
-	if err == nil {
-		err = agent.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _, _ = agent.Process.Kill(), agent.Wait() }()
-	// the agent prints a line once it is listening
-	if _, err := bufio.NewReader(said).ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, os.Symlink(sshtest.StartAgent(t).Socket, filepath.Join(h.dir, "agent")))
 	h.sh(t, `for k in ca user apart old held 1 2 3 4 5 6; do ssh-keygen -qt ed25519 -N '' -f $k; done
 		ssh-keygen -qt rsa -b 2048 -N '' -f rsa; ssh-keygen -qt ed25519 -a 1 -N sesame -f locked
 		ssh-keygen -qs ca -I u -n root user apart held rsa locked; mv apart-cert.pub elsewhere

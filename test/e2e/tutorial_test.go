@@ -64,14 +64,10 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 	return result
 }
 
-// asReader returns an operator whose program is a shell. Like a reader of the manual, it has an SSH key in ~/.ssh, and
-// kubewright and kubectl in its PATH.
+// asReader returns an operator whose program is a shell. Like a reader of the manual, it has kubewright and kubectl
+// in its PATH.
 func (o operator) asReader(t *testing.T) operator {
 	t.Helper()
-	key, err := os.ReadFile(filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
-	noError(t, err)
-	o.write(t, filepath.Join(o.home, ".ssh", "id_ed25519"), string(key))
-
 	bin, node := t.TempDir(), t.TempDir()
 	must(t, kubewright, "bundle", "unpack", versions(t)[0], "programs", node)
 	program, err := filepath.Abs(o.program)

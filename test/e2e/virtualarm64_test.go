@@ -52,7 +52,7 @@ func TestArm64Worker(t *testing.T) {
 	o.kube(t, "wait --for=condition=Ready pods --all --all-namespaces --timeout=5m")
 	before := map[string][]string{"m1": o.software(t, "m1"), "m2": o.software(t, "m2")}
 
-	o.write(t, file, hosts+"- {name: vm, address: "+vm.address+", roles: [worker]}\n"+settings)
+	o.write(t, file, hosts+"- {name: vm, ssh: {user: root}, address: "+vm.address+", roles: [worker]}\n"+settings)
 	o.applyPatiently(t)
 	got := o.kube(t, "get nodes m2 vm -o jsonpath='{.items[*].status.nodeInfo.architecture}'")
 	if got != "amd64 arm64" {

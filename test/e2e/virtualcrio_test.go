@@ -15,7 +15,7 @@ func TestVirtualCRIO(t *testing.T) {
 	o := newOperator(t, f, "")
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, address: `+vm.address+
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, ssh: {user: root}, address: `+vm.address+
 		`, roles: [worker], runtime: {name: cri-o}}
 controlPlane: {standalone: true}
 addons: {metricsServer: {disabled: true}}

@@ -37,7 +37,7 @@ kind: KubeletConfiguration
 kubeReserved: {cpu: 100m}
 memorySwap: {swapBehavior: NoSwap}
 END`)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, address: `+vm.address+`, roles: [worker]}
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, ssh: {user: root}, address: `+vm.address+`, roles: [worker]}
 controlPlane: {standalone: true}
 addons: {metricsServer: {disabled: true}}
 hostPreparation: {swap: true}
