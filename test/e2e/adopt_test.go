@@ -242,7 +242,7 @@ func (k kubeadmCluster) rotateKeys(t *testing.T) {
 	k.runParts(t, part{"data", k.checkData}, part{"nodes", k.checkNodes})
 	mentions(t, k.try(t, k.site, "kubectl --insecure-skip-tls-verify get --raw /api").Stderr, "must be logged in")
 	k.on(t, "m1", "grep -q secret: /etc/kubernetes/encryption.yaml && "+
-		"! grep -F "+oldEncryptionKey+" /etc/kubernetes/encryption.yaml")
+		"test -s /etc/kubernetes/encryption.yaml && ! grep -F "+oldEncryptionKey+" /etc/kubernetes/encryption.yaml")
 	k.nothing(t, "after the rotation")
 }
 

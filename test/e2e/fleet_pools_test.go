@@ -27,7 +27,7 @@ func (o operator) checkPools(t *testing.T, file, outsider string, members ...str
 	if got := strings.Fields(o.kube(t, labelled)); !slices.Equal(got, slices.Sorted(slices.Values(members))) {
 		t.Fatalf("the nodes with the handler are %q, want %q", got, members)
 	}
-	o.on(t, outsider, "test ! -e /data/kubelet && ! grep crun /etc/containerd/config.toml")
+	o.on(t, outsider, "test ! -e /data/kubelet && { grep crun /etc/containerd/config.toml; [ $? = 1 ]; }")
 	o.installOnDebian13(t, "crun", members...)
 	o.runCrunPod(t, outsider)
 

@@ -473,7 +473,8 @@ func (o operator) secrets(t *testing.T, said string) {
 	}
 	// Users' Secrets are encrypted in etcd.
 	o.kube(t, "create secret generic hidden --from-literal=word=xyzzyplugh")
-	o.on(t, "m1", `! grep -rqF xyzzyplugh /var/lib/etcd && `+kubectl+`delete secret hidden`)
+	mentions(t, o.etcdctl(t, "m1", "etcd", "get /registry/secrets/default/hidden"), "k8s:enc:")
+	o.on(t, "m1", `grep -rqF xyzzyplugh /var/lib/etcd; [ $? = 1 ] && `+kubectl+`delete secret hidden`)
 }
 
 // ready waits until the cluster is healthy without any intervention, for example after a power failure: all API servers

@@ -52,8 +52,11 @@ func (l *load) failed(t testing.TB, what string) int {
 	t.Helper()
 	testlog.Printf(t, "%s: %.0f s; API: %s; Service: %s", what, time.Since(l.since).Seconds(), l.api.end(),
 		l.service.end())
-	_, api := l.api.counts()
-	_, service := l.service.counts()
+	apiDone, api := l.api.counts()
+	serviceDone, service := l.service.counts()
+	if apiDone == 0 || serviceDone == 0 {
+		t.Errorf("%s: a client completed no request, so its lack of failures proves nothing", what)
+	}
 	l.api.begin()
 	l.service.begin()
 	l.since = time.Now()

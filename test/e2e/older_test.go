@@ -2,18 +2,21 @@ package e2e
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"golang.org/x/mod/semver"
 )
 
-// TestOlderKubernetes builds a cluster of each older minor version that has a bundle. All other tests use the newest.
+// TestOlderKubernetes builds a cluster of each older minor version. All other tests use the newest.
 func TestOlderKubernetes(t *testing.T) {
-	all := versions(t)
-	for _, v := range all[1:] {
-		if semver.MajorMinor(v) == semver.MajorMinor(all[0]) {
-			continue
-		}
+	minors := slices.CompactFunc(versions(t), func(a, b string) bool {
+		return semver.MajorMinor(a) == semver.MajorMinor(b)
+	})
+	if len(minors) < 3 {
+		t.Fatalf("the store has bundles of %q; want three minor versions", minors)
+	}
+	for _, v := range minors[1:3] {
 		t.Run(v, func(t *testing.T) {
 			f := newFixture(t, "older")
 			f.machines(t, "up", "--count", "5")

@@ -192,7 +192,7 @@ func TestEtcdClusters(t *testing.T) {
 		o.on(t, m, "mv /etc/kubernetes/manifests/etcd-events.yaml /root/")
 	}
 	o.eventuallyOn(t, "m3", "the events etcd to stop",
-		"crictl pods -q --state ready --label component=etcd-events | wc -l", "0")
+		`pods=$(crictl pods -q --state ready --label component=etcd-events) && echo "${pods:-stopped}"`, "stopped")
 	for i := range 30 {
 		o.kube(t, fmt.Sprintf("create configmap without-events-%d", i))
 	}
