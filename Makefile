@@ -136,7 +136,7 @@ test-e2e: test-packages bundles test-settings ## create and operate a cluster on
 # Checks that the programs of every stored bundle accept the flags that Kubewright gives them.
 .PHONY: test-settings
 test-settings: bundles
-	$(GOENV) $(GO) test -vet=off ./internal/component/upgrade -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
+	$(GOENV) $(GO) test -vet=off ./internal/component/upgrade $(FLAGS) -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 
 bin/long-tests: $(wildcard test/long/*.go)
 	$(GOENV) $(GO) build -o $@ ./test/long

@@ -5,7 +5,7 @@ duration=$1
 
 fuzz() {
 	result=0
-	output=$(go test -run='^$' -fuzz="^$2\$" -fuzztime="$duration" -fuzzminimizetime=10x "./$1" 2>&1) || result=$?
+	output=$(go test -v -run='^$' -fuzz="^$2\$" -fuzztime="$duration" -fuzzminimizetime=10x "./$1" 2>&1) || result=$?
 	printf '%s\n' "$output"
 	return $result
 }

@@ -6,5 +6,5 @@ trap 'rm -r "$dir"' EXIT
 version=$(bin/kubewright bundle list | awk 'NR == 2 {print $1}')
 bin/kubewright bundle unpack "$version" programs "$dir"
 # With the Makefile's settings, the packages need not be compiled again.
-CGO_ENABLED=${CGO_ENABLED:-0} go test -trimpath -gcflags=all=-dwarf=false -vet=off -count=1 \
+CGO_ENABLED=${CGO_ENABLED:-0} go test -v -trimpath -gcflags=all=-dwarf=false -vet=off -count=1 \
 	-tags=programs "$@" -programs "$dir/usr/local/bin"

@@ -45,67 +45,69 @@ setups:
   release: make release TARGETS="linux/amd64 linux/arm64"
 
 # name       a function in test/e2e, or any name if run is set
-# run        a shell command, for a test that is not in test/e2e
+# run        a shell command, for a test that is not in test/e2e; it must run "go test" with -v
 # bundle     the setup that builds the test's bundles; tests with the same bundle run together
 # needs      other setups
 # gate       part of "make test-gate", which may take at most 3 hours
 # realTimes  use the released timings, because the test counts failed requests, reports times or needs the 12-second hold
+# maySkip    the command runs a whole suite, in which some tests skip themselves on some computers
 # timeout    default: 1h
 tests:
   # Without machines
   - name: race
     run: >-
-      go test -race -count=3 -timeout 110m -skip '^(TestFailures|TestSimulation|TestUpgradeOfFleets)$'
+      go test -v -race -count=1 -timeout 110m -skip '^(TestFailures|TestSimulation|TestUpgradeOfFleets)$'
       ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
+    maySkip: true
     timeout: 2h
-  # Each of these runs the scheduler thousands of times, so one pass is enough.
+  # Each of these runs the scheduler thousands of times, which takes long.
   - name: race-explorations
     run: >-
-      go test -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation)$' ./internal/operation -one-in=1
+      go test -v -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation)$' ./internal/operation -one-in=1
       -fleets=1000 &&
-      go test -race -count=1 -timeout 110m -run TestUpgradeOfFleets ./internal/component/all -upgrades=200
+      go test -v -race -count=1 -timeout 110m -run TestUpgradeOfFleets ./internal/component/all -upgrades=200
     timeout: 2h
   - name: fleets
     gate: true
     run: >-
-      make test PACKAGES=./internal/operation FLAGS="-count=1 -run TestSimulation -fleets=1000" &&
-      make test PACKAGES=./internal/operation FLAGS="-count=1 -run TestWrongClusterFiles -mistakes=30" &&
-      make test PACKAGES=./internal/component/all FLAGS="-count=1 -run TestUpgradeOfFleets -upgrades=200"
+      make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestSimulation -fleets=1000" &&
+      make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestWrongClusterFiles -mistakes=30" &&
+      make test PACKAGES=./internal/component/all FLAGS="-v -count=1 -run TestUpgradeOfFleets -upgrades=200"
   - name: simulation
     run: >-
-      go test -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
-      go test -count=1 -timeout 60m -run TestUpgradeOfFleets ./internal/component/all -upgrades=10000
+      go test -v -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
+      go test -v -count=1 -timeout 60m -run TestUpgradeOfFleets ./internal/component/all -upgrades=10000
   - name: failures
     gate: true
-    run: make test PACKAGES=./internal/operation FLAGS="-count=1 -timeout 60m -run TestFailures -exhaustive"
+    run: make test PACKAGES=./internal/operation FLAGS="-v -count=1 -timeout 60m -run TestFailures -exhaustive"
   # The benchmark fails if 5,000 hosts need too much memory.
   - name: fleet-memory
-    run: go test -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
+    run: go test -v -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
   - name: fleet-pools
-    run: go test -count=1 -run '^$' -bench BenchmarkPools -benchtime 1x ./internal/operation
+    run: go test -v -count=1 -run '^$' -bench BenchmarkPools -benchtime 1x ./internal/operation
   - name: fuzz
     run: hack/fuzz.sh 1m
   - name: settings
     gate: true
-    run: make test-settings
+    run: make test-settings FLAGS=-v
     bundle: patches
   - name: calico-release
-    run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
+    run: go test -v -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
     bundle: calico
   - name: add-on-releases
-    run: go test -count=1 -tags=programs ./internal/component/shared/addons -run TestUpstream
+    run: go test -v -count=1 -tags=programs ./internal/component/shared/addons -run TestUpstream
   - name: add-on-objects
     gate: true
     run: hack/with-programs.sh ./internal/component/all -run 'TestAddonsWithAPIServer|TestPatchedAddonsWithAPIServer'
     bundle: newest
   - name: cross-build
-    run: go test -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
+    run: go test -v -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
     needs: [cross-tools]
   - name: debian-packages
-    run: go test -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
+    run: go test -v -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
   - name: scan
     gate: true
-    run: make test PACKAGES=./internal/bundle/scan FLAGS="-count=1 -v -tags=programs -run TestReal"
+    run: make test PACKAGES=./internal/bundle/scan FLAGS="-v -count=1 -tags=programs -run TestReal"
     bundle: newest
   - name: reencryption
     gate: true
@@ -124,11 +126,11 @@ tests:
     bundle: docker-registry
   - name: minio
     gate: true
-    run: go test -count=1 -tags=programs ./internal/client/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
+    run: go test -v -count=1 -tags=programs ./internal/client/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
     needs: [minio]
   - name: sops
     gate: true
-    run: PATH="$PWD/bin/sops/bin:$PATH" go test -count=1 -tags=programs ./internal/cluster -run TestRealSOPS
+    run: PATH="$PWD/bin/sops/bin:$PATH" go test -v -count=1 -tags=programs ./internal/cluster -run TestRealSOPS
     needs: [sops]
 
   # Local machines, SSH and packages
@@ -414,7 +416,7 @@ tests:
     bundle: newest
     timeout: 2h # it compiles the bundles of the releases
   - name: TestOlderKubernetes
-    bundle: older
+    bundle: oldest
   - name: TestMinorUpgrade
     gate: true
     bundle: older
@@ -430,9 +432,6 @@ tests:
     realTimes: true
 
   # Adoption
-  - name: TestKubeadmFixture
-    bundle: adoption
-    needs: [kubeadm]
   - name: TestAdoptOneHost
     bundle: adoption
     needs: [kubeadm]

@@ -33,6 +33,7 @@ type test struct {
 	Bundle    string        `yaml:"bundle"`
 	Gate      bool          `yaml:"gate"`
 	RealTimes bool          `yaml:"realTimes"`
+	MaySkip   bool          `yaml:"maySkip"`
 	Timeout   time.Duration `yaml:"timeout"`
 }
 

@@ -29,9 +29,10 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 			declared[string(m[1])] = true
 		}
 	}
-	// "make test-e2e" runs the first two. The others run inside a virtual machine and inside a benchmark.
+	// "make test-e2e" runs the first two. The others run inside a virtual machine or a benchmark, and the last only
+	// creates a cluster for developers.
 	for _, name := range []string{"TestApply", "TestCluster", "TestOwnKernel", "TestOwnSELinux", "TestOwnIPIP",
-		"TestPrepareHosts"} {
+		"TestPrepareHosts", "TestKubeadmFixture"} {
 		delete(declared, name)
 	}
 	for _, test := range c.Tests {

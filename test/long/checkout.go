@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -69,6 +70,8 @@ func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duratio
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout+time.Minute)
 	defer cancel()
 	start := time.Now()
+	var output strings.Builder
+	log = io.MultiWriter(log, &output)
 	var err error
 	if t.Run != "" {
 		err = c.command(ctx, log, "sh", "-ec", t.Run).Run()
@@ -77,6 +80,9 @@ func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duratio
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("timed out after %s", t.Timeout)
+	}
+	if err == nil {
+		err = checkEvidence(t, output.String())
 	}
 	return time.Since(start), err
 }
@@ -107,5 +113,6 @@ func (c *checkout) command(ctx context.Context, log io.Writer, name string, args
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = cleanupTimeout // a process that was left behind may keep the output open
 	return cmd
 }

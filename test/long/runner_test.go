@@ -20,6 +20,7 @@ func newProject(t *testing.T, catalog string) project {
 	p := project{repository{t.TempDir()}, t}
 	p.mustGit("init", "--quiet")
 	p.write(catalogFile, catalog)
+	p.write("pass", "echo; echo '--- PASS: TestA (0.00s)'")
 	p.write(".gitignore", "/bin/\n")
 	return p
 }
@@ -81,9 +82,9 @@ func TestRunsAreRecorded(t *testing.T) {
 	p := newProject(t, `
 setups: {once: mkdir made, broken: "false"}
 tests:
-- {name: a, run: "cat a; grep -q good a", needs: [once]}
-- {name: b, run: grep -q good b, bundle: once}
-- {name: c, run: "true", needs: [broken]}`)
+- {name: a, run: "cat a; grep -q good a; sh pass", needs: [once]}
+- {name: b, run: grep -q good b; sh pass, bundle: once}
+- {name: c, run: sh pass, needs: [broken]}`)
 	p.write("a", "this is bad\n")
 	p.write("b", "good")
 	first := p.commit()
@@ -110,8 +111,8 @@ tests:
 func TestGateResumesUntilCodeChanges(t *testing.T) {
 	fixed := filepath.Join(t.TempDir(), "fixed")
 	p := newProject(t, `tests:
-- {name: a, run: "true", gate: true}
-- {name: b, run: test -e `+fixed+`, gate: true}
+- {name: a, run: sh pass, gate: true}
+- {name: b, run: test -e `+fixed+`; sh pass, gate: true}
 - {name: c, run: "false"}`)
 	first := p.commit()
 	p.expect("gate", false, "0 of the gate's 2 tests.*1 passed, 1 failed")
@@ -131,7 +132,7 @@ func TestGateResumesUntilCodeChanges(t *testing.T) {
 }
 
 func TestBudgetSkipsLongTests(t *testing.T) {
-	p := newProject(t, `tests: [{name: slow, run: "false"}, {name: fast, run: "true"}]`)
+	p := newProject(t, `tests: [{name: slow, run: "false"}, {name: fast, run: sh pass}]`)
 	p.write(recordFile, "slow\t0123456789ab\t601\nfast\t0123456789ab\t5\n")
 	commit := p.commit()
 	p.expect("status", true, "not in this repository")
