@@ -25,6 +25,7 @@ func TestNetworkChartsFitTheCluster(t *testing.T) {
 		{"cilium", "192.0.2.[21-220]", "chainingMode: portmap", "k8sServiceHost"},
 		{"cilium", "2001:db8::21", "ipv4: {enabled: false}, ipv6: {enabled: true}", "kubeProxyReplacement"},
 		{"calico-operator", "192.0.2.21", "cidr: 10.244.0.0/16", "V6"},
+		{"calico-operator", "192.0.2.21", "encapsulation: VXLAN", "CrossSubnet"}, // clouds drop plain Pod packets
 		{"calico-operator", "2001:db8::21", "fd00:10:244::/56", "V4"},
 	} {
 		in := Input{Name: "prod", Hosts: []Host{{Address: "192.0.2.11"}, {Address: c.worker}}}
