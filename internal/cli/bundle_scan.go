@@ -17,7 +17,7 @@ import (
 type scanFlags struct {
 	*bundleFlags
 	platform, database, failOn string
-	advisories                 []string
+	advisories, ignored        []string
 	full                       bool
 }
 
@@ -44,6 +44,7 @@ It honors HTTPS_PROXY. For an air-gapped site, download https://vuln.go.dev/vuln
 	p := c.Flags()
 	p.StringVar(&f.database, "db", scan.DefaultDatabase, "URL, zip file or directory of the database")
 	p.StringSliceVar(&f.advisories, "advisory", nil, "check only these Go, CVE or GHSA `IDs`")
+	p.StringSliceVar(&f.ignored, "ignore", nil, "skip the advisories with these Go, CVE or GHSA `IDs`")
 	p.BoolVar(&f.full, "full", false, "also list the advisories for dependencies and Go's library")
 	p.StringVar(&f.failOn, "fail-on", "none", "findings that cause exit code 1: none, patchable or any")
 	return c
@@ -67,6 +68,7 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if err := db.Select(f.advisories); err != nil {
 		return err
 	}
+	db.Ignore(f.ignored)
 	result := db.Scan(contents)
 	if err := f.print(c.OutOrStdout(), result, contents.Bundle); err != nil {
 		return err

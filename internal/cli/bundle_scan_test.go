@@ -65,6 +65,10 @@ func TestScanFlagsSelectFindingsAndExitCodes(t *testing.T) {
 		"--advisory GO-2026-6686 --fail-on any":         {exitFailed, "fixed in v0.4.1"},
 		"--advisory GO-2026-6796 --fail-on any":         {0, "No advisory matches"},
 		"--advisory GO-2026-6796,CVE-2099-1":            {exitFailed, "may still be affected"},
+
+		"--fail-on any --ignore GO-2026-6506,cve-2026-61801,GO-2026-6809": {0, "No advisory matches"},
+		"--fail-on any --ignore GO-2026-6506,CVE-2099-1":                  {exitFailed, "Ignored: GO-2026-6506\n"},
+		"--fail-on patchable --ignore CVE-2026-86003 --output json":       {0, `"ignored": [`},
 	} {
 		out, _, err := runBundle(store, scanTestData+flags)
 		code := 0

@@ -27,6 +27,7 @@ type Database struct {
 	Source     string    `json:"source"`            // a path, or a URL without credentials
 	Advisories int       `json:"advisories"`        // not counting withdrawn ones
 	Modified   time.Time `json:"modified,omitzero"` // zero if the data has no dates
+	Ignored    []string  `json:"ignored,omitempty"` // Go IDs of the advisories that scans skip
 
 	entries []*entry
 }
@@ -154,4 +155,18 @@ func (db *Database) Select(ids []string) error {
 		db.entries = lists.Filter(db.entries, func(e *entry) bool { return slices.ContainsFunc(ids, e.hasID) })
 	}
 	return nil
+}
+
+// Ignore excludes the advisories with the given Go, CVE or GHSA IDs from scans. An unknown ID hides nothing, and is not
+// an error, so that a scheduled scan survives the withdrawal of an advisory.
+func (db *Database) Ignore(ids []string) {
+	var kept []*entry
+	for _, e := range db.entries {
+		if slices.ContainsFunc(ids, e.hasID) {
+			db.Ignored = append(db.Ignored, e.ID)
+		} else {
+			kept = append(kept, e)
+		}
+	}
+	db.entries = kept
 }

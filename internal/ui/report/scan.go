@@ -30,6 +30,9 @@ const staleAfterDays = 7
 func Vulnerabilities(w io.Writer, s Scan) error {
 	fmt.Fprintf(w, "Bundle %s for %s\nDatabase %s: %s, %s\n\n", s.Kubernetes, s.Platform, s.Database.Source,
 		words.Quantity(s.Database.Advisories, "advisory", "advisories"), databaseAge(s.Database.Modified, s.Now))
+	if ignored := s.Database.Ignored; len(ignored) > 0 {
+		fmt.Fprintf(w, "Ignored: %s\n\n", strings.Join(ignored, ", "))
+	}
 	if !s.HasFindings() {
 		fmt.Fprintln(w, "No advisory matches.")
 	} else if err := s.printCounts(w); err != nil {
