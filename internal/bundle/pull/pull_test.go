@@ -57,39 +57,7 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	checkError(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
-	versions := map[string]string{}
-	for name, o := range r.Optional {
-		versions[name] = o.Version.Version
-	}
-	for name, v := range r.Components {
-		versions[name] = v.Version
-	}
-	binary := func(name string) []byte {
-		version := versions["kubernetes"]
-		if strings.HasPrefix(name, "etcd") {
-			version = strings.TrimPrefix(versions["etcd"], "v")
-		}
-		if name == "runc" || name == "coredns" {
-			version = versions[name]
-		}
-		if slices.Contains(outdated, name) {
-			version = "v1.0.0"
-		}
-		return pulltest.Executable(arch, version,
-			fmt.Sprintf("echo %s \"$@\" %s\necho '      --of-%[1]s string   A flag.'\n", name, version))
-	}
-	image := func(name string) (any, [][]byte) {
-		const bin = "usr/local/bin/"
-		base, program := []string{bin + "sh"}, bin+path.Base(name)
-		switch path.Base(name) {
-		case "etcd":
-			base = []string{bin + "etcdctl", bin + "etcdutl"}
-		case "coredns":
-			program = "coredns"
-		}
-		return nil, [][]byte{pulltest.Tar(binary, base...), pulltest.Tar(binary, program)}
-	}
-	u := pulltest.New(t, pulltest.Release{Versions: versions, Arch: arch, Binary: binary, Image: image})
+	u := pulltest.New(t, pulltest.Stub(r, arch, outdated...))
 	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes, Platform: "linux/" + arch},
 		Agent:   string(pulltest.Executable(arch, "", "echo agent")),
 		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyrings: []string{u.Keyring},

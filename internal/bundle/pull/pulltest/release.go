@@ -3,8 +3,10 @@ package pulltest
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"fmt"
 	"path"
+	"runtime"
 	"strings"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
@@ -55,8 +57,19 @@ func workflow(repository, tag string) string {
 	return "https://github.com/" + repository + "/.github/workflows/release.yml@refs/tags/" + tag
 }
 
-// addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh, and returns the keyring for runc and Helm.
-func (u *Upstream) addFiles(r Release) []byte {
+// addReleases adds the files and images of releases, and returns the keyring for runc and Helm.
+func (u *Upstream) addReleases(releases []Release) []byte {
+	key := must(openpgp.NewEntity("test", "", "", &packet.Config{Algorithm: packet.PubKeyAlgoEdDSA}))
+	for _, r := range releases {
+		r.Arch = cmp.Or(r.Arch, runtime.GOARCH)
+		u.addFiles(r, key)
+		u.addImages(r)
+	}
+	return Keyring(key)
+}
+
+// addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh.
+func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 	arch, c := r.Arch, u.content
 	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
 		f := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
@@ -96,7 +109,6 @@ func (u *Upstream) addFiles(r Release) []byte {
 	f = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
 	c[f] = r.Binary("runc")
 	var signature, sums bytes.Buffer
-	key := must(openpgp.NewEntity("test", "", "", &packet.Config{Algorithm: packet.PubKeyAlgoEdDSA}))
 	check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
 	w := must(clearsign.Encode(&sums, key.PrivateKey, nil))
 	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(f))
@@ -110,7 +122,6 @@ func (u *Upstream) addFiles(r Release) []byte {
 		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
 		c[f+".sha256sum"], c[assets("helm/helm", v)+path.Base(f)+".asc"] = sum(f), signature.Bytes()
 	}
-	return Keyring(key)
 }
 
 // Keyring encodes a public key in the format of runc.keyring.

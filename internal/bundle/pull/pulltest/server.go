@@ -5,7 +5,6 @@ package pulltest
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -46,9 +44,8 @@ type Upstream struct {
 // the response.
 type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
 
-// New serves a release until the test ends.
-func New(t testing.TB, r Release) *Upstream {
-	r.Arch = cmp.Or(r.Arch, runtime.GOARCH)
+// New serves releases until the test ends.
+func New(t testing.TB, releases ...Release) *Upstream {
 	key, dir := newKey(), t.TempDir()
 	cert := selfSigned(key).Raw
 	write := func(name string, content []byte) string {
@@ -64,8 +61,7 @@ func New(t testing.TB, r Release) *Upstream {
 		return s.URL
 	}
 	u := &Upstream{Sigstore: NewSigstore(), content: map[string][]byte{}, CAFile: write("ca.pem", inPEM(cert))}
-	u.TrustedRoot, u.Keyring = write("root.json", u.Root()), write("keyring", u.addFiles(r))
-	u.addImages(r)
+	u.TrustedRoot, u.Keyring = write("root.json", u.Root()), write("keyring", u.addReleases(releases))
 	u.objects = start(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
 			http.Error(w, "only one auth mechanism allowed", http.StatusBadRequest)

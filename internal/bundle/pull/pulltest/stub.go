@@ -1,0 +1,48 @@
+package pulltest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/bundle/build"
+)
+
+// Stub returns all components of a release, with tiny binaries that print their arguments. The binaries named in
+// outdated have an older version.
+func Stub(r build.Release, arch string, outdated ...string) Release {
+	versions := map[string]string{}
+	for name, o := range r.Optional {
+		versions[name] = o.Version.Version
+	}
+	for name, v := range r.Components {
+		versions[name] = v.Version
+	}
+	binary := func(name string) []byte {
+		version := versions["kubernetes"]
+		if strings.HasPrefix(name, "etcd") {
+			version = strings.TrimPrefix(versions["etcd"], "v")
+		}
+		if name == "runc" || name == "coredns" {
+			version = versions[name]
+		}
+		if slices.Contains(outdated, name) {
+			version = "v1.0.0"
+		}
+		return Executable(arch, version,
+			fmt.Sprintf("echo %s \"$@\" %s\necho '      --of-%[1]s string   A flag.'\n", name, version))
+	}
+	image := func(name string) (any, [][]byte) {
+		const bin = "usr/local/bin/"
+		base, program := []string{bin + "sh"}, bin+path.Base(name)
+		switch path.Base(name) {
+		case "etcd":
+			base = []string{bin + "etcdctl", bin + "etcdutl"}
+		case "coredns":
+			program = "coredns"
+		}
+		return nil, [][]byte{Tar(binary, base...), Tar(binary, program)}
+	}
+	return Release{Versions: versions, Arch: arch, Binary: binary, Image: image}
+}
