@@ -32,6 +32,9 @@ const (
 // PackagesSource starts the SourceAnnotation of a layer that was made from packages. "NAME VERSION, …" follows.
 const PackagesSource = "packages of the distribution: "
 
+// DebianSource starts the SourceAnnotation of a Debian package. The source package's "NAME VERSION" follows.
+const DebianSource = "Debian source package "
+
 // Annotations on parts and their blobs. The org.opencontainers keys are defined in the OCI specification
 // ("Annotations").
 const (
@@ -75,4 +78,6 @@ const (
 	UntestedVersionsAnnotation = "dev.kubewright.untested.versions"
 	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
+	// OriginsAnnotation holds the PackageOrigins of an image as JSON.
+	OriginsAnnotation = "dev.kubewright.package.origins"
 )

@@ -2,15 +2,20 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/inventory"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newBundleSBOM(f *bundleFlags) *cobra.Command {
-	var platform string
+	var platform, debian string
 	c := &cobra.Command{
 		Use:   "sbom [VERSION]",
 		Short: "Print a bundle's software bill of materials",
@@ -26,6 +31,9 @@ collected charts and images.`,
 			if err != nil {
 				return err
 			}
+			if err := selectDebian(c.ErrOrStderr(), contents, debian); err != nil {
+				return err
+			}
 			document, err := contents.SBOM()
 			if err == nil {
 				_, err = c.OutOrStdout().Write(document)
@@ -34,7 +42,27 @@ collected charts and images.`,
 		},
 	}
 	platformFlag(c, &platform)
+	c.Flags().StringVar(&debian, "debian", "", "keep only the Debian packages of this `release`, such as 12")
 	return c
+}
+
+// selectDebian applies --debian, and warns if scanners cannot check the remaining packages.
+func selectDebian(warnings io.Writer, contents *inventory.Inventory, release string) error {
+	releases := contents.DebianReleases()
+	switch list := cmp.Or(strings.Join(releases, ", "), "none"); {
+	case slices.Contains(releases, release):
+		contents.SelectDebian(release)
+	case release != "":
+		return cmdline.Usagef("--debian %q: expected a release in the bundle, which has %s", release, list)
+	case len(releases) > 1:
+		fmt.Fprintf(warnings, "Warning: Trivy will skip the Debian packages, because they are from several releases "+
+			"(%s). Export an SBOM for each with --debian.\n", list)
+	}
+	if contents.LacksSources() {
+		fmt.Fprintln(warnings, "Warning: scanners will miss advisories, because the bundle does not record all Debian "+
+			"source packages. Pull or build it again with --update-packages.")
+	}
+	return nil
 }
 
 func (f *bundleFlags) readInventory(c *cobra.Command, version, platform string) (*inventory.Inventory, error) {

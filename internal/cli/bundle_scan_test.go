@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/inventory/inventorytest"
 )
 
@@ -85,5 +86,36 @@ func TestSBOMIsPrintedToStandardOutput(t *testing.T) {
 	out, _, err := runBundle(vulnerableStore(t), "sbom 1.37.3")
 	if err != nil || !strings.HasPrefix(out, "{") || !strings.Contains(out, "github.com/moby/sys/user@v0.4.0") {
 		t.Errorf("got %v and\n%s", err, out)
+	}
+}
+
+func TestSBOMNamesAnOperatingSystemOnlyForOneRelease(t *testing.T) {
+	store, _ := inventorytest.Store(t,
+		inventorytest.Image{Component: "debian-13-docker", Version: "1",
+			Annotations: map[string]string{bundle.SourceAnnotation: bundle.PackagesSource + "docker.io 26"}},
+		inventorytest.Image{Component: "proxy", Version: "1", Files: map[string]string{
+			"etc/os-release":      "ID=debian\nVERSION_ID=12\n",
+			"var/lib/dpkg/status": "Package: libssl3\nSource: openssl\nVersion: 3\n"}})
+	for flags, want := range map[string]struct{ has, lacks, message string }{
+		"":            {"docker.io libssl3", "operating-system", "several releases (12, 13)"},
+		"--debian 12": {`operating-system trivy:SrcName "openssl"`, "docker.io", ""},
+		"--debian 13": {"operating-system docker.io@26?distro=debian-13", "libssl3", "--update-packages"},
+		"--debian 11": {"", "{", "which has 12, 13"},
+	} {
+		out, message, err := runBundle(store.Dir(), "sbom "+flags)
+		if err != nil {
+			message += err.Error()
+		}
+		if !strings.Contains(message, want.message) || want.message == "" && message != "" {
+			t.Errorf("%q: got the message %q, want %q", flags, message, want.message)
+		}
+		for text := range strings.FieldsSeq(want.has) {
+			if !strings.Contains(out, text) {
+				t.Errorf("%q: the SBOM lacks %s", flags, text)
+			}
+		}
+		if strings.Contains(out, want.lacks) {
+			t.Errorf("%q: the SBOM contains %s", flags, want.lacks)
+		}
 	}
 }

@@ -19,6 +19,14 @@ type Component struct {
 	Version string `json:"version,omitempty"`
 	PURL    string `json:"purl,omitempty"`
 	Hashes  []Hash `json:"hashes,omitempty"`
+
+	Properties []Property `json:"properties,omitempty"`
+}
+
+// Property is a value that CycloneDX itself does not define.
+type Property struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
 }
 
 // Hash is a checksum of a component.
@@ -33,8 +41,30 @@ func SHA256(digest string) []Hash { return []Hash{{"SHA-256", strings.TrimPrefix
 // GoModule returns the component for a Go module. The version is empty if it is unknown.
 func GoModule(path, version string) Component { return library("golang", path, version) }
 
-// DebianPackage returns the component for a binary package of Debian.
-func DebianPackage(name, version string) Component { return library("deb/debian", name, version) }
+// Debian returns the component for a release of Debian, such as "12".
+func Debian(release string) Component {
+	return Component{Ref: "debian-" + release, Type: "operating-system", Name: "debian", Version: release}
+}
+
+// DebianPackage returns the component for a binary package of Debian. source is the "NAME VERSION" of its source
+// package. The release and the source are empty if they are unknown.
+func DebianPackage(name, version, release, source string) Component {
+	c, qualifiers := library("deb/debian", name, version), url.Values{}
+	if release != "" {
+		qualifiers.Set("distro", "debian-"+release)
+	}
+	if sourceName, sourceVersion, known := strings.Cut(source, " "); known {
+		// There is no standard for the source package. Grype reads the qualifier, and Trivy the properties.
+		qualifiers.Set("upstream", sourceName+"@"+sourceVersion)
+		c.Properties = []Property{{"aquasecurity:trivy:SrcName", sourceName},
+			{"aquasecurity:trivy:SrcVersion", sourceVersion}}
+	}
+	if len(qualifiers) > 0 {
+		c.PURL += "?" + qualifiers.Encode()
+		c.Ref = c.PURL
+	}
+	return c
+}
 
 func library(namespace, name, version string) Component {
 	purl := "pkg:" + namespace + "/" + strings.ReplaceAll(url.QueryEscape(name), "%2F", "/")

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
@@ -28,12 +30,16 @@ func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribu
 		}
 	}
 	l, err := putLayer(b.store, entries)
-	return osLayer{l, packages}, err
+	origins := bundle.PackageOrigins{}
+	for _, p := range packages {
+		origins[p.String()] = bundle.PackageOrigin{Distribution: d.name, Source: p.source}
+	}
+	return osLayer{l, lists.Map(packages, layerPackage.String), origins}, err
 }
 
-// layerFiles returns the files of one of a distribution's layers, and the packages that they come from, as in
-// "nftables 1.0.6-2+deb12u2". A missing shared library is an error.
-func layerFiles(ctx context.Context, from downloader, d *Distribution, name string) (map[string]entry, []string,
+// layerFiles returns the files of one of a distribution's layers, and the packages that they come from.
+// A missing shared library is an error.
+func layerFiles(ctx context.Context, from downloader, d *Distribution, name string) (map[string]entry, []layerPackage,
 	error) {
 	r := d.recipe(name)
 	files, err := from.fetchAlone(ctx, r.Alone)
@@ -84,12 +90,12 @@ func linkCommands(entries map[string]entry, commands map[string][]string) error 
 }
 
 // contributors returns the packages that provide a file in entries.
-func contributors(entries map[string]entry, packages []string) []string {
+func contributors(entries map[string]entry, packages []layerPackage) []layerPackage {
 	used := map[string]bool{}
 	for _, e := range entries {
 		used[e.from] = true
 	}
-	return slices.DeleteFunc(packages, func(p string) bool { return !used[strings.Fields(p)[0]] })
+	return slices.DeleteFunc(packages, func(p layerPackage) bool { return !used[p.name] })
 }
 
 // checkLibraries returns an error if an ELF file needs a shared library that is not in entries. It accepts a library
@@ -124,12 +130,13 @@ func checkLibraries(entries map[string]entry) error {
 // unpack returns the files of .deb files, without documentation and with the files that their maintainer scripts would
 // create. It also returns the names and versions of the packages. The files stay in memory, because the local file
 // system may ignore the case of names.
-func unpack(ctx context.Context, files []string) (map[string]entry, []string, error) {
+func unpack(ctx context.Context, files []string) (map[string]entry, []layerPackage, error) {
 	entries := map[string]entry{}
-	var caFiles, packages []string
+	var caFiles []string
+	var packages []layerPackage
 	for _, f := range files {
 		err := withDeb(ctx, f, func(d *debian.Deb) error {
-			packages = append(packages, d.Name+" "+d.Version)
+			packages = append(packages, layerPackage{d.Name, d.Version, d.Source})
 			return d.EachFile(func(h *tar.Header, content io.Reader) error {
 				name := merged(h.Name)
 				if h.Typeflag == tar.TypeReg && strings.HasPrefix(name, "usr/share/ca-certificates/") &&

@@ -18,6 +18,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
 )
@@ -101,7 +102,7 @@ func layerContents(t *testing.T, from downloader, d *Distribution) map[string]la
 		if err != nil {
 			t.Fatalf("%s: %v", layer, err)
 		}
-		all[layer] = layerContent{map[string]string{}, packages}
+		all[layer] = layerContent{map[string]string{}, lists.Map(packages, layerPackage.String)}
 		for name, e := range entries {
 			all[layer].files[name] = fmt.Sprintf("%o %t %s %x", e.mode, e.dir, e.link, sha256.Sum256(e.content))
 		}

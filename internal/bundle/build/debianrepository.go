@@ -1,15 +1,12 @@
 package build
 
 import (
-	"archive/tar"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -47,8 +44,8 @@ func storePackage(ctx context.Context, store *bundle.Store, file, pool string) (
 			upstream = d.Version
 		}
 		p = hostPackage{File: d.Name + "_" + upstream + "_" + d.Architecture + ".deb", Version: d.Version,
-			MediaType: bundle.DebianPackageLayer, Source: "Debian source package " + d.Source}
-		p.Licences, err = licences(d)
+			MediaType: bundle.DebianPackageLayer, Source: bundle.DebianSource + d.Source}
+		p.Licences, err = d.Licences()
 		return err
 	})
 	if err != nil {
@@ -67,37 +64,6 @@ func storePackage(ctx context.Context, store *bundle.Store, file, pool string) (
 	defer r.Close()
 	p.Digest, p.Size, err = store.Put(r)
 	return p, err
-}
-
-// licences returns the short licence names from a package's copyright file, if the file is machine-readable (DEP-5).
-func licences(d *debian.Deb) (string, error) {
-	format, line := regexp.MustCompile(`(?m)^Format:.*copyright-format`),
-		regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
-	var found []string
-	want := "usr/share/doc/" + d.Name + "/copyright"
-	err := d.EachFile(func(h *tar.Header, content io.Reader) error {
-		if h.Name != want || h.Typeflag != tar.TypeReg {
-			return nil
-		}
-		b, err := io.ReadAll(content)
-		if err != nil {
-			return err
-		}
-		if !format.Match(b) {
-			return nil
-		}
-		for _, m := range line.FindAllStringSubmatch(string(b), -1) {
-			if l := strings.TrimSpace(m[1]); !slices.Contains(found, l) {
-				found = append(found, l)
-			}
-		}
-		return nil
-	})
-	slices.Sort(found)
-	if len(found) == 0 {
-		return "see " + want + " in it", err
-	}
-	return strings.Join(found, ", "), err
 }
 
 // hostConfig is an apt configuration that uses only the bundle's repository and ignores the host's own configuration,

@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // unpackPackages unpacks packages of a Debian release for the target architecture into dir, without their dependencies
@@ -28,7 +30,7 @@ func (b *builder) unpackPackages(ctx context.Context, release string, names []st
 	if err != nil {
 		return nil, err
 	}
-	return packages, writeTree(dir, entries)
+	return lists.Map(packages, layerPackage.String), writeTree(dir, entries)
 }
 
 // writeTree writes entries below dir. It makes absolute symlinks relative, so that they do not lead to local files.

@@ -108,8 +108,14 @@ type collection struct {
 // osLayer is a layer of unpacked packages.
 type osLayer struct {
 	Layer
-	Packages []string `json:"packages"` // "nftables 1.0.6-2+deb12u2"
+	Packages []string              `json:"packages"` // "nftables 1.0.6-2+deb12u2"
+	Origins  bundle.PackageOrigins `json:"origins,omitempty"`
 }
+
+// layerPackage is a package in an osLayer.
+type layerPackage struct{ name, version, source string }
+
+func (p layerPackage) String() string { return p.name + " " + p.version }
 
 // hostPackage is an unmodified distribution package for hosts.
 type hostPackage struct {

@@ -50,12 +50,14 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 		})
 	}
 	program := func(p string) { add(built.Programs[p].Layer, c.layerAnnotations(p, built), p+" of "+built.Source) }
+	origins := bundle.PackageOrigins{}
 	for _, l := range i.Layers {
 		if slices.Contains(i.Programs, l) {
 			program(l)
 			continue
 		}
 		layer := layers[l]
+		maps.Copy(origins, layer.Origins)
 		add(layer.Layer, layer.annotations(l), "packages "+strings.Join(layer.Packages, ", "))
 	}
 	for _, p := range i.Programs {
@@ -81,6 +83,7 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 	d, err := putImage(store, name, i, platform, created, about, adds...)
 	if err == nil {
 		c.choice(d.Annotations)
+		err = origins.Annotate(d)
 	}
 	return d, err
 }
@@ -103,10 +106,15 @@ func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Pl
 		bundle.AboutAnnotation: "Built by Kubewright from packages of the distribution, for systemd to run",
 	}
 	epoch := v1.Time{Time: time.Unix(0, 0).UTC()}
-	return putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, mutate.Addendum{
+	add := mutate.Addendum{
 		Layer: storedLayer{layer.Layer, store}, MediaType: types.OCILayerZStd, Annotations: layer.annotations(title),
 		History: v1.History{Created: epoch, CreatedBy: "kubewright bundle build"},
-	})
+	}
+	part, err := putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, add)
+	if err == nil {
+		err = layer.Origins.Annotate(part)
+	}
+	return part, err
 }
 
 // newestPackages is the value of bundle.ChoiceAnnotation for distribution packages.

@@ -70,9 +70,7 @@ func (d *Deb) readControl(content io.Reader) error {
 		return fmt.Errorf("reading its control file: %w", err)
 	}
 	d.Name, d.Version, d.Architecture = p.Values["Package"], p.Values["Version"], p.Values["Architecture"]
-	// The field is "NAME (VERSION)", and omits what is the same as in the binary package.
-	name, version, _ := strings.Cut(p.Values["Source"], " ")
-	d.Source = cmp.Or(name, d.Name) + " " + cmp.Or(strings.Trim(version, "( )"), d.Version)
+	d.Source = SourcePackage(p.Values["Source"], d.Name, d.Version)
 	return nil
 }
 
@@ -106,4 +104,11 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 			return err
 		}
 	}
+}
+
+// SourcePackage returns the "NAME VERSION" of a binary package's source. The field Source has the form
+// "NAME (VERSION)", and omits what is the same as in the binary package.
+func SourcePackage(field, binaryName, binaryVersion string) string {
+	name, version, _ := strings.Cut(field, " ")
+	return cmp.Or(name, binaryName) + " " + cmp.Or(strings.Trim(version, "( )"), binaryVersion)
 }

@@ -3,6 +3,7 @@ package inventory
 import (
 	"archive/tar"
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
@@ -40,11 +41,16 @@ func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratc
 	return c, err
 }
 
-// addFile adds a Go binary, or the packages in a file of dpkg's database. It ignores other files.
+// addFile adds a Go binary, the release of Debian, or the packages in a file of dpkg's database.
 func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File) error {
 	if name == "/var/lib/dpkg/status" || path.Dir(name) == "/var/lib/dpkg/status.d" {
 		status, err := limited.ReadAll(content, limited.Settings)
 		c.Packages = append(c.Packages, installedPackages(string(status))...)
+		return err
+	}
+	if name == "/etc/os-release" || name == "/usr/lib/os-release" { // one is usually a symlink, without content
+		text, err := limited.ReadAll(content, limited.Settings)
+		c.osRelease = cmp.Or(parseOSRelease(string(text)), c.osRelease)
 		return err
 	}
 	// If the archive is broken, reading its next entry fails.
@@ -70,36 +76,4 @@ func mayBeGo(executable io.ReaderAt) bool {
 	return err != nil || slices.ContainsFunc(f.Sections, func(s *elf.Section) bool {
 		return strings.Contains(s.Name, ".go.") || strings.HasSuffix(s.Name, ".gopclntab")
 	})
-}
-
-// annotatedPackages returns the packages that Kubewright recorded when it made a blob.
-func annotatedPackages(blob bundle.Blob) (packages []Package) {
-	if blob.MediaType == bundle.DebianPackageLayer {
-		name, _, _ := strings.Cut(blob.Title, "_")
-		return []Package{{name, blob.Version}}
-	}
-	if list, annotated := strings.CutPrefix(blob.Source, bundle.PackagesSource); annotated {
-		for item := range strings.SplitSeq(list, ", ") {
-			if name, version, complete := strings.Cut(item, " "); complete {
-				packages = append(packages, Package{name, version})
-			}
-		}
-	}
-	return packages
-}
-
-// installedPackages parses dpkg's status file. Distroless images have one for each package, without a Status field.
-func installedPackages(status string) (packages []Package) {
-	for paragraph := range strings.SplitSeq(status, "\n\n") {
-		field := func(name string) string {
-			_, rest, _ := strings.Cut("\n"+paragraph, "\n"+name+": ")
-			value, _, _ := strings.Cut(rest, "\n")
-			return value
-		}
-		p := Package{field("Package"), field("Version")}
-		if p.Name != "" && p.Version != "" && !strings.HasSuffix(field("Status"), " config-files") {
-			packages = append(packages, p)
-		}
-	}
-	return packages
 }

@@ -3,6 +3,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -29,6 +30,8 @@ type Part struct {
 type Contents struct {
 	Binaries []Binary
 	Packages []Package
+
+	osRelease string // the release of Debian that an os-release file names
 }
 
 // Binary is a program that is written in Go.
@@ -37,9 +40,6 @@ type Binary struct {
 	SHA256 string           // hexadecimal
 	Info   *debug.BuildInfo // nil if it is unreadable
 }
-
-// Package is a Debian package. An image may contain only some of its files.
-type Package struct{ Name, Version string }
 
 // Read returns the inventory of a bundle. It needs temporary disk space for the largest binary.
 func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventory, error) {
@@ -67,6 +67,10 @@ func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventor
 			}
 			part.Binaries = append(part.Binaries, contents.Binaries...)
 			part.Packages = append(part.Packages, contents.Packages...)
+			part.osRelease = cmp.Or(contents.osRelease, part.osRelease)
+		}
+		if err := part.completePackages(); err != nil {
+			return nil, fmt.Errorf("reading %s in the bundle: %w", p.Name, err)
 		}
 		inventory.Parts = append(inventory.Parts, part)
 	}

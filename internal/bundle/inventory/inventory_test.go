@@ -83,7 +83,7 @@ func TestEveryUpstreamComponentHasAProjectModule(t *testing.T) {
 	}
 }
 
-const dpkgStatus = "Package: libc6\nStatus: install ok installed\nVersion: 2.36-9\n\n" +
+const dpkgStatus = "Package: libc6\nStatus: install ok installed\nSource: glibc (2.36-8)\nVersion: 2.36-9\n\n" +
 	"Package: removed\nStatus: deinstall ok config-files\nVersion: 1\n"
 
 func TestSBOMListsBinariesAndPackagesOfAllKindsOfBlobs(t *testing.T) {
@@ -92,11 +92,13 @@ func TestSBOMListsBinariesAndPackagesOfAllKindsOfBlobs(t *testing.T) {
 		inventorytest.Image{Component: "runc", Version: "v1.5.3", MediaType: types.DockerLayer,
 			Files: map[string]string{"bin/runc": runc, "sbin/runc": runc, "bin/script": "#!/bin/sh", "empty": "",
 				"bin/sh": inventorytest.ELF([]byte("C")), "bin/truncated": runc[:70], "var/lib/dpkg/status": dpkgStatus,
+				"usr/lib/os-release":           "VERSION_ID=\"12\"\nID=debian\n",
 				"var/lib/dpkg/status.d/tzdata": "Package: tzdata\nVersion: 2026a-1\n"}},
 		inventorytest.Image{Component: "tools", Version: "1",
 			Annotations: map[string]string{bundle.SourceAnnotation: bundle.PackagesSource + "a 1:2+b1, libc6 2.36-9"}},
-		inventorytest.Image{Component: "debs", Version: "1", MediaType: bundle.DebianPackageLayer,
-			Annotations: map[string]string{bundle.TitleAnnotation: "g++_3_all.deb", bundle.VersionAnnotation: "3"}})
+		inventorytest.Image{Component: "debian-12", Version: "1", MediaType: bundle.DebianPackageLayer,
+			Annotations: map[string]string{bundle.TitleAnnotation: "g++_3_all.deb", bundle.VersionAnnotation: "3",
+				bundle.SourceAnnotation: "Debian source package gcc 4"}})
 	contents, err := Read(t.Context(), store, b)
 	if err != nil {
 		t.Fatal(err)
@@ -119,13 +121,15 @@ func TestSBOMListsBinariesAndPackagesOfAllKindsOfBlobs(t *testing.T) {
 	const image = "image:example.com/"
 	want := fmt.Sprint([]string{
 		"{runc [pkg:golang/example.com/m@v1.0.0 " + project + " pkg:golang/stdlib@1.26.8]}",
-		"{" + image + "runc:v1.5.3 [" + libc + " pkg:deb/debian/tzdata@2026a-1 " + project + " runc truncated]}",
+		"{" + image + "runc:v1.5.3 [" + libc + "?distro=debian-12&upstream=glibc%402.36-8 " +
+			"pkg:deb/debian/tzdata@2026a-1?distro=debian-12&upstream=tzdata%402026a-1 " + project + " runc truncated]}",
 		"{" + image + "tools:1 [pkg:deb/debian/a@1%3A2%2Bb1 " + libc + "]}",
-		"{" + image + "debs:1 [pkg:deb/debian/g%2B%2B@3]}",
-		"{kubewright-bundle_linux_amd64 [" + image + "debs:1 " + image + "runc:v1.5.3 " + image + "tools:1]}",
+		"{" + image + "debian-12:1 [pkg:deb/debian/g%2B%2B@3?distro=debian-12&upstream=gcc%404]}",
+		"{kubewright-bundle_linux_amd64 [debian-12 " + image + "debian-12:1 " + image + "runc:v1.5.3 " +
+			image + "tools:1]}",
 	})
-	if got := fmt.Sprint(document.Dependencies); got != want || len(document.Components) != 12 {
-		t.Errorf("got %d components and\n%s\nwant 12 and\n%s", len(document.Components), got, want)
+	if got := fmt.Sprint(document.Dependencies); got != want || len(document.Components) != 14 {
+		t.Errorf("got %d components and\n%s\nwant 14 and\n%s", len(document.Components), got, want)
 	}
 }
 

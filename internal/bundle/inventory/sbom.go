@@ -18,6 +18,10 @@ func (i *Inventory) SBOM() ([]byte, error) {
 	root := cyclonedx.Component{Ref: name, Type: "application", Name: name, Version: i.Bundle.Kubernetes,
 		Hashes: cyclonedx.SHA256(i.Bundle.Digest)}
 	parts := lists.Map(i.Parts, func(p Part) cyclonedx.Component { return p.addTo(&document) })
+	// Trivy matches all packages against one operating system, which would give wrong results for a mix of releases.
+	if releases := i.DebianReleases(); len(releases) == 1 {
+		parts = append(parts, cyclonedx.Debian(releases[0]))
+	}
 	document.Add(root, parts...)
 	return document.Encode(root, time.Time{})
 }
@@ -29,7 +33,9 @@ func (p Part) addTo(document *cyclonedx.Document) cyclonedx.Component {
 		part.Type = "container"
 	}
 	contents := lists.Map(p.Packages,
-		func(d Package) cyclonedx.Component { return cyclonedx.DebianPackage(d.Name, d.Version) })
+		func(d Package) cyclonedx.Component {
+			return cyclonedx.DebianPackage(d.Name, d.Version, d.Release, d.Source)
+		})
 	if project, exists := p.Project(); exists {
 		contents = append(contents, project.entry())
 	}

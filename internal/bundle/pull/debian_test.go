@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 	"github.com/kubewright/kubewright/internal/bundle/debian/debiantest"
+	"github.com/kubewright/kubewright/internal/bundle/inventory"
 )
 
 // A pull without apt or any other program assembles host images from a Debian mirror.
@@ -26,16 +27,17 @@ func TestHostImagesWithoutApt(t *testing.T) {
 		checkError(t, os.WriteFile(filepath.Join(o.Distro, name), []byte(content), 0o600), "")
 		return filepath.Join(o.Distro, name)
 	}
-	edit(t, o.Distro+"/v1.*.yaml", `(?m)^components:`, "distributions: [small]\ncomponents:")
-	write("small.yaml", "{collector: debian, release: bookworm, hosts: [tool], "+
+	edit(t, o.Distro+"/v1.*.yaml", `(?m)^components:`, "distributions: [debian-12-small]\ncomponents:")
+	write("debian-12-small.yaml", "{collector: debian, release: bookworm, hosts: [tool], "+
 		"hostImages: {tools: {packages: [tool], files: [usr/bin/tool, usr/lib/*]}}}")
-	write("small.dependencies.yaml", "host-tools: [plugins]")
+	write("debian-12-small.dependencies.yaml", "host-tools: [plugins]")
 	key := debiantest.NewKey(0)
 	files := debiantest.Repository{Signers: []debiantest.Key{key}, Packages: []debiantest.Package{
 		{Name: "tool", Version: "1", Files: map[string]string{"bin/tool": "old"}},
 		{Name: "tool", Version: "2+deb12u1~1", Suite: "-security",
 			Files: map[string]string{"bin/tool": "fixed for ${arch}"}},
-		{Name: "plugins", Version: "1", Files: map[string]string{"lib/MARK": "upper", "lib/mark": "lower"}},
+		{Name: "plugins", Version: "1", Source: "kit (0.9)",
+			Files: map[string]string{"lib/MARK": "upper", "lib/mark": "lower"}},
 	}}.Files()
 	upstream := slices.Clip(o.Mirrors)
 	o.Mirrors = append(upstream, debian.Origin+"="+debiantest.Serve(t, files))
@@ -54,11 +56,17 @@ func TestHostImagesWithoutApt(t *testing.T) {
 	if got["usr/bin/tool"] != "fixed for "+arch || got["usr/lib/MARK"] != "upper" || got["usr/lib/mark"] != "lower" {
 		t.Errorf("the image has %q", got)
 	}
+	contents, err := inventory.Read(t.Context(), store, b)
+	checkError(t, err, "")
+	sbom, err := contents.SBOM()
+	if want := `plugins@1?distro=debian-12\u0026upstream=kit%400.9`; !strings.Contains(string(sbom), want) {
+		t.Errorf("the SBOM lacks %s (%v)", want, err)
+	}
 
 	// A second pull reuses the packages, and a failed update leaves the bundle unchanged.
 	o.Mirrors = append(upstream, debian.Origin+"="+debiantest.Serve(t, nil))
 	o.UpdatePackages = true
-	_, err := Pull(t.Context(), store, o)
+	_, err = Pull(t.Context(), store, o)
 	checkError(t, err, "InRelease: HTTP 404")
 	checkError(t, err, "parent of the directories debian and debian-security")
 	if strings.Contains(err.Error(), "bundle build") {
