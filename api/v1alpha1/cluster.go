@@ -143,8 +143,8 @@ type Host struct {
 	// Address for SSH connections: an IP address, a range such as 192.0.2.[11-13], or a DNS name.
 	Address string `json:"address"`
 	// InternalAddresses are the IP addresses that other hosts use to reach this host, one per IP family. The first is
-	// the node's primary IP. The default is address if that is an IP address; otherwise they are detected on the host.
-	// Ranges are allowed.
+	// the node's primary IP. The default is address if the host has that IP address. For a DNS name or an address
+	// behind NAT, they are detected on the host. Ranges are allowed.
 	InternalAddresses []string `json:"internalAddresses,omitempty"`
 	// KubeletSANs are additional DNS names and IP addresses allowed in the kubelet's serving certificate, such as those
 	// that a cloud controller manager assigns to the node. Certificate requests for other names are not approved. Nor

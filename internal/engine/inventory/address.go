@@ -12,27 +12,46 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// WithInternalAddresses returns a copy of the cluster in which hosts without internalAddresses have detected ones. An
-// unreachable host keeps the addresses recorded on the control planes, so that other hosts do not drop it from their
-// configuration.
+// WithInternalAddresses returns a copy of the cluster in which hosts without internalAddresses, and hosts behind NAT,
+// have detected ones. An unreachable host keeps the addresses recorded on the control planes, so that other hosts do
+// not drop it from their configuration.
 func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
 	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
+	known := sync.OnceValue(func() map[string]facts.InventoryHost { return Merged(hosts) })
 	for i := range spec.Hosts {
 		h := &spec.Hosts[i]
-		if len(h.InternalAddresses) > 0 {
-			continue
-		}
-		if _, answered := hosts[h.Name]; !answered {
+		f, answered := hosts[h.Name]
+		ssh, _ := netip.ParseAddr(h.Address)
+		switch {
+		case len(h.InternalAddresses) == 0 && answered:
+			h.InternalAddresses = choose()(*h)
+		case len(h.InternalAddresses) == 0:
 			h.InternalAddresses = recordedAddresses(hosts, *h)
-			continue
+		case !slices.Equal(h.InternalAddresses, []string{h.Address}) || slices.Contains(f.Addresses, ssh.Unmap()):
+			// The cluster file names the addresses, or the default is right.
+		case !answered:
+			// The SSH address need not match the record: a cloud machine gets a new one when it is stopped.
+			if was := known()[h.Name]; !was.Left && len(was.InternalAddresses) > 0 &&
+				!slices.Contains(was.InternalAddresses, was.Address) {
+				h.InternalAddresses = slices.Clone(was.InternalAddresses)
+			}
+		case !joinedWith(h.Address, f, known()[h.Name]):
+			if a := cluster.AddressInFamily(choose()(*h), ssh.Unmap()); a.IsValid() {
+				h.InternalAddresses = []string{a.String()}
+			}
 		}
-		h.InternalAddresses = choose()(*h)
 	}
 	whole := *c
 	whole.Cluster = &spec
 	return &whole
+}
+
+// joinedWith reports whether a host is a member with the given internal address. If it lacks that address now, it has
+// lost it and is not behind NAT. The record of a host that was never reached only repeats the cluster file.
+func joinedWith(address string, f facts.Host, was facts.InventoryHost) bool {
+	return f.Identity.Cluster != "" && was.Machine != "" && slices.Contains(was.InternalAddresses, address)
 }
 
 // recordedAddresses returns the internal addresses of h from the inventory, the host list stored on control planes. It

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
@@ -143,6 +144,45 @@ func TestNodeAddressIsInThePrimaryFamily(t *testing.T) {
 		whole := WithInternalAddresses(&cluster.Cluster{Cluster: spec}, map[string]facts.Host{"a": f})
 		if got := strings.Join(whole.Hosts[0].InternalAddresses, " "); got != c.want {
 			t.Errorf("Pod CIDRs %s and addresses %s: got %s, want %s", c.pods, c.has, got, c.want)
+		}
+	}
+}
+
+func TestSSHAddressBehindNATIsNotTheNodeAddress(t *testing.T) {
+	const public, private, other = "203.0.113.21", "10.0.0.21", "10.0.1.21"
+	record := func(address, internal, machine string) facts.InventoryHost {
+		return facts.InventoryHost{Name: "w1", Address: address, InternalAddresses: []string{internal},
+			Machine: machine}
+	}
+	for _, c := range []struct {
+		name, field, has, want string
+		was                    facts.InventoryHost
+	}{
+		{name: "behind NAT", has: "2001:db8::1 " + private, want: private},
+		{name: "on an interface", has: private + " " + public, want: public},
+		{name: "set in the file", field: other, has: private, want: other},
+		{name: "no usable address", has: "10.0.0.11", want: public},
+		{name: "a further address", has: other + " " + private, was: record(public, private, "m"), want: private},
+		{name: "down", was: record(public, private, "m"), want: private},
+		{name: "down with a new SSH address", was: record("203.0.113.9", private, "m"), want: private},
+		{name: "down and moved, without NAT", was: record(other, other, "m"), want: public},
+		{name: "a member lost its address", has: private, was: record(public, public, "m"), want: public},
+		{name: "first reached", has: private, was: record(public, public, ""), want: private},
+	} {
+		spec := clustertest.LoadCluster(t, `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: test
+hosts:
+- {name: cp1, address: 10.0.0.11, roles: [control-plane]}
+- {name: w1, address: `+public+`, internalAddresses: [`+c.field+`], roles: [worker]}
+`)
+		hosts := map[string]facts.Host{"cp1": {Inventory: &facts.Inventory{Hosts: []facts.InventoryHost{c.was}}}}
+		if c.has != "" {
+			hosts["w1"] = facts.Host{Identity: facts.Identity{Cluster: "id"},
+				Addresses: lists.Map(strings.Fields(c.has), netip.MustParseAddr)}
+		}
+		if got := strings.Join(WithInternalAddresses(spec, hosts).Host("w1").InternalAddresses, " "); got != c.want {
+			t.Errorf("%s: got %s; want %s", c.name, got, c.want)
 		}
 	}
 }
