@@ -91,6 +91,9 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	return f, nil, f.check(v, need)
 }
 
+// cloudInitRefusal is the exit code of the command that cloud-init forces on root's keys (disable_root_opts).
+const cloudInitRefusal = 142
+
 // listen returns the lines that the probe script reported, or the stream to the agent if the script started one. It
 // waits for the script to exit, because sshd may allow only a few sessions at a time. On error, it also returns the
 // lines so far.
@@ -105,6 +108,9 @@ func (v *conversation) listen(ctx context.Context) (lines []string, agent *Strea
 			return lines, nil, nil
 		case errors.Is(err, errLost):
 			return lines, nil, v.launchError(NotStarted, err, "Try again")
+		case errors.Is(err, errEnded) && v.code == cloudInitRefusal:
+			return lines, nil, v.launchError(NoShell, fmt.Errorf("cloud-init has disabled logins as this user%s",
+				v.outputSuffix()), "Set ssh.user in the cluster file to the image's user, or pass --user to init")
 		case err != nil:
 			return lines, nil, v.launchError(NoShell, fmt.Errorf("the login shell did not run a command: %w%s", v.describeEnd(err),
 				v.outputSuffix()),

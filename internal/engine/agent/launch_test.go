@@ -339,6 +339,8 @@ func TestLaunchFails(t *testing.T) {
 			says: "stdout: yes"},
 		"nologin": {shell: "echo This account is currently not available.; exit 1", reason: NoShell,
 			says: "account is currently not available. Log in"},
+		"a cloud image": {shell: "echo Please login as the user ubuntu; exit 142", reason: NoShell,
+			says: "the user ubuntu. Set ssh.user"},
 		"a shell that waits": {shell: "exec sleep 5", reason: NoShell, says: "there was no output for 2s"},
 		"a terminal": {sudo: sudoFree, program: `printf "\n` + protocol.Magic + ` $2\r\n"; exec cat`,
 			reason: Terminal},
