@@ -2,20 +2,28 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -48,8 +56,8 @@ A certificate cannot be revoked before it expires. --ttl must be at least 10m. T
 set cluster-signing-duration in controllerManager.extraArgs.
 
 The kubeconfig points to endpoint.address from the cluster file or, if that is not set, to the address of the first
-reachable control plane node. To use another address, add it to apiServer.extraSANs in the cluster file and pass
---server.
+reachable control plane node. An SSH alias is replaced with its HostName. To use another address, add it to
+apiServer.extraSANs in the cluster file and pass --server.
 
 With --merge, the cluster, user and context are added to $KUBECONFIG or ~/.kube/config, and the new context becomes
 the current one.`,
@@ -187,7 +195,37 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 	}
 	file = kubeconfig.New(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
 	file.Clusters[w.cluster.Name].TLSServerName = w.cluster.TLSServerName(server)
+	if k.server == "" && w.cluster.PublicAddress() == "" {
+		w.adaptToWorkstation(c, file.Clusters[w.cluster.Name], issued.Host)
+	}
 	return file, issued.Former, nil
+}
+
+// adaptToWorkstation handles a kubeconfig entry whose server is a host's SSH address, which may work only for SSH.
+func (w *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster, h v1alpha1.Host) {
+	path, err := w.dialer.Path(c.Context(), fleet.SSHTarget(h))
+	if err != nil {
+		return // cannot happen: the host is connected
+	}
+	name, port := path[0].Host, w.cluster.Cluster.APIServer.Port
+	if !strings.EqualFold(name, h.Address) && !resolves(c.Context(), h.Address) {
+		// The address is an alias in the SSH configuration. The certificate need not have the real name.
+		entry.Server = "https://" + net.JoinHostPort(name, strconv.Itoa(port))
+		entry.TLSServerName = w.cluster.Endpoint.Name
+	}
+	hosts, _ := w.Facts()
+	if a, err := netip.ParseAddr(name); err == nil && !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) {
+		w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%s is behind NAT: allow %d/tcp from this "+
+			"workstation to it, or use \"kubewright kubectl\", which needs only SSH", h.Name, port)})
+	}
+}
+
+// resolves reports whether the workstation finds an IP address for a host.
+func resolves(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	_, err := net.DefaultResolver.LookupHost(ctx, host)
+	return err == nil
 }
 
 // write prints the kubeconfig, writes it to a file, or merges it into the user's kubeconfig, depending on the flags.
