@@ -20,6 +20,7 @@ func newCheck(deps dependencies) *cobra.Command {
   - fsync latency of etcd's disks, against etcd's documented limit
   - clock skew, name servers and duplicate IP addresses
   - the path MTU between hosts, and ports in use
+  - connections between hosts for the API, etcd, the kubelet and VXLAN
   - addresses, routes and name servers that overlap the Pod or Service CIDRs
   - host files that override kernel parameters or disable modules
   - whether anything blocks the plan
@@ -27,7 +28,8 @@ func newCheck(deps dependencies) *cobra.Command {
 
 It works on fresh machines and on a running cluster, takes no locks and changes no configuration. The disk test
 writes to etcd's disks for 3 seconds (1 second on a running cluster), which can briefly slow a busy etcd. The
-network tests send pings between hosts, ARP requests for the hosts' addresses, and DNS queries for kubernetes.io.
+network tests send pings, TCP and UDP packets between hosts, ARP requests for the hosts' addresses, and DNS queries
+for kubernetes.io.
 
 Exits with 1 if a check fails or cannot be completed. Warnings do not affect the exit code.
 

@@ -141,3 +141,13 @@ func AddressInFamily(addresses []string, like netip.Addr) netip.Addr {
 	}
 	return netip.Addr{}
 }
+
+// TunnelsAllPodTraffic reports whether all traffic from other hosts to Pods is known to arrive through a tunnel.
+func (c *Cluster) TunnelsAllPodTraffic() bool {
+	n := c.Network
+	if n.Plugin == v1alpha1.Calico {
+		tunnel, onlyAcrossSubnets := n.Calico.Tunnel()
+		return (tunnel == v1alpha1.VXLAN || tunnel == v1alpha1.IPIP) && !onlyAcrossSubnets
+	}
+	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN && !n.Flannel.DirectRouting
+}

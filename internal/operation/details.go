@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -77,7 +78,10 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
 		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx),
-			o.checkEnvironment(ctx))
+			o.checkEnvironment(ctx), preflight.PublicPodNetwork(v.Cluster, v.Hosts))
+	}
+	if a.Components != nil && a.restoring == nil && a.restored == nil {
+		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
 	}
 	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
 	return d, nil

@@ -92,6 +92,16 @@ func (o observer) checkEnvironment(ctx context.Context) []plan.Finding {
 	return findings
 }
 
+// closedPorts tests the ports from and to new hosts. If there are none, it queries no host.
+func (o observer) closedPorts(ctx context.Context) []plan.Finding {
+	results := preflight.ProbeConnections(preflight.Connections(o.Cluster, o.Hosts, preflight.IsNew),
+		func(reports map[string][]resource.Report) map[string]resource.Found {
+			found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host has no results
+			return found
+		})
+	return preflight.ClosedPorts(o.Hosts, results)
+}
+
 // checkNetworkPolicies warns about NetworkPolicies that are not enforced.
 func (o observer) checkNetworkPolicies(ctx context.Context) []plan.Finding {
 	if !o.Cluster.Network.IgnoresPolicies() {

@@ -19,4 +19,7 @@ type Measure interface {
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path
 	Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []measure.Conflict
 	Reach(ctx context.Context, namespace string, targets []measure.Target) ([]measure.Reached, error)
+	ListenUDP(at netip.AddrPort) error
+	SendUDP(text string, to []netip.AddrPort)
+	AwaitUDP(texts []string, limit time.Duration) (missing []string, err error)
 }

@@ -22,8 +22,8 @@ const (
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd,
-		HandlerInUse, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, ProviderRemoval,
-		Regression, RuntimeDown}
+		HandlerInUse, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, PortUnreachable,
+		ProviderRemoval, Regression, RuntimeDown}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.

@@ -109,6 +109,7 @@ const (
 	LeasesLost           Reason = "LeasesLost"           // running Pods have lost their address leases
 	DuplicatePodAddress  Reason = "DuplicatePodAddress"  // several Pods have the same IP address
 	NetworkOverlap       Reason = "NetworkOverlap"       // a host's network overlaps the Pod or Service CIDR
+	PodNetworkPublic     Reason = "PodNetworkPublic"     // a new node would accept Pod traffic on a public address
 	PolicyUnenforced     Reason = "PolicyUnenforced"     // the network plugin ignores NetworkPolicies
 )
 
@@ -160,6 +161,7 @@ const (
 	NoNameServers    Reason = "NoNameServers"    // a host has no name server
 	DuplicateAddress Reason = "DuplicateAddress" // another machine uses a host's address or the virtual IP
 	NoHostRoute      Reason = "NoHostRoute"      // there is no route to another host
+	PortUnreachable  Reason = "PortUnreachable"  // a host cannot reach a required port on another host
 	MTUMismatch      Reason = "MTUMismatch"      // the path MTU is smaller than the configured MTU
 	PingUnanswered   Reason = "PingUnanswered"   // the path MTU is unknown, because pings get no reply
 	NoBundle         Reason = "NoBundle"         // the store has no usable bundle for a host's platform

@@ -38,16 +38,6 @@ func podRanges(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return c.Network.PodRanges
 }
 
-// tunnelsAll reports whether all traffic from other hosts to Pods is known to arrive through a tunnel. Its source is
-// then in a Pod CIDR, which firewalld trusts.
-func tunnelsAll(n v1alpha1.Network) bool {
-	if n.Plugin == v1alpha1.Calico {
-		tunnel, onlyAcrossSubnets := n.Calico.Tunnel()
-		return (tunnel == v1alpha1.VXLAN || tunnel == v1alpha1.IPIP) && !onlyAcrossSubnets
-	}
-	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN && !n.Flannel.DirectRouting
-}
-
 // firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
@@ -84,7 +74,7 @@ func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.
 	p := in.Cluster.PreparationOf(h)
 	var list []resource.Resource
 	if p.Firewall == v1alpha1.Open && f.Firewall == "firewalld" && in.Cluster.IsNode(h) &&
-		!tunnelsAll(in.Cluster.Network) {
+		!in.Cluster.TunnelsAllPodTraffic() { // tunnelled traffic comes from a Pod CIDR, which firewalld trusts
 		list = firewall.FirewalldForwarding(in.Cluster.Network.PodRanges)
 	}
 	// If a unit loads iptables rules, a DROP policy may be intentional.

@@ -37,6 +37,17 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return append(pluginOf(in.Cluster).ports, calicoPorts(in.Cluster.Network, in.Hosts[h.Name])...)
 }
 
+// VXLANPort returns the UDP port of the built-in Pod network, or 0 if it has none. The result always is true if nodes
+// use the port even within a subnet.
+func VXLANPort(c *cluster.Cluster) (port int, always bool) {
+	for _, p := range pluginOf(c).ports {
+		if p.Protocol == "udp" {
+			return p.Number, c.TunnelsAllPodTraffic()
+		}
+	}
+	return 0, false
+}
+
 func images(in component.Context, h v1alpha1.Host) (names []string) {
 	n := in.Cluster.Network
 	if !in.Cluster.IsNode(h) {

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -89,6 +90,8 @@ type surveyResult struct {
 	noPlan  string                    // the reason why no plan could be computed
 	nodes   int                       // number of nodes in the cluster
 	names   map[netip.Addr]string     // host names by address; built on first use
+
+	connections []preflight.Connection // the tested ports between hosts; empty in a diagnosis
 }
 
 // Parameters of the measurements.
@@ -131,6 +134,7 @@ func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, n
 	if err != nil {
 		return Checks{}, err
 	}
+	v.connections = v.probeConnections(ctx, s)
 	return withStoreChecks(ctx, s, v.checks()), ctx.Err()
 }
 

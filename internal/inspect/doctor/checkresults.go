@@ -74,6 +74,10 @@ func (v *surveyResult) checks() Checks {
 	each(checkPath, v.paths)
 	each(checkPorts, v.ports)
 	add(v.planChecks()...)
+	if own := v.connectionChecks(); own != nil { // it covers the plan's test of new hosts
+		all.Checks = slices.DeleteFunc(all.Checks, func(c Check) bool { return c.Reason == condition.PortUnreachable })
+		add(own...)
+	}
 	all.Ready = !slices.ContainsFunc(all.Checks,
 		func(c Check) bool { return c.Outcome == Fail || c.Outcome == NotChecked })
 	return all

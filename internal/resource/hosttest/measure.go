@@ -80,3 +80,9 @@ func (r measurements) Resolves(_ context.Context, name string) (bool, error) {
 }
 
 func (measurements) NoExec(string) bool { return false }
+
+func (r measurements) ListenUDP(netip.AddrPort) error { return r.found().Err }
+
+func (measurements) SendUDP(string, []netip.AddrPort) {}
+
+func (r measurements) AwaitUDP([]string, time.Duration) ([]string, error) { return nil, r.found().Err }

@@ -70,6 +70,7 @@ var reportKinds = kindsOf[resource.Report](
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},
+	kernel.ReachReport{}, kernel.ListenUDPReport{}, kernel.SendUDPReport{}, kernel.AwaitUDPReport{},
 	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},

@@ -21,6 +21,8 @@ type Machine struct {
 	Exec    Exec
 	Systemd *systemd.Local
 	CRI     *container.Local
+
+	datagrams measure.Datagrams
 }
 
 // New returns the local host, with file access confined to the directory root. The root applies only to files; the
@@ -38,7 +40,7 @@ func New(root string) (*Machine, error) {
 // Env returns the environment through which resources act on the host. The caller must set Blob and Kept.
 func (m *Machine) Env() *resource.Env {
 	return &resource.Env{Files: m.Files, Systemd: m.Systemd, Kernel: m.Kernel, Exec: m.Exec, CRI: m.CRI,
-		Containerd: containerd.Local{CRI: m.CRI}, Measure: measure.Local{},
+		Containerd: containerd.Local{CRI: m.CRI}, Measure: measure.Local{Datagrams: &m.datagrams},
 		Program: func() (io.ReadCloser, error) { return os.Open("/proc/self/exe") }}
 }
 

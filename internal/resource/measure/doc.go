@@ -5,4 +5,4 @@
 package measure
 
 // Local measures the host on which the program runs.
-type Local struct{}
+type Local struct{ *Datagrams }

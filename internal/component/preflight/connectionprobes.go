@@ -1,0 +1,95 @@
+package preflight
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+// datagramTime is how long a host waits for datagrams that have already been sent.
+const datagramTime = 2 * time.Second
+
+// Collect runs reports on hosts, and returns their results by host.
+type Collect func(map[string][]resource.Report) map[string]resource.Found
+
+// ProbeConnections tests connections. It returns those with a result from both ends, so a host that goes down meanwhile
+// is not mistaken for a firewall.
+func ProbeConnections(all []Connection, collect Collect) (results []Connection) {
+	if tcp := lists.Filter(all, func(c Connection) bool { return c.Protocol == "tcp" }); len(tcp) > 0 {
+		results = probeTCP(tcp, collect)
+	}
+	if udp := lists.Filter(all, func(c Connection) bool { return c.Protocol == "udp" }); len(udp) > 0 {
+		results = append(results, probeUDP(udp, collect)...)
+	}
+	return results
+}
+
+// probeTCP needs no listeners, because a refused connection has reached its host.
+func probeTCP(all []Connection, collect Collect) (results []Connection) {
+	targets := map[string][]measure.Target{}
+	for _, c := range all {
+		targets[c.From] = append(targets[c.From], measure.Target{At: c.At})
+		if targets[c.To] == nil {
+			targets[c.To] = []measure.Target{}
+		}
+	}
+	reached := query[[]measure.Reached](collect, targets, func(_ string, to []measure.Target) resource.Report {
+		return kernel.ReachReport{Targets: to}
+	})
+	for _, c := range all {
+		r, probed := lists.Find(reached[c.From], func(r measure.Reached) bool { return r.At == c.At })
+		if _, up := reached[c.To]; up && probed {
+			c.Failure = r.Why
+			results = append(results, c)
+		}
+	}
+	return results
+}
+
+// probeUDP opens one port on each receiver, sends the senders' names to it, and queries which names are missing.
+func probeUDP(all []Connection, collect Collect) (results []Connection) {
+	ports, targets, senders := map[string]netip.AddrPort{}, map[string][]netip.AddrPort{}, map[string][]string{}
+	for _, c := range all {
+		ports[c.To], senders[c.To] = c.At, append(senders[c.To], c.From)
+		targets[c.From] = append(targets[c.From], c.At)
+	}
+	query[bool](collect, ports, func(_ string, at netip.AddrPort) resource.Report {
+		return kernel.ListenUDPReport{At: at}
+	})
+	sent := query[bool](collect, targets, func(host string, to []netip.AddrPort) resource.Report {
+		return kernel.SendUDPReport{Text: host, To: to}
+	})
+	missing := query[[]string](collect, senders, func(_ string, names []string) resource.Report {
+		return kernel.AwaitUDPReport{Texts: names, Limit: datagramTime}
+	})
+	for _, c := range all {
+		if names, listened := missing[c.To]; listened && sent[c.From] {
+			if slices.Contains(names, c.From) {
+				c.Failure = "no packet arrived"
+			}
+			results = append(results, c)
+		}
+	}
+	return results
+}
+
+// query runs one report on each host that has an input, and returns the results of those that succeeded.
+func query[Result, Input any](collect Collect, inputs map[string]Input,
+	report func(host string, in Input) resource.Report) map[string]Result {
+	reports, results := map[string][]resource.Report{}, map[string]Result{}
+	for host, in := range inputs {
+		reports[host] = []resource.Report{report(host, in)}
+	}
+	for host, found := range collect(reports) {
+		var r Result
+		if found.Get(reports[host][0].ID(), &r) == "" {
+			results[host] = r
+		}
+	}
+	return results
+}

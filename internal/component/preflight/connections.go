@@ -1,0 +1,159 @@
+package preflight
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+const (
+	kubeletPort = 10250
+	// maxTested limits the workers whose connections are tested at once. A host that is not prepared yet has room for
+	// only 1,024 neighbors (gc_thresh3), and drops the packets to further ones.
+	maxTested = 500
+	// udpSenders is the number of nodes that send to every new node.
+	udpSenders = 3
+)
+
+// Connection is a port that one host must reach on another.
+type Connection struct {
+	From, To string
+	Protocol string
+	At       netip.AddrPort
+	// Failure states why the port was not reached.
+	Failure string
+}
+
+// IsNew reports whether a host has yet to join a cluster. A host that awaits adoption is not new.
+func IsNew(f facts.Host) bool {
+	return f.Identity.Cluster == "" && !slices.Contains(f.Carries, "kubelet.service")
+}
+
+// OpensFirewall reports whether apply opens or stops a host's firewall. A test of the host's ports could not tell that
+// firewall from one in the network.
+func OpensFirewall(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) bool {
+	return f.Firewall != "" && c.PreparationOf(h).Firewall != v1alpha1.Leave
+}
+
+// Connections returns the connections to test from and to the selected hosts. Their number grows linearly with the
+// hosts: each TCP connection has a control plane or etcd host at one end, and a node has few UDP senders.
+func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool) (list []Connection) {
+	addresses, tested := testedHosts(c, hosts, selected)
+	if len(tested) == 0 {
+		return nil
+	}
+	added := map[Connection]bool{}
+	add := func(protocol string, port int, clients []v1alpha1.Host, servers ...v1alpha1.Host) {
+		for _, to := range servers {
+			a := addresses[to.Name]
+			if !a.IsValid() || OpensFirewall(c, to, hosts[to.Name]) {
+				continue
+			}
+			for _, from := range clients {
+				one := Connection{From: from.Name, To: to.Name, Protocol: protocol,
+					At: netip.AddrPortFrom(a, uint16(port))}
+				// A firewall that apply stops may filter outgoing packets until then.
+				stops := hosts[from.Name].Firewall != "" && c.PreparationOf(from).Firewall == v1alpha1.Disable
+				if from.Name != to.Name && (tested[from.Name] || tested[to.Name]) && addresses[from.Name].IsValid() &&
+					!stops && !added[one] {
+					added[one], list = true, append(list, one)
+				}
+			}
+		}
+	}
+	planes, nodes := c.With(v1alpha1.ControlPlane), c.Nodes()
+	for _, e := range c.EtcdClusters() {
+		add("tcp", e.ClientPort, planes, e.Hosts...)
+		add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
+	}
+	add("tcp", c.Cluster.APIServer.Port, nodes, planes...)
+	add("tcp", kubeletPort, planes, nodes...)
+	if port, always := network.VXLANPort(c); always {
+		// On other nodes, the kernel already uses the port.
+		receivers := lists.Filter(nodes, func(h v1alpha1.Host) bool { return tested[h.Name] && IsNew(hosts[h.Name]) })
+		add("udp", port, nodes[:min(len(nodes), udpSenders)], receivers...)
+		for i := range receivers { // the rules between workers may differ from those for the first nodes
+			add("udp", port, receivers[i:i+1], receivers[(i+1)%len(receivers)])
+		}
+	}
+	return list
+}
+
+// testedHosts returns the node addresses of the reachable hosts that take part in the test, and the selected ones among
+// these hosts. Of too many workers, it takes an even sample.
+func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool,
+) (addresses map[string]netip.Addr, tested map[string]bool) {
+	addresses, tested = map[string]netip.Addr{}, map[string]bool{}
+	for _, isSelected := range []bool{true, false} {
+		group := lists.Filter(c.Hosts, func(h v1alpha1.Host) bool { return selected(hosts[h.Name]) == isSelected })
+		stride := (len(group) + maxTested - 1) / maxTested
+		for i, h := range group {
+			a, _ := netip.ParseAddr(cluster.NodeAddress(h))
+			if !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) || i%stride != 0 && !c.RunsStaticPods(h) {
+				continue
+			}
+			if addresses[h.Name] = a.Unmap(); isSelected {
+				tested[h.Name] = true
+			}
+		}
+	}
+	return addresses, tested
+}
+
+// ClosedPorts returns the findings of a plan about failed connections. They block a new cluster as a whole. In a
+// running cluster, they block only the hosts that join.
+func ClosedPorts(hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
+	byHost, running := map[string][]Connection{}, inventory.Bootstrapped(hosts)
+	for _, r := range results {
+		blocked := ""
+		switch {
+		case r.Failure == "":
+			continue
+		case running && IsNew(hosts[r.To]):
+			blocked = r.To
+		case running:
+			blocked = r.From
+		}
+		byHost[blocked] = append(byHost[blocked], r)
+	}
+	for _, host := range slices.Sorted(maps.Keys(byHost)) {
+		findings = append(findings, plan.Finding{Host: host, Blocks: true, Reason: condition.PortUnreachable,
+			Message: DescribeClosed(byHost[host]), Remedy: ClosedRemedy,
+			Loss: "hosts may fail to join, or their Pods may be unreachable"})
+	}
+	return findings
+}
+
+// ClosedRemedy is the remedy for failed connections.
+const ClosedRemedy = "Allow these ports between the hosts in your security groups or firewalls, or set " +
+	"internalAddresses to addresses at which the hosts reach each other"
+
+// DescribeClosed names each port of the failed connections, with some of the hosts and one error.
+func DescribeClosed(failed []Connection) string {
+	var ports []string
+	pairs := map[string][]string{}
+	for _, r := range failed {
+		port := component.Port{Protocol: r.Protocol, Number: int(r.At.Port())}.String()
+		pair := r.From + " to " + r.To
+		if pairs[port] == nil {
+			ports, pair = append(ports, port), fmt.Sprintf("%s (%s: %s)", pair, r.At.Addr(), r.Failure)
+		}
+		pairs[port] = append(pairs[port], pair)
+	}
+	return "required ports are unreachable: " + strings.Join(lists.Map(ports, func(port string) string {
+		return port + " from " + words.Join(pairs[port], 3)
+	}), "; ")
+}

@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const checkConnections = "connections"
+
+// probeConnections tests the ports between all hosts, whereas a plan tests only those of new hosts.
+func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) []preflight.Connection {
+	return preflight.ProbeConnections(preflight.Connections(v.cluster, v.hosts, func(facts.Host) bool { return true }),
+		func(reports map[string][]resource.Report) map[string]resource.Found {
+			found, _ := s.Fleet().CollectReports(ctx, reports, surveyTime) // a lost host has no results
+			return found
+		})
+}
+
+// connectionChecks returns one check for the whole cluster, or none if no connection was tested.
+func (v *surveyResult) connectionChecks() []Check {
+	if len(v.connections) == 0 {
+		return nil
+	}
+	value := words.Quantity(len(v.connections), "test of a port", "tests of ports") + " between hosts passed"
+	var skipped []string
+	for _, h := range v.cluster.Hosts {
+		if preflight.OpensFirewall(v.cluster, h, v.hosts[h.Name]) {
+			skipped = append(skipped, h.Name)
+		}
+	}
+	if len(skipped) > 0 {
+		value += "; not tested behind firewalld or ufw: " + words.Join(skipped, 3)
+	}
+	c := pass(value, 0)
+	failed := lists.Filter(v.connections, func(c preflight.Connection) bool { return c.Failure != "" })
+	if len(failed) > 0 {
+		c = fail(condition.PortUnreachable, "", 0, preflight.DescribeClosed(failed), preflight.ClosedRemedy)
+	}
+	c[0].Name = checkConnections
+	return c
+}
