@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -44,15 +46,29 @@ func TestCommandsPage(t *testing.T) {
 	}
 }
 
-// commandReference returns a table of the top-level commands, followed by the help of every visible command.
+// sharedFlags returns the flags of apply that many other commands also have. The page describes them only once.
+func sharedFlags(t *testing.T) *pflag.FlagSet {
+	t.Helper()
+	apply := portableCommand(t, []string{"apply"})
+	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
+	for _, name := range []string{"accept-new-host-keys", "allow-older-kubewright", "file", "kubernetes",
+		"lock-timeout", "output", "store", "sudo-password-command"} {
+		shared.AddFlag(apply.Flag(name))
+	}
+	return shared
+}
+
+// commandReference returns a table of the top-level commands, the shared flags, and the help of every visible command.
 func commandReference(t *testing.T) string {
 	t.Helper()
 	var table, sections strings.Builder
 	table.WriteString("\n| Command | Description |\n| --- | --- |\n")
+	shared := sharedFlags(t)
+	fmt.Fprintf(&sections, "\n## Shared flags\n\n```text\n%s```\n", shared.FlagUsagesWrapped(80))
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())
-		help := portableHelp(t, words[1:])
+		help := shortHelp(t, words[1:], shared)
 		if len(words) == 2 {
 			fmt.Fprintf(&table, "| [%s](#%s) | %s |\n", c.Name(), strings.Join(words, "-"), plainMarkdown(c.Short))
 		}
@@ -68,8 +84,8 @@ func commandReference(t *testing.T) string {
 	return table.String() + sections.String()
 }
 
-// portableHelp returns a command's help, with placeholders for the defaults that depend on the current user.
-func portableHelp(t *testing.T, command []string) string {
+// portableCommand returns a command, with placeholders for the defaults that depend on the current user.
+func portableCommand(t *testing.T, command []string) *cobra.Command {
 	t.Helper()
 	root := newRoot(dependencies{})
 	walk(root, func(c *cobra.Command) {
@@ -83,11 +99,39 @@ func portableHelp(t *testing.T, command []string) string {
 			c.Flag("user").DefValue = "$USER"
 		}
 	})
+	c, _, err := root.Find(command)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// shortHelp returns a command's help without the --help flag, and with only the names of its shared flags.
+func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
+	t.Helper()
+	c := portableCommand(t, command)
+	c.InitDefaultHelpFlag()
+	c.Flag("help").Hidden = true
+	var names []string
+	shared.VisitAll(func(s *pflag.Flag) {
+		f := c.Flag(s.Name)
+		if f != nil && !f.Hidden && f.Usage == s.Usage && f.DefValue == s.DefValue && f.Shorthand == s.Shorthand {
+			f.Hidden = true
+			names = append(names, "--"+f.Name)
+		}
+	})
 	var out strings.Builder
+	root := c.Root()
 	root.SetOut(&out)
 	root.SetArgs(append([]string{"help"}, command...))
 	if err := root.Execute(); err != nil {
 		t.Fatalf("help for %q: %v", command, err)
+	}
+	if len(names) > 0 {
+		out.WriteString("\nShared flags:\n")
+	}
+	for line := range slices.Chunk(names, 3) {
+		fmt.Fprintf(&out, "  %s\n", strings.Join(line, "  "))
 	}
 	return out.String()
 }
