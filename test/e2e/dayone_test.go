@@ -28,7 +28,7 @@ type dayOne struct {
 func TestDayOne(t *testing.T) {
 	f := newFixture(t, "dayone")
 	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	o := newOperator(t, f, "").withKeyFile(t) // as the tutorial's cluster file says
 	subnet := strings.TrimSuffix(o.address(t, "m1"), "11")
 	page := readTutorial(t, "first-application.md", subnet)
 	d := dayOne{operator: o, reader: o.asReader(t), origin: newOrigin(t), ingress: subnet + "100"}

@@ -234,7 +234,7 @@ func (o operator) startVM(t *testing.T, image string, settings ...string) virtua
 func (vm virtualMachine) run(t *testing.T, command string) output {
 	t.Helper()
 	return run(t, "ssh", "-F", "none", "-o", "BatchMode=yes", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=10",
-		"-o", "UserKnownHostsFile="+vm.o.home+"/.ssh/known_hosts",
+		"-o", `UserKnownHostsFile="`+vm.o.home+`/.ssh/known_hosts"`,
 		"-i", filepath.Join(filepath.Dir(vm.o.SSHConfig()), "id_ed25519"), "root@"+vm.address, command)
 }
 
