@@ -109,8 +109,11 @@ func TestOnlyTheHostsRefusalIsBlamedOnIt(t *testing.T) {
 	if checkDialFails(t, d, s.target(), WorkstationFailed, "did not sign"); asked() != 1 {
 		t.Errorf("a user who refuses was asked %d times", asked())
 	}
-	a.Add(t, p.file("token"))
+	newKey(t, p.file("unrelated"))
+	a.Add(t, p.file("token"), p.file("unrelated"))
 	checkConnects(t, d, s.target(), "root ran true")
+	a.Add(t, "-D")
+	a.Add(t, p.file("token"))
 	s.locked(func() { clear(s.users) })
 	checkDialFails(t, d, s.target(), LoginRefused, "authorized_keys")
 	a.Stop()

@@ -24,8 +24,8 @@ type identities struct {
 	unlocked map[string]ssh.Signer // encrypted key files that were unlocked
 	skipped  map[string]error      // encrypted key files that could not be unlocked
 	agents   map[string]*keyAgent  // by socket
-	// usable holds the number of usable keys at the latest successful login, by route ID.
-	usable map[string]int
+	// accepted holds the keys of which the latest successful login used one, by route ID.
+	accepted map[string][]ssh.PublicKey
 
 	asking chan struct{} // one-slot semaphore that serializes prompts
 }
@@ -34,7 +34,7 @@ func newIdentities(ctx context.Context, c Config) *identities {
 	return &identities{
 		passphrase: c.Passphrase, newAgent: func(socket string) *keyAgent { return newKeyAgent(ctx, socket, c) },
 		unlocked: map[string]ssh.Signer{}, skipped: map[string]error{}, agents: map[string]*keyAgent{},
-		usable: map[string]int{}, asking: make(chan struct{}, 1),
+		accepted: map[string][]ssh.PublicKey{}, asking: make(chan struct{}, 1),
 	}
 }
 
@@ -50,11 +50,11 @@ func (d *Dialer) NeedsTouch() (needed bool) {
 	return needed
 }
 
-// recordSuccess remembers how many usable keys a successful login had.
+// recordSuccess remembers the keys that a successful login may have used.
 func (i *identities) recordSuccess(r *route, l *login) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.usable[r.id()] = l.usableKeys()
+	i.accepted[r.id()] = l.usedKeys()
 }
 
 // login returns a login attempt with a route's keys in the order in which they are tried: certificates, then key files
@@ -64,7 +64,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	if r.agent != "" && i.agents[r.agent] == nil {
 		i.agents[r.agent] = i.newAgent(r.agent)
 	}
-	l := &login{agent: i.agents[r.agent], usableBefore: i.usable[r.id()]}
+	l := &login{agent: i.agents[r.agent], acceptedBefore: i.accepted[r.id()]}
 	i.mu.Unlock()
 	var held, keys []ssh.Signer
 	if l.agent != nil {

@@ -29,18 +29,18 @@ type Error struct {
 	Remedy        string
 
 	takesPassword bool // the host refused all keys but offers password authentication
-	ofBastion     bool // Host is a bastion on the way to the target
+	onTheWay      bool // a bastion or a ProxyCommand failed
 }
 
-// FailedBeforeHost reports whether a connection failed on the workstation or at a bastion. Such a failure says nothing
-// about the host.
+// FailedBeforeHost reports whether a connection failed on the workstation, in a ProxyCommand or at a bastion. Such a
+// failure says nothing about the host.
 func FailedBeforeHost(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && (e.Reason == WorkstationFailed || e.Reason == Misconfigured || e.ofBastion)
+	return ok && (e.Reason == WorkstationFailed || e.Reason == Misconfigured || e.onTheWay)
 }
 
 func (r *route) newError(reason Reason, err error, fix string) *Error {
-	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, ofBastion: r.isBastion}
+	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, onTheWay: r.isBastion}
 }
 
 func (e *Error) Error() string {

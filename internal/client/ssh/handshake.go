@@ -109,6 +109,7 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 		BannerCallback: func(string) error { return nil },
 	}
 	h.login.sign = func(key ssh.PublicKey, data []byte, algorithm string) (signature *ssh.Signature, _ error) {
+		h.login.signedWith = key
 		signature, h.signErr = h.sign(ctx, key, data, algorithm)
 		return signature, h.signErr
 	}
@@ -201,11 +202,14 @@ func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 	case proxy != nil && h.verified == nil:
 		err = fmt.Errorf("ProxyCommand failed with output %q: %w", bytes.TrimSpace(proxy.stderr.Bytes()),
 			cmp.Or(timeout, err))
-		if proxy.notRun {
+		if proxy.exitCode == 126 || proxy.exitCode == 127 { // the shell could not execute it
 			return r.newError(Misconfigured, err, "Install the program, or correct your SSH configuration")
 		}
 		h.dropped = closed
-		return r.newError(Unreachable, err, "Check that ssh reaches the host without prompting")
+		e := r.newError(Unreachable, err, "Check that ssh reaches the host without prompting")
+		// "ssh -W" prints these words if it reached the bastion, and the bastion did not reach the host.
+		e.onTheWay = closed && proxy.exitCode > 0 && !bytes.Contains(proxy.stderr.Bytes(), []byte("open failed"))
+		return e
 	case timeout != nil:
 		return r.newError(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not "+
 			"finish within %s: %w", h.dialer.config.Timeout, timeout),

@@ -20,18 +20,19 @@ type login struct {
 	password []byte
 	signers  []ssh.Signer
 	tried    []string // descriptions of the keys, for error messages
-	// usableBefore is the number of usable keys at the route's latest successful login, or 0 if there was none.
-	usableBefore int
+	// acceptedBefore holds the usedKeys of the route's latest successful login.
+	acceptedBefore []ssh.PublicKey
 
 	agent *keyAgent // nil if the route has none
 	// sign requests a signature from the agent.
 	sign func(key ssh.PublicKey, data []byte, algorithm string) (*ssh.Signature, error)
 
-	locked   error    // set if the host accepts a key that is not unlocked yet
-	methods  []string // authentication methods that the host offers
-	partial  bool     // one method succeeded, but the host requires another
-	sent     bool     // the password was sent
-	question string   // a prompt from the host that the password does not answer
+	signedWith ssh.PublicKey // the last key with which the agent signed
+	locked     error         // set if the host accepts a key that is not unlocked yet
+	methods    []string      // authentication methods that the host offers
+	partial    bool          // one method succeeded, but the host requires another
+	sent       bool          // the password was sent
+	question   string        // a prompt from the host that the password does not answer
 }
 
 // errLoginEnded stops a login after the password has failed.
@@ -77,14 +78,36 @@ func (l *login) describeKeys() string {
 	return "keys tried: " + strings.Join(l.tried, ", ")
 }
 
-// usableKeys returns the number of keys and certificates that have not expired.
-func (l *login) usableKeys() (n int) {
+// validKeys returns the keys, and the certificates that have not expired.
+func (l *login) validKeys() (keys []ssh.PublicKey) {
 	for _, s := range l.signers {
 		if expiryNote(s.PublicKey()) == "" {
-			n++
+			keys = append(keys, s.PublicKey())
 		}
 	}
-	return n
+	return keys
+}
+
+// usedKeys returns the keys of which a successful login used one. The SSH library does not report which.
+func (l *login) usedKeys() (keys []ssh.PublicKey) {
+	for _, s := range l.signers {
+		_, held := s.(agentKey)
+		key := s.PublicKey()
+		used := l.signedWith == nil && !held || l.signedWith != nil && sameKey(plainKey(key), plainKey(l.signedWith))
+		if used && l.password == nil && expiryNote(key) == "" {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// lostKey reports whether a key that the host may have accepted before is gone, or has expired and was not renewed.
+func (l *login) lostKey() bool {
+	return slices.ContainsFunc(l.acceptedBefore, func(before ssh.PublicKey) bool {
+		return !slices.ContainsFunc(l.validKeys(), func(now ssh.PublicKey) bool {
+			return now.Type() == before.Type() && sameKey(plainKey(now), plainKey(before))
+		})
+	})
 }
 
 // refusal explains a failed handshake. It returns nil if the failure was not an authentication failure.
@@ -115,13 +138,14 @@ func (l *login) refusal(r *route, err error) *Error {
 	}
 	e.takesPassword = l.password == nil &&
 		(slices.Contains(l.methods, "password") || slices.Contains(l.methods, "keyboard-interactive"))
-	usable := l.usableKeys()
-	if usable < l.usableBefore {
-		return r.newError(WorkstationFailed, fmt.Errorf("a key that was available for the last login has expired or "+
-			"is gone; %s", l.describeKeys()), restoreKey)
-	}
-	if l.usableBefore == 0 && (usable < len(l.signers) || usable == 0 && l.agent != nil) {
+	switch valid := len(l.validKeys()); {
+	case l.lostKey():
+		return r.newError(WorkstationFailed,
+			fmt.Errorf("the key of the last login has expired or is gone; %s", l.describeKeys()), restoreKey)
+	case valid == 0 && l.agent != nil:
 		e.Reason, e.Remedy = WorkstationFailed, restoreKey+", or specify a key in the cluster file"
+	case valid < len(l.signers) && l.acceptedBefore == nil:
+		e.Remedy = "Renew the expired certificate, or specify the user and key in the cluster file"
 	}
 	if e.takesPassword {
 		e.Remedy += `. If you have a password, "kubewright authorize" installs your key`

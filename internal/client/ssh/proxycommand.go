@@ -21,8 +21,8 @@ type proxied struct {
 	net.Conn
 	end    func()       // stops the command and waits for it to exit
 	stderr limited.Tail // complete after Close
-	// notRun is true after Close if the shell could not find or execute the command.
-	notRun bool
+	// exitCode is set by Close. It is -1 if the command had to be stopped.
+	exitCode int
 }
 
 func startProxy(ctx context.Context, command string) (net.Conn, error) {
@@ -52,8 +52,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	p.end = sync.OnceFunc(func() {
 		cancel()
 		_ = cmd.Wait()
-		code := cmd.ProcessState.ExitCode()
-		p.notRun = code == 126 || code == 127
+		p.exitCode = cmd.ProcessState.ExitCode()
 	})
 	if err := cmd.Start(); err != nil {
 		_ = p.Close()

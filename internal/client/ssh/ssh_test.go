@@ -497,6 +497,20 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
+func TestProxyCommandSpeaksForTheHostOnlyIfItGotThere(t *testing.T) {
+	s, p := newServerAndUser(t)
+	for script, beforeHost := range map[string]bool{
+		"echo the token has expired >&2; exit 1":                    true,
+		"echo channel 0: open failed: connect failed >&2; exit 255": false,
+		"exit 0": false, // the host closed the connection
+	} {
+		p.write("config", "ProxyCommand sh -c '"+script+"'\n")
+		if _, err := p.dialer().Dial(t.Context(), s.target()); err == nil || FailedBeforeHost(err) != beforeHost {
+			t.Errorf("%s: FailedBeforeHost is not %t for %v", script, beforeHost, err)
+		}
+	}
+}
+
 func TestDroppedConnectionIsTriedAgain(t *testing.T) {
 	s, p := newServerAndUser(t)
 	s.locked(func() { s.busyFor = maxDrops - 1 })

@@ -33,7 +33,9 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) 
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
 	for deadline, pause := time.Now().Add(r.Timeout), bootPause; e.pause(ctx, pause); {
 		h, why, err := e.checkBooted(n, r)
-		unknown := ssh.FailedBeforeHost(why)
+		// Another host's failure means that the run has lost its locks, for example with the workstation's network.
+		login, _ := errors.AsType[*ssh.Error](why)
+		unknown := login != nil && (ssh.FailedBeforeHost(login) || login.Host != n.Host)
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
@@ -45,7 +47,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) 
 			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %v", r.Timeout, why)
 		case unknown && pause == bootPause:
 			pause = loginPause
-			e.event(event.Event{Kind: event.Warning, Host: n.Host,
+			e.event(event.Event{Kind: event.Note, Host: n.Host,
 				Message: "the reboot continues when this workstation can log in again: " + why.Error()})
 		}
 	}
