@@ -40,6 +40,9 @@ func TestIncludesEqualOneMergedFile(t *testing.T) {
 			"scheduler: {extraArgs: {v: null}}\nmanifests: null", "scheduler: {extraArgs: {kube-api-qps: 9}}"},
 		"a shared file counts once": {"ssh: {user: a}\nfiles: [{source: /s, path: /p}]",
 			"include: [../a]\nssh: {user: b}", "", "ssh: {user: b}\nfiles: [{source: /s, path: /p}]"},
+		"the files of a pool are added": {"pools: [{name: p, files: [{source: /s, path: /a}]}]", "name: b",
+			"pools: [{name: p, files: [{source: /s, path: /b}]}]",
+			"pools: [{name: p, files: [{source: /s, path: /a}, {source: /s, path: /b}]}]"},
 		"entries merge by name, and aliases keep their value": {
 			"charts: [&c {name: c, chart: c, values: {i: 1, j: 2}}, {<<: *c, name: d}]", "name: b",
 			"charts: [{name: e, chart: e}, {name: c, values: {j: null, k: 3}}]",

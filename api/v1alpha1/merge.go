@@ -12,7 +12,7 @@ import (
 // combinedLists has the lists to which every file can add entries, with the field by which entries are merged. Hosts
 // are never merged: two generated lists that share a name must be an error, and not one host less.
 var combinedLists = map[string]string{
-	"hosts": "", "files": "", "patches": "",
+	"hosts": "", "files": "", "pools[].files": "", "patches": "",
 	"pools": "name", "manifests": "name", "charts": "name", "registries": "host",
 }
 
