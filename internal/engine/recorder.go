@@ -54,6 +54,9 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 	}
 	if c := round.Complete; c != nil && len(c.File) > 0 && !r.begun {
 		log := r.Store.Log().Restore(c.Restored).Begin(r.Run, c.File, r.Spec)
+		if c.Limit != nil && r.Store.Log().DeletionProtection {
+			log.DeletionProtection = true // a limited plan shows neither the file's changes nor its removals
+		}
 		log.Cluster, r.begun = round.ID, true
 		r.Store.Update(log, c.File, c.Restored.ClusterFile)
 	}
