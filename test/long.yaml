@@ -73,6 +73,8 @@ tests:
       make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestSimulation -fleets=1000" &&
       make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestWrongClusterFiles -mistakes=30" &&
       make test PACKAGES=./internal/component/all FLAGS="-v -count=1 -run TestUpgradeOfFleets -upgrades=200"
+  - name: sequences
+    run: go test -v -count=1 -timeout 60m -run TestCommandSequences ./internal/operation -sequences=200
   - name: simulation
     run: >-
       go test -v -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&

@@ -20,12 +20,17 @@ func (f *clusterFlags) addAllow(c *cobra.Command) {
 			"hosts; prefer --allow")
 }
 
-// addAllowFor adds --allow, which accepts the given reasons.
+// addAllowFor adds --allow, which accepts the given reasons. They must include Regression.
 func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason) {
 	names := lists.Map(reasons, func(r condition.Reason) string { return string(r) })
-	valid := strings.Join(names, ", ")
+	oneHost := string(condition.Regression) + "="
+	valid := strings.Join(names, ", ") + ", or " + oneHost + "HOST for one host"
 	c.Flags().Func("allow", "override refusals with this `reason`; may be repeated: "+valid, func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
+			if host, found := strings.CutPrefix(name, oneHost); found && host != "" {
+				f.allow.RegressionsOn = append(f.allow.RegressionsOn, host)
+				continue
+			}
 			if !slices.Contains(names, name) {
 				return fmt.Errorf("expected one of %s", valid)
 			}

@@ -53,3 +53,13 @@ func TestEveryAllowableReasonIsDocumented(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowNamesAHostOfTheCluster(t *testing.T) {
+	c := newMemoryCluster(t)
+	for value, valid := range map[string]bool{"Regression=c1": true, "Regression=c9": false, "Regression=": false,
+		"MassRemoval=c1": false} {
+		if out, code := c.run("plan --allow " + value); (code != exitUsage) != valid {
+			t.Errorf("--allow %s exits with %d:\n%s", value, code, out)
+		}
+	}
+}

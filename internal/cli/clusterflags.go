@@ -38,6 +38,8 @@ type clusterFlags struct {
 	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
 	// inputs selects the secrets and files to read. It is empty by default; add makes all of them required.
 	inputs cluster.Selection
+	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
+	checkInputs func(*cluster.Cluster) error
 	// fetchCharts downloads the remote charts that the store lacks.
 	fetchCharts bool
 	// limit holds the terms of --limit. It is nil without that flag.

@@ -146,7 +146,7 @@ func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string
 // cancelReboot gives up an unfinished reboot, and returns the message about its success.
 func (f *rebootFlags) cancelReboot(c *cobra.Command, w *clusterSession, _ []string) (string, error) {
 	result, confirm := "The reboot is canceled.", f.confirm(c, w, "Cancel the reboot?")
-	err := operation.CancelReboot{}.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+	err := operation.CancelReboot{Dir: w.apply.Dir}.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		if p.Empty() {
 			result = "No reboot is unfinished."
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -74,7 +75,7 @@ restore, run the command again.`,
 					return report.RestorePreview(out, r, time.Now())
 				})
 			})
-			if err == nil && !w.cluster.Has(cluster.PasswordInputs) {
+			if err == nil && !w.cluster.Has(cluster.PasswordInputs|cluster.UserFiles) {
 				w.event(event.Event{Kind: event.Warning, Message: "files that contain the unavailable secrets were " +
 					"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
 			}
@@ -93,7 +94,8 @@ restore, run the command again.`,
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{Required: cluster.PlanInputs, Optional: cluster.AllInputs}
+	f.inputs = cluster.Selection{Required: cluster.ExternalEtcdKey, Optional: cluster.AllInputs}
+	f.checkInputs = component.CheckStaticPodFiles
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	f.addAllow(c)

@@ -100,3 +100,20 @@ func TestSupportBundleOmitsWhatItCannotRedact(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreNeedsOnlyTheFilesOfStaticPods(t *testing.T) {
+	for flags, want := range map[string]string{
+		"": "no route to host",
+		"apiServer: {extraArgs: {token-auth-file: /etc/s}}\n": "kube-apiserver on c1 needs /etc/s",
+	} {
+		t.Run(want, func(t *testing.T) {
+			c := newMemoryCluster(t)
+			c.editFile(t, "hosts:", flags+"files: [{source: missing, path: /etc/s, mode: '0600'}]\nhosts:")
+			c.route("c1", nil)
+			out, code := c.run("restore newest --yes --cluster prod")
+			if !strings.Contains(out, want) || (code == exitUsage) != (flags != "") {
+				t.Errorf("exit code %d:\n%s", code, out)
+			}
+		})
+	}
+}

@@ -100,6 +100,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.cluster.LocatePatches(name, in.content)
+	for _, host := range f.allow.RegressionsOn {
+		if err := w.checkHostName(host); err != nil {
+			return nil, err
+		}
+	}
 	if !w.cluster.Has(cluster.PlanInputs) {
 		w.noPlan = "a file in files or etcd.external cannot be read"
 	}
@@ -199,6 +204,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
 	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
+	if err == nil && f.checkInputs != nil {
+		if err = f.checkInputs(loaded); err != nil {
+			err = errors.Join(append([]error{err}, warnings...)...)
+		}
+	}
 	if err != nil {
 		return nil, cmdline.Usagef("%s: %w", name, err)
 	}

@@ -1,6 +1,7 @@
 package component
 
 import (
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -67,6 +68,20 @@ func (o Options) Digests(c *cluster.Cluster, h v1alpha1.Host) []string {
 		list = append(list, f.Digest)
 	}
 	return list
+}
+
+// CheckStaticPodFiles returns an error if a static Pod needs a user-supplied file that could not be read, so that the
+// digest in its manifest would be wrong.
+func CheckStaticPodFiles(c *cluster.Cluster) error {
+	for _, h := range c.CoreHosts() {
+		for _, o := range AllOptions(c) {
+			_, users := o.reads(c, h)
+			if f, found := lists.Find(users, func(f files.File) bool { return f.Withheld }); found && o.runsOn(c, h) {
+				return fmt.Errorf("%s on %s needs %s, whose source in files cannot be read", o.Program, h.Name, f.Path)
+			}
+		}
+	}
+	return nil
 }
 
 // reads returns the paths that the program's flags refer to, directly or through user-supplied files, such as a

@@ -196,7 +196,7 @@ func hasPermanentFailure(r run.Result) bool {
 // planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
 func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
 	c := next.Complete
-	in.Hosts, in.Missing = c.Hosts, map[string]string{}
+	in.Hosts, in.Untested, in.Missing = c.Hosts, c.Untested, map[string]string{}
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
 	var failed map[string]error
@@ -212,6 +212,9 @@ func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	next.canRollBack = deferLast(next.plan, c.Last) && c.Reversible
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
+	}
+	if x.loop.Prover != nil {
+		x.loop.Prover.Planned(next.plan)
 	}
 	if c.Only != "" {
 		next.plan.Steps = slices.DeleteFunc(next.plan.Steps, func(s plan.StepChange) bool { return s.Name != c.Only })

@@ -60,6 +60,8 @@ type Partial struct {
 type Complete struct {
 	// Hosts lists the hosts that the round covers, in display order.
 	Hosts []string
+	// Untested lists the hosts that have not passed their test since a change.
+	Untested []string
 	// File is the cluster file that becomes a revision if the run changes anything. Restored holds the files of the
 	// backup, if the round completes a restore.
 	File     []byte

@@ -109,8 +109,8 @@ func (s *Session) Close() { s.fleet.Close() }
 // Cluster returns the desired state, without machines that are being renamed.
 func (s *Session) Cluster() *cluster.Cluster { return s.o.Cluster }
 
-// Allows reports whether the user overrides refusals with the given reason.
-func (s *Session) Allows(r condition.Reason) bool { return s.o.Allow.Has(r) }
+// Allowed returns the refusals that the user overrides.
+func (s *Session) Allowed() condition.Allowed { return s.o.Allow }
 
 // Holder identifies this run to the hosts.
 func (s *Session) Holder() agent.Holder { return s.o.Holder }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -97,6 +98,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
+	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
 	var ofVersions []plan.Finding
 	whole.Versions, ofVersions = a.checkVersions(v)
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
@@ -121,13 +123,15 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	if d.keys.Compromised {
 		hurryRotation(r, v)
 	} else if a.restoring == nil && a.restored == nil {
-		rollout.Pace(&r, v)
+		rollout.Pace(&r, v, a.leavesOut)
 	}
 	if a.Limit != nil {
 		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
 	}
 	return r, nil
 }
+
+func (a Apply) leavesOut(host string) bool { return a.Limit != nil && !slices.Contains(a.Limit, host) }
 
 // checkVersions returns the component versions to record, and the findings about mismatches and downgrades.
 func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Finding) {
@@ -149,7 +153,7 @@ func hurryRotation(r engine.Round, v engine.Snapshot) {
 	tolerated := max(1, rollout.CountWorkers(r.Groups)/10)
 	for i, g := range r.Groups {
 		if g.Canary { // tolerate as many failures as component.KeysOnWorkers does
-			r.Groups[i].StopAfter = tolerated + 1
+			r.Groups[i].StopAfter, r.Groups[i].Urgent = tolerated+1, true
 		}
 	}
 }
@@ -186,9 +190,8 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 	return engine.Hooks{Confirm: ask, Prover: prover,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
-			if failed := prover.Settle(ctx); len(failed) > 0 {
-				return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
-					Result: run.Result{Failed: failed}, WayBack: canRollBack})
+			if err := verifyHosts(prover)(ctx, changed, canRollBack); err != nil {
+				return err
 			}
 			if err := verifyPodNetwork(s)(ctx, changed, canRollBack); err != nil {
 				return err
@@ -200,7 +203,18 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 // newProver returns a prover for a session that holds the locks and has changed nothing yet.
 func newProver(s *engine.Session) *proof.Prover {
 	hosts, _ := s.Facts()
-	return proof.NewProver(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allows(condition.Regression))
+	return proof.NewProver(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allowed())
+}
+
+// verifyHosts returns a hook that tests the hosts which have not passed since they were changed.
+func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool, bool) error {
+	return func(ctx context.Context, _ map[string]bool, canRollBack bool) error {
+		if failed := prover.Settle(ctx); len(failed) > 0 {
+			return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
+				Result: run.Result{Failed: failed}, WayBack: canRollBack})
+		}
+		return nil
+	}
 }
 
 // verifyPodNetwork returns a hook that tests the Pod network.

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
@@ -180,7 +181,10 @@ func (a *action) remove(id resource.ID) {
 	} else if id == (files.File{Path: facts.RestoringFile}).ID() {
 		a.m.facts.Kubernetes.Restoring = nil
 		delete(a.m.files, facts.RestoringFile)
+	} else if isUsersFile(id.Name) {
+		delete(a.m.files, id.Name)
 	}
+	delete(a.m.sysctls, id.Name)
 	a.m.owned = slices.DeleteFunc(a.m.owned, func(other resource.ID) bool { return other == id })
 }
 
@@ -204,6 +208,9 @@ func (a *action) apply(r resource.Resource) error {
 	switch r := r.(type) {
 	case files.File:
 		return a.write(r)
+	case kernel.Sysctl:
+		a.m.sysctls[r.Name] = r.Value
+		a.own(r.ID())
 	case files.Identity:
 		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
 	case systemd.Restarted:
@@ -295,6 +302,7 @@ func (a *action) restart(u systemd.Unit) {
 		return
 	}
 	a.checkDrained(a.step)
+	a.m.kubeletCrashes = a.has(a.step.Host, crashesKubelet) || a.has(a.step.Host, badDropIn)
 	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
 	if k.Checkpoints != (facts.Checkpoints{}) {
 		wanted := transition.Managers(a.input.Cluster, *a.input.Cluster.Host(a.step.Host))
@@ -307,6 +315,8 @@ func (a *action) write(f files.File) error {
 	k := &a.m.facts.Kubernetes
 	a.m.files[f.Path] = f.Digest
 	switch f.Path {
+	case kubeletDefaults, badNetwork, hostsDeny:
+		a.own(f.ID())
 	case protocol.InventoryFile:
 		var stored facts.Inventory
 		err := json.Unmarshal(a.contents[f.Digest], &stored)

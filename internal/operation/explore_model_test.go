@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
@@ -19,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -34,8 +36,7 @@ const modelClusterID = "model"
 
 // clusterModel models a cluster: which services run on which host, the members of etcd, and which nodes are drained.
 type clusterModel struct {
-	prover passingProver
-	t      *testing.T
+	t *testing.T
 	*scenario
 	trial
 	start time.Time
@@ -51,7 +52,9 @@ type clusterModel struct {
 	reachedByRecovery map[string]facts.Host
 	forcedAt          time.Duration
 
-	openTurns map[string]facts.OpenTurn
+	// allow holds the --allow flags of the next command, and hooksRun the hooks that have run.
+	allow    condition.Allowed
+	hooksRun []string
 
 	// gathered holds the facts of the reachable hosts, as of the last Refresh.
 	gathered map[string]facts.Host
@@ -103,6 +106,7 @@ type machine struct {
 	// recorded.
 	forced, cordoned, hasBackup, wasReset bool
 	rebootState
+	settingsState
 	adoptionState
 }
 
@@ -190,7 +194,7 @@ func newMachine(f facts.Host) *machine {
 			m.data[pod], m.owned = true, append(m.owned, dataDirID(pod))
 		}
 	}
-	m.facts = f
+	m.facts, m.sysctls = f, map[string]string{}
 	return m
 }
 
@@ -208,6 +212,9 @@ func (w *clusterModel) install(step plan.Step) {
 	m := w.machines[step.Host]
 	k := m.facts.Kubernetes
 	for _, r := range step.Resources {
+		if s, isSysctl := r.(kernel.Sysctl); isSysctl {
+			m.sysctls[s.Name] = s.Value
+		}
 		f, isFile := r.(files.File)
 		if !isFile {
 			continue
@@ -281,7 +288,7 @@ func (w *clusterModel) running(host, service string) bool {
 		return false
 	}
 	if service == systemd.KubeletUnit || service == runtimeUnit {
-		return !m.inactive[service]
+		return !m.inactive[service] && (service == runtimeUnit || !m.kubeletCrashes)
 	}
 	return m.facts.Kubernetes.Manifests[service+".yaml"] != ""
 }

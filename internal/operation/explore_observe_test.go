@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
@@ -51,7 +52,8 @@ func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observat
 		if wanted[id] {
 			continue
 		}
-		if o.Removals = append(o.Removals, id); etcdOfDataDir(id) == "" {
+		o.Removals = append(o.Removals, id)
+		if etcdOfDataDir(id) == "" && id.Kind != "sysctl" && !isUsersFile(id.Name) {
 			o.Running = append(o.Running, id)
 		}
 	}
@@ -86,8 +88,11 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return present("type", "file", "digest", digest, "mode", "0600", "owner", "root:root"), digest != r.Digest
 	case files.Directory:
 		return absent, !slices.Contains(m.owned, r.ID())
+	case kernel.Sysctl:
+		return present("value", m.sysctl(r.Name)), m.sysctl(r.Name) != r.Value
 	case systemd.Unit:
-		return present("active", "inactive", "enabled", "enabled"), m.inactive[r.Name]
+		crashed := r.Name == systemd.KubeletUnit && m.kubeletCrashes
+		return present("active", "inactive", "enabled", "enabled"), m.inactive[r.Name] || crashed
 	case checkpoint.Valid:
 		stale := checkpoint.Stale(k.Checkpoints, r.Wanted)
 		return resource.Observed{State: resource.Present, Values: stale}, len(stale) > 0
@@ -164,7 +169,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
 	case kubenode.Node:
 		node := w.machines[r.Name]
-		return w.observeNode(r.API, absent, !node.registered || node.drained || r.Kubelet != "")
+		return w.observeNode(r.API, absent, !node.registered || node.drained && !node.rebootCordon || r.Kubelet != "")
 	case drain.NodeAbsent:
 		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}
@@ -256,11 +261,11 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	case etcdmember.Healthy:
 		return w.ready(p.URLs[0], etcdOfClient(p.Client))
 	case kubenode.Ready:
-		return w.apiReady() && w.machines[p.Name].registered && w.ready(p.Name, systemd.KubeletUnit)
+		return w.apiReady() && w.nodeReady(p.Name)
 	case reboot.Booted:
 		return w.machines[host].facts.BootID != p.BootID
 	case kubenode.Rejoined:
-		return w.apiReady() && w.ready(host, systemd.KubeletUnit)
+		return w.apiReady() && w.nodeReady(host)
 	case kubenode.CriticalPodsRun:
 		return w.apiReady() && w.ready(p.Node, systemd.KubeletUnit)
 	case workload.Rollout:

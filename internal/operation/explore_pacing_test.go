@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -38,20 +40,16 @@ func pacedScenario(t *testing.T, topology string, command exploredCommand) *scen
 type pacedCommand struct{ exploredCommand }
 
 func (c pacedCommand) try(w *clusterModel) {
-	if c.exploredCommand.try(w); len(w.openTurns) > 0 {
-		w.violation("afterReady never succeeded for %v", w.openTurns)
+	if c.exploredCommand.try(w); len(w.storedProofs().Turns) > 0 {
+		w.violation("afterReady never succeeded for %v", w.storedProofs().Turns)
 	}
 }
 
 // modelTurns implements run.Turns. A hook fails like a step of the same name.
-type modelTurns struct{ w *clusterModel }
-
-func (m modelTurns) Covers(host string) bool {
-	_, exists := m.w.existing[host]
-	return exists
+type modelTurns struct {
+	*proof.Prover
+	w *clusterModel
 }
-
-func (m modelTurns) OpenTurns() map[string]facts.OpenTurn { return maps.Clone(m.w.openTurns) }
 
 func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error {
 	w, id := m.w, plan.StepID{Host: host, Name: h.Name}
@@ -59,6 +57,7 @@ func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.notePlanned(id)
+	w.hooksRun = append(w.hooksRun, id.String())
 	w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
 	if h.Name == "afterReady" && w.machines[host].drained && !w.healed && len(w.faults) == 0 {
 		w.violation("%s runs while the node is drained", id)
@@ -69,31 +68,31 @@ func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error
 	return ctx.Err()
 }
 
-// RecordTurn enforces that the turns of different zones do not overlap, even across failed and killed runs.
-func (m modelTurns) RecordTurn(_ context.Context, host string, t *facts.OpenTurn) error {
-	w := m.w
+// RecordTurn enforces that turns respect the limit of their pool, and that those of different zones do not overlap,
+// even across failed and killed runs.
+func (m modelTurns) RecordTurn(ctx context.Context, host string, t *facts.OpenTurn) error {
+	if err := m.Prover.RecordTurn(ctx, host, t); err != nil || t == nil {
+		return err
+	}
+	w, c := m.w, m.w.input.Cluster
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.killed() {
-		return errKilled
-	}
-	if delete(w.openTurns, host); t == nil {
-		return nil
-	}
-	zone := func(host string) string { return w.input.Cluster.Host(host).Labels[v1alpha1.ZoneLabel] }
-	for other := range w.openTurns {
-		if zone(other) != zone(host) {
+	h, open := c.Host(host), slices.Sorted(maps.Keys(m.OpenTurns()))
+	for _, other := range open {
+		if c.Host(other).Labels[v1alpha1.ZoneLabel] != h.Labels[v1alpha1.ZoneLabel] {
 			w.violation("%s takes its turn before afterReady has succeeded for %s", host, other)
 		}
 	}
-	w.openTurns = cloneOrMake(w.openTurns)
-	w.openTurns[host] = *t
+	inPool := func(other string) bool { return c.Host(other).Pool == h.Pool }
+	if limit := c.RolloutOf(*h).AtOnce(countHosts(cluster.Names(c.Hosts), inPool)); countHosts(open, inPool) > limit {
+		w.violation("%v are in their turns, but the pool of %s allows %d", open, host, limit)
+	}
 	return nil
 }
 
 // checkTurn enforces that a healthy host is disrupted only between its hooks.
 func (w *clusterModel) checkTurn(step plan.StepID, host string) {
-	_, open := w.openTurns[host]
+	_, open := w.storedProofs().Turns[host]
 	if p := w.round.Pacing[host]; open || !p.BeforeDrain.IsSet() || p.Down {
 		return
 	}

@@ -2,48 +2,155 @@ package operation
 
 import (
 	"context"
-	"maps"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
+	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
-// passingProver lets every host pass after a moment. The exploration thus checks that waiting for proofs, including
-// those of a killed run, stalls no real operation and breaks no safety rule.
-type passingProver struct {
-	mu      sync.Mutex
-	pending map[string]facts.PendingProof
-}
+// modelFleet implements proof.Fleet, so that the real prover tests the modelled hosts. Each node runs one Pod of a
+// user's DaemonSet.
+type modelFleet struct{ *clusterModel }
 
-func (*passingProver) Covers(string) bool { return true }
+// slowProver makes a test take time. Requests cannot: the prover holds a mutex, which would stop synctest's clock.
+type slowProver struct{ *proof.Prover }
 
-func (p *passingProver) Pending() map[string]facts.PendingProof {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return maps.Clone(p.pending)
-}
-
-func (p *passingProver) Before(_ context.Context, host string, c run.Change) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.pending == nil {
-		p.pending = map[string]facts.PendingProof{}
+func (p slowProver) After(ctx context.Context, host string, settings ...resource.Resource) (bool, error) {
+	if err := resource.Sleep(ctx, 2*time.Second); err != nil {
+		return false, err
 	}
-	p.pending[host] = facts.PendingProof{Steps: append(slices.Clip(p.pending[host].Steps), c.Step), Canary: c.Canary}
+	return p.Prover.After(ctx, host, settings...)
 }
 
-func (p *passingProver) After(ctx context.Context, host string, _ ...resource.Resource) (bool, error) {
-	select {
-	case <-time.After(2 * time.Second):
-	case <-ctx.Done():
-		return false, ctx.Err()
+func (w *clusterModel) newProver() *proof.Prover {
+	return proof.NewProver(modelFleet{w}, w.input.Cluster, w.gathered, w.record, w.allow)
+}
+
+// hooks returns the hooks that the command of an operation sets.
+func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
+	prover := w.newProver()
+	switch op.(type) {
+	case Apply, adopt.Stage, Reboot:
+		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
+	case CancelReboot:
+		return engine.Hooks{Turns: modelTurns{prover, w}}
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.pending, host)
-	return true, nil
+	return engine.Hooks{}
+}
+
+// storedProofs returns the newest record on any host.
+func (w *clusterModel) storedProofs() (newest facts.Proofs) {
+	for _, m := range w.machines {
+		if m.facts.Proofs.Serial > newest.Serial {
+			newest = m.facts.Proofs
+		}
+	}
+	return newest
+}
+
+// on runs a request, unless the host is lost or the run was killed.
+func (f modelFleet) on(host string, request func(*machine) error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.killed():
+		return errKilled
+	case f.lost(host):
+		return &agent.LostError{Host: host, Err: errors.New("no route to host")}
+	}
+	return request(f.machines[host])
+}
+
+func (f modelFleet) Login(_ context.Context, host string) error {
+	return f.on(host, func(*machine) error {
+		if f.has(host, locksOut) {
+			return errors.New("connection closed")
+		}
+		return nil
+	})
+}
+
+func (f modelFleet) Differing(_ context.Context, host string, all []resource.Resource) ([]resource.Resource, error) {
+	var differing []resource.Resource
+	err := f.on(host, func(*machine) error {
+		differing = lists.Filter(all, func(r resource.Resource) bool {
+			_, differs := f.observeResource(host, r)
+			return differs
+		})
+		return nil
+	})
+	return differing, err
+}
+
+func (f modelFleet) WriteHistory(_ context.Context, host, _ string, content []byte) error {
+	return f.on(host, func(m *machine) error {
+		m.facts.Proofs = facts.Proofs{}
+		return json.Unmarshal(content, &m.facts.Proofs)
+	})
+}
+
+func (f modelFleet) Query(_ context.Context, host string, r resource.Report, result any) error {
+	return f.on(host, func(*machine) error {
+		server := apiServer
+		switch r.(type) {
+		case testpod.Image, testpod.Reach:
+			server = runtimeUnit
+		}
+		if !f.ready(host, server) {
+			return errors.New(server + " does not respond")
+		}
+		switch r := r.(type) {
+		case testpod.Node:
+			*result.(*testpod.NodeState) = f.nodeState(r)
+		case testpod.Start:
+			*result.(*testpod.Started) = f.startPod(r.Node)
+		case kubeapi.PodTargetsReport:
+			result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{{Name: "coredns"}}
+		case testpod.Reach:
+			*result.(*[]measure.Reached) = make([]measure.Reached, len(r.Targets)+1) // and the name server
+		}
+		return nil
+	})
+}
+
+func (w *clusterModel) nodeReady(node string) bool {
+	return w.machines[node].registered && w.ready(node, systemd.KubeletUnit) && !w.has(node, breaksNetwork)
+}
+
+func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {
+	m := w.machines[r.Name]
+	s := testpod.NodeState{Addresses: w.input.Cluster.Host(r.Name).InternalAddresses, BootID: m.facts.BootID}
+	if !w.nodeReady(r.Name) {
+		s.NotReady = condition.New(condition.NotReady, "", "the node is not Ready")
+	}
+	switch uid := fmt.Sprint("app-", m.deletedPods); {
+	case !w.has(r.Name, breaksApplication):
+		s.Stable = []string{uid}
+	case slices.Contains(r.Watched, uid), slices.Contains(r.Controllers, "app"):
+		s.Unready = []testpod.UnreadyPod{
+			{UID: uid, Controller: "app", Why: condition.New(condition.NotReady, "", "Pod app is no longer ready")}}
+	}
+	return s
+}
+
+func (w *clusterModel) startPod(node string) testpod.Started {
+	if !w.nodeReady(node) || w.has(node, breaksNewPods) {
+		return testpod.Started{Failure: condition.New(condition.Starting, "", "a new Pod does not start")}
+	}
+	delete(w.machines[node].sysctls, forwarding) // the network plugin turns it on again
+	return testpod.Started{UID: "test"}
 }

@@ -149,7 +149,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 		}
 		a.stop(m.services()...)
 		m.reboots++
-		m.backAt, m.facts.BootID = time.Now().Add(bootTime), fmt.Sprint("boot ", m.reboots)
+		m.backAt, m.facts.BootID = time.Now().Add(bootTime), fmt.Sprint(a.step.Host, " boot ", m.reboots)
 		m.facts.Reboot.Needed = false
 	case drain.BackInService:
 		a.checkPrerequisites(a.step, "uncordons the node")

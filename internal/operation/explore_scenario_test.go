@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
@@ -77,7 +78,12 @@ func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *
 	if variant == "" {
 		return s.newBuild(op, v, false)
 	}
-	key, err := json.Marshal([]any{variant, v.Hosts, v.Leaving})
+	hosts, proofs := map[string]facts.Host{}, proof.Stored(v.Cluster, v.Hosts)
+	for name, f := range v.Hosts {
+		f.Proofs = facts.Proofs{} // its serial would make every key unique
+		hosts[name] = f
+	}
+	key, err := json.Marshal([]any{variant, hosts, v.Leaving, proofs.Pending, proofs.Turns})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +100,7 @@ func componentsVariant(op engine.Operation) string {
 		if op.restored != nil {
 			return "apply after " + op.restored.ID
 		}
-		return fmt.Sprint("apply", op.Limit)
+		return fmt.Sprint("apply", op.Limit, string(op.File))
 	case adopt.Stage:
 		return op.String()
 	case restoration:
@@ -180,6 +186,9 @@ func (s *scenario) withoutContents(resources []resource.Resource) []resource.Res
 func modelledResources(step plan.Step) []resource.Resource {
 	var kept []resource.Resource
 	for _, r := range step.Resources {
+		if setting := modelledSetting(r); setting != nil {
+			kept = append(kept, setting)
+		}
 		switch r := r.(type) {
 		case files.File:
 			if podOf(r.ID()) != "" || slices.Contains(modelledFiles(), r.Path) {

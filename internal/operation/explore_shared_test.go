@@ -29,6 +29,7 @@ type sharedCluster struct {
 	recorded  string
 
 	// These fields belong to the current run.
+	limit []string
 	op    Apply
 	store *revisions.Store
 	// inAPI holds the resources that act on the API, by the name of their step.
@@ -53,7 +54,7 @@ func (w *sharedCluster) applyAs(user, file string, killAfter time.Duration) (sho
 	}
 	clear(w.builds)
 	warn := func(message string) { w.violation("%s", message) }
-	w.op, w.store = Apply{File: []byte(file), Components: w.components}, revisions.New(w, warn)
+	w.op, w.store = Apply{File: []byte(file), Components: w.components, Limit: w.limit}, revisions.New(w, warn)
 	w.inAPI = map[string][]resource.Resource{}
 	if w.faults = nil; killAfter > 0 {
 		w.faults = []injection{{kind: runIsKilled, at: time.Since(w.start) + killAfter}}

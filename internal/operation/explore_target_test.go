@@ -19,7 +19,6 @@ import (
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // round holds the state that the test's safety rules need while one plan is running.
@@ -110,7 +109,7 @@ func (w *clusterModel) run(op engine.Operation) error {
 			defer cancel()
 		}
 	}
-	loop := engine.Loop{Target: w, Events: w.record, Hooks: engine.Hooks{Prover: &w.prover, Turns: modelTurns{w}}}
+	loop := engine.Loop{Target: w, Events: w.record, Hooks: w.hooks(op)}
 	switch op.(type) {
 	case adopt.Stage, adopt.Abort: // the user has typed the cluster's name
 		loop.ConfirmRemovals = func(*engine.ProtectedError) error { return nil }
@@ -211,7 +210,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	if needs.Nodes {
 		for _, name := range w.nodes() {
 			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name,
-				Ready:    w.machines[name] != nil && w.ready(name, systemd.KubeletUnit),
+				Ready:    w.machines[name] != nil && w.nodeReady(name),
 				Cordoned: w.machines[name] != nil && (w.machines[name].cordoned || w.machines[name].rebootCordon)})
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -39,7 +38,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 	for i, v := range verdicts {
 		switch {
 		case !v.Failed():
-		case v.Inconclusive, s.Allows(condition.Regression):
+		case v.Inconclusive, s.Allowed().AcceptsRegression(nodes[i]):
 			s.Fleet().Event(event.Event{Kind: event.Warning, Host: nodes[i],
 				Message: "the Pod network is not proven on " + nodes[i] + ": " + v.Message})
 		default:

@@ -64,7 +64,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	round := p.round()
-	rollout.Pace(&round, v)
+	rollout.Pace(&round, v, func(string) bool { return false })
 	round.Findings, round.Then, round.Explain = append(findings, round.Findings...), settleReboot{}, explainReboot
 	return round, nil
 }

@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -10,7 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // settleReboot follows the last reboot, and waits until the add-ons have all their Pods again.
@@ -48,15 +52,20 @@ func (closeReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	}}}, nil
 }
 
-// CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, and closes its record.
-type CancelReboot struct{}
+// CancelReboot gives up an unfinished reboot: it uncordons the nodes that the reboot drained, closes its record, and
+// ends the turns of its hosts.
+type CancelReboot struct {
+	// Dir is the directory of the cluster file, in which rollout.afterReady runs.
+	Dir string
+}
 
 // Needs implements Operation.
 func (CancelReboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 
 // Next returns no steps if no reboot is unfinished.
 func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
-	if preflight.PendingReboot(v.Cluster, v.Hosts) == nil {
+	request := preflight.PendingReboot(v.Cluster, v.Hosts)
+	if request == nil {
 		return engine.Round{}, nil
 	}
 	host, api, err := readyAPI(v)
@@ -73,14 +82,42 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	for i := range steps {
 		steps[i].Requires = []plan.Condition{plan.After(uncordon.StepID)}
 	}
-	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Findings: v.Conflicts}, nil
+	then := endCanceledTurns{request}
+	turns, err := then.Next(v)
+	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Then: then,
+		Findings: slices.Concat(v.Conflicts, turns.Findings)}, err
+}
+
+// endCanceledTurns runs afterReady for the hosts of a canceled request. A host that is down keeps its turn.
+type endCanceledTurns struct{ request *facts.RebootRequest }
+
+func (endCanceledTurns) Needs() engine.Needs { return engine.Needs{Nodes: true} }
+
+func (e endCanceledTurns) Next(v engine.Snapshot) (engine.Round, error) {
+	r, pending := engine.Round{Groups: all.Groups(v.Cluster)}, proof.Stored(v.Cluster, v.Hosts).Pending
+	rollout.Pace(&r, v, func(host string) bool {
+		_, listed := e.request.Hosts[host]
+		notReady := slices.ContainsFunc(v.Nodes, func(n kubenode.NodeFound) bool { return n.Name == host && !n.Ready })
+		return !listed || notReady || v.Missing[host] != "" || pending[host].Failure.Failed()
+	})
+	return r, nil
 }
 
 // Run takes the host locks and runs the operation. It calls the ask callback to confirm the plan, which may be empty.
 func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
-	if err := lockAndRun(ctx, s, c, engine.Hooks{Confirm: ask}); err != nil {
-		return err
+	if err := lockOrAdvise(ctx, s); err != nil {
+		return s.FinalError(ctx, err)
 	}
-	newProver(s).ForgetUntested(ctx, "drain", commandStep, rebootStep)
-	return nil
+	prover := newProver(s)
+	_, err := s.Run(ctx, c, engine.Hooks{Confirm: ask,
+		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: c.Dir}})
+	if err == nil {
+		forgetCanceled(ctx, prover)
+	}
+	return s.FinalError(ctx, err)
+}
+
+// forgetCanceled drops the pending tests of the hosts that only a reboot has changed.
+func forgetCanceled(ctx context.Context, prover *proof.Prover) {
+	prover.ForgetUntested(ctx, "drain", commandStep, rebootStep)
 }

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -24,6 +26,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -87,6 +90,11 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 		return err
 	}
 	op, preview := r.begin(v, a, engine.NewID())
+	if !preview.Again {
+		if err := r.checkHeldChange(v, func() (StoredConfig, error) { return LastHealthy(ctx, s) }); err != nil {
+			return err
+		}
+	}
 	if v, err = s.Run(ctx, op, engine.Hooks{}); err != nil {
 		return err
 	}
@@ -128,6 +136,27 @@ func checkRestorable(s *engine.Session) error {
 		}
 	}
 	return nil
+}
+
+// checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped.
+func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
+	var hosts []string
+	for host, p := range proof.Stored(v.Cluster, v.Hosts).Pending {
+		if (p.Canary || p.Failure.Failed()) && !r.Allow.AcceptsRegression(host) {
+			hosts = append(hosts, host)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	if healthy, err := lastHealthy(); err == nil && bytes.Equal(healthy.File, r.Apply.File) {
+		return nil
+	}
+	slices.Sort(hosts)
+	return fmt.Errorf("nothing was changed, because a rollout stopped at %s, and a restore applies the cluster file "+
+		"to all hosts without testing them. Restore with the file from \"kubewright recover-config --last-healthy\". "+
+		"If your file is not the cause, pass %s", words.Join(hosts, 5),
+		strings.Join(lists.Map(hosts, condition.RegressionFlag), " "))
 }
 
 // checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file

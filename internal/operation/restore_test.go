@@ -1,10 +1,16 @@
 package operation
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -48,5 +54,25 @@ func TestClosure(t *testing.T) {
 	}
 	if !slices.Equal(names, []string{"a", "b", "api", "c"}) {
 		t.Errorf("got steps %v", names)
+	}
+}
+
+func TestRestoreDoesNotSpreadAHeldChange(t *testing.T) {
+	failed := facts.PendingProof{Failure: condition.New(condition.NotReady, "", "not Ready")}
+	for _, c := range []struct {
+		pending        facts.PendingProof
+		file, accepted string
+		refused        bool
+	}{
+		{failed, "bad", "w2", true}, {facts.PendingProof{Canary: true}, "bad", "", true},
+		{failed, "healthy", "", false}, {failed, "bad", "w1", false}, {facts.PendingProof{}, "bad", "", false},
+	} {
+		v := engine.Snapshot{Cluster: clustertest.RingCluster(t, ""), Hosts: map[string]facts.Host{
+			"cp1": {Proofs: facts.Proofs{Serial: 1, Pending: map[string]facts.PendingProof{"w1": c.pending}}}}}
+		r := Restore{Apply: Apply{File: []byte(c.file)}, Allow: condition.Allowed{RegressionsOn: []string{c.accepted}}}
+		err := r.checkHeldChange(v, func() (StoredConfig, error) { return StoredConfig{File: []byte("healthy")}, nil })
+		if strings.Contains(fmt.Sprint(err), "--allow Regression=w1") != c.refused {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }

@@ -76,7 +76,7 @@ func (o operator) rollOutByZone(t *testing.T) {
 			t.Fatalf("apply %s exits with %d:\n%s%s", file, r.code, r.stdout, r.stderr)
 		}
 	}
-	mentions(t, o.run(t, "plan", "--limit", "m5").stdout, "--limit leaves out m4")
+	mentions(t, o.run(t, "plan", "--limit", "m5").stdout, "an earlier rollout has not finished on m4")
 	if err := os.Remove(degraded); err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,8 @@ func (r Reason) Flag() string {
 type Allowed struct {
 	All     bool
 	Reasons []Reason
+	// RegressionsOn names the hosts from --allow Regression=HOST.
+	RegressionsOn []string
 }
 
 // Has reports whether refusals with the given reason are overridden. Two reasons must be named, because scripts that
@@ -45,3 +47,11 @@ type Allowed struct {
 func (a Allowed) Has(r Reason) bool {
 	return a.All && r != Regression && r != AdoptionUnfinished || slices.Contains(a.Reasons, r)
 }
+
+// AcceptsRegression reports whether a host may fail its test after a change.
+func (a Allowed) AcceptsRegression(host string) bool {
+	return a.Has(Regression) || slices.Contains(a.RegressionsOn, host)
+}
+
+// RegressionFlag returns the flag that accepts the regression of one host.
+func RegressionFlag(host string) string { return Regression.Flag() + "=" + host }

@@ -31,6 +31,14 @@ type PendingProof struct {
 	Passed []ProofCheck `json:"passed,omitempty"`
 	// MaxPods is the number of Pods that the node accepted.
 	MaxPods int64 `json:"maxPods,omitempty"`
+	// Watched holds the UIDs of the Pods that were ready, in the boot with the ID BootID.
+	Watched []string `json:"watched,omitempty"`
+	BootID  string   `json:"bootID,omitempty"`
+	// Controllers holds the UIDs of the controllers of some watched Pods that were seen unready. Their new Pods on the
+	// node are watched too.
+	Controllers []string `json:"controllers,omitempty"`
+	// Settings names the changed resources that must still be in effect after the test.
+	Settings []string `json:"settings,omitempty"`
 	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
 	Failure condition.Condition `json:"failure,omitzero"`
 	Pods    []string            `json:"pods,omitempty"`

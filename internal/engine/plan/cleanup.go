@@ -3,12 +3,18 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
 // CleanUp is the name of the step that removes a host's orphaned resources.
 const CleanUp = "no longer wanted"
+
+// settingsCleanUp names the step of removeSettings on a host that also has a regular cleanup.
+const settingsCleanUp = "cleanup of settings"
 
 // cleanUp adds the step that removes a host's orphaned resources. That step runs after the host's other steps, and
 // after the steps that replace these resources. If a removal stops a running service, the step counts against the limit
@@ -68,9 +74,64 @@ func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
 
 func (s *StepChange) changesReaderOf(id resource.ID) bool {
 	return slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
-		return resource.Reads(r, id) &&
-			slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+		return resource.Reads(r, id) && s.changes(r.ID())
 	})
+}
+
+// suspectHosts returns the hosts that an earlier change may have broken.
+func (in Input) suspectHosts() map[string]bool {
+	suspect := map[string]bool{}
+	for _, host := range in.Untested {
+		suspect[host] = true
+	}
+	for _, d := range in.Found {
+		for i := range d.steps {
+			if s := &d.steps[i]; len(s.Unhealthy) > 0 && len(s.Changes) == 0 {
+				suspect[s.Member()] = true
+			}
+		}
+	}
+	return suspect
+}
+
+// removeSettings adds a step that removes a suspect host's orphaned files and sysctls without waiting for the host to
+// be healthy, because they may be why it is not. The step follows only the host's other settings, and the changes of
+// static Pods, which may still mount the files. It returns the remaining removals.
+func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced map[resource.ID][]StepID,
+) (later []resource.ID) {
+	first := Step{StepID: StepID{host, CleanUp}}
+	for _, s := range steps {
+		first.Rollout = cmp.Or(first.Rollout, s.Rollout)
+	}
+	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
+	for _, c := range d.steps {
+		filesInUse = filesInUse || c.changes(c.Together)
+		if c.Rolls() && c.Installs() || len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0 {
+			first.Requires = append(first.Requires, After(c.StepID))
+		}
+	}
+	var ids []resource.ID
+	for _, id := range d.removals {
+		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || isPlainFile(id) && !filesInUse
+		if isSetting && first.Rollout != "" && len(replaced[id]) == 0 {
+			ids = append(ids, id)
+		} else {
+			later = append(later, id)
+		}
+	}
+	if len(later) > 0 { // otherwise the digest of the plan need not depend on the host's health
+		first.Name = settingsCleanUp
+	}
+	if len(ids) > 0 {
+		p.remove(first, ids, nil, steps)
+	}
+	return later
+}
+
+// isPlainFile reports whether a resource is a file outside the directories of records, keys and static Pods.
+func isPlainFile(id resource.ID) bool {
+	return id == files.File{Path: id.Name}.ID() && !strings.HasPrefix(id.Name, resource.Dir+"/") &&
+		!strings.HasPrefix(id.Name, "/etc/kubernetes/")
 }
 
 // remove adds step s to the plan, to remove the resources in ids. The argument before lists earlier steps that may use

@@ -34,3 +34,39 @@ func checkCleanUp(t *testing.T, onM3 plan.Action) {
 		t.Errorf("a removal that stops a unit has the group %q and the probes %v", s.Group, s.Restores)
 	}
 }
+
+func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
+	file, sysctl := resource.ID{Kind: "file", Name: "/etc/a"}, resource.ID{Kind: "sysctl", Name: "b"}
+	key, unit := resource.ID{Kind: "file", Name: "/etc/kubernetes/k"}, resource.ID{Kind: "unit", Name: "u"}
+	all := []plan.Step{{StepID: id("m1", "prepare"), Disruption: plan.Disruption{Rollout: "members"}},
+		{StepID: id("m1", "pod"), Resources: []resource.Resource{config},
+			Disruption: plan.Disruption{Group: "members", Outages: []plan.Outage{{Service: "etcd"}}}}}
+	for want, found := range map[string]resource.Observation{
+		"/etc/a b after;": {Removals: []resource.ID{file, sysctl}},
+		"/etc/a after; /etc/kubernetes/k after prepare pod;": {Removals: []resource.ID{file, key}},
+		"b after; /etc/a u after prepare pod;": {Removals: []resource.ID{file, sysctl, unit},
+			Running: []resource.ID{unit}},
+		"/etc/a after pod;": {Removals: []resource.ID{file},
+			Resources: map[string]resource.Observed{config.ID().String(): {State: resource.Absent}}},
+	} {
+		p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1"}, Untested: []string{"m1"},
+			Found: compared(all, map[string]resource.Observation{"m1": found})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, s := range p.Steps[len(found.Resources):] {
+			for _, c := range s.Changes {
+				got += " " + c.Resource.Name
+			}
+			got += " after"
+			for _, c := range s.Requires {
+				got += " " + c.Of[0].Name
+			}
+			got += ";"
+		}
+		if got != " "+want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -112,7 +112,8 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 		s := &later.Steps[i]
 		findings = append(findings, a.unannouncedDeletions(s)...)
 		for _, r := range s.Changes {
-			destructive := s.destroys(r.Resource) || s.Name == CleanUp && a.incomplete[s.Host]
+			cleansUp := s.Name == CleanUp || s.Name == settingsCleanUp
+			destructive := s.destroys(r.Resource) || cleansUp && a.incomplete[s.Host]
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}

@@ -70,6 +70,11 @@ func (p *Plan) Restrict(l Limit) {
 	p.Problems = slices.Concat(p.Problems, split, unmetPrerequisite(kept, withheld))
 }
 
+// Covers reports whether the plan has observed a host, and may change it.
+func (p *Plan) Covers(host string) bool {
+	return slices.Contains(p.Hosts, host) && p.Missing[host] == "" && (!p.Limited || p.selected[host])
+}
+
 // MissesHosts reports whether a host that the plan should change is unreachable. Hosts outside a limit stay in Missing,
 // because they count against quorums.
 func (p *Plan) MissesHosts() bool {

@@ -17,8 +17,11 @@ type Pacing map[string]Pace
 type Pace struct {
 	// Group names the host's primary disruption group.
 	Group string
-	// MaxWorkers limits the turns of the workers of all pools together. It is 0 if the host is no worker.
-	MaxWorkers int
+	// MaxInCluster limits the turns of all workers and all hosts with hooks together. It is 0 for other hosts.
+	MaxInCluster int
+	// MaxInPool limits the turns of the hosts of Pool, whatever their roles. It is 0 if they have no hooks.
+	Pool      string
+	MaxInPool int
 	// Zone, if not empty, keeps the turn from overlapping with those in other zones.
 	Zone string
 	// Pause follows the turn of a canary.
@@ -26,6 +29,9 @@ type Pace struct {
 	BeforeDrain, AfterReady Hook
 	// Down is true if the host is out of service already, so that changing it needs no turn.
 	Down bool
+	// KeepsTurn is true if the host has an open turn that this run must not end. That turn counts against the host's
+	// group, pool and zone, and holds up no other host.
+	KeepsTurn bool
 }
 
 // Hook is a command of the user's that runs on the workstation. It does nothing if Command is empty.

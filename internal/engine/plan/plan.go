@@ -111,6 +111,7 @@ type Input struct {
 	Problems []Finding
 	Hosts    []string              // in display order
 	Found    map[string]Difference // by host: how it differs from the desired state
+	Untested []string              // hosts that have not passed their test since a change
 	Missing  map[string]string     // by host: why it could not be observed
 }
 
@@ -158,7 +159,7 @@ func Make(in Input) (*Plan, error) {
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
 		Groups: in.Groups, Pacing: in.Pacing, Graph: slices.Clone(in.Steps)}
-	byHost := IndexByHost(in.Steps)
+	byHost, suspect := IndexByHost(in.Steps), in.suspectHosts()
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
 		for _, id := range s.Replaces {
@@ -182,10 +183,14 @@ func Make(in Input) (*Plan, error) {
 			}
 			continue
 		}
-		later := p.removeDropIns(h, d)
-		if !slices.ContainsFunc(steps, Step.preventsCleanup) {
-			p.cleanUp(h, steps, later, d.running, replaced)
+		d.removals = p.removeDropIns(h, d)
+		if slices.ContainsFunc(steps, Step.preventsCleanup) {
+			continue
 		}
+		if suspect[h] {
+			d.removals = p.removeSettings(h, steps, d, replaced)
+		}
+		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
 	return p, nil
 }
@@ -302,6 +307,16 @@ func (p *Plan) Empty() bool {
 	return n.Hosts == 0 && n.Unknown == 0 && n.Blocked == 0 && !p.MissesHosts() && !p.Blocked()
 }
 
+// Changes reports whether the plan changes a resource on a host.
+func (p *Plan) Changes(host string, id resource.ID) bool {
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.Host == host && s.changes(id) {
+			return true
+		}
+	}
+	return false
+}
+
 // Blocked reports whether any finding blocks the plan.
 func (p *Plan) Blocked() bool {
 	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks })
@@ -343,7 +358,7 @@ func (p *Plan) Digest() string {
 		}
 		for _, r := range s.Resources {
 			f, ok := r.(files.File)
-			if ok && slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == f.ID() }) {
+			if ok && s.changes(f.ID()) {
 				c.Contents = append(c.Contents, f.Digest)
 			}
 		}

@@ -14,8 +14,7 @@ import (
 // service, so it needs no minimum of healthy hosts. A step that does stop one obeys the stricter limits of Group.
 func (s *StepChange) Rolls() bool {
 	switch {
-	case s.Rollout == "",
-		slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == s.Together }):
+	case s.Rollout == "", s.changes(s.Together):
 		return false
 	case s.Repairs():
 		// Replicas that are down may recover only together. The outage checks stop healthy ones one at a time.
@@ -37,8 +36,7 @@ func (s *StepChange) Settings() []resource.Resource {
 	return lists.Filter(s.Resources, func(r resource.Resource) bool {
 		_, lasting := r.(resource.Undoer)
 		_, runs := r.(resource.Triggered)
-		return lasting && !runs &&
-			slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+		return lasting && !runs && s.changes(r.ID())
 	})
 }
 

@@ -164,6 +164,8 @@ type Group struct {
 	MinHealthy int
 	// Canary, if true, requires a change to succeed on one host of the group before any other host is disrupted.
 	Canary bool
-	// StopAfter is the number of failed hosts at which the rollout stops. Zero means no limit.
+	// StopAfter is the number of failed hosts at which the rollout stops. Zero means no limit. Until a canary has
+	// passed, the first healthy host that fails stops it, unless the change is Urgent.
 	StopAfter int
+	Urgent    bool
 }

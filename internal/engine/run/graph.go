@@ -32,6 +32,8 @@ type node struct {
 	rollout *group
 	// wasUnhealthy reports whether the plan found the host of a rolling step unhealthy in any group.
 	wasUnhealthy bool
+	// onSickHost reports whether the plan found the host's services or its Node unhealthy.
+	onSickHost bool
 	// unproven reports whether no Pod could test the step's host.
 	unproven bool
 	state    state
@@ -78,7 +80,7 @@ func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
 		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate),
-		proofs: map[string]*proof{}, proofEnds: make(chan proofEnd)}
+		sick: map[string]bool{}, proofs: map[string]*proof{}, proofEnds: make(chan proofEnd)}
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
@@ -131,6 +133,9 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	}
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
+		if n.change != nil && n.isVital() && len(n.change.Unhealthy) > 0 {
+			e.sick[n.Member()] = true
+		}
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
 		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
@@ -146,6 +151,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 				n.groups = append(n.groups, g)
 			}
 		}
+		n.onSickHost = e.sick[n.Member()]
 		e.joinRollout(n)
 		for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
 			if other := e.nodes[id]; other != nil {

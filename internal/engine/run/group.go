@@ -35,12 +35,13 @@ type group struct {
 type trials struct {
 	broken  map[string]map[string]*group // by step name: hosts that the step left unhealthy, with their groups
 	running map[string]map[string]int    // by step name and group: number of healthy hosts being disrupted
+	victims map[string]string            // by step name: a host that was healthy before the step, and failed
 	passed  map[string]bool              // by step name: whether any host recovered after the step
 }
 
 func newTrials() *trials {
 	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{},
-		passed: map[string]bool{}}
+		passed: map[string]bool{}, victims: map[string]string{}}
 }
 
 // recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other
@@ -162,7 +163,10 @@ func (g *group) noSlot(host string, taken int) string {
 
 // turnRefusal returns why a step must wait for other hosts, or "" if it is the given host's turn.
 func (g *group) turnRefusal(host, step string) string {
+	victim := g.trials.victims[step]
 	switch full := g.noSlot(host, len(g.occupied)); {
+	case g.Canary && !g.Urgent && !g.passed[step] && victim != "" && victim != host:
+		return victim + " failed, so no more hosts are disrupted"
 	case full != "":
 		return full
 	case g.Canary && !g.succeeded && len(g.occupied) > 0 && !g.holdsSlot(host),

@@ -115,7 +115,7 @@ func (e *execution) runHook(t *hostTurn, h plan.Hook) error {
 // startTurnEnds starts to end the turns of the hosts that are back in service, and returns their number.
 func (e *execution) startTurnEnds() (started int) {
 	for host, t := range e.pacer.turns {
-		if t.state != turnOpen || e.isBusy(t) || !e.isBack(host) {
+		if t.state != turnOpen || t.KeepsTurn || e.isBusy(t) || !e.isBack(host) {
 			continue
 		}
 		t.state = turnEnding

@@ -18,8 +18,8 @@ type pacer struct {
 	ends  chan turnEnd
 	// steps holds the steps that concern each host.
 	steps map[string][]*node
-	// unhealthy holds the hosts with a failing probe in the plan, and outOfReach those that this run cannot finish.
-	unhealthy, outOfReach map[string]bool
+	// outOfReach holds the hosts that this run cannot finish.
+	outOfReach map[string]bool
 	// resumed lists the drains of nodes that were drained before the run.
 	resumed []*node
 	// tried holds the changes that have had their canary, and zone is the zone of the latest turn.
@@ -35,21 +35,23 @@ type pacer struct {
 
 // occupancy counts hosts that are out of service.
 type occupancy struct {
-	workers int
-	groups  map[string]int
+	inCluster     int
+	groups, pools map[string]int
 	// canaries holds a host by group, and zones a host by zone.
 	canaries, zones map[string]string
 }
 
 func newOccupancy() occupancy {
-	return occupancy{groups: map[string]int{}, canaries: map[string]string{}, zones: map[string]string{}}
+	return occupancy{groups: map[string]int{}, pools: map[string]int{}, canaries: map[string]string{},
+		zones: map[string]string{}}
 }
 
 func (o *occupancy) add(host string, p plan.Pace, canary bool) {
 	o.groups[p.Group]++
 	o.zones[p.Zone] = host
-	if p.MaxWorkers > 0 {
-		o.workers++
+	o.pools[p.Pool]++
+	if p.MaxInCluster > 0 && !p.KeepsTurn {
+		o.inCluster++
 	}
 	if canary {
 		o.canaries[p.Group] = host
@@ -63,8 +65,10 @@ func (o *occupancy) refusal(p plan.Pace, g *group) string {
 		return "the canary " + o.canaries[g.Name] + " must finish first"
 	case o.groups[g.Name] >= g.AtOnce:
 		return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
-	case p.MaxWorkers > 0 && o.workers >= p.MaxWorkers:
-		return fmt.Sprintf("at most %d of all workers may be disrupted at a time", p.MaxWorkers)
+	case p.MaxInPool > 0 && o.pools[p.Pool] >= p.MaxInPool:
+		return fmt.Sprintf("at most %d of a pool's hosts may be between beforeDrain and afterReady", p.MaxInPool)
+	case p.MaxInCluster > 0 && o.inCluster >= p.MaxInCluster:
+		return fmt.Sprintf("at most %d of the hosts of all pools may be disrupted at a time", p.MaxInCluster)
 	}
 	for zone, host := range o.zones {
 		if p.Zone != "" && zone != "" && zone != p.Zone {
@@ -84,7 +88,7 @@ func (e *execution) initPacer(p *plan.Plan) {
 		return
 	}
 	e.pacer = pacer{paces: p.Pacing, turns: map[string]*hostTurn{}, ends: make(chan turnEnd),
-		steps: map[string][]*node{}, unhealthy: map[string]bool{}, outOfReach: map[string]bool{},
+		steps: map[string][]*node{}, outOfReach: map[string]bool{},
 		tried: map[turn]bool{}}
 	for _, n := range e.order {
 		if n.state != waiting || n.ClusterWide() {
@@ -93,8 +97,6 @@ func (e *execution) initPacer(p *plan.Plan) {
 		e.pacer.steps[n.Member()] = append(e.pacer.steps[n.Member()], n)
 		if n.resumed() {
 			e.pacer.resumed = append(e.pacer.resumed, n)
-		} else if n.isVital() && len(n.change.Unhealthy) > 0 {
-			e.pacer.unhealthy[n.Member()] = true
 		}
 	}
 	for host := range p.Missing {
@@ -121,7 +123,7 @@ func (e *execution) needsTurn(n *node) bool {
 		return false
 	}
 	// Any change to an unhealthy host may be part of its repair, except for a drain.
-	return (n.takesTurn() || n.Action == plan.Command{}) && (!e.pacer.unhealthy[n.Member()] || n.until != nil)
+	return (n.takesTurn() || n.Action == plan.Command{}) && (!e.sick[n.Member()] || n.until != nil)
 }
 
 // inCurrentZone reports whether a step continues the zone of the latest turn.
@@ -158,6 +160,9 @@ func (e *execution) countTurns() {
 	p.inTurn, p.withDrained, p.drained, p.stopped = newOccupancy(), newOccupancy(), map[string]bool{}, ""
 	for host, t := range p.turns {
 		switch proof := e.proofs[host]; {
+		case t.KeepsTurn:
+			p.inTurn.add(host, t.Pace, t.canary)
+			p.withDrained.add(host, t.Pace, t.canary)
 		case t.state == turnFailed:
 			p.stopped = max(p.stopped, "the rollout stopped at "+host) // max makes the choice repeatable
 		case proof != nil && proof.yields && proof.awaitsRemedies(): // the host's rollback needs other hosts first

@@ -74,7 +74,7 @@ func TestPaceDelaysHosts(t *testing.T) {
 		starts []int
 	}{
 		"a canary per pool": {plan.Pace{}, []int{0, 4, 4, 4, 8, 8}},
-		"common limit":      {plan.Pace{MaxWorkers: 1}, []int{0, 4, 8, 12, 16, 20}},
+		"common limit":      {plan.Pace{MaxInCluster: 1}, []int{0, 4, 8, 12, 16, 20}},
 		"zones":             {plan.Pace{Zone: "any"}, []int{0, 12, 4, 4, 12, 8}},
 		"pause":             {plan.Pace{Pause: time.Minute}, []int{0, 64, 64, 4, 68, 68}},
 	} {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -17,6 +18,8 @@ import (
 type Prover interface {
 	// Covers reports whether changes to a host need a proof.
 	Covers(host string) bool
+	// Planned receives each plan that describes whole hosts, before it runs.
+	Planned(*plan.Plan)
 	// Before records what works on a host, unless its proof is already pending. It never prevents the change.
 	Before(ctx context.Context, host string, c Change)
 	// After returns an error if something that worked before no longer does. The proof then stays pending, as it does
@@ -30,8 +33,9 @@ type Prover interface {
 // Change describes a step to a Prover.
 type Change struct {
 	// Step is the name that the step has on every host.
-	Step      string
-	Resources []string
+	Step string
+	// Resources names all that the step changes, and Settings those that After will receive.
+	Resources, Settings []string
 	// Canary is true if no host of the step's group has passed yet.
 	Canary bool
 }
@@ -127,11 +131,15 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 		p = &proof{host: host, canary: !g.passed[n.trial()], stopAfter: g.StopAfter}
 		e.proofs[host] = p
 	}
+	p.canary = p.canary || !n.groups[0].passed[n.trial()] && !p.regressed && !e.sick[host]
 	p.restart()
 	p.running, p.steps = append(p.running, n), append(p.steps, n.trial())
 	c := Change{Step: n.trial(), Canary: p.canary}
 	for _, r := range n.change.Changes {
 		c.Resources = append(c.Resources, r.Resource.String())
+	}
+	if n.rollout != nil {
+		c.Settings = lists.Map(n.change.Settings(), func(r resource.Resource) string { return r.ID().String() })
 	}
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -229,6 +237,11 @@ func (e *execution) endProof(end proofEnd) {
 	e.result.Failed = slices.DeleteFunc(e.result.Failed, func(f Failure) bool { return f.Step == id })
 	if err == nil {
 		delete(e.proofs, p.host)
+		// The prover keeps a record whose settings this command cannot check.
+		if kept := e.o.Prover.Pending()[p.host]; kept.Canary || kept.Failure.Failed() {
+			e.proofs[p.host] = &proof{host: p.host, steps: slices.Clone(kept.Steps), canary: kept.Canary,
+				stopAfter: p.stopAfter, inherited: true, regressed: kept.Failure.Failed()}
+		}
 		return
 	}
 	if agent.IsLost(err) {
@@ -249,12 +262,16 @@ func (e *execution) proofRefusal(n *node) string {
 		return own.host + " has not passed its test"
 	case len(e.proofs) == 0, !n.takesTurn(), n.resumed():
 		return ""
-	case own != nil && (own.inherited || slices.Contains(own.steps, n.trial())):
+	case own != nil && own.inherited && (own.regressed || own.failed || e.sick[own.host]), // the step may repair it
+		own != nil && !own.inherited && slices.Contains(own.steps, n.trial()):
 		return ""
 	}
 	var unproven []*proof
 	for _, p := range e.proofs {
 		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
+		if own != nil && own.inherited && !p.regressed && !e.sick[p.host] && p.awaitsRemedies() {
+			continue // the two hosts would wait for each other
+		}
 		if p != own && holds && slices.Contains(p.steps, n.trial()) {
 			unproven = append(unproven, p)
 		}

@@ -33,7 +33,13 @@ type prover struct {
 
 func (*prover) Covers(string) bool { return true }
 
-func (p *prover) Pending() map[string]facts.PendingProof { return maps.Clone(p.pending) }
+func (*prover) Planned(*plan.Plan) {}
+
+func (p *prover) Pending() map[string]facts.PendingProof {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.pending)
+}
 
 func (p *prover) Before(_ context.Context, host string, c run.Change) {
 	p.mu.Lock()

@@ -22,6 +22,7 @@ type execution struct {
 	gate      gate
 	pacer     pacer
 	lostHosts map[string]bool // hosts that were lost and are no longer retried
+	sick      map[string]bool // hosts whose services or Node the plan found unhealthy
 	ready     []*node
 	result    Result
 

@@ -156,6 +156,9 @@ func (n *node) releaseSlots(healthy bool) {
 			g.release(n)
 		}
 		g.end(n.Member(), n.trial(), held && n.tests(healthy), healthy)
+		if blockedDrain := n.until != nil && n.state != done; held && !healthy && !n.onSickHost && !blockedDrain {
+			g.trials.victims[n.trial()] = n.Member()
+		}
 	}
 	n.slots = nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -29,8 +28,8 @@ const (
 type outcome struct {
 	Verdict
 	result Result
-	// unready holds the UIDs of some Pods that are no longer ready.
-	unready []string
+	// unready holds the UIDs of some Pods that are no longer ready, and controllers those of their controllers.
+	unready, controllers []string
 	// probeTime is how long the Pods on the node need to report a failure.
 	probeTime time.Duration
 	// lost is set if the host is unreachable, or cannot be tested from this workstation.
@@ -38,11 +37,16 @@ type outcome struct {
 }
 
 // await tests a host until all that worked before works again, or until its time is up.
-func (p *Prover) await(ctx context.Context, s *subject, pending facts.PendingProof) outcome {
+func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingProof) outcome {
+	pending := *stored // attempts may drop checks from this copy
 	start, announced := time.Now(), false
 	o := outcome{result: Result{}}
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
 		o = p.attempt(ctx, s, &pending, o.result)
+		if all := union(pending.Controllers, o.controllers, maxStored); len(all) > len(pending.Controllers) {
+			pending.Controllers, stored.Controllers = all, all
+			p.store(ctx, s.name, stored) // at once, because users interrupt this wait and delete the Pod
+		}
 		wait := pause
 		switch {
 		case ctx.Err() != nil:
@@ -54,7 +58,7 @@ func (p *Prover) await(ctx context.Context, s *subject, pending facts.PendingPro
 			return o
 		case !o.Failed():
 			// Kubelets notice failing Pods and a shortage of resources only at their next periodic check.
-			wait = min(max(o.probeTime, timing.Hold), 3*timing.Hold) - time.Since(s.changed)
+			wait = min(max(o.probeTime, timing.Hold), 3*timing.Hold) - time.Since(cmp.Or(s.changed, p.started))
 			if wait <= 0 || !pending.Canary || !o.result.passed(facts.CheckReadyPods) {
 				return o
 			}
@@ -104,7 +108,7 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.Pending
 		pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })
 	}
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
-		state := p.tester.testNode(ctx, r, s.name, slices.Concat(s.stable, pending.Pods))
+		state := p.tester.testNode(ctx, r, s.name, *pending)
 		e.shrunk, o.probeTime = state.MaxPods < pending.MaxPods, state.ProbeTime
 		r[facts.CheckReadyPods] = condition.Condition{}
 		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
@@ -114,6 +118,9 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.Pending
 			if s.expectsReady(pod, *pending, state.BootID) && len(o.unready) < maxStored {
 				r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
 				o.unready = append(o.unready, pod.UID)
+				if pod.Controller != "" {
+					o.controllers = append(o.controllers, pod.Controller)
+				}
 			}
 		}
 	}
@@ -130,21 +137,5 @@ func (s *subject) expectsReady(pod testpod.UnreadyPod, pending facts.PendingProo
 	case slices.Contains(pending.Pods, pod.UID):
 		return s.changed.IsZero()
 	}
-	return bootID == s.bootID
-}
-
-// reverted returns a failure if a changed setting is no longer in effect. The test Pod then worked without the change,
-// which may have broken the existing Pods: network plugins restore the kernel parameters for each new Pod.
-func (p *Prover) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
-	if len(settings) == 0 {
-		return condition.Condition{}
-	}
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
-	defer cancel()
-	differing, _ := p.tester.fleet.Differing(ctx, host, settings) // the next plan reports a host that does not respond
-	if len(differing) == 0 {
-		return condition.Condition{}
-	}
-	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
-		"or another program manages it", differing[0].ID())
+	return bootID == pending.BootID
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -23,6 +24,8 @@ const (
 	reuseTime = 2 * time.Minute
 	// maxStored limits the resources and the Pods in a host's record.
 	maxStored = 5
+	// maxSettings limits the settings in a host's record.
+	maxSettings = 100
 )
 
 // Prover implements run.Prover for one command.
@@ -30,9 +33,10 @@ type Prover struct {
 	tester *Tester
 	record *record
 	events event.Sink
-	// accept turns regressions into warnings.
-	accept bool
-	hosts  map[string]*subject
+	// allow turns regressions into warnings.
+	allow   condition.Allowed
+	started time.Time
+	hosts   map[string]*subject
 }
 
 // subject is a host that belonged to the running cluster when the command started.
@@ -45,9 +49,10 @@ type subject struct {
 	mu sync.Mutex
 	// changed is when the host's latest step started. It is zero if the host is unchanged since its last test.
 	changed time.Time
-	// stable holds the UIDs of the Pods that were ready before the change, in the boot with the ID bootID.
-	stable []string
-	bootID string
+	// settings holds the desired state of the pending proof's settings, as far as the latest plan found them in effect.
+	settings []resource.Resource
+	// unverified is the record of an earlier command, for as long as this one cannot check its settings.
+	unverified *facts.PendingProof
 	// last is the latest result without a failure, from the time passed.
 	last   Result
 	passed time.Time
@@ -55,23 +60,27 @@ type subject struct {
 	warned []facts.ProofCheck
 }
 
-// NewProver returns a prover for the hosts as they are before a command changes them. If accept is set, regressions are
-// only warnings.
-func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink, accept bool) *Prover {
+// NewProver returns a prover for the hosts as they are before a command changes them.
+func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
+	allow condition.Allowed) *Prover {
 	c = inventory.WithInternalAddresses(c, hosts)
 	// A renamed machine leaves under its old name, and joins as a new host.
 	renamed, hosts := inventory.RenamedHosts(c, hosts, nil), maps.Clone(hosts)
 	for name := range renamed {
 		hosts[name] = facts.Host{}
 	}
-	p := &Prover{tester: NewTester(f, c, hosts), events: events, accept: accept, hosts: map[string]*subject{},
+	p := &Prover{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
+		hosts:  map[string]*subject{},
 		record: &record{fleet: f, proofs: Stored(c, hosts), outsideFile: storedOutsideFile(c, hosts)}}
 	running := inventory.Bootstrapped(hosts)
 	for _, h := range c.Hosts {
 		of, reachable := hosts[h.Name]
-		_, pending := p.record.proofs.Pending[h.Name]
+		earlier, pending := p.record.proofs.Pending[h.Name]
 		if of.Identity.Cluster != "" && (running || pending) || pending && !reachable {
 			p.hosts[h.Name] = &subject{name: h.Name}
+			if earlier.Canary && len(earlier.Settings) > 0 || earlier.Failure.Reason == condition.Reverted {
+				p.hosts[h.Name].unverified = &earlier
+			}
 			if c.IsNode(h) && of.Kubernetes.Joined {
 				p.hosts[h.Name].address = cluster.NodeAddress(h)
 			}
@@ -100,20 +109,43 @@ func (p *Prover) Before(ctx context.Context, host string, change run.Change) {
 	switch {
 	case !exists:
 		pending = p.baseline(ctx, s)
-		pending.Canary = change.Canary
-	case s.changed.IsZero() && s.address != "": // the record of an earlier run does not list the ready Pods
-		state := p.tester.testNode(ctx, Result{}, host, nil)
-		s.stable, s.bootID = state.Stable, state.BootID
+	case s.changed.IsZero() && s.address != "":
+		p.renewWatch(ctx, host, &pending)
 	}
 	if ctx.Err() != nil {
 		return
 	}
 	s.changed = time.Now()
-	if !slices.Contains(pending.Steps, change.Step) {
-		pending.Steps = append(slices.Clip(pending.Steps), change.Step)
-		pending.Resources = slices.Concat(pending.Resources, change.Resources)
-		pending.Resources = pending.Resources[:min(len(pending.Resources), maxStored)]
-		p.store(ctx, host, &pending)
+	if len(change.Settings) > 0 {
+		s.unverified = nil
+	}
+	pending.Canary = pending.Canary || change.Canary
+	pending.Steps = lists.AppendNew(slices.Clip(pending.Steps), change.Step)
+	pending.Resources = union(pending.Resources, change.Resources, maxStored)
+	pending.Settings = union(pending.Settings, change.Settings, maxSettings)
+	p.store(ctx, host, &pending)
+}
+
+// union returns the distinct names of two lists, up to a limit.
+func union(a, b []string, limit int) []string {
+	all := lists.AppendNew(slices.Clip(a), b...)
+	return all[:min(len(all), limit)]
+}
+
+// renewWatch updates the watched Pods before a host with a pending proof changes again. It drops those that have
+// terminated, because not even undoing the earlier change brings them back.
+func (p *Prover) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
+	r := Result{}
+	state := p.tester.testNode(ctx, r, host, *pending)
+	if r[facts.CheckNode].Reason == condition.NotChecked {
+		pending.BootID = "" // as after a reboot, no terminated Pod counts
+		return
+	}
+	pending.Watched, pending.BootID, pending.Pods = state.Stable, state.BootID, nil
+	for _, pod := range state.Unready {
+		if !pod.Terminated {
+			pending.Watched = append(pending.Watched, pod.UID)
+		}
 	}
 }
 
@@ -127,8 +159,8 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 		r[facts.CheckLogin], _ = p.login(ctx, s.name)
 	}
 	if s.address != "" {
-		state := p.tester.testNode(ctx, r, s.name, nil)
-		s.stable, s.bootID, pending.MaxPods = state.Stable, state.BootID, state.MaxPods
+		state := p.tester.testNode(ctx, r, s.name, pending)
+		pending.Watched, pending.BootID, pending.MaxPods = state.Stable, state.BootID, state.MaxPods
 		if r.passed(facts.CheckNode) && !slices.Contains(state.Addresses, s.address) {
 			// The node works again only after other hosts have learned the address.
 			r[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
@@ -161,9 +193,9 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 		return false, nil
 	}
 	start := time.Now()
-	o := p.await(ctx, s, pending)
+	o := p.await(ctx, s, &pending)
 	if !o.Failed() && o.result.passed(facts.CheckStart) {
-		o.Condition = p.reverted(ctx, host, settings)
+		o.Condition = p.reverted(ctx, host, slices.Concat(settings, s.settings))
 	}
 	pending.Tested = true
 	if ctx.Err() != nil {
@@ -192,7 +224,9 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 				Message: "a test Pod works as before the change"})
 		}
 	}
-	if failure != nil && !p.accept {
+	if p.allow.AcceptsRegression(host) {
+		s.unverified = nil
+	} else if failure != nil {
 		p.store(ctx, host, &failure.PendingProof)
 		return false, failure
 	}
@@ -200,8 +234,9 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 		p.events(event.Event{Kind: event.Warning, Host: host,
 			Message: "continuing although on " + host + ", " + failure.summary()})
 	}
-	p.store(ctx, host, nil)
-	return o.result.passed(facts.CheckStart), nil
+	p.store(ctx, host, s.unverified)
+	s.settings = nil
+	return failure == nil && o.result.passed(facts.CheckStart), nil
 }
 
 // Settle tests the hosts whose proof is still pending when no changes remain, so that a broken host never counts as

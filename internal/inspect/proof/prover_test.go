@@ -133,11 +133,15 @@ hosts:
 	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
 		t.Fatal(err)
 	}
+	var allow condition.Allowed
+	if accept {
+		allow.Reasons = []condition.Reason{condition.Regression}
+	}
 	return NewProver(f, c, map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": h}, func(v event.Event) {
 		if v.Kind == event.Warning {
 			f.warnings = append(f.warnings, v.Message)
 		}
-	}, accept)
+	}, allow)
 }
 
 // change runs a command that changes a host, with the given effect.

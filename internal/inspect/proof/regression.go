@@ -38,8 +38,8 @@ func (e *RegressionError) Error() string {
 	if e.lost != nil || e.Failure.Reason == condition.LoginFailed {
 		lines = append(lines, "Restore SSH access to "+e.Host+", for example from its console")
 	}
-	return strings.Join(append(lines, "If the change is not the cause, continue with --allow "+
-		string(condition.Regression)), "\n    ")
+	return strings.Join(append(lines, "If the change is not the cause, continue with "+
+		condition.RegressionFlag(e.Host)), "\n    ")
 }
 
 func (e *RegressionError) Unwrap() error { return e.lost }

@@ -72,17 +72,19 @@ func NewTester(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host) *Tester
 // Test checks a node's conditions, and starts a Pod there if the node is Ready.
 func (t *Tester) Test(ctx context.Context, node string) Result {
 	r := Result{}
-	if t.testNode(ctx, r, node, nil); r.passed(facts.CheckNode) {
+	if t.testNode(ctx, r, node, facts.PendingProof{}); r.passed(facts.CheckNode) {
 		t.testPod(ctx, r, node)
 		t.awaitDeletions(ctx)
 	}
 	return r
 }
 
-// testNode adds the checks of a node's conditions to a result.
-func (t *Tester) testNode(ctx context.Context, r Result, node string, watched []string) (state testpod.NodeState) {
+// testNode adds the checks of a node's conditions to a result. It watches the Pods of the pending proof.
+func (t *Tester) testNode(ctx context.Context, r Result, node string,
+	pending facts.PendingProof) (state testpod.NodeState) {
 	if err := t.queryAPI(ctx, node, queryTime, &state, func(api kubeapi.API) resource.Report {
-		return testpod.Node{API: api, Name: node, Watched: watched}
+		return testpod.Node{API: api, Name: node, Watched: slices.Concat(pending.Watched, pending.Pods),
+			Controllers: pending.Controllers}
 	}); err != nil {
 		r[facts.CheckNode] = notChecked(err)
 		return state

@@ -3,7 +3,6 @@ package rollout
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -12,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -31,13 +29,6 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	if why != "" {
 		r.Findings = append(r.Findings, plan.Finding{Blocks: true, Message: "--limit cannot be used, because " + why,
 			Remedy: "Apply without --limit"})
-	}
-	// Without the host's steps, its turn would end, and afterReady would run, while the node may still be drained.
-	for _, host := range slices.Sorted(maps.Keys(proof.Stored(v.Cluster, v.Hosts).Turns)) {
-		if _, reachable := v.Hosts[host]; reachable && !selected[host] {
-			r.Findings = append(r.Findings, plan.Finding{Blocks: true, Remedy: "Add " + host + " to --limit",
-				Message: "--limit leaves out " + host + ", on which an earlier rollout has not finished"})
-		}
 	}
 }
 

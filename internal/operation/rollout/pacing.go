@@ -4,7 +4,6 @@ package rollout
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,39 +16,56 @@ import (
 
 const defaultCommandTimeout = 30 * time.Minute
 
-// Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open.
-func Pace(r *engine.Round, v engine.Snapshot) {
+// Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open. The round ends
+// those turns, except on the hosts for which keepsTurn reports true.
+func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) {
 	c, stored := v.Cluster, proof.Stored(v.Cluster, v.Hosts)
-	workers, atOnce := CountWorkers(r.Groups), map[string]int{}
-	for _, g := range r.Groups {
-		atOnce[g.Name] = g.AtOnce
+	workers, workersOf := CountWorkers(r.Groups), map[string]int{}
+	for _, h := range c.Hosts {
+		if cluster.RoleGroupOf(h) == cluster.Workers {
+			workersOf[h.Pool]++
+		}
 	}
 	notReady := map[string]bool{}
 	for _, n := range v.Nodes {
 		notReady[n.Name] = !n.Ready
 	}
 	// A command that fails also stops the hosts that have no settings.
-	anyHook := hasHook(c.Rollout) ||
+	pacesAll := len(stored.Turns) > 0 || hasHook(c.Rollout) ||
 		slices.ContainsFunc(c.Pools, func(p v1alpha1.Pool) bool { return hasHook(p.Rollout) })
 	r.Pacing = plan.Pacing{}
 	for _, h := range c.Hosts {
-		p := paceOf(c, h)
-		if len(c.Pools) > 0 && cluster.RoleGroupOf(h) == cluster.Workers {
+		p, settings := paceOf(c, h), c.RolloutOf(h)
+		atOnce := settings.AtOnce(workersOf[h.Pool])
+		if hasHook(settings) {
+			p.MaxInPool = atOnce
+		}
+		if len(c.Pools) > 0 && (cluster.RoleGroupOf(h) == cluster.Workers || hasHook(settings)) {
 			// Without a common limit, small pools could all be out of service at once.
-			p.MaxWorkers = max(c.Rollout.AtOnce(workers), atOnce[p.Group])
+			p.MaxInCluster = max(c.Rollout.AtOnce(workers), atOnce)
 		}
 		p.Down = notReady[h.Name] || stored.Pending[h.Name].Failure.Failed()
-		if p.MaxWorkers > 0 || p.Zone != "" || p.Pause > 0 || anyHook {
+		if _, open := stored.Turns[h.Name]; open {
+			p.KeepsTurn = keepsTurn(h.Name)
+			r.Findings = append(r.Findings, openTurnWarning(h.Name, p))
+		}
+		if p.MaxInCluster > 0 || p.Zone != "" || p.Pause > 0 || pacesAll {
 			r.Pacing[h.Name] = p
 		}
 	}
-	for _, host := range slices.Sorted(maps.Keys(stored.Turns)) {
-		if hook := r.Pacing[host].AfterReady; hook.IsSet() {
-			r.Findings = append(r.Findings, plan.Finding{Careful: true,
-				Message: "an earlier rollout has not finished on " + host + ", and other hosts wait for it. " +
-					hook.String()})
-		}
+}
+
+func openTurnWarning(host string, p plan.Pace) plan.Finding {
+	message := "an earlier rollout has not finished on " + host
+	switch {
+	case p.KeepsTurn:
+		message += ". This run does not finish it, so " + host + " still counts as unavailable in its pool"
+	case p.AfterReady.IsSet():
+		message += ", and other hosts wait for it. " + p.AfterReady.String()
+	default:
+		message += ". The cluster file has no rollout.afterReady for it, so its turn ends without that command"
 	}
+	return plan.Finding{Careful: true, Message: message}
 }
 
 // CountWorkers returns the number of hosts in the groups of workers, which are the groups that have a canary.
@@ -67,7 +83,7 @@ func hasHook(r v1alpha1.Rollout) bool { return len(r.BeforeDrain)+len(r.AfterRea
 func paceOf(c *cluster.Cluster, h v1alpha1.Host) plan.Pace {
 	settings := c.RolloutOf(h)
 	timeout := cmp.Or(duration(settings.CommandTimeout), defaultCommandTimeout)
-	p := plan.Pace{Group: cluster.GroupOf(h), Pause: duration(settings.CanaryPause),
+	p := plan.Pace{Group: cluster.GroupOf(h), Pool: h.Pool, Pause: duration(settings.CanaryPause),
 		BeforeDrain: plan.Hook{Name: "beforeDrain", Command: settings.BeforeDrain, Timeout: timeout},
 		AfterReady:  plan.Hook{Name: "afterReady", Command: settings.AfterReady, Timeout: timeout}}
 	if settings.OneZoneAtATime {

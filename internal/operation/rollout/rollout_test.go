@@ -27,7 +27,7 @@ pools:
 func TestPoolsOverrideTheRolloutButNoQuorum(t *testing.T) {
 	c := clustertest.RingCluster(t, pools)
 	r := engine.Round{Groups: all.Groups(c)}
-	rollout.Pace(&r, engine.Snapshot{Cluster: c})
+	rollout.Pace(&r, engine.Snapshot{Cluster: c}, nil)
 	atOnce := map[string]int{}
 	for _, g := range r.Groups {
 		atOnce[g.Name] = g.AtOnce
@@ -35,10 +35,10 @@ func TestPoolsOverrideTheRolloutButNoQuorum(t *testing.T) {
 	for host, want := range map[string]string{
 		"w1":  "1 workers, 2 in all, zone , [ask]",
 		"s1":  "5 workers of pool ceph, 5 in all, zone a, []",
-		"cp4": "1 control planes, 0 in all, zone a, []",
+		"cp4": "1 control planes, 5 in all, zone a, []",
 	} {
 		p := r.Pacing[host]
-		got := fmt.Sprintf("%d %s, %d in all, zone %s, %v", atOnce[p.Group], p.Group, p.MaxWorkers, p.Zone,
+		got := fmt.Sprintf("%d %s, %d in all, zone %s, %v", atOnce[p.Group], p.Group, p.MaxInCluster, p.Zone,
 			p.BeforeDrain.Command)
 		if got != want || c.DrainTimeout(*c.Host(host)) != time.Hour {
 			t.Errorf("%s: got %q, want %q and a drain timeout of 1h", host, got, want)

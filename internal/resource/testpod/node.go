@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -20,6 +21,8 @@ type Node struct {
 	Name string      `json:"name"`
 	// Watched holds the UIDs of Pods that should be ready.
 	Watched []string `json:"watched,omitempty"`
+	// Controllers holds the UIDs of controllers whose Pods should be ready too, unless they have terminated.
+	Controllers []string `json:"controllers,omitempty"`
 }
 
 // NodeState describes a node as the API shows it.
@@ -40,6 +43,9 @@ type NodeState struct {
 // UnreadyPod is a Pod that is no longer ready.
 type UnreadyPod struct {
 	UID string `json:"uid"`
+	// Controller is the UID of the Pod's controller. It is empty if that controller has an unready Pod on the node that
+	// is not watched, because such a Pod could be mistaken for a successor.
+	Controller string `json:"controller,omitempty"`
 	// Terminated is true if the Pod will never run again, for example after the kubelet evicted it.
 	Terminated bool                `json:"terminated,omitempty"`
 	Why        condition.Condition `json:"why"`
@@ -71,8 +77,9 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		case pod.DeletionTimestamp != nil:
 		case isStable(pod, now):
 			state.Stable, state.ProbeTime = append(state.Stable, uid), max(state.ProbeTime, probeTime(pod))
-		case !kube.IsPodReady(pod) && slices.Contains(n.Watched, uid):
+		case !kube.IsPodReady(pod) && n.watches(pod):
 			unready := unreadyPod(pod)
+			unready.Controller = n.controllerToWatch(pod, pods)
 			if len(state.Unready) == 0 { // only the first is shown
 				unready.Why.Message = c.Explain(ctx, unready.Why.Message, now, kube.PodRef(pod.Namespace, pod.Name))
 			}
@@ -80,6 +87,33 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		}
 	}
 	return state, err
+}
+
+func (n Node) watches(pod *corev1.Pod) bool {
+	return slices.Contains(n.Watched, string(pod.UID)) ||
+		!hasTerminated(pod) && slices.Contains(n.Controllers, controllerOf(pod))
+}
+
+// controllerToWatch returns the value of UnreadyPod.Controller.
+func (n Node) controllerToWatch(pod *corev1.Pod, onNode []*corev1.Pod) string {
+	controller := controllerOf(pod)
+	for _, other := range onNode {
+		if controllerOf(other) == controller && !kube.IsPodReady(other) && !hasTerminated(other) && !n.watches(other) {
+			return ""
+		}
+	}
+	return controller
+}
+
+func controllerOf(pod *corev1.Pod) string {
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+		return string(owner.UID)
+	}
+	return ""
+}
+
+func hasTerminated(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 }
 
 func nodeState(node *corev1.Node) NodeState {
@@ -123,12 +157,13 @@ func probeTime(pod *corev1.Pod) (longest time.Duration) {
 }
 
 func unreadyPod(pod *corev1.Pod) UnreadyPod {
-	terminated := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+	terminated := hasTerminated(pod)
 	reason, message := condition.NotReady, fmt.Sprintf("Pod %s is no longer ready", kube.NameOf(pod))
 	if waiting := kube.FirstWaiting(pod); terminated {
 		reason, message = condition.Crashed, message+": "+resource.WithReason(pod.Status.Reason, pod.Status.Message)
 	} else if waiting.Failed() {
 		message += ": " + waiting.Message
 	}
-	return UnreadyPod{string(pod.UID), terminated, condition.New(reason, kube.NameOf(pod), kube.OneLine(message))}
+	return UnreadyPod{UID: string(pod.UID), Terminated: terminated,
+		Why: condition.New(reason, kube.NameOf(pod), kube.OneLine(message))}
 }

@@ -54,3 +54,19 @@ func TestLookupsFollowThePodsResolvConf(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestOnlyASuccessorInheritsAWatch(t *testing.T) {
+	pod := func(uid, phase string) *corev1.Pod {
+		return parsePod(t, fmt.Sprintf(
+			"{metadata: {uid: %s, ownerReferences: [{uid: web, controller: true}]}, status: {phase: %s}}", uid, phase))
+	}
+	broken, other, evicted := pod("a", "Running"), pod("b", "Running"), pod("c", "Failed")
+	n := Node{Watched: []string{"a"}}
+	if got := n.controllerToWatch(broken, []*corev1.Pod{broken, other}); got != "" {
+		t.Errorf("%s is watched, although another of its Pods was unready before", got)
+	}
+	n.Controllers = []string{n.controllerToWatch(broken, []*corev1.Pod{broken, evicted})}
+	if !n.watches(other) || n.watches(evicted) {
+		t.Errorf("the successor is watched: %t; a terminated Pod is: %t", n.watches(other), n.watches(evicted))
+	}
+}

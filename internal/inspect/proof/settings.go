@@ -1,0 +1,59 @@
+package proof
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Planned implements run.Prover. A record holds only the names of its settings, so a reboot, or an apply that is
+// limited to other hosts, cannot check them. Such a command leaves the record in place even if the host passes.
+func (p *Prover) Planned(whole *plan.Plan) {
+	byHost := plan.IndexByHost(whole.Graph)
+	for host, pending := range p.Pending() {
+		s := p.hosts[host]
+		if s == nil || !whole.Covers(host) {
+			continue
+		}
+		settings := settingsOf(pending, byHost.Of(host))
+		inEffect := lists.Filter(settings, func(r resource.Resource) bool { return !whole.Changes(host, r.ID()) })
+		s.mu.Lock()
+		if s.settings = inEffect; len(inEffect) == len(settings) {
+			s.unverified = nil
+		}
+		s.mu.Unlock()
+	}
+}
+
+// settingsOf returns the resources of a host's steps that a pending proof names as settings.
+func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resource.Resource) {
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			if slices.Contains(pending.Settings, r.ID().String()) {
+				settings = append(settings, r)
+			}
+		}
+	}
+	return settings
+}
+
+// reverted returns a failure if a changed setting is no longer in effect. The test Pod then worked without the change,
+// which may have broken the existing Pods: network plugins restore the kernel parameters for each new Pod.
+func (p *Prover) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
+	if len(settings) == 0 {
+		return condition.Condition{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	differing, _ := p.tester.fleet.Differing(ctx, host, settings) // the next plan reports a host that does not respond
+	if len(differing) == 0 {
+		return condition.Condition{}
+	}
+	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
+		"or another program manages it", differing[0].ID())
+}
