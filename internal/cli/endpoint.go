@@ -39,7 +39,7 @@ func newEndpointConfig() *cobra.Command {
 		Short: "Print a configuration for an external HAProxy or nginx",
 		Long: `Prints an HAProxy or nginx configuration for an external load balancer in front of the control plane
 nodes in the cluster file (default cluster.yaml). The load balancer listens on endpoint.port, forwards to the API
-servers' internal addresses, and passes TLS through.
+servers' internal addresses, and passes TLS through. For hosts behind NAT, set internalAddresses first.
 
 This command reads only the cluster file and connects to no host. Configure the load balancer before the first
 "kubewright apply", and again whenever you add or remove control plane nodes. Set its address in the cluster file

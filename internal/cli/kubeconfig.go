@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -188,13 +189,15 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
-	if !w.cluster.InServingCertificate(server) {
+	hosts, _ := w.Facts()
+	addressed := inventory.WithInternalAddresses(w.cluster, hosts)
+	if !addressed.InServingCertificate(server) {
 		fmt.Fprintf(c.ErrOrStderr(),
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)
 	}
 	file = kubeconfig.New(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
-	file.Clusters[w.cluster.Name].TLSServerName = w.cluster.TLSServerName(server)
+	file.Clusters[w.cluster.Name].TLSServerName = addressed.TLSServerName(server)
 	if k.server == "" && w.cluster.PublicAddress() == "" {
 		w.adaptToWorkstation(c, file.Clusters[w.cluster.Name], issued.Host)
 	}

@@ -37,7 +37,10 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 				!slices.Contains(was.InternalAddresses, was.Address) {
 				h.InternalAddresses = slices.Clone(was.InternalAddresses)
 			}
-		case !joinedWith(h.Address, f, known()[h.Name]):
+		case joinedWith(h.Address, f, known()[h.Name]):
+		case stillBehindNAT(*h, f, known()[h.Name]):
+			h.InternalAddresses = slices.Clone(known()[h.Name].InternalAddresses)
+		default:
 			if a := cluster.AddressInFamily(choose()(*h), ssh.Unmap()); a.IsValid() {
 				h.InternalAddresses = []string{a.String()}
 			}
@@ -52,6 +55,13 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 // lost it and is not behind NAT. The record of a host that was never reached only repeats the cluster file.
 func joinedWith(address string, f facts.Host, was facts.InventoryHost) bool {
 	return f.Identity.Cluster != "" && was.Machine != "" && slices.Contains(was.InternalAddresses, address)
+}
+
+// stillBehindNAT reports whether a member is the recorded machine at the recorded SSH address. It then keeps its node
+// address even while that is missing, because moving to another interface would change certificates and etcd's peers.
+func stillBehindNAT(h v1alpha1.Host, f facts.Host, was facts.InventoryHost) bool {
+	return f.Identity.Cluster != "" && was.Machine != "" && was.Machine == f.Identity.Machine &&
+		was.Address == h.Address && len(was.InternalAddresses) > 0
 }
 
 // recordedAddresses returns the internal addresses of h from the inventory, the host list stored on control planes. It

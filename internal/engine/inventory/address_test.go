@@ -167,6 +167,8 @@ func TestSSHAddressBehindNATIsNotTheNodeAddress(t *testing.T) {
 		{name: "down with a new SSH address", was: record("203.0.113.9", private, "m"), want: private},
 		{name: "down and moved, without NAT", was: record(other, other, "m"), want: public},
 		{name: "a member lost its address", has: private, was: record(public, public, "m"), want: public},
+		{name: "lost its address behind NAT", has: other, was: record(public, private, "m"), want: private},
+		{name: "replaced behind NAT", has: other, was: record(public, private, "old"), want: other},
 		{name: "first reached", has: private, was: record(public, public, ""), want: private},
 	} {
 		spec := clustertest.LoadCluster(t, `apiVersion: kubewright.dev/v1alpha1
@@ -178,7 +180,7 @@ hosts:
 `)
 		hosts := map[string]facts.Host{"cp1": {Inventory: &facts.Inventory{Hosts: []facts.InventoryHost{c.was}}}}
 		if c.has != "" {
-			hosts["w1"] = facts.Host{Identity: facts.Identity{Cluster: "id"},
+			hosts["w1"] = facts.Host{Identity: facts.Identity{Cluster: "id", Machine: "m"},
 				Addresses: lists.Map(strings.Fields(c.has), netip.MustParseAddr)}
 		}
 		if got := strings.Join(WithInternalAddresses(spec, hosts).Host("w1").InternalAddresses, " "); got != c.want {
