@@ -99,7 +99,7 @@ func (o observer) closedPorts(ctx context.Context) []plan.Finding {
 			found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host has no results
 			return found
 		})
-	return preflight.ClosedPorts(o.Hosts, results)
+	return preflight.ClosedPorts(o.Cluster, o.Hosts, results)
 }
 
 // checkNetworkPolicies warns about NetworkPolicies that are not enforced.

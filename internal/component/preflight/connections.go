@@ -114,25 +114,44 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 }
 
 // ClosedPorts returns the findings of a plan about failed connections. They block a new cluster as a whole. In a
-// running cluster, they block only the hosts that join.
-func ClosedPorts(hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
+// running cluster, they block only the hosts that join, and only warn if a sick member is the likelier cause.
+func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
 	byHost, running := map[string][]Connection{}, inventory.Bootstrapped(hosts)
-	for _, r := range results {
-		blocked := ""
+	type use struct {
+		host string
+		port uint16
+	}
+	useOf := func(r Connection) use {
 		switch {
-		case r.Failure == "":
-			continue
-		case running && IsNew(hosts[r.To]):
-			blocked = r.To
-		case running:
-			blocked = r.From
+		case !running:
+			return use{"", r.At.Port()}
+		case IsNew(hosts[r.To]):
+			return use{r.To, r.At.Port()}
 		}
-		byHost[blocked] = append(byHost[blocked], r)
+		return use{r.From, r.At.Port()}
+	}
+	withMember := func(r Connection) bool { return running && IsNew(hosts[r.From]) != IsNew(hosts[r.To]) }
+	ofEtcd := map[int]bool{} // a new member that cannot reach all others endangers the quorum
+	for _, e := range c.EtcdClusters() {
+		ofEtcd[e.ClientPort], ofEtcd[e.PeerPort] = true, true
+	}
+	works := map[use]bool{}
+	for _, r := range results {
+		if u := useOf(r); r.Failure != "" {
+			byHost[u.host] = append(byHost[u.host], r)
+		} else if withMember(r) && !ofEtcd[int(u.port)] {
+			works[u] = true
+		}
 	}
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
-		findings = append(findings, plan.Finding{Host: host, Blocks: true, Reason: condition.PortUnreachable,
-			Message: DescribeClosed(byHost[host]), Remedy: ClosedRemedy,
-			Loss: "hosts may fail to join, or their Pods may be unreachable"})
+		f := plan.Finding{Host: host, Reason: condition.PortUnreachable, Message: DescribeClosed(byHost[host]),
+			Remedy: ClosedRemedy}
+		f.Blocks = slices.ContainsFunc(byHost[host],
+			func(r Connection) bool { return !withMember(r) || !works[useOf(r)] })
+		if f.Careful = !f.Blocks; f.Blocks {
+			f.Loss = "hosts may fail to join, or their Pods may be unreachable"
+		}
+		findings = append(findings, f)
 	}
 	return findings
 }

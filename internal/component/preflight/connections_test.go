@@ -64,6 +64,7 @@ func TestClosedPortsBlockNewHosts(t *testing.T) {
 	for name, c := range map[string]struct {
 		file, rule, down, lost, ufw string
 		joined                      int
+		warns                       bool
 		blocked, want               string
 	}{
 		"open": {rule: "nothing"},
@@ -72,9 +73,13 @@ func TestClosedPortsBlockNewHosts(t *testing.T) {
 		"UDP between workers": {rule: "w1>10.0.0.22", want: "8472/udp from w1 to w2 (10.0.0.22: no packet arrived)"},
 		"no VXLAN":            {rule: ":8472", file: "network: {flannel: {backend: host-gw}}"},
 		"optional VXLAN":      {rule: ":8472", file: "network: {flannel: {directRouting: true}}"},
-		"from a joining host": {rule: "10.0.0.11", joined: 4, blocked: "w2",
+		"from a joining host": {rule: "w2>", joined: 4, blocked: "w2",
+			want: "6443/tcp from w2 to cp1 (10.0.0.11: no response), w2 to cp2, w2 to cp3"},
+		"to one etcd member": {rule: "cp3>10.0.0.11:2380", joined: 2, blocked: "cp3",
+			want: "2380/tcp from cp3 to cp1 (10.0.0.11: no response)"},
+		"to a sick member": {warns: true, rule: "10.0.0.11", joined: 4, blocked: "w2",
 			want: "6443/tcp from w2 to cp1 (10.0.0.11: no response)"},
-		"to a joining host": {rule: "cp1>", joined: 4, blocked: "w2",
+		"from a sick member": {warns: true, rule: "cp1>", joined: 4, blocked: "w2",
 			want: "10250/tcp from cp1 to w2 (10.0.0.22: no response); " +
 				"8472/udp from cp1 to w2 (10.0.0.22: no packet arrived)"},
 		"a host is down":   {rule: "10.0.0.13", down: "cp3"},
@@ -92,12 +97,12 @@ func TestClosedPortsBlockNewHosts(t *testing.T) {
 			f.Firewall = "ufw"
 			hosts[c.ufw] = f
 		}
-		got := preflight.ClosedPorts(hosts, preflight.ProbeConnections(
+		got := preflight.ClosedPorts(spec, hosts, preflight.ProbeConnections(
 			preflight.Connections(spec, hosts, preflight.IsNew), dropping(spec, c.rule, c.lost)))
 		if c.want == "" && len(got) == 0 {
 			continue
 		}
-		if len(got) != 1 || !got[0].Blocks || got[0].Host != c.blocked ||
+		if len(got) != 1 || got[0].Blocks == c.warns || got[0].Host != c.blocked ||
 			got[0].Message != "required ports are unreachable: "+c.want {
 			t.Errorf("%s: got %v; want %q for host %q", name, got, c.want, c.blocked)
 		}

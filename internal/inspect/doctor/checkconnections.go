@@ -23,11 +23,8 @@ func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) 
 		})
 }
 
-// connectionChecks returns one check for the whole cluster, or none if no connection was tested.
+// connectionChecks returns one check for the whole cluster, or none if it has no connection to test.
 func (v *surveyResult) connectionChecks() []Check {
-	if len(v.connections) == 0 {
-		return nil
-	}
 	value := words.Quantity(len(v.connections), "test of a port", "tests of ports") + " between hosts passed"
 	var skipped []string
 	for _, h := range v.cluster.Hosts {
@@ -35,10 +32,17 @@ func (v *surveyResult) connectionChecks() []Check {
 			skipped = append(skipped, h.Name)
 		}
 	}
+	if len(v.connections) == 0 && (len(skipped) == 0 || len(v.hosts) < 2) {
+		return nil
+	}
 	if len(skipped) > 0 {
 		value += "; not tested behind firewalld or ufw: " + words.Join(skipped, 3)
 	}
 	c := pass(value, 0)
+	if len(v.connections) == 0 {
+		c = warn(condition.NotChecked, "", 0, "the ports between the hosts cannot be tested behind firewalld or ufw",
+			"Check that no security group or other firewall between the hosts blocks them")
+	}
 	failed := lists.Filter(v.connections, func(c preflight.Connection) bool { return c.Failure != "" })
 	if len(failed) > 0 {
 		c = fail(condition.PortUnreachable, "", 0, preflight.DescribeClosed(failed), preflight.ClosedRemedy)
