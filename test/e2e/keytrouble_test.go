@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // TestKeyTrouble changes and reboots a worker while the operator's key needs a touch, or leaves ssh-agent.
@@ -26,15 +27,26 @@ func TestKeyTrouble(t *testing.T) {
 	o.writeFile(t, "cluster.yaml", file+"kubelet: {maxPods: 120}\n")
 	mentions(t, strings.Join(strings.Fields(o.must(t, "plan")), " "), announcement)
 
-	// The operator confirms both connections and the login before the first change, and nothing afterwards.
-	o.agent.ConfirmWith(t, fmt.Sprintf("cd %q; echo >>asked; [ $(wc -l <asked) -le 3 ]", t.TempDir()))
+	confirmOnly := func(logins int) {
+		o.agent.ConfirmWith(t, fmt.Sprintf("cd %q; echo >>asked; [ $(wc -l <asked) -le %d ]", t.TempDir(), logins))
+	}
+	confirmOnly(3) // both connections, and the login before the first change
 	r := o.run(t, "apply", "--yes")
 	if r.code != 0 || !strings.Contains(r.stderr, "cannot be fully tested") ||
 		!strings.Contains(r.stderr, "ssh-agent did not sign") {
 		t.Fatalf("apply exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
+	// A file could lock the operator out, so it must not pass on its first host without a login.
+	o.writeFile(t, "welcome", "Welcome.\n")
+	o.writeFile(t, "cluster.yaml", file+"kubelet: {maxPods: 120}\n"+
+		"files: [{source: welcome, path: /etc/welcome, roles: [worker]}]\n")
+	confirmOnly(2)
+	r = o.run(t, "apply", "--yes")
+	testlog.Print(t, r.stderr)
+	mentions(t, r.lastError(), "could not be tested from this workstation")
 	o.agent.Add(t, o.IdentityFile())
-	if got := o.must(t, "plan", "--detailed-exitcode"); strings.Contains(got, "rollout stopped") {
+	if got := o.must(t, "apply", "--yes"); strings.Contains(got, "rollout stopped") {
 		t.Errorf("a regression is on record:\n%s", got)
 	}
 

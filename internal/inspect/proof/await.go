@@ -3,6 +3,7 @@ package proof
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -89,7 +90,7 @@ func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration 
 }
 
 // attempt makes the checks that passed before the change. It does not repeat a login or a test Pod that passed in the
-// previous attempt, and drops the login from the checks if the workstation cannot make one.
+// previous attempt, and drops an optional login from the checks if the workstation cannot make one.
 func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
 	c := p.tester.cluster
 	e := expectation{checks: pending.Passed, controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
@@ -101,8 +102,11 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.Pending
 	if !r.passed(facts.CheckLogin) && slices.Contains(e.checks, facts.CheckLogin) {
 		r[facts.CheckLogin], o.lost = p.login(ctx, s.name)
 	}
-	if login := r[facts.CheckLogin]; login.Reason == condition.NotChecked && o.lost == nil &&
-		pending.Failure.Reason != condition.LoginFailed {
+	switch login := r[facts.CheckLogin]; {
+	case login.Reason != condition.NotChecked, o.lost != nil:
+	case needsLogin(*pending):
+		o.lost = fmt.Errorf("%w: %s", errNotTheHost, login.Message)
+	default:
 		p.warnUnproven(s, Verdict{Condition: login, Check: facts.CheckLogin})
 		delete(r, facts.CheckLogin)
 		pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })

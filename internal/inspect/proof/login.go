@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 )
 
@@ -39,6 +40,12 @@ func (p *Prover) login(ctx context.Context, host string) (failure condition.Cond
 		lost = err
 	}
 	return failure, lost
+}
+
+// needsLogin reports whether a host cannot pass without a login. Otherwise a setting that locks the user out would
+// reach all hosts over the open connections.
+func needsLogin(p facts.PendingProof) bool {
+	return p.Canary && len(p.Settings) > 0 || p.Failure.Reason == condition.LoginFailed
 }
 
 // compareLogins returns an error if logins also fail on other hosts that have the same SSH settings and no untested

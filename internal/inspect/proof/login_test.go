@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 func noKey() error {
@@ -48,9 +49,21 @@ func TestWorkstationFailureDoesNotEndALockout(t *testing.T) {
 		f := newFleet(faults{})
 		_ = f.change(t, "w1", faults{login: errors.New("connection reset")})
 		f.faults = faults{allLogins: noKey()}
-		f.command(t, false).Settle(t.Context())
+		_ = f.change(t, "w1", f.faults)
 		if f.command(t, false).Pending()["w1"].Failure.Reason != condition.LoginFailed {
 			t.Errorf("the record is %s", f.record)
+		}
+	})
+}
+
+func TestHostSettingsDoNotSpreadWithoutALogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{allLogins: noKey()})
+		p := f.command(t, false)
+		p.Before(t.Context(), "w1", run.Change{Step: "host", Settings: []string{"file /etc/hosts.deny"}, Canary: true})
+		_, err := p.After(t.Context(), "w1")
+		if got, pending := p.Pending()["w1"]; !errors.Is(err, errNotTheHost) || !pending || got.Failure.Failed() {
+			t.Errorf("got the error %v and the record %s", err, f.record)
 		}
 	})
 }

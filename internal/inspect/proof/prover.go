@@ -156,7 +156,9 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 		maps.Copy(r, s.last)
 	}
 	if !r.passed(facts.CheckLogin) {
-		r[facts.CheckLogin], _ = p.login(ctx, s.name)
+		if r[facts.CheckLogin], _ = p.login(ctx, s.name); r[facts.CheckLogin].Reason == condition.NotChecked {
+			r[facts.CheckLogin] = condition.Condition{} // the host accepted this command's first login
+		}
 	}
 	if s.address != "" {
 		state := p.tester.testNode(ctx, r, s.name, pending)
