@@ -202,6 +202,9 @@ tests:
   - name: TestDebianPackage
     bundle: newest
     needs: [release]
+  - name: TestWorkflows
+    bundle: newest
+    realTimes: true
   - name: TestGoInstall
     bundle: newest
 

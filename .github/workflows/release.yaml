@@ -8,9 +8,8 @@ on:
 permissions:
   contents: read
 
-defaults:
-  run:
-    shell: bash
+env:
+  KUBEWRIGHT_DISPOSABLE_HOST: "yes" # GitHub deletes its runners; never use a self-hosted one
 
 jobs:
   check:
@@ -28,13 +27,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version-file: go.mod, cache: false}
       - run: make release
-      - name: Check that the program reports the tag
-        run: |
-          version=$(bin/release/linux/amd64/kubewright version --output json | jq -r .version)
-          if [ "$version" != "$GITHUB_REF_NAME" ]; then
-            echo "the program reports $version, but the tag is $GITHUB_REF_NAME" >&2
-            exit 1
-          fi
+      - run: hack/ci/check-tag.sh
       - uses: actions/upload-artifact@v5
         with: {name: dist, path: dist, if-no-files-found: error}
 
@@ -54,17 +47,11 @@ jobs:
       PROGRAM: ${{ matrix.program }}
       PLATFORM: ${{ matrix.platform }}
     steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
       - uses: actions/download-artifact@v6
         with: {name: dist, path: dist}
-      - name: Pull every supported Kubernetes version from upstream
-        run: |
-          tar -xzf dist/kubewright_*_"$PROGRAM".tar.gz kubewright
-          versions=$(./kubewright version --output json | jq -er '.kubernetes[]')
-          for version in $versions; do
-            ./kubewright bundle pull --kubernetes "$version" --platform "$PLATFORM" \
-              --with calico,helm,local-storage,metallb,registry,traefik
-          done
-          ./kubewright bundle verify
+      - run: hack/ci/pull-versions.sh
 
   publish:
     needs: [check, weekly, pull]
@@ -73,15 +60,11 @@ jobs:
     permissions:
       contents: write
     steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
       - uses: actions/download-artifact@v6
         with: {name: dist, path: dist}
-      - name: Publish the release
-        working-directory: dist
+      - run: hack/ci/publish.sh
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
-          PRERELEASE: ${{ contains(github.ref_name, '-') }}
-        run: |
-          sha256sum --check --strict SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$PRERELEASE" --title "$GITHUB_REF_NAME" \
-            --notes "See https://github.com/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md" ./*

@@ -11,9 +11,8 @@ on:
 permissions:
   contents: read
 
-defaults:
-  run:
-    shell: bash
+env:
+  KUBEWRIGHT_DISPOSABLE_HOST: "yes" # GitHub deletes its runners; never use a self-hosted one
 
 jobs:
   vulncheck:
@@ -26,7 +25,12 @@ jobs:
         with: {go-version-file: go.mod}
       - run: make vulncheck
 
+  # GitHub ends a job after six hours, which the whole gate and its bundles can exceed.
   gate:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [0, 1, 2, 3]
     runs-on: ubuntu-24.04
     # Local test machines need Debian 12, cgroups and loop devices. Their disks and Go's caches need the space in /mnt.
     container:
@@ -45,18 +49,16 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false} # TestReleased builds earlier releases
-      - run: git config --global --add safe.directory '*'
       - uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
-      - run: make test-e2e
-      - name: Run the whole gate, whatever the committed record says
-        run: |
-          rm test/passed.tsv
-          make test-gate
+      - run: hack/ci/gate.sh
+        env:
+          SHARD: ${{ strategy.job-index }}
+          SHARDS: ${{ strategy.job-total }}
       - uses: actions/upload-artifact@v5
         if: always()
         with:
-          name: gate-logs
+          name: gate-logs-${{ matrix.shard }}
           path: |
             bin/long
             bin/journals
@@ -72,36 +74,11 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version-file: go.mod}
       - run: make build
-      - name: Pull every component from upstream
-        run: |
-          bin/kubewright bundle pull --with calico,helm,local-storage,metallb,registry,traefik
-          bin/kubewright bundle verify
-          bin/kubewright bundle scan
-      - name: Remove the runner's container runtime, and allow SSH logins
-        run: |
-          sudo systemctl disable --now docker.socket docker.service containerd.service
-          sudo apt-get update
-          sudo apt-get purge --yes '?installed ?name(^docker-|^moby-|^containerd|^podman|^buildah)'
-          sudo rm -rf /run/docker.sock /run/containerd /var/lib/containerd /etc/cni/net.d
-          sudo apt-get install --yes openssh-server
-          sudo systemctl start ssh
-          chmod go-w ~
-          install -d -m 700 ~/.ssh
-          ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-          install -m 600 ~/.ssh/id_ed25519.pub ~/.ssh/authorized_keys
-      - name: Create a cluster on the runner
-        run: |
-          address=$(hostname -I | cut -d ' ' -f 1)
-          bin/kubewright init --name weekly --user "$USER" --key ~/.ssh/id_ed25519 "runner=$address"
-          bin/kubewright apply --yes --accept-new-host-keys
-          bin/kubewright plan --detailed-exitcode
-          bin/kubewright status
-      - name: Reach a Pod through a Service and DNS
-        run: |
-          bin/kubewright kubeconfig --merge
-          image=registry.k8s.io/e2e-test-images/agnhost:2.53
-          kubectl run web --image "$image" --port 8080 --expose -- netexec
-          kubectl create job client --image "$image" -- /agnhost connect --timeout 10s web:8080
-          kubectl wait --for condition=Complete --timeout 5m job/client
+      - run: hack/ci/prepare-runner.sh
+      - run: hack/ci/pull-upstream.sh
+      - run: hack/ci/create-cluster.sh
+      - run: hack/ci/reach-pod.sh
+        env:
+          IMAGE: registry.k8s.io/e2e-test-images/agnhost:2.53
       - if: failure()
         run: bin/kubewright doctor

@@ -1,0 +1,11 @@
+#!/bin/bash
+# Pulls every supported Kubernetes version for PLATFORM, such as linux/arm64, with the archive in dist for PROGRAM, such
+# as darwin_arm64.
+. hack/ci/common.bash || exit
+
+tar -xzf dist/kubewright_*_"$PROGRAM".tar.gz kubewright
+versions=$(./kubewright version --output json | jq -er '.kubernetes[]')
+for version in $versions; do
+	pull_all ./kubewright --kubernetes "$version" --platform "$PLATFORM"
+done
+./kubewright bundle verify
