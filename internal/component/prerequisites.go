@@ -56,10 +56,13 @@ func (c Context) AwaitsCustomResources(name string) bool {
 }
 
 // CheckAfterProviders splits a step whose resources a provider may need, and whose probes need the provider. The probes
-// move to a step with the given name. Until their subject exists, they are left to a later round.
-func (c Context) CheckAfterProviders(s plan.Step, name string, exists bool) []plan.Step {
-	check := plan.Step{StepID: plan.StepID{Host: s.Host, Name: name}, Disruption: plan.Disruption{About: s.About},
-		Order: plan.Order{Requires: []plan.Condition{plan.After(s.StepID)}, Needs: []plan.Goal{ProvidersReady}}}
+// move to a step with the given key. Until their subject exists, they are left to a later round.
+func (c Context) CheckAfterProviders(s plan.Step, key plan.Key, exists bool) []plan.Step {
+	check := plan.Step{StepID: plan.StepID{Host: s.Host, Name: string(key)}}
+	if s.Scope() == plan.NodeScope {
+		check = plan.NodeStep(s.Host, key, s.Member())
+	}
+	check.Requires, check.Needs = []plan.Condition{plan.After(s.StepID)}, []plan.Goal{ProvidersReady}
 	if slices.Contains(s.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}

@@ -46,7 +46,7 @@ func (x *Execution) Converge(ctx context.Context, failed func() map[plan.StepID]
 		if failed != nil {
 			p.Failed = failed()
 		}
-		if p.Empty() || onlyLastLeft(p, c.Last) {
+		if p.Empty() || onlySuccessLeft(p) {
 			if err := x.Verify(ctx); err != nil {
 				return true, err
 			}
@@ -54,7 +54,7 @@ func (x *Execution) Converge(ctx context.Context, failed func() map[plan.StepID]
 				return true, err
 			}
 			x.last = new(*p)
-			p.Steps = withoutStep(slices.Clone(p.Steps), c.Last)
+			p.Steps = withoutSuccess(slices.Clone(p.Steps))
 		}
 		if countWork(p) == 0 {
 			return true, x.nothingLeft()
@@ -75,7 +75,7 @@ func (x *Execution) ConvergeBefore(ctx context.Context, selected func(plan.Step)
 	}
 	stalled := false
 	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
-		p = p.Postpone(func(s plan.Step) bool { return s.Name == c.Last || selected(s) }, inTurn)
+		p = p.Postpone(func(s plan.Step) bool { return s.Phase == plan.SuccessPhase || selected(s) }, inTurn)
 		if stalled || countWork(p) == 0 || c.Advanced != nil {
 			return true, nil
 		}
@@ -156,7 +156,7 @@ func (x *Execution) holdsNow(ctx context.Context, condition func(Snapshot) bool)
 	return err == nil && condition(now)
 }
 
-// recordSuccess runs the plan of the Complete.Last steps. They change nothing else, so no further plan follows.
+// recordSuccess runs the steps of plan.SuccessPhase. They change nothing else, so no further plan follows.
 func (x *Execution) recordSuccess(ctx context.Context, p *plan.Plan) (err error) {
 	p.Missing = x.latest.plan.Missing // includes the hosts that were lost during the applications
 	p.Steps = slices.DeleteFunc(p.Steps, func(s plan.StepChange) bool { return p.Missing[s.Host] != "" })
@@ -209,27 +209,28 @@ func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	if next.plan, err = plan.Make(in); err != nil {
 		return err
 	}
-	next.canRollBack = deferLast(next.plan, c.Last) && c.Reversible
+	next.canRollBack = deferSuccess(next.plan) && c.Reversible
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
 	}
 	if x.loop.Prover != nil {
 		x.loop.Prover.Planned(next.plan)
 	}
-	if c.Only != "" {
-		next.plan.Steps = slices.DeleteFunc(next.plan.Steps, func(s plan.StepChange) bool { return s.Name != c.Only })
+	if c.OnlyKeys {
+		next.plan.Steps = slices.DeleteFunc(next.plan.Steps,
+			func(s plan.StepChange) bool { return s.Phase != plan.KeysPhase })
 	}
 	return nil
 }
 
-// deferLast removes the steps with the given name from a plan while the plan has any other work, so that they run
+// deferSuccess removes the steps that record success from a plan while the plan has any other work, so that they run
 // last. Unreachable hosts do not delay them, because among thousands of hosts one is always down. It reports whether
 // these steps replace the content of an existing file.
-func deferLast(p *plan.Plan, name string) (replaces bool) {
+func deferSuccess(p *plan.Plan) (replaces bool) {
 	left := p.Blocked()
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		if s.Name != name {
+		if s.Phase != plan.SuccessPhase {
 			left = left || s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 			continue
 		}
@@ -240,17 +241,17 @@ func deferLast(p *plan.Plan, name string) (replaces bool) {
 		})
 	}
 	if left {
-		p.Steps = withoutStep(p.Steps, name)
+		p.Steps = withoutSuccess(p.Steps)
 	}
 	return replaces
 }
 
-// onlyLastLeft reports whether the steps with the given name are the only ones that have work.
-func onlyLastLeft(p *plan.Plan, name string) bool {
+// onlySuccessLeft reports whether the steps that record success are the only ones that have work.
+func onlySuccessLeft(p *plan.Plan) bool {
 	work := func(s plan.StepChange) bool { return s.HasWork() }
-	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutStep(slices.Clone(p.Steps), name), work)
+	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutSuccess(slices.Clone(p.Steps)), work)
 }
 
-func withoutStep(steps []plan.StepChange, name string) []plan.StepChange {
-	return slices.DeleteFunc(steps, func(s plan.StepChange) bool { return s.Name == name })
+func withoutSuccess(steps []plan.StepChange) []plan.StepChange {
+	return slices.DeleteFunc(steps, func(s plan.StepChange) bool { return s.Phase == plan.SuccessPhase })
 }

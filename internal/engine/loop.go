@@ -56,11 +56,11 @@ type operationState struct {
 	showedWork bool
 	// changed holds the hosts that had work in a complete round.
 	changed map[string]bool
-	// last is the plan of the Complete.Last steps once they are due, which they can be despite unreachable hosts.
+	// last is the plan of plan.SuccessPhase once it is due, which it can be despite unreachable hosts.
 	last *plan.Plan
 	// onlyUnhealthy is true if the cluster's latest failure was that of a check, and not of a change or a host.
 	onlyUnhealthy bool
-	// ran is true once a round has run, and recordedSuccess once the Complete.Last steps have.
+	// ran is true once a round has run, and recordedSuccess once plan.SuccessPhase has.
 	ran, recordedSuccess bool
 }
 

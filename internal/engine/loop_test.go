@@ -120,6 +120,9 @@ func loopSteps(names ...string) (steps []plan.Step) {
 		if strings.HasPrefix(name, "destroy") {
 			s.Resources = []resource.Resource{staticpod.Stopped{Names: []string{name}}}
 		}
+		if name == "last" {
+			s.Phase = plan.SuccessPhase
+		}
 		if i > 0 {
 			s.Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
 		}
@@ -131,7 +134,7 @@ func loopSteps(names ...string) (steps []plan.Step) {
 // completeRound returns a complete round in which the step named "last" records success.
 func completeRound(steps []plan.Step, findings ...plan.Finding) engine.Round {
 	return engine.Round{Steps: steps, Findings: findings,
-		Complete: &engine.Complete{Hosts: []string{"m1"}, Last: "last"}}
+		Complete: &engine.Complete{Hosts: []string{"m1"}}}
 }
 
 func TestLoopRules(t *testing.T) {

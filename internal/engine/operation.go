@@ -68,13 +68,10 @@ type Complete struct {
 	Restored history.Backup
 	// Versions holds the component versions to record in the history.
 	Versions history.Versions
-	// Last names the steps that record success. They run only when all other work is done, Hooks.Verify passes, and
-	// Applications succeeds.
-	Last string
-	// Reversible is true if applying what the Last steps recorded earlier rolls the change back.
+	// Reversible is true if applying what plan.SuccessPhase recorded earlier rolls the change back.
 	Reversible bool
-	// Only, if not empty, names the only steps that may run in this round.
-	Only string
+	// OnlyKeys restricts the round to plan.KeysPhase.
+	OnlyKeys bool
 	// Limit, if not nil, restricts the round to some hosts.
 	Limit *plan.Limit
 	// Advanced, if not nil, marks urgent work. The run continues despite failed steps, as long as Advanced reports

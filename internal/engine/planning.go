@@ -150,7 +150,7 @@ func (x *Execution) shown() *plan.Plan {
 	if x.applications != nil {
 		p = p.With(x.applications)
 		if !x.applications.Empty() { // the last steps wait for applications as for any other work
-			p.Steps = withoutStep(slices.Clone(p.Steps), x.latest.Complete.Last)
+			p.Steps = withoutSuccess(slices.Clone(p.Steps))
 		}
 	}
 	p = x.latest.withSafeguards(p)

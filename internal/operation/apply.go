@@ -14,7 +14,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
@@ -96,13 +95,13 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
-	whole := &engine.Complete{Hosts: coveredHosts(v, steps), Last: inventory.HealthyStep,
+	whole := &engine.Complete{Hosts: coveredHosts(v, steps),
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
 	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
 	var ofVersions []plan.Finding
 	whole.Versions, ofVersions = a.checkVersions(v)
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
-		whole.Only = authority.RecordStep
+		whole.OnlyKeys = true
 	} else if a.restored == nil {
 		whole.Applications = applications.Apply{}
 	}

@@ -148,7 +148,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	f, outages := p.Hosts[h.Name], p.outages(h)
 	_, registered := p.nodes[h.Name]
 	if registered {
-		s, api := p.nodeStep(h, "drain")
+		s, api := p.nodeStep(h, plan.DrainKey)
 		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.drainTimeout(h), Returns: true,
 			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot)}}
 		s.Outages = outages // no node is drained for a reboot that would be refused
@@ -213,12 +213,12 @@ func (p rebootPlanner) uncordon(h v1alpha1.Host, request string) plan.Step {
 
 // nodeStep returns an empty step that acts on a host's Node object, and its connection to the API. A control plane
 // makes its own requests, because it is the only one that is certain to be up just before and after its reboot.
-func (p rebootPlanner) nodeStep(h v1alpha1.Host, verb string) (plan.Step, kubeapi.API) {
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: verb + " " + h.Name}}
-	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		s.Host, s.About = p.executor, h.Name
+func (p rebootPlanner) nodeStep(h v1alpha1.Host, key plan.Key) (plan.Step, kubeapi.API) {
+	executor := p.executor
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		executor = h.Name
 	}
-	return s, kubeapi.API{Servers: p.Cluster.APIServers(s.Host)}
+	return plan.NodeStep(executor, key, h.Name), kubeapi.API{Servers: p.Cluster.APIServers(executor)}
 }
 
 // whyNotDrained returns why a node is only cordoned, or "" if it is drained.

@@ -22,7 +22,8 @@ const tokenReload = time.Minute
 // round, before any key is distributed, or advances the record to the next stage after all hosts have reached the
 // current one. Reachable hosts are therefore never more than one stage apart.
 func recordStep(in component.Context, host string) plan.Step {
-	s := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Order: plan.Order{Requires: in.First(host)}}
+	s := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Phase: plan.KeysPhase,
+		Order: plan.Order{Requires: in.First(host)}}
 	record := credential.KeyRecord{Serial: in.Keys.Serial}
 	if len(in.Moves) == 0 {
 		s.Provides = []plan.Goal{component.KeysRecorded}

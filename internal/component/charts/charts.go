@@ -45,7 +45,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		removed.BundleCommand = bundleCommand(in)
 	}
 	if bundled && len(in.Cluster.Charts) > 0 {
-		steps = append(steps, plan.Step{StepID: stepID(in, ProgramStep), Application: ProgramStep,
+		steps = append(steps, plan.Step{StepID: stepID(in, ProgramStep), Application: ProgramStep, Shared: true,
 			Resources: []resource.Resource{program}, Order: plan.Order{Needs: []plan.Goal{component.Access}}})
 	}
 	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
@@ -73,7 +73,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	if !slices.ContainsFunc(in.Cluster.Charts, func(c v1alpha1.Chart) bool { return providers[c.Name] }) {
 		order.NeedsToInstall = []plan.Goal{component.Networked} // for hooks, unless the network waits for this step
 	}
-	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep,
+	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep, Shared: true,
 		Resources: []resource.Resource{removed}, Order: order}), findings
 }
 

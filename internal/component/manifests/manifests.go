@@ -105,6 +105,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	if prunes {
 		removed := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep,
+			Shared: true,
 			Order: plan.Order{Needs: []plan.Goal{component.Access},
 				NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
 		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}

@@ -20,7 +20,9 @@ import (
 
 // StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API
 // requests.
-func StepOf(host string) string { return "node " + host }
+func StepOf(host string) string { return plan.NodeStep(host, key, host).Name }
+
+const key plan.Key = "node"
 
 // noBalancerLabel is a label that kubeadm also sets on control plane nodes (LabelExcludeFromExternalLB in its
 // constants).
@@ -56,20 +58,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			}
 			steps = append(steps, drainStep(in, h, unreachable))
 		}
-		s := plan.Step{
-			StepID:    plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
-			Resources: []resource.Resource{node},
-			Order:     plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
-		}
+		s := plan.NodeStep(in.Executor, key, h.Name)
+		s.Resources, s.Needs = []resource.Resource{node}, []plan.Goal{component.Kubelet(h.Name), component.Access}
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
 		}
 		s.Uncordons = true
 		if becomesNode(in, h) {
 			s.Provides = []plan.Goal{component.PlanesAreNodes}
-		}
-		if h.Name != in.Executor {
-			s.About = h.Name
 		}
 		// Without a plugin, nodes become Ready only after the user installs one.
 		if !component.Prerequisites(in.Cluster).Plugin {
@@ -78,7 +74,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// A provider may select nodes by their labels. A drain waits for the providers anyway.
 		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) {
 			joined := in.Hosts[h.Name].Kubernetes.Joined
-			steps = append(steps, in.CheckAfterProviders(s, "readiness of "+h.Name, joined)...)
+			steps = append(steps, in.CheckAfterProviders(s, "readiness of", joined)...)
 		} else {
 			steps = append(steps, s)
 		}

@@ -51,6 +51,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		s := plan.Step{
 			StepID:      plan.StepID{Host: h.Name, Name: CollectedImages},
 			Application: CollectedImages,
+			Shared:      true,
 			Resources:   []resource.Resource{collectedResource(in, h, selected)},
 			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}

@@ -12,7 +12,7 @@ import (
 // Names of the steps that store the cluster file on control planes.
 const (
 	fileStep    = "cluster file"
-	HealthyStep = "healthy cluster file"
+	healthyStep = "healthy cluster file"
 )
 
 // FileSteps returns steps that store two exact copies of the cluster file on each control plane. The first allows
@@ -24,8 +24,11 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 		return nil
 	}
 	var steps []plan.Step
-	for _, remembered := range []struct{ step, path string }{
-		{fileStep, files.ClusterFilePath}, {HealthyStep, files.HealthyFilePath},
+	for _, remembered := range []struct {
+		step, path string
+		phase      plan.Phase
+	}{
+		{fileStep, files.ClusterFilePath, plan.RecordPhase}, {healthyStep, files.HealthyFilePath, plan.SuccessPhase},
 	} {
 		f := files.NewFile(remembered.path, string(content))
 		f.Mode, f.ShowMasked = 0o600, true
@@ -33,6 +36,7 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 			if _, ok := hosts[h.Name]; ok {
 				steps = append(steps, plan.Step{
 					StepID:    plan.StepID{Host: h.Name, Name: remembered.step},
+					Phase:     remembered.phase,
 					Resources: []resource.Resource{f},
 					Order: plan.Order{
 						Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}},

@@ -19,9 +19,6 @@ import (
 // Step is the name of the step that writes the inventory to a control plane.
 const Step = "inventory"
 
-// RecordSteps returns the names of the steps that store the inventory and the cluster file.
-func RecordSteps() []string { return []string{Step, fileStep, HealthyStep} }
-
 // Merged merges the host lists (inventories) stored on the hosts into one map by host name. The facts must have
 // passed through CredibleFacts, which removes the untrusted inventories.
 func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
@@ -111,6 +108,7 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 			f.Mode, f.ShowMasked = 0o600, true
 			steps = append(steps, plan.Step{
 				StepID:    plan.StepID{Host: h.Name, Name: Step},
+				Phase:     plan.RecordPhase,
 				Resources: []resource.Resource{f},
 				Order: plan.Order{
 					Requires: append([]plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},

@@ -23,7 +23,7 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 	if len(ids) == 0 {
 		return
 	}
-	s := Step{StepID: StepID{host, CleanUp}}
+	s := Step{StepID: StepID{host, CleanUp}, Phase: CleanupPhase}
 	for _, before := range steps {
 		s.Requires = append(s.Requires, After(before.StepID))
 		s.Rollout = cmp.Or(s.Rollout, before.Rollout)
@@ -99,7 +99,7 @@ func (in Input) suspectHosts() map[string]bool {
 // static Pods, which may still mount the files. It returns the remaining removals.
 func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced map[resource.ID][]StepID,
 ) (later []resource.ID) {
-	first := Step{StepID: StepID{host, CleanUp}}
+	first := Step{StepID: StepID{host, CleanUp}, Phase: CleanupPhase}
 	for _, s := range steps {
 		first.Rollout = cmp.Or(first.Rollout, s.Rollout)
 	}

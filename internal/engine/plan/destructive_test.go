@@ -19,7 +19,7 @@ func TestAnnouncement(t *testing.T) {
 	}
 	unknown := []plan.StepChange{{Step: step, Unknown: []plan.Remark{{Resource: stale.ID()}}}}
 	warning := []plan.Finding{{Host: "m1", Careful: true}}
-	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp)}, config.ID())
+	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp), Phase: plan.CleanupPhase}, config.ID())
 	for _, c := range []struct {
 		name      string
 		first     plan.Plan

@@ -15,14 +15,6 @@ import (
 // Limit restricts a plan to some hosts.
 type Limit struct {
 	Hosts map[string]bool
-	// Records names the steps that store the state of the whole cluster. They neither run nor count as left.
-	Records []string
-}
-
-// ClusterWide reports whether the step's host only acts for the whole cluster. A step for one Node is named after it.
-func (s Step) ClusterWide() bool {
-	return s.Group == "" && !strings.HasSuffix(s.Name, " "+s.Member()) &&
-		slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return ofCluster(r.ID()) })
 }
 
 // deletes reports whether the step removes a host or orphaned resources, or deletes API objects.
@@ -39,10 +31,10 @@ func (p *Plan) Restrict(l Limit) {
 	withheld := map[StepID]bool{}
 	kept := []StepChange{}
 	for _, s := range p.Steps {
-		if slices.Contains(l.Records, s.Name) {
+		if s.Phase == RecordPhase || s.Phase == SuccessPhase { // they do not count as left
 			continue
 		}
-		if l.Hosts[s.Member()] && !s.ClusterWide() && !s.deletes() {
+		if l.Hosts[s.Member()] && s.Scope() != ClusterScope && !s.deletes() {
 			kept = append(kept, s)
 			continue
 		}

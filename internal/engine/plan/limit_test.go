@@ -21,14 +21,15 @@ func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
 	}
 	node := []resource.Resource{kubenode.Node{}}
 	add(plan.Step{StepID: id("m1", "kubelet")}, plan.Update)
-	add(plan.Step{StepID: id("m1", "node m1"), Resources: node}, plan.Update)
-	add(plan.Step{StepID: id("m1", "record")}, plan.Update)
-	add(plan.Step{StepID: id("m1", "node m2"), Resources: node, Disruption: plan.Disruption{About: "m2"}}, plan.Update)
+	add(plan.Step{StepID: id("m1", "node m1"), NodeKey: "node", Resources: node}, plan.Update)
+	add(plan.Step{StepID: id("m1", "record"), Phase: plan.RecordPhase}, plan.Update)
+	add(plan.Step{StepID: id("m1", "node m2"), NodeKey: "node", Resources: node,
+		Disruption: plan.Disruption{About: "m2"}}, plan.Update)
 	add(plan.Step{StepID: id("m1", "DNS"), Resources: []resource.Resource{kubeapi.Object{}}}, plan.Update)
 	add(plan.Step{StepID: id("m1", "orphans")}, plan.Remove)
 	add(plan.Step{StepID: id("m1", "drain m9"), Disruption: plan.Disruption{Leaves: "m9"}}, plan.Update)
 	add(plan.Step{StepID: id("m2", "etcd"), Disruption: plan.Disruption{Group: "g"}}, plan.Update, plan.Remark{})
-	p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}, Records: []string{"record"}})
+	p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}})
 	if left := fmt.Sprint(p.Left); len(p.Steps) != 2 || left != "[m1 node m2 m1 DNS m1 orphans m1 drain m9 m2 etcd]" {
 		t.Errorf("%d steps are kept, and these are left: %s", len(p.Steps), left)
 	}
@@ -65,5 +66,12 @@ func TestLimitedPlanAnnouncesNoRevert(t *testing.T) {
 	p := &plan.Plan{Problems: []plan.Finding{{Host: "m1", Reason: condition.ManualChange}}}
 	if p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}}); len(p.Problems) > 0 {
 		t.Errorf("got %v", p.Problems)
+	}
+}
+
+func TestHostNamesChangeNoKeyOrScope(t *testing.T) {
+	s := plan.Step{StepID: id("network", "pod network"), Resources: []resource.Resource{kubeapi.Object{}}}
+	if s.Key() != "pod network" || s.Scope() != plan.ClusterScope {
+		t.Errorf("%s has the key %q and the scope %d", s.StepID, s.Key(), s.Scope())
 	}
 }

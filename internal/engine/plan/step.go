@@ -26,10 +26,14 @@ func (id StepID) Display() string { return id.Host + " " + stepname.Display(id.N
 // Step is the unit of ordering and progress: a list of resources that are applied in order on one host.
 type Step struct {
 	StepID
+	// NodeKey is set by NodeStep.
+	NodeKey Key
+	Phase   Phase
 	// Application names the user's application that the step applies, if any. Such a step may fail or be blocked
 	// without delaying the cluster's own steps, except those that require it. A step that serves several applications
-	// has its own name here.
+	// has its own name here, and is Shared.
 	Application string
+	Shared      bool
 	// Action is nil for a step that only applies its resources.
 	Action    Action
 	Resources []resource.Resource

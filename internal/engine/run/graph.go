@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -73,10 +72,6 @@ type node struct {
 	ends []*node
 }
 
-// trial returns the key shared by steps that make the same change on different hosts: the step's name without a
-// trailing host name.
-func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()) }
-
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
 		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate),
@@ -139,10 +134,10 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
 		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
-			g.markUnhealthy(n.Member(), n.trial())
+			g.markUnhealthy(n.Member(), n.Key())
 		}
 		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
-			trials.recordFailure(n.trial(), n.Member(), g)
+			trials.recordFailure(n.Key(), n.Member(), g)
 		}
 	}
 	for _, n := range e.order {

@@ -13,16 +13,16 @@ import (
 // group is the run-time state of a disruption group: a set of hosts of which only a few may be disrupted at a time.
 type group struct {
 	plan.Group
-	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step names or reasonUnreachable. A
+	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step keys or reasonUnreachable. A
 	// host without reasons counts as healthy.
-	unhealthy map[string]map[string]bool
+	unhealthy map[string]map[plan.Key]bool
 	occupied  map[string]int // by host: number of steps that hold its slot
 	disrupted map[string]int // like occupied, but without rolling steps
 	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
-	succeeded bool            // whether any host in the group has recovered from a disruption
-	passed    map[string]bool // like succeeded, but by step name
-	trials    *trials         // outcomes of steps, shared by all host groups
+	succeeded bool              // whether any host in the group has recovered from a disruption
+	passed    map[plan.Key]bool // like succeeded, but by key
+	trials    *trials           // outcomes of steps, shared by all host groups
 	// unproven counts the hosts that no Pod could test.
 	unproven int
 	// restarts holds a token for each escalation that is restarting a service. Unlike the other fields, it is used by
@@ -30,23 +30,23 @@ type group struct {
 	restarts chan struct{}
 }
 
-// trials tracks the outcome of each step, by name, across all groups of hosts. A change that breaks the kubelet on a
+// trials tracks the outcome of each step, by key, across all groups of hosts. A change that breaks the kubelet on a
 // control plane node would also break it on workers.
 type trials struct {
-	broken  map[string]map[string]*group // by step name: hosts that the step left unhealthy, with their groups
-	running map[string]map[string]int    // by step name and group: number of healthy hosts being disrupted
-	victims map[string]string            // by step name: a host that was healthy before the step, and failed
-	passed  map[string]bool              // by step name: whether any host recovered after the step
+	broken  map[plan.Key]map[string]*group // by key: hosts that the step left unhealthy, with their groups
+	running map[plan.Key]map[string]int    // by key and group: number of healthy hosts being disrupted
+	victims map[plan.Key]string            // by key: a host that was healthy before the step, and failed
+	passed  map[plan.Key]bool              // by key: whether any host recovered after the step
 }
 
 func newTrials() *trials {
-	return &trials{broken: map[string]map[string]*group{}, running: map[string]map[string]int{},
-		passed: map[string]bool{}, victims: map[string]string{}}
+	return &trials{broken: map[plan.Key]map[string]*group{}, running: map[plan.Key]map[string]int{},
+		passed: map[plan.Key]bool{}, victims: map[plan.Key]string{}}
 }
 
 // recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other
 // hosts too, so a repeated apply must not roll it out further.
-func (t *trials) recordFailure(step, host string, of *group) {
+func (t *trials) recordFailure(step plan.Key, host string, of *group) {
 	if t.broken[step] == nil {
 		t.broken[step] = map[string]*group{}
 	}
@@ -55,7 +55,7 @@ func (t *trials) recordFailure(step, host string, of *group) {
 
 // canaryInOtherGroup reports whether a step that has not yet succeeded on any host is being tried on a host in another
 // disruption group.
-func (t *trials) canaryInOtherGroup(step, group string) bool {
+func (t *trials) canaryInOtherGroup(step plan.Key, group string) bool {
 	if t.passed[step] {
 		return false
 	}
@@ -68,14 +68,14 @@ func (t *trials) canaryInOtherGroup(step, group string) bool {
 }
 
 // begin records that a step starts to disrupt a healthy host in a disruption group. The end method reverses this.
-func (t *trials) begin(step, group string) {
+func (t *trials) begin(step plan.Key, group string) {
 	if t.running[step] == nil {
 		t.running[step] = map[string]int{}
 	}
 	t.running[step][group]++
 }
 
-func (t *trials) end(step, group string) { decrement(t.running[step], group) }
+func (t *trials) end(step plan.Key, group string) { decrement(t.running[step], group) }
 
 // reasonUnreachable marks a host that cannot be reached. Its disruption group does not count the host as available,
 // although it may be healthy.
@@ -85,12 +85,12 @@ const reasonUnreachable = ""
 // runs.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
-		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
-		occupied: map[string]int{}, passed: map[string]bool{},
+		Group: g, unhealthy: map[string]map[plan.Key]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
+		occupied: map[string]int{}, passed: map[plan.Key]bool{},
 		trials: all, restarts: make(chan struct{}, max(1, g.AtOnce)),
 	}
 	for _, m := range g.Members {
-		s.unhealthy[m] = map[string]bool{}
+		s.unhealthy[m] = map[plan.Key]bool{}
 	}
 	for _, m := range failed {
 		s.failed[m] = true
@@ -114,8 +114,8 @@ func (g *group) isHealthy(host string) bool {
 // disrupted.
 func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 }
 
-// markUnhealthy records that a host in the group is unhealthy. The reason is a step name or reasonUnreachable.
-func (g *group) markUnhealthy(host, why string) {
+// markUnhealthy records that a host in the group is unhealthy. The reason is a step's key or reasonUnreachable.
+func (g *group) markUnhealthy(host string, why plan.Key) {
 	if u, member := g.unhealthy[host]; member {
 		u[why] = true
 	}
@@ -124,7 +124,7 @@ func (g *group) markUnhealthy(host, why string) {
 // broken returns the sorted names of the failed hosts that count toward the failure limit when a step is to run on the
 // given host. A host in another disruption group counts only if it was healthy before it was disrupted: among thousands
 // of workers, some are always broken for unrelated reasons.
-func (g *group) broken(host, step string) []string {
+func (g *group) broken(host string, step plan.Key) []string {
 	all := maps.Clone(g.failed)
 	for other, of := range g.trials.broken[step] {
 		if of == g || of.failed[other] {
@@ -137,7 +137,7 @@ func (g *group) broken(host, step string) []string {
 
 // refusal returns why a step may not disrupt a host now, or "" if it may. The group's minimum number of healthy hosts
 // is checked only if counted is true.
-func (g *group) refusal(host, step string, counted bool) string {
+func (g *group) refusal(host string, step plan.Key, counted bool) string {
 	why := g.tooManyFailed(g.broken(host, step))
 	if why == "" && counted {
 		why = g.tooFew(host)
@@ -162,7 +162,7 @@ func (g *group) noSlot(host string, taken int) string {
 }
 
 // turnRefusal returns why a step must wait for other hosts, or "" if it is the given host's turn.
-func (g *group) turnRefusal(host, step string) string {
+func (g *group) turnRefusal(host string, step plan.Key) string {
 	victim := g.trials.victims[step]
 	switch full := g.noSlot(host, len(g.occupied)); {
 	case g.Canary && !g.Urgent && !g.passed[step] && victim != "" && victim != host:
@@ -209,7 +209,7 @@ func (g *group) take(n *node) {
 	if n.rollout == nil {
 		g.disrupted[n.Member()]++
 	}
-	g.trials.begin(n.trial(), g.Name)
+	g.trials.begin(n.Key(), g.Name)
 	n.slots = append(n.slots, g)
 }
 
@@ -218,7 +218,7 @@ func (g *group) release(n *node) {
 	if n.rollout == nil {
 		decrement(g.disrupted, n.Member())
 	}
-	g.trials.end(n.trial(), g.Name)
+	g.trials.end(n.Key(), g.Name)
 }
 
 // decrement lowers a count, and deletes it at zero.
@@ -229,7 +229,7 @@ func decrement(counts map[string]int, key string) {
 }
 
 // end records the outcome of a step. The argument tested is true if the outcome shows whether the change is good.
-func (g *group) end(host, step string, tested, success bool) {
+func (g *group) end(host string, step plan.Key, tested, success bool) {
 	if success {
 		delete(g.unhealthy[host], step)
 		delete(g.unhealthy[host], reasonUnreachable)

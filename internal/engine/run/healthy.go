@@ -101,10 +101,10 @@ func (e *execution) recheckPeers(n *node) {
 		return
 	}
 	for i, f := range e.result.Failed {
-		if f.Step.Name != n.Name || !errors.Is(f.Err, errStillUnhealthy) {
+		if !errors.Is(f.Err, errStillUnhealthy) {
 			continue
 		}
-		if peer := e.nodes[f.Step]; peer.Group == n.Group && !peer.disrupts {
+		if peer := e.nodes[f.Step]; peer.Key() == n.Key() && peer.Group == n.Group && !peer.disrupts {
 			e.result.Failed[i].Err = BlockedForNowError{peer.err}
 		}
 	}

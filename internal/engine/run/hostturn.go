@@ -69,7 +69,7 @@ func (e *execution) joinTurn(n *node) {
 	}
 	host := n.Member()
 	p := e.pacer.paces[host]
-	change, waits := turn{p.Group, n.trial()}, p.Pause > 0 || p.AfterReady.IsSet()
+	change, waits := turn{p.Group, n.Key()}, p.Pause > 0 || p.AfterReady.IsSet()
 	canary := waits && !e.pacer.tried[change]
 	t := e.pacer.turns[host]
 	if t == nil {

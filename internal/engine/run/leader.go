@@ -1,6 +1,10 @@
 package run
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
 
 // leader makes the host of the etcd leader restart after the other members. Writes time out while the leader changes,
 // and a leader that stops hands over to the longest-running member. In any other order, leadership would move ahead of
@@ -15,9 +19,12 @@ type leader struct {
 	first map[turn]string
 }
 
-type turn struct{ group, step string }
+type turn struct {
+	group string
+	step  plan.Key
+}
 
-func (n *node) turn() turn { return turn{n.Group, n.trial()} }
+func (n *node) turn() turn { return turn{n.Group, n.Key()} }
 
 func (n *node) leads() bool { return n.Leads || n.Inherited.Leads }
 

@@ -33,7 +33,7 @@ func TestLeaderGoesLast(t *testing.T) {
 			for _, h := range planes {
 				l.step(plan.Step{StepID: id(h, "etcd"),
 					Disruption: plan.Disruption{Group: "planes", Leads: h == leads}}, disrupts)
-				drain := plan.Step{StepID: id("cp1", "drain "+h),
+				drain := plan.Step{StepID: id("cp1", "drain "+h), NodeKey: plan.DrainKey,
 					Disruption: plan.Disruption{Group: "planes", About: h, Until: id(h, "kubelet")},
 					Order:      plan.Order{Requires: after(id("cp1", "etcd"), id("cp2", "etcd"), id("cp3", "etcd"))}}
 				l.step(drain, disrupts)

@@ -91,7 +91,7 @@ func (e *execution) initPacer(p *plan.Plan) {
 		steps: map[string][]*node{}, outOfReach: map[string]bool{},
 		tried: map[turn]bool{}}
 	for _, n := range e.order {
-		if n.state != waiting || n.ClusterWide() {
+		if n.state != waiting || n.Scope() == plan.ClusterScope {
 			continue
 		}
 		e.pacer.steps[n.Member()] = append(e.pacer.steps[n.Member()], n)
@@ -114,7 +114,7 @@ func (e *execution) initPacer(p *plan.Plan) {
 }
 
 // isVital reports whether a step concerns a host's services or its Node, unlike, for example, its backup timer.
-func (n *node) isVital() bool { return n.Group != "" || n.trial() != n.Name }
+func (n *node) isVital() bool { return n.Group != "" || n.Scope() == plan.NodeScope }
 
 // needsTurn reports whether a step that has work may run only during its host's turn.
 func (e *execution) needsTurn(n *node) bool {

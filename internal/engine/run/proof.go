@@ -32,8 +32,7 @@ type Prover interface {
 
 // Change describes a step to a Prover.
 type Change struct {
-	// Step is the name that the step has on every host.
-	Step string
+	Step plan.Key
 	// Resources names all that the step changes, and Settings those that After will receive.
 	Resources, Settings []string
 	// Canary is true if no host of the step's group has passed yet.
@@ -51,8 +50,8 @@ const maxUnproven = 3
 // is tested only when none of its steps runs, because a node need not work between two steps of one change.
 type proof struct {
 	host string
-	// steps holds the trial names of the steps that changed the host.
-	steps  []string
+	// steps holds the keys of the steps that changed the host.
+	steps  []plan.Key
 	canary bool
 	// stopAfter is the number of failed hosts at which the rollout in the host's group stops.
 	stopAfter int
@@ -99,7 +98,7 @@ func (e *execution) inheritProofs() {
 	}
 	for host, pending := range e.o.Prover.Pending() {
 		if e.o.Prover.Covers(host) {
-			e.proofs[host] = &proof{host: host, steps: slices.Clone(pending.Steps), canary: pending.Canary, due: true,
+			e.proofs[host] = &proof{host: host, steps: keysOf(pending), canary: pending.Canary, due: true,
 				inherited: true, regressed: pending.Failure.Failed(), tested: pending.Tested}
 		}
 	}
@@ -111,6 +110,10 @@ func (e *execution) inheritProofs() {
 			}
 		}
 	}
+}
+
+func keysOf(p facts.PendingProof) []plan.Key {
+	return lists.Map(p.Steps, func(step string) plan.Key { return plan.Key(step) })
 }
 
 // beginChange records that a step starts. It returns the call that must precede the step's work.
@@ -128,13 +131,13 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 		return func(context.Context) {}
 	}
 	if g := n.groups[0]; p == nil {
-		p = &proof{host: host, canary: !g.passed[n.trial()], stopAfter: g.StopAfter}
+		p = &proof{host: host, canary: !g.passed[n.Key()], stopAfter: g.StopAfter}
 		e.proofs[host] = p
 	}
-	p.canary = p.canary || !n.groups[0].passed[n.trial()] && !p.regressed && !e.sick[host]
+	p.canary = p.canary || !n.groups[0].passed[n.Key()] && !p.regressed && !e.sick[host]
 	p.restart()
-	p.running, p.steps = append(p.running, n), append(p.steps, n.trial())
-	c := Change{Step: n.trial(), Canary: p.canary}
+	p.running, p.steps = append(p.running, n), append(p.steps, n.Key())
+	c := Change{Step: n.Key(), Canary: p.canary}
 	for _, r := range n.change.Changes {
 		c.Resources = append(c.Resources, r.Resource.String())
 	}
@@ -239,7 +242,7 @@ func (e *execution) endProof(end proofEnd) {
 		delete(e.proofs, p.host)
 		// The prover keeps a record whose settings this command cannot check.
 		if kept := e.o.Prover.Pending()[p.host]; kept.Canary || kept.Failure.Failed() {
-			e.proofs[p.host] = &proof{host: p.host, steps: slices.Clone(kept.Steps), canary: kept.Canary,
+			e.proofs[p.host] = &proof{host: p.host, steps: keysOf(kept), canary: kept.Canary,
 				stopAfter: p.stopAfter, inherited: true, regressed: kept.Failure.Failed()}
 		}
 		return
@@ -263,7 +266,7 @@ func (e *execution) proofRefusal(n *node) string {
 	case len(e.proofs) == 0, !n.takesTurn(), n.resumed():
 		return ""
 	case own != nil && own.inherited && (own.regressed || own.failed || e.sick[own.host]), // the step may repair it
-		own != nil && !own.inherited && slices.Contains(own.steps, n.trial()):
+		own != nil && !own.inherited && slices.Contains(own.steps, n.Key()):
 		return ""
 	}
 	var unproven []*proof
@@ -272,7 +275,7 @@ func (e *execution) proofRefusal(n *node) string {
 		if own != nil && own.inherited && !p.regressed && !e.sick[p.host] && p.awaitsRemedies() {
 			continue // the two hosts would wait for each other
 		}
-		if p != own && holds && slices.Contains(p.steps, n.trial()) {
+		if p != own && holds && slices.Contains(p.steps, n.Key()) {
 			unproven = append(unproven, p)
 		}
 	}
@@ -298,7 +301,7 @@ func (e *execution) unblockProofs() bool {
 		}
 		corrects := func(n *node) bool {
 			return n.state < running && n.until == nil && len(n.change.Changes) > 0 &&
-				slices.Contains(p.steps, n.trial())
+				slices.Contains(p.steps, n.Key())
 		}
 		if !p.yields && slices.ContainsFunc(p.remedies, corrects) {
 			p.yields = true

@@ -44,7 +44,7 @@ func (p *prover) Pending() map[string]facts.PendingProof {
 func (p *prover) Before(_ context.Context, host string, c run.Change) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
+	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, string(c.Step)), Canary: c.Canary}
 }
 
 func (p *prover) After(ctx context.Context, host string, _ ...resource.Resource) (bool, error) {

@@ -26,7 +26,7 @@ func (e *execution) joinRollout(n *node) {
 
 // rolloutRefusal returns why a rolling step may not start now, or "" if it may.
 func (n *node) rolloutRefusal() string {
-	g, host, step := n.rollout, n.Member(), n.trial()
+	g, host, step := n.rollout, n.Member(), n.Key()
 	broken := map[string]bool{}
 	for other, of := range g.trials.broken[step] {
 		if of.failed[other] {

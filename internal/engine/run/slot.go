@@ -118,7 +118,7 @@ func (e *execution) drainRefusal(drain *node) string {
 func (e *execution) refusalBy(g *group, n *node) string {
 	host := n.Member()
 	switch {
-	case e.proofs[host].holdsSlots() && !n.repairs() && g.trials.canaryInOtherGroup(n.trial(), n.Group):
+	case e.proofs[host].holdsSlots() && !n.repairs() && g.trials.canaryInOtherGroup(n.Key(), n.Group):
 		return "the canary host must finish this step first"
 	case g.isDisrupted(host) && len(n.Restores)+len(n.Inherited.Probes) > 0:
 		return g.tooFew(host) // another host may have been lost during the drain
@@ -128,7 +128,7 @@ func (e *execution) refusalBy(g *group, n *node) string {
 	// Disrupting a host that is already unhealthy costs its group nothing, and this step may be needed to repair it, so
 	// the minimum number of healthy hosts does not apply. A drain is the exception, because it repairs nothing.
 	counted := g.isHealthy(host) || n.until != nil
-	why := g.refusal(host, n.trial(), counted)
+	why := g.refusal(host, n.Key(), counted)
 	if why == "" && g.Name == n.Group && g.isHealthy(host) && e.leader.waits(n) {
 		return "the etcd leader is restarted last"
 	}
@@ -143,7 +143,7 @@ func (n *node) takeSlots(awaitsProof bool) {
 		if !repairs || g.isDisrupted(n.Member()) && !awaitsProof {
 			g.take(n)
 		}
-		g.markUnhealthy(n.Member(), n.trial())
+		g.markUnhealthy(n.Member(), n.Key())
 	}
 	n.disrupts = len(n.slots) > 0
 }
@@ -155,9 +155,9 @@ func (n *node) releaseSlots(healthy bool) {
 		if held {
 			g.release(n)
 		}
-		g.end(n.Member(), n.trial(), held && n.tests(healthy), healthy)
+		g.end(n.Member(), n.Key(), held && n.tests(healthy), healthy)
 		if blockedDrain := n.until != nil && n.state != done; held && !healthy && !n.onSickHost && !blockedDrain {
-			g.trials.victims[n.trial()] = n.Member()
+			g.trials.victims[n.Key()] = n.Member()
 		}
 	}
 	n.slots = nil
@@ -170,7 +170,7 @@ func (n *node) returnSlots() {
 	}
 	for _, g := range n.groups {
 		if g.Name != n.Group || len(n.change.Unhealthy) == 0 {
-			delete(g.unhealthy[n.Member()], n.trial())
+			delete(g.unhealthy[n.Member()], n.Key())
 		}
 	}
 	n.slots = nil

@@ -23,7 +23,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "workers", Members: []string{"w1", "w2", "w3"}, AtOnce: 1,
 				StopAfter: 1}}}
 			for _, w := range []string{"w1", "w2", "w3"} {
-				drain := plan.Step{StepID: id("cp", "drain "+w),
+				drain := plan.Step{StepID: id("cp", "drain "+w), NodeKey: plan.DrainKey,
 					Disruption: plan.Disruption{Group: "workers", About: w, Until: id("cp", "node "+w)}}
 				if strings.Contains(before, w) {
 					l.steps = append(l.steps, drain)
@@ -32,7 +32,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				}
 				l.step(plan.Step{StepID: id(w, "kubelet"), Disruption: plan.Disruption{Group: "workers"},
 					Order: plan.Order{Requires: after(drain.StepID)}}, disrupts)
-				l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: w},
+				l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: w},
 					Order: plan.Order{Requires: after(id(w, "kubelet"))}}, adds)
 			}
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
@@ -57,7 +57,7 @@ func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}
 		l.step(plan.Step{StepID: id("cp2", "etcd"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
-		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"),
+		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"), NodeKey: plan.DrainKey,
 			Disruption: plan.Disruption{Group: "planes", Until: id("cp1", "node")},
 			Order:      plan.Order{Requires: after(id("cp2", "etcd"))}})
 		l.step(plan.Step{StepID: id("cp1", "node"),
@@ -95,7 +95,7 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 		l.step(plan.Step{StepID: id("cp3", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
 		l.step(plan.Step{StepID: id("w1", "runtime")}, adds)
 		for _, h := range []string{"cp2", "cp3"} {
-			drain := plan.Step{StepID: id("cp1", "drain "+h),
+			drain := plan.Step{StepID: id("cp1", "drain "+h), NodeKey: plan.DrainKey,
 				Disruption: plan.Disruption{Group: "planes", About: h, Until: id("cp1", "node "+h)},
 				Order:      plan.Order{Requires: after(id("w1", "runtime"))}}
 			if h == "cp2" {
@@ -103,7 +103,7 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 			} else {
 				l.step(drain, disrupts)
 			}
-			l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: h},
+			l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: h},
 				Order: plan.Order{Requires: after(drain.StepID)}}, adds)
 		}
 		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
@@ -123,13 +123,13 @@ func TestNoDrainForAStepThatCannotRun(t *testing.T) {
 		l.step(plan.Step{StepID: id("cp2", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
 		l.step(plan.Step{StepID: id("e1", "etcd"), Order: plan.Order{Requires: []plan.Condition{
 			{Of: []plan.StepID{id("cp2", "control plane")}, Ended: true}}}}, adds)
-		drain := plan.Step{StepID: id("cp1", "drain cp2"),
+		drain := plan.Step{StepID: id("cp1", "drain cp2"), NodeKey: plan.DrainKey,
 			Disruption: plan.Disruption{Group: "planes", About: "cp2", Until: id("cp1", "node cp2")},
 			Order:      plan.Order{Requires: after(id("e1", "etcd"))}}
 		l.step(drain, disrupts)
 		l.step(plan.Step{StepID: id("cp2", "kubelet"), Disruption: plan.Disruption{Group: "planes"},
 			Order: plan.Order{Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}}, disrupts)
-		l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{About: "cp2"},
+		l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: "cp2"},
 			Order: plan.Order{Requires: after(id("cp2", "kubelet"))}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil {

@@ -120,7 +120,7 @@ func (p *Prover) Before(ctx context.Context, host string, change run.Change) {
 		s.unverified = nil
 	}
 	pending.Canary = pending.Canary || change.Canary
-	pending.Steps = lists.AppendNew(slices.Clip(pending.Steps), change.Step)
+	pending.Steps = lists.AppendNew(slices.Clip(pending.Steps), string(change.Step))
 	pending.Resources = union(pending.Resources, change.Resources, maxStored)
 	pending.Settings = union(pending.Settings, change.Settings, maxSettings)
 	p.store(ctx, host, &pending)
@@ -263,8 +263,8 @@ func (p *Prover) Settle(ctx context.Context) []run.Failure {
 }
 
 // ForgetUntested drops the pending proofs of the given steps, which were canceled. Known regressions stay.
-func (p *Prover) ForgetUntested(ctx context.Context, steps ...string) {
-	other := func(step string) bool { return !slices.Contains(steps, step) }
+func (p *Prover) ForgetUntested(ctx context.Context, steps ...plan.Key) {
+	other := func(step string) bool { return !slices.Contains(steps, plan.Key(step)) }
 	for host, pending := range p.Pending() {
 		if !pending.Failure.Failed() && !slices.ContainsFunc(pending.Steps, other) {
 			p.store(ctx, host, nil)

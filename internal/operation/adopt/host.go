@@ -37,6 +37,7 @@ func (w whole) hostRound(h v1alpha1.Host) engine.Round {
 		selected[plan.StepID{Host: executor, Name: name}] = true
 	}
 	steps, done := subset(w.Steps, selected), advance(h.Name, facts.AdoptionChanged)
+	done.Phase = plan.SuccessPhase
 	require(&done, steps...)
 	steps = append(steps, done)
 	hosts := lists.AppendNew([]string{h.Name}, executor)
@@ -44,12 +45,12 @@ func (w whole) hostRound(h v1alpha1.Host) engine.Round {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: "incomplete"}, Action: plan.Incomplete{}})
 	}
 	return engine.Round{Steps: steps, Groups: w.Groups, Pacing: w.Pacing, Findings: w.blockers(),
-		Complete: &engine.Complete{Hosts: hosts, Last: done.Name}}
+		Complete: &engine.Complete{Hosts: hosts}}
 }
 
 // selectWithPrerequisites selects a step and those that it depends on, as far as they change the same host.
 func (w whole) selectWithPrerequisites(s *plan.Step, selected map[plan.StepID]bool) {
-	if selected[s.StepID] || s.ClusterWide() {
+	if selected[s.StepID] || s.Scope() == plan.ClusterScope {
 		return
 	}
 	selected[s.StepID] = true
@@ -81,15 +82,16 @@ func (w whole) adapt(h v1alpha1.Host) []plan.Step {
 		n.Replaces = "kubeadm" // puts the uncordon into the plan before the node is cordoned
 		uncordon.Resources = []resource.Resource{n}
 	}
-	s := newStep(w.executor(), drainName(h), drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
-		Timeout: w.Cluster.DrainTimeout(h)})
-	s.Disruption = plan.Disruption{Group: cluster.GroupOf(h), About: uncordon.About, Until: uncordon.StepID}
+	s := plan.NodeStep(w.executor(), plan.DrainKey, h.Name)
+	s.Resources = []resource.Resource{drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
+		Timeout: w.Cluster.DrainTimeout(h)}}
+	s.Group, s.Until = cluster.GroupOf(h), uncordon.StepID
 	s.Requires = runtimeStep.Requires
 	require(runtimeStep, s)
 	return []plan.Step{s}
 }
 
-func drainName(h v1alpha1.Host) string { return "drain " + h.Name }
+func drainName(h v1alpha1.Host) string { return plan.NodeStep(h.Name, plan.DrainKey, h.Name).Name }
 
 // replacesContainerd reports whether a host's containerd changes its minor version.
 func (w whole) replacesContainerd(h v1alpha1.Host) bool {

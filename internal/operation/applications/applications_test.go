@@ -76,7 +76,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	}
 	step := func(name, application string, after ...string) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: host, Name: name}, Application: application,
-			Resources: []resource.Resource{stepResource{name: name}}}
+			Shared: application == name, Resources: []resource.Resource{stepResource{name: name}}}
 		for _, other := range after {
 			s.Requires = append(s.Requires, plan.After(plan.StepID{Host: host, Name: other}))
 		}
@@ -87,6 +87,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	}
 	steps := []plan.Step{step("one", ""), step("last", ""), step("manifest a", "a", "one"),
 		step("manifest b", "b", "one", "manifest a"), step("manifest c", "c", "one")}
+	steps[1].Phase = plan.SuccessPhase
 	if c.program {
 		steps = append(steps, step("program", "program"))
 	}
@@ -107,7 +108,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	if c.finished("one") {
 		steps = append(steps, step("two", ""))
 	}
-	whole := &engine.Complete{Hosts: []string{"m1", "m2"}, Last: "last"}
+	whole := &engine.Complete{Hosts: []string{"m1", "m2"}}
 	if !c.skip {
 		whole.Applications = applications.Apply{}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // appliesEntry reports whether the step belongs to a single manifest or chart.
-func appliesEntry(s plan.Step) bool { return s.Application != "" && s.Application != s.Name }
+func appliesEntry(s plan.Step) bool { return s.Application != "" && !s.Shared }
 
 func creates(c plan.ResourceChange) bool { return c.Action == plan.Create }
 
