@@ -241,22 +241,7 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 // withPrerequisites returns the given steps and all steps that they depend on. It removes their disruption limits,
 // because during a restore nothing is running that could be disrupted.
 func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
-	wanted := map[plan.StepID]bool{}
-	byID := map[plan.StepID]plan.Step{}
-	for _, s := range all {
-		byID[s.StepID] = s
-	}
-	for len(these) > 0 {
-		id := these[0]
-		these = these[1:]
-		if wanted[id] {
-			continue
-		}
-		wanted[id] = true
-		for _, c := range byID[id].Requires {
-			these = append(these, c.Of...)
-		}
-	}
+	wanted := plan.NewGraph(all).WithPrerequisites(these...)
 	var list []plan.Step
 	for _, s := range all {
 		if wanted[s.StepID] {

@@ -3,12 +3,15 @@ package plan
 import (
 	"fmt"
 	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // Postpone returns a plan without the work of the selected steps, and of all steps that cannot start before them. A
 // host for which inTurn reports true counts as out of service if its drain is postponed.
 func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool) *Plan {
-	later := withDependents(p.Graph, selected)
+	roots := lists.Map(lists.Filter(p.Graph, selected), func(s Step) StepID { return s.StepID })
+	later := NewGraph(p.Graph).WithBlocked(roots...)
 	isLater := func(id StepID) bool { return later[id] }
 	rest := *p
 	rest.Steps, rest.Graph, rest.Failed = nil, slices.Clone(p.Graph), map[StepID]error{}
@@ -40,40 +43,3 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 
 // Drains reports whether the step takes its host out of service until a later step.
 func (s Step) Drains() bool { return s.Until != StepID{} }
-
-// withDependents returns the selected steps, and the steps whose conditions cannot hold without them.
-func withDependents(steps []Step, selected func(Step) bool) map[StepID]bool {
-	type waiter struct {
-		step  StepID
-		spare int // the number of steps that the condition can do without
-	}
-	waiters := map[StepID][]*waiter{}
-	var queue []StepID
-	for _, s := range steps {
-		if selected(s) {
-			queue = append(queue, s.StepID)
-		}
-		if s.Drains() {
-			waiters[s.StepID] = append(waiters[s.StepID], &waiter{step: s.Until})
-		}
-		for _, c := range s.Requires {
-			w := &waiter{s.StepID, len(c.Of) - c.Needed()}
-			for _, id := range c.Of {
-				waiters[id] = append(waiters[id], w)
-			}
-		}
-	}
-	found := map[StepID]bool{}
-	for ; len(queue) > 0; queue = queue[1:] {
-		if found[queue[0]] {
-			continue
-		}
-		found[queue[0]] = true
-		for _, w := range waiters[queue[0]] {
-			if w.spare--; w.spare < 0 {
-				queue = append(queue, w.step)
-			}
-		}
-	}
-	return found
-}

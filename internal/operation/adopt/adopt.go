@@ -116,7 +116,11 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	case choose:
 		return s.adoption.choose(v)
 	case changeHost:
-		r = w.hostRound(*v.Cluster.Host(s.host))
+		h := *v.Cluster.Host(s.host)
+		if err := w.checkSteps(h); err != nil {
+			return r, err
+		}
+		r = w.hostRound(h)
 		r.Then = s.adoption.at(choose)
 	case applyRest:
 		w.Then, w.Complete.Reversible = r.Then, false

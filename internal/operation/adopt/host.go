@@ -1,6 +1,8 @@
 package adopt
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -29,10 +31,7 @@ import (
 // healthy, even while the API is down, and the host's record advances only after its test.
 func (w whole) hostRound(h v1alpha1.Host) engine.Round {
 	w.Steps = append(w.Steps, w.adapt(h)...)
-	executor, selected := w.executor(), map[plan.StepID]bool{}
-	for _, name := range []string{etcd.Step, controlplane.Step, kubelet.Step} {
-		w.selectWithPrerequisites(w.step(h.Name, name), selected)
-	}
+	executor, selected := w.executor(), w.serviceSteps(h.Name)
 	for _, name := range []string{drainName(h), node.StepOf(h.Name)} {
 		selected[plan.StepID{Host: executor, Name: name}] = true
 	}
@@ -48,19 +47,39 @@ func (w whole) hostRound(h v1alpha1.Host) engine.Round {
 		Complete: &engine.Complete{Hosts: hosts}}
 }
 
-// selectWithPrerequisites selects a step and those that it depends on, as far as they change the same host.
-func (w whole) selectWithPrerequisites(s *plan.Step, selected map[plan.StepID]bool) {
-	if selected[s.StepID] || s.Scope() == plan.ClusterScope {
-		return
+// serviceSteps returns the steps of a host's services and those that they depend on, as far as they change that host.
+func (w whole) serviceSteps(host string) map[plan.StepID]bool {
+	own := plan.NewGraph(lists.Filter(w.Steps, func(s plan.Step) bool {
+		return s.Host == host && s.Scope() != plan.ClusterScope
+	}))
+	selected := own.WithPrerequisites(plan.StepID{Host: host, Name: etcd.Step},
+		plan.StepID{Host: host, Name: controlplane.Step}, plan.StepID{Host: host, Name: kubelet.Step})
+	maps.DeleteFunc(selected, func(id plan.StepID, _ bool) bool { return own[id] == nil })
+	return selected
+}
+
+// checkSteps returns an error if the round lacks a step that the takeover of a host edits or selects. An ordering or a
+// quorum check would otherwise vanish silently.
+func (w whole) checkSteps(h v1alpha1.Host) error {
+	if len(w.blockers()) > 0 {
+		return nil // the findings explain why steps are missing
 	}
-	selected[s.StepID] = true
-	for _, c := range s.Requires {
-		for _, id := range c.Of {
-			if id.Host == s.Host {
-				w.selectWithPrerequisites(w.step(id.Host, id.Name), selected)
-			}
+	c, graph := w.Cluster, plan.NewGraph(w.Steps)
+	for id, required := range map[plan.StepID]bool{
+		{Host: h.Name, Name: runtime.Step}:              c.HasKubelet(h),
+		{Host: h.Name, Name: kubelet.Programs}:          c.HasKubelet(h),
+		{Host: h.Name, Name: kubelet.Step}:              c.HasKubelet(h),
+		{Host: h.Name, Name: loadbalancer.Step}:         c.UsesLoadBalancer(h),
+		{Host: h.Name, Name: etcd.Step}:                 c.HasMember(h),
+		{Host: h.Name, Name: controlplane.Step}:         slices.Contains(h.Roles, v1alpha1.ControlPlane),
+		{Host: w.executor(), Name: node.StepOf(h.Name)}: c.IsNode(h),
+	} {
+		if required && graph[id] == nil {
+			return fmt.Errorf("internal error, please report it: %s cannot be taken over without the step %q", h.Name,
+				id.Display())
 		}
 	}
+	return nil
 }
 
 // adapt edits the steps of a host that runs kubeadm's services, and returns the steps to add.

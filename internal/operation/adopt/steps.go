@@ -20,7 +20,8 @@ type whole struct {
 	bundle *bundle.Bundle
 }
 
-// step returns a step for editing. If the round lacks it, the result is empty and not part of the round.
+// step returns a step for editing. If the round lacks it, the result is empty and not part of the round;
+// checkSteps lists the steps that must exist.
 func (w whole) step(host, name string) *plan.Step {
 	for i := range w.Steps {
 		if s := &w.Steps[i]; s.Host == host && s.Name == name {

@@ -72,7 +72,7 @@ func (r *progress) nextRound(p *plan.Plan) (*plan.Plan, error) {
 			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
 		}
 	}
-	later := dependents(graph, left)
+	later := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(left))...)
 	var shared, entries, stuck []plan.StepChange
 	for _, s := range p.Graph {
 		switch c := left[s.StepID]; {
@@ -145,27 +145,4 @@ func failures(p *plan.Plan) map[plan.StepID]error {
 		}
 	}
 	return failed
-}
-
-// dependents returns the steps that require one of the given steps, directly or indirectly.
-func dependents(steps []plan.Step, of map[plan.StepID]*plan.StepChange) map[plan.StepID]bool {
-	requiredBy := map[plan.StepID][]plan.StepID{}
-	for _, s := range steps {
-		for _, c := range s.Requires {
-			for _, id := range c.Of {
-				requiredBy[id] = append(requiredBy[id], s.StepID)
-			}
-		}
-	}
-	var queue []plan.StepID
-	for id := range of {
-		queue = append(queue, requiredBy[id]...)
-	}
-	found := map[plan.StepID]bool{}
-	for ; len(queue) > 0; queue = queue[1:] {
-		if id := queue[0]; !found[id] {
-			found[id], queue = true, append(queue, requiredBy[id]...)
-		}
-	}
-	return found
 }

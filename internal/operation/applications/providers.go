@@ -3,6 +3,7 @@ package applications
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,23 +30,12 @@ func (r *progress) applyProviders(ctx context.Context) (clusterErr error) {
 // providers returns the application steps that the cluster requires, directly or indirectly, with their findings.
 func (r *progress) providers() engine.HeldBack {
 	held := r.x.HeldBack()
-	unvisited, names := map[plan.StepID]plan.Step{}, map[string]bool{}
+	awaited := slices.Concat(slices.Collect(maps.Values(r.x.Awaited()))...)
+	required, names := plan.NewGraph(held.Steps).WithPrerequisites(awaited...), map[string]bool{}
+	held.Steps = lists.Filter(held.Steps, func(s plan.Step) bool { return required[s.StepID] })
 	for _, s := range held.Steps {
-		unvisited[s.StepID] = s
-	}
-	var queue []plan.StepID
-	for _, ids := range r.x.Awaited() {
-		queue = append(queue, ids...)
-	}
-	for ; len(queue) > 0; queue = queue[1:] {
-		s := unvisited[queue[0]]
-		delete(unvisited, queue[0])
 		names[s.Application] = true
-		for _, c := range s.Requires {
-			queue = append(queue, c.Of...)
-		}
 	}
-	held.Steps = lists.Filter(held.Steps, func(s plan.Step) bool { return unvisited[s.StepID].Application == "" })
 	held.Findings = lists.Filter(held.Findings, func(f plan.Finding) bool { return names[f.Application] })
 	return held
 }
