@@ -93,7 +93,7 @@ func (e *execution) consider(n, because *node) {
 	case n.state == idle:
 		e.considerNoOp(n, because)
 	case n.state != waiting:
-	case e.lostHosts[n.About]:
+	case n.About != "" && n.target.lost:
 		e.fail(n, &hostLostError{n.About})
 	default:
 		e.considerWork(n, because)

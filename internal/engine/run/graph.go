@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -26,13 +27,11 @@ type node struct {
 	*plan.Step
 	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
-	slots  []*group // groups whose limit of disrupted hosts this step counts against
+	target *hostState // the record of Step.Member
 	// rollout is the group in which the step takes its turn if it rolls (plan.StepChange.Rolls), and nil otherwise.
 	rollout *group
 	// wasUnhealthy reports whether the plan found the host of a rolling step unhealthy in any group.
 	wasUnhealthy bool
-	// onSickHost reports whether the plan found the host's services or its Node unhealthy.
-	onSickHost bool
 	// unproven reports whether no Pod could test the step's host.
 	unproven bool
 	state    state
@@ -54,8 +53,6 @@ type node struct {
 	// connection was last lost. While the step runs, only its goroutine uses these fields.
 	applied    map[resource.ID]bool
 	progressed bool
-	// beginTurn returns once the host's turn has begun, if the step needs one.
-	beginTurn func() error
 	// cancel aborts the step while it runs.
 	cancel context.CancelCauseFunc
 	// disrupts reports whether the step disrupts a host or service replica that was healthy before.
@@ -73,9 +70,27 @@ type node struct {
 }
 
 func newExecution(p *plan.Plan, o Options) *execution {
-	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, lostHosts: map[string]bool{},
-		gate: gate{services: map[string]*service{}}, updates: make(chan stepUpdate),
-		sick: map[string]bool{}, proofs: map[string]*proof{}, proofEnds: make(chan proofEnd)}
+	e := &execution{o: o, rules: startRules(), nodes: map[plan.StepID]*node{}, groups: map[string]*group{},
+		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
+		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd)}
+	e.addSteps(p)
+	e.linkSteps()
+	e.addGroups(p)
+	for _, n := range e.order {
+		e.addDisruption(n)
+		if n.state == waiting && n.Scope() != plan.ClusterScope {
+			n.target.steps = append(n.target.steps, n)
+			n.target.sick = n.target.sick || !n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0
+		}
+	}
+	e.leader = newLeader(e.order)
+	e.inheritProofs()
+	e.initPacer(p)
+	return e
+}
+
+// addSteps adds all steps of a plan, each in its initial state.
+func (e *execution) addSteps(p *plan.Plan) {
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
@@ -83,7 +98,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	blocked := p.BlockedHosts()
 	for i := range p.Graph {
 		s := &p.Graph[i]
-		n := &node{Step: s, state: idle}
+		n := &node{Step: s, state: idle, target: e.host(s.Member())}
 		c := changes[s.StepID]
 		why, missing := p.Missing[s.Host]
 		switch {
@@ -109,6 +124,10 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		e.nodes[s.StepID] = n
 		e.order = append(e.order, n)
 	}
+}
+
+// linkSteps connects each step with its prerequisites.
+func (e *execution) linkSteps() {
 	for _, n := range e.order {
 		for _, c := range n.Requires {
 			c := need{Condition: c}
@@ -119,18 +138,19 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			n.needs = append(n.needs, c)
 		}
 	}
+}
+
+// addGroups adds the disruption groups, with the health that the plan found.
+func (e *execution) addGroups(p *plan.Plan) {
 	trials := newTrials()
 	for _, g := range p.Groups {
-		e.groups[g.Name] = newGroup(g, o.Broken[g.Name], trials)
+		e.groups[g.Name] = newGroup(g, e.o.Broken[g.Name], trials)
 	}
 	for host := range p.Missing {
 		e.markUnreachable(host)
 	}
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
-		if n.change != nil && n.isVital() && len(n.change.Unhealthy) > 0 {
-			e.sick[n.Member()] = true
-		}
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
 		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
@@ -140,33 +160,45 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			trials.recordFailure(n.Key(), n.Member(), g)
 		}
 	}
-	for _, n := range e.order {
-		for _, name := range n.Groups() {
-			if g := e.groups[name]; g != nil {
-				n.groups = append(n.groups, g)
-			}
-		}
-		n.onSickHost = e.sick[n.Member()]
-		e.joinRollout(n)
-		for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
-			if other := e.nodes[id]; other != nil {
-				n.affects = append(n.affects, other)
-			}
-		}
-		// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
-		// hosts, because the steps after the drain disrupt it.
-		if n.until = e.nodes[n.Until]; n.until != nil {
-			n.until.uncordons = true
-			if n.state == idle && n.until.state == waiting {
-				n.state = waiting
-			}
-		}
-	}
 	for _, g := range e.groups {
 		g.forgetRecovered(func(host string) bool { return left[host] })
 	}
-	e.leader = newLeader(e.order)
-	e.inheritProofs()
-	e.initPacer(p)
-	return e
+}
+
+// addDisruption connects a step with its groups, and with the steps whose services it interrupts.
+func (e *execution) addDisruption(n *node) {
+	for _, name := range n.Groups() {
+		if g := e.groups[name]; g != nil {
+			n.groups = append(n.groups, g)
+		}
+	}
+	e.joinRollout(n)
+	for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
+		if other := e.nodes[id]; other != nil {
+			n.affects = append(n.affects, other)
+		}
+	}
+	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
+	// hosts, because the steps after the drain disrupt it.
+	if n.until = e.nodes[n.Until]; n.until != nil {
+		n.until.uncordons = true
+		if n.state == idle && n.until.state == waiting {
+			n.state = waiting
+		}
+	}
+}
+
+// joinRollout adds a rolling step to its group.
+func (e *execution) joinRollout(n *node) {
+	g := e.groups[n.Rollout]
+	if g == nil || n.change == nil || !n.change.Rolls() {
+		return
+	}
+	n.rollout = g
+	if !slices.Contains(n.groups, g) {
+		n.groups = append(n.groups, g)
+	}
+	for _, other := range e.groups {
+		n.wasUnhealthy = n.wasUnhealthy || !other.isHealthy(n.Member())
+	}
 }

@@ -1,12 +1,8 @@
 package run
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"slices"
 
-	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -16,8 +12,8 @@ type group struct {
 	// unhealthy holds, for each host in the group, the reasons why it is unhealthy: step keys or reasonUnreachable. A
 	// host without reasons counts as healthy.
 	unhealthy map[string]map[plan.Key]bool
-	occupied  map[string]int // by host: number of steps that hold its slot
-	disrupted map[string]int // like occupied, but without rolling steps
+	// occupied and disrupted count the hosts for which hostState.occupies and hostState.disruptedIn are true.
+	occupied, disrupted int
 	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
 	succeeded bool              // whether any host in the group has recovered from a disruption
@@ -75,7 +71,11 @@ func (t *trials) begin(step plan.Key, group string) {
 	t.running[step][group]++
 }
 
-func (t *trials) end(step plan.Key, group string) { decrement(t.running[step], group) }
+func (t *trials) end(step plan.Key, group string) {
+	if t.running[step][group]--; t.running[step][group] == 0 {
+		delete(t.running[step], group)
+	}
+}
 
 // reasonUnreachable marks a host that cannot be reached. Its disruption group does not count the host as available,
 // although it may be healthy.
@@ -85,8 +85,8 @@ const reasonUnreachable = ""
 // runs.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
-		Group: g, unhealthy: map[string]map[plan.Key]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
-		occupied: map[string]int{}, passed: map[plan.Key]bool{},
+		Group: g, unhealthy: map[string]map[plan.Key]bool{}, failed: map[string]bool{},
+		passed: map[plan.Key]bool{},
 		trials: all, restarts: make(chan struct{}, max(1, g.AtOnce)),
 	}
 	for _, m := range g.Members {
@@ -118,113 +118,6 @@ func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 
 func (g *group) markUnhealthy(host string, why plan.Key) {
 	if u, member := g.unhealthy[host]; member {
 		u[why] = true
-	}
-}
-
-// broken returns the sorted names of the failed hosts that count toward the failure limit when a step is to run on the
-// given host. A host in another disruption group counts only if it was healthy before it was disrupted: among thousands
-// of workers, some are always broken for unrelated reasons.
-func (g *group) broken(host string, step plan.Key) []string {
-	all := maps.Clone(g.failed)
-	for other, of := range g.trials.broken[step] {
-		if of == g || of.failed[other] {
-			all[other] = true
-		}
-	}
-	delete(all, host)
-	return slices.Sorted(maps.Keys(all))
-}
-
-// refusal returns why a step may not disrupt a host now, or "" if it may. The group's minimum number of healthy hosts
-// is checked only if counted is true.
-func (g *group) refusal(host string, step plan.Key, counted bool) string {
-	why := g.tooManyFailed(g.broken(host, step))
-	if why == "" && counted {
-		why = g.tooFew(host)
-	}
-	return cmp.Or(why, g.turnRefusal(host, step))
-}
-
-// tooManyFailed returns a message if the given failed hosts stop the rollout. Otherwise it returns "".
-func (g *group) tooManyFailed(broken []string) string {
-	if g.StopAfter == 0 || len(broken) < g.StopAfter {
-		return ""
-	}
-	return words.Join(broken, 5) + " failed, so no more hosts are disrupted"
-}
-
-// noSlot returns a message if a host needs a slot, and the given number of taken slots leaves none.
-func (g *group) noSlot(host string, taken int) string {
-	if g.holdsSlot(host) || taken < g.AtOnce {
-		return ""
-	}
-	return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
-}
-
-// turnRefusal returns why a step must wait for other hosts, or "" if it is the given host's turn.
-func (g *group) turnRefusal(host string, step plan.Key) string {
-	victim := g.trials.victims[step]
-	switch full := g.noSlot(host, len(g.occupied)); {
-	case g.Canary && !g.Urgent && !g.passed[step] && victim != "" && victim != host:
-		return victim + " failed, so no more hosts are disrupted"
-	case full != "":
-		return full
-	case g.Canary && !g.succeeded && len(g.occupied) > 0 && !g.holdsSlot(host),
-		g.Canary && !g.passed[step] && g.trials.running[step][g.Name] > 0:
-		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
-	case g.trials.canaryInOtherGroup(step, g.Name):
-		return "the canary host must finish this step first"
-	}
-	return ""
-}
-
-// tooFew returns a message if, apart from the given host, fewer than MinHealthy hosts in the group are healthy.
-// Otherwise it returns "".
-func (g *group) tooFew(host string) string {
-	others := 0
-	for m := range g.unhealthy {
-		if others >= g.MinHealthy {
-			break
-		}
-		if m != host && g.countsOn(m) {
-			others++
-		}
-	}
-	if others >= g.MinHealthy {
-		return ""
-	}
-	return fmt.Sprintf("%d of the other %s must be healthy to disrupt this host, and %d %s", g.MinHealthy, g.Name,
-		others, words.Plural(others, "is", "are"))
-}
-
-// holdsSlot reports whether a host counts against the group's limit already.
-func (g *group) holdsSlot(host string) bool { return g.occupied[host] > 0 }
-
-// isDisrupted reports whether a host holds its slot for a step that passed the checks for a disruption.
-func (g *group) isDisrupted(host string) bool { return g.disrupted[host] > 0 }
-
-// take counts a step's host against the group's limit. Several steps on the same host count once.
-func (g *group) take(n *node) {
-	g.occupied[n.Member()]++
-	if n.rollout == nil {
-		g.disrupted[n.Member()]++
-	}
-	g.trials.begin(n.Key(), g.Name)
-	n.slots = append(n.slots, g)
-}
-
-func (g *group) release(n *node) {
-	decrement(g.occupied, n.Member())
-	if n.rollout == nil {
-		decrement(g.disrupted, n.Member())
-	}
-	g.trials.end(n.Key(), g.Name)
-}
-
-// decrement lowers a count, and deletes it at zero.
-func decrement(counts map[string]int, key string) {
-	if counts[key]--; counts[key] == 0 {
-		delete(counts, key)
 	}
 }
 

@@ -14,27 +14,28 @@ import (
 type leader struct {
 	host string // the etcd leader's host; empty if no step restarts the leader
 	// peers holds, for each disruptive change, the steps that make it on the hosts of one disruption group.
-	peers map[turn][]*node
+	peers map[groupChange][]*node
 	// first holds, for each disruptive change, the host on which it started first.
-	first map[turn]string
+	first map[groupChange]string
 }
 
-type turn struct {
+// groupChange identifies a change within one disruption group.
+type groupChange struct {
 	group string
 	step  plan.Key
 }
 
-func (n *node) turn() turn { return turn{n.Group, n.Key()} }
+func (n *node) groupChange() groupChange { return groupChange{n.Group, n.Key()} }
 
 func (n *node) leads() bool { return n.Leads || n.Inherited.Leads }
 
 func newLeader(nodes []*node) leader {
-	l := leader{peers: map[turn][]*node{}, first: map[turn]string{}}
+	l := leader{peers: map[groupChange][]*node{}, first: map[groupChange]string{}}
 	for _, n := range nodes {
 		if n.state != waiting || n.Group == "" || !n.disruptive() {
 			continue
 		}
-		l.peers[n.turn()] = append(l.peers[n.turn()], n)
+		l.peers[n.groupChange()] = append(l.peers[n.groupChange()], n)
 		if n.leads() {
 			l.host = n.Member()
 		}
@@ -45,7 +46,8 @@ func newLeader(nodes []*node) leader {
 // waits reports whether a step on the etcd leader's host must wait until the same step has started on the other hosts
 // of its group.
 func (l *leader) waits(n *node) bool {
-	return n.Member() == l.host && !n.resumed() && slices.ContainsFunc(l.peers[n.turn()], func(other *node) bool {
+	peers := l.peers[n.groupChange()]
+	return n.Member() == l.host && !n.resumed() && slices.ContainsFunc(peers, func(other *node) bool {
 		return other.Member() != l.host && other.state < running
 	})
 }
@@ -53,11 +55,11 @@ func (l *leader) waits(n *node) bool {
 // begin records that a step starts, and predicts the next etcd leader. The member that restarted first has run longest
 // when the leader stops, so it leads during the next round of restarts.
 func (l *leader) begin(n *node) {
-	if l.first[n.turn()] == "" {
-		l.first[n.turn()] = n.Member()
+	if l.first[n.groupChange()] == "" {
+		l.first[n.groupChange()] = n.Member()
 	}
 	if n.leads() && n.Member() == l.host {
-		l.host = l.first[n.turn()]
+		l.host = l.first[n.groupChange()]
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
-	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -49,7 +48,6 @@ const maxUnproven = 3
 // proof is the state of a changed host that has not passed yet. The host keeps its places in its groups until then. It
 // is tested only when none of its steps runs, because a node need not work between two steps of one change.
 type proof struct {
-	host string
 	// steps holds the keys of the steps that changed the host.
 	steps  []plan.Key
 	canary bool
@@ -85,7 +83,7 @@ type proof struct {
 
 // proofEnd is the result of testing a host.
 type proofEnd struct {
-	proof  *proof
+	host   *hostState
 	proven bool
 	err    error
 }
@@ -96,14 +94,14 @@ func (e *execution) inheritProofs() {
 	if e.o.Prover == nil || !slices.ContainsFunc(e.order, hasTurn) {
 		return
 	}
-	for host, pending := range e.o.Prover.Pending() {
+	pending := e.o.Prover.Pending()
+	for _, host := range slices.Sorted(maps.Keys(pending)) {
 		if e.o.Prover.Covers(host) {
-			e.proofs[host] = &proof{host: host, steps: keysOf(pending), canary: pending.Canary, due: true,
-				inherited: true, regressed: pending.Failure.Failed(), tested: pending.Tested}
+			e.inherit(e.host(host), pending[host]).due = true
 		}
 	}
 	for _, n := range e.order {
-		if p := e.proofs[n.Member()]; p != nil && len(n.groups) > 0 {
+		if p := n.target.proof; p != nil && len(n.groups) > 0 {
 			p.stopAfter = n.groups[0].StopAfter
 			if n.state == waiting && n.change != nil {
 				p.remedies = append(p.remedies, n)
@@ -112,16 +110,19 @@ func (e *execution) inheritProofs() {
 	}
 }
 
-func keysOf(p facts.PendingProof) []plan.Key {
-	return lists.Map(p.Steps, func(step string) plan.Key { return plan.Key(step) })
+// inherit gives a host the proof that a stored record describes.
+func (e *execution) inherit(h *hostState, stored facts.PendingProof) *proof {
+	e.setProof(h, &proof{steps: lists.Map(stored.Steps, func(step string) plan.Key { return plan.Key(step) }),
+		canary: stored.Canary, inherited: true, regressed: stored.Failure.Failed(), tested: stored.Tested})
+	return h.proof
 }
 
 // beginChange records that a step starts. It returns the call that must precede the step's work.
 func (e *execution) beginChange(n *node) (before func(context.Context)) {
 	host := n.Member()
-	p := e.proofs[host]
+	p := n.target.proof
 	remedy := p != nil && slices.Contains(p.remedies, n)
-	changes := len(n.slots) > 0 || remedy && len(n.change.Changes) > 0
+	changes := n.holdsSlot() || remedy && len(n.change.Changes) > 0
 	if e.o.Prover == nil || !changes || n.Leaves != "" || !e.o.Prover.Covers(host) {
 		if p != nil && (remedy || n.change.Installs()) {
 			p.awaited = append(p.awaited, n)
@@ -131,10 +132,10 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 		return func(context.Context) {}
 	}
 	if g := n.groups[0]; p == nil {
-		p = &proof{host: host, canary: !g.passed[n.Key()], stopAfter: g.StopAfter}
-		e.proofs[host] = p
+		p = &proof{canary: !g.passed[n.Key()], stopAfter: g.StopAfter}
+		e.setProof(n.target, p)
 	}
-	p.canary = p.canary || !n.groups[0].passed[n.Key()] && !p.regressed && !e.sick[host]
+	p.canary = p.canary || !n.groups[0].passed[n.Key()] && !n.target.suspect()
 	p.restart()
 	p.running, p.steps = append(p.running, n), append(p.steps, n.Key())
 	c := Change{Step: n.Key(), Canary: p.canary}
@@ -154,15 +155,15 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 
 // endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
 func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
-	p := e.proofs[n.Member()]
+	p := n.target.proof
 	if p != nil && slices.Contains(p.repairs, n) {
-		p.repairs = slices.DeleteFunc(p.repairs, func(other *node) bool { return other == n })
+		p.repairs = without(p.repairs, n)
 		p.restart()
 	}
 	if p == nil || !slices.Contains(p.running, n) {
 		return false
 	}
-	p.running = slices.DeleteFunc(p.running, func(other *node) bool { return other == n })
+	p.running = without(p.running, n)
 	// A drain only prepares a change. A step that failed has already stopped the rollout.
 	if err != nil || n.until != nil {
 		return false
@@ -193,28 +194,15 @@ func (p *proof) awaitsRemedies() bool {
 	return slices.ContainsFunc(p.remedies, func(n *node) bool { return n.state == waiting || n.state == ready })
 }
 
-// startProofs starts the tests that are due, and returns their number.
-func (e *execution) startProofs() (started int) {
-	for _, p := range e.proofs {
-		if !p.due || p.cancel != nil || len(p.running) > 0 || p.awaitsRemedies() ||
-			slices.ContainsFunc(p.awaited, func(n *node) bool { return n.state == running }) {
-			continue
-		}
-		var ctx context.Context
-		ctx, p.cancel = context.WithCancel(e.connecting)
-		p.due = false
-		started++
-		settings := p.settings
-		e.goroutines.Go(func() {
-			proven, err := e.o.Prover.After(ctx, p.host, settings...)
-			e.proofEnds <- proofEnd{p, proven, err}
-		})
-	}
-	return started
+// mayBegin reports whether a test is due, and no step that it waits for is left.
+func (p *proof) mayBegin() bool {
+	return p.due && p.cancel == nil && len(p.running) == 0 && !p.awaitsRemedies() &&
+		!slices.ContainsFunc(p.awaited, func(n *node) bool { return n.state == running })
 }
 
+// endProof records the result of a test, and releases the slots that were kept for it.
 func (e *execution) endProof(end proofEnd) {
-	p, err := end.proof, end.err
+	h, p, err := end.host, end.host.proof, end.err
 	p.cancel()
 	if p.cancel = nil; p.due { // another step has changed the host
 		return
@@ -236,66 +224,32 @@ func (e *execution) endProof(end proofEnd) {
 		n.releaseSlots(err == nil)
 	}
 	p.finished, p.failed = nil, err != nil
-	id := plan.StepID{Host: p.host, Name: ProofStep}
+	id := plan.StepID{Host: h.name, Name: ProofStep}
 	e.result.Failed = slices.DeleteFunc(e.result.Failed, func(f Failure) bool { return f.Step == id })
 	if err == nil {
-		delete(e.proofs, p.host)
+		e.setProof(h, nil)
 		// The prover keeps a record whose settings this command cannot check.
-		if kept := e.o.Prover.Pending()[p.host]; kept.Canary || kept.Failure.Failed() {
-			e.proofs[p.host] = &proof{host: p.host, steps: keysOf(kept), canary: kept.Canary,
-				stopAfter: p.stopAfter, inherited: true, regressed: kept.Failure.Failed()}
+		if kept := e.o.Prover.Pending()[h.name]; kept.Canary || kept.Failure.Failed() {
+			e.inherit(h, kept).stopAfter = p.stopAfter
 		}
 		return
 	}
 	if agent.IsLost(err) {
-		e.markUnreachable(p.host)
+		e.markUnreachable(h.name)
 	}
 	if p.inherited && !p.tested { // the remedy may be elsewhere in the cluster, or may need another round
 		err = BlockedForNowError{err}
 	}
 	e.result.Failed = append(e.result.Failed, Failure{id, err})
-	e.event(event.Event{Kind: event.StepFailed, Host: p.host, Step: ProofStep, Error: err.Error()})
-}
-
-// proofRefusal returns why pending proofs keep a step from starting, or "" if they do not.
-func (e *execution) proofRefusal(n *node) string {
-	own := e.proofs[n.Member()]
-	switch {
-	case own != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && own.undecided():
-		return own.host + " has not passed its test"
-	case len(e.proofs) == 0, !n.takesTurn(), n.resumed():
-		return ""
-	case own != nil && own.inherited && (own.regressed || own.failed || e.sick[own.host]), // the step may repair it
-		own != nil && !own.inherited && slices.Contains(own.steps, n.Key()):
-		return ""
-	}
-	var unproven []*proof
-	for _, p := range e.proofs {
-		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
-		if own != nil && own.inherited && !p.regressed && !e.sick[p.host] && p.awaitsRemedies() {
-			continue // the two hosts would wait for each other
-		}
-		if p != own && holds && slices.Contains(p.steps, n.Key()) {
-			unproven = append(unproven, p)
-		}
-	}
-	if !slices.ContainsFunc(unproven, func(p *proof) bool { return p.canary || len(unproven) >= p.stopAfter }) {
-		return ""
-	}
-	var hosts []string
-	for _, p := range unproven {
-		hosts = append(hosts, p.host)
-	}
-	slices.Sort(hosts)
-	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+	e.event(event.Event{Kind: event.StepFailed, Host: h.name, Step: ProofStep, Error: err.Error()})
 }
 
 // unblockProofs handles an inherited proof whose remedies cannot start, and reports whether there was one. If a remedy
 // repeats a step of the suspect change, the cluster file has changed since, and other hosts may receive it first.
 // Otherwise the host is tested as it is.
 func (e *execution) unblockProofs() bool {
-	for _, host := range slices.Sorted(maps.Keys(e.proofs)) {
-		p := e.proofs[host]
+	for _, h := range e.untested {
+		p := h.proof
 		if !p.awaitsRemedies() {
 			continue
 		}
@@ -315,5 +269,5 @@ func (e *execution) unblockProofs() bool {
 
 // proofsDue reports whether a changed host has not been tested.
 func (e *execution) proofsDue() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(e.proofs)), func(p *proof) bool { return p.due })
+	return slices.ContainsFunc(e.untested, func(h *hostState) bool { return h.proof.due })
 }

@@ -14,23 +14,25 @@ import (
 )
 
 type execution struct {
-	o         Options
-	nodes     map[plan.StepID]*node
-	order     []*node
-	groups    map[string]*group
-	leader    leader
-	gate      gate
-	pacer     pacer
-	lostHosts map[string]bool // hosts that were lost and are no longer retried
-	sick      map[string]bool // hosts whose services or Node the plan found unhealthy
-	ready     []*node
-	result    Result
+	o      Options
+	nodes  map[plan.StepID]*node
+	order  []*node
+	groups map[string]*group
+	leader leader
+	gate   gate
+	pacer  pacer
+	rules  []rule
+	ready  []*node
+	result Result
 
-	proofs    map[string]*proof // by host
+	hosts map[string]*hostState
+	// untested lists the hosts that have a proof, and inTurn those that have a turn.
+	untested, inTurn []*hostState
+
+	updates   chan stepUpdate
 	proofEnds chan proofEnd
-
-	updates  chan stepUpdate
-	stopping bool
+	turnEnds  chan turnEnd
+	stopping  bool
 
 	// The context in this field is canceled when the run is interrupted, which aborts any wait for a connection or a
 	// lock.
@@ -38,8 +40,8 @@ type execution struct {
 	stopConnecting context.CancelFunc
 	goroutines     sync.WaitGroup
 
-	mu    sync.Mutex
-	hosts map[string]Host // hosts on which a step is running or has run
+	mu        sync.Mutex
+	connected map[string]Host // hosts on which a step is running or has run
 }
 
 // stepUpdate is a message from a step's goroutine to the scheduler. Unless one of the flags is set, it means that the
@@ -73,7 +75,7 @@ func (e *execution) run(ctx context.Context) error {
 	active := 0
 	changed := true            // whether anything changed since the last call of Options.Waits
 	var again <-chan time.Time // fires when the rate limit allows the next call of Options.Waits
-	e.hosts = map[string]Host{}
+	e.connected = map[string]Host{}
 	e.connecting, e.stopConnecting = context.WithCancel(ctx)
 	defer e.goroutines.Wait()
 	defer e.stopConnecting()
@@ -84,28 +86,9 @@ func (e *execution) run(ctx context.Context) error {
 				if n == nil {
 					break
 				}
-				if n.resumed() {
-					e.end(stepUpdate{node: n})
-					continue
+				if e.start(ctx, n) {
+					active++
 				}
-				active++
-				n.state = running
-				e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
-				ctx, cut := context.WithCancelCause(ctx)
-				n.cancel = cut
-				before := e.beginChange(n)
-				e.goroutines.Go(func() {
-					defer cut(nil)
-					err := n.beginTurn()
-					if err == nil {
-						before(ctx)
-						err = e.step(ctx, n)
-					}
-					if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
-						err = gone
-					}
-					e.updates <- stepUpdate{node: n, err: err}
-				})
 			}
 			active += e.startProofs() + e.startTurnEnds()
 		}
@@ -130,7 +113,7 @@ func (e *execution) run(ctx context.Context) error {
 			active--
 			e.endProof(end)
 			changed = true
-		case end := <-e.pacer.ends:
+		case end := <-e.turnEnds:
 			active--
 			e.endTurn(end)
 			changed = true
@@ -154,10 +137,26 @@ func (e *execution) run(ctx context.Context) error {
 		e.o.Waits(nil)
 	}
 	unstarted := func(n *node) bool { return n.state == waiting || n.state == ready }
-	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || e.stopping && len(e.pacer.turns) > 0 {
+	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || e.stopping && len(e.inTurn) > 0 {
 		e.result.Interrupted = true
 	}
 	return ctx.Err()
+}
+
+// next takes a step that the rules allow from the ready list, or returns nil. It prefers drains left over from an
+// earlier run, then steps that disrupt no additional host, then steps on unhealthy hosts, then the current zone.
+func (e *execution) next() *node {
+	e.countTurns()
+	anyStep := func(*node) bool { return true }
+	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost,
+		e.inCurrentZone, anyStep} {
+		if i := slices.IndexFunc(e.ready, func(n *node) bool { return inClass(n) && e.refusal(n) == "" }); i >= 0 {
+			n := e.ready[i]
+			e.ready = slices.Delete(e.ready, i, i+1)
+			return n
+		}
+	}
+	return nil
 }
 
 // resolveStall handles the case that no step is running and disruption limits block all ready steps. It first stops
@@ -220,7 +219,7 @@ func (e *execution) interrupted() {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for name, h := range e.hosts {
+	for name, h := range e.connected {
 		if active[name] {
 			e.goroutines.Go(h.Finish) // Finish may block for a long time if the host is unreachable
 		}
@@ -237,10 +236,10 @@ func (e *execution) event(v event.Event) {
 
 // giveUp fails all steps that wait for a host that stays unreachable.
 func (e *execution) giveUp(host string) {
-	if e.lostHosts[host] {
+	if e.host(host).lost {
 		return
 	}
-	e.lostHosts[host] = true
+	e.host(host).lost = true
 	for _, n := range e.order {
 		if n.About != host {
 			continue
@@ -249,7 +248,7 @@ func (e *execution) giveUp(host string) {
 		case running:
 			n.cancel(&hostLostError{host})
 		case ready:
-			e.ready = slices.DeleteFunc(e.ready, func(other *node) bool { return other == n })
+			e.ready = without(e.ready, n)
 			e.fail(n, &hostLostError{host})
 		case waiting:
 			e.fail(n, &hostLostError{host})
@@ -263,19 +262,7 @@ func (e *execution) end(end stepUpdate) {
 	if lost != nil {
 		e.markUnreachable(n.Host)
 	}
-	switch {
-	case e.endChange(n, end.err):
-	case errors.Is(end.err, errNotBegun):
-		e.pacer.turns[n.Member()].state = turnFailed
-		e.countTurns()
-		n.returnSlots()
-	case errors.Is(end.err, ErrUnsafe) && !n.admitted:
-		n.returnSlots()
-	case n.until != nil && n.until.state < done && end.err == nil:
-		n.until.ends = append(n.until.ends, n)
-	default:
-		n.releaseSlots(end.err == nil)
-	}
+	e.settleSlots(n, end.err)
 	switch {
 	case end.err == nil:
 		n.state = done

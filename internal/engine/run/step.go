@@ -92,7 +92,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 		return err
 	}
 	e.mu.Lock()
-	e.hosts[n.Host] = h
+	e.connected[n.Host] = h
 	e.mu.Unlock()
 	select {
 	case <-e.o.Interrupt: // this step started too late to receive the interrupt's Finish call

@@ -1,0 +1,140 @@
+package run
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// hostState is the scheduler's record of one host. Only the scheduler's goroutine changes it.
+type hostState struct {
+	name string
+	// steps lists the steps that have work on the host or its Node.
+	steps []*node
+	// pace holds the host's rollout settings, if paced is true.
+	pace  plan.Pace
+	paced bool
+	// sick is true if the plan found one of the host's services, or its Node, unhealthy.
+	sick bool
+	// outOfReach is true if this run cannot finish the host, and lost once it no longer tries to reconnect.
+	outOfReach, lost bool
+
+	// The remaining fields do not form one state: slots end before afterReady, tests restart, and repairs need neither.
+
+	// slots lists the host's places in disruption groups. Several in the same group count once.
+	slots []slot
+	// proof is not nil from the host's first change until it has passed its test.
+	proof *proof
+	// turn is not nil from beforeDrain until afterReady.
+	turn *hostTurn
+}
+
+// slot is a place in a group that a step has taken for its host.
+type slot struct {
+	step  *node
+	group *group
+}
+
+// host returns the record of a host, which it creates if necessary.
+func (e *execution) host(name string) *hostState {
+	if e.hosts[name] == nil {
+		e.hosts[name] = &hostState{name: name}
+	}
+	return e.hosts[name]
+}
+
+func (e *execution) setProof(h *hostState, p *proof) {
+	h.proof, e.untested = p, listIf(p != nil, e.untested, h)
+}
+
+func (e *execution) setTurn(h *hostState, t *hostTurn) {
+	h.turn, e.inTurn = t, listIf(t != nil, e.inTurn, h)
+}
+
+// listIf returns the hosts with or without h.
+func listIf(listed bool, hosts []*hostState, h *hostState) []*hostState {
+	if listed {
+		return lists.AppendNew(hosts, h)
+	}
+	return without(hosts, h)
+}
+
+func without[T comparable](list []T, item T) []T {
+	return slices.DeleteFunc(list, func(other T) bool { return other == item })
+}
+
+// occupies reports whether the host counts against a group's limit.
+func (h *hostState) occupies(g *group) bool {
+	return slices.ContainsFunc(h.slots, func(s slot) bool { return s.group == g })
+}
+
+// disruptedIn is like occupies, but ignores rolling steps, which did not have to pass the rules for a disruption.
+func (h *hostState) disruptedIn(g *group) bool {
+	return slices.ContainsFunc(h.slots, func(s slot) bool { return s.group == g && s.step.rollout == nil })
+}
+
+// take gives a step a slot, and keeps the group's counts up to date.
+func (h *hostState) take(n *node, g *group) {
+	h.count(g, -1)
+	h.slots = append(h.slots, slot{n, g})
+	h.count(g, 1)
+	g.trials.begin(n.Key(), g.Name)
+}
+
+// release reverses take, and reports whether the step had a slot.
+func (h *hostState) release(n *node, g *group) bool {
+	i := slices.Index(h.slots, slot{n, g})
+	if i < 0 {
+		return false
+	}
+	h.count(g, -1)
+	h.slots = slices.Delete(h.slots, i, i+1)
+	h.count(g, 1)
+	g.trials.end(n.Key(), g.Name)
+	return true
+}
+
+func (h *hostState) count(g *group, sign int) {
+	if h.occupies(g) {
+		g.occupied += sign
+	}
+	if h.disruptedIn(g) {
+		g.disrupted += sign
+	}
+}
+
+// stillDrained reports whether the host holds a slot for a drain from before the run, and has no turn yet.
+func (h *hostState) stillDrained() bool {
+	return h.turn == nil && slices.ContainsFunc(h.slots, func(s slot) bool { return s.step.resumed() })
+}
+
+// suspect reports whether a host with a pending proof is known to be broken.
+func (h *hostState) suspect() bool { return h.sick || h.proof.regressed }
+
+// isBusy reports whether a host in its turn is still being changed or tested.
+func (h *hostState) isBusy() bool {
+	if p := h.proof; p != nil && (p.due || p.cancel != nil) {
+		return true
+	}
+	return slices.ContainsFunc(h.steps, func(n *node) bool {
+		// A turn spans the steps between two disruptions. A repair does not count, because it may need the next host.
+		bridges := n.state == running && len(n.change.Unhealthy) == 0 && (n.isVital() || h.hasTurnsLeft())
+		return n.holdsSlot() || bridges || h.turn.awaitsSteps && n.state < done
+	})
+}
+
+func (h *hostState) hasTurnsLeft() bool {
+	return slices.ContainsFunc(h.steps, func(n *node) bool { return n.state < running && n.needsTurn() })
+}
+
+// isBack reports whether a host that is no longer busy is back in service.
+func (h *hostState) isBack() bool {
+	if h.proof != nil && h.proof.failed || h.outOfReach {
+		return false
+	}
+	return !slices.ContainsFunc(h.steps, func(n *node) bool {
+		staysDrained := n.until != nil && n.state == done && n.until.state != done
+		return staysDrained || n.state == failed && (n.isVital() || n.rollout != nil)
+	})
+}

@@ -1,0 +1,305 @@
+package run
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+)
+
+// A rule returns why a step whose prerequisites are met must still wait, or "" if it has no objection. Rules change
+// nothing and do no I/O. Quorums are probed once more after a step has started; see gate.
+type rule func(*execution, *node) string
+
+// startRules returns all rules. A step starts if none objects, and users see the first objection.
+func startRules() []rule {
+	return []rule{
+		// Tests after a change
+		uncordonFollowsTest,
+		suspectChangeIsHeld,
+		// Disruption groups
+		inEachGroup(failuresStopDisruptions),
+		failuresStopRollingSteps,
+		inEachGroup(enoughStayHealthy),
+		inEachGroup(failedCanaryStopsGroup),
+		inEachGroup(slotIsFree),
+		inEachGroup(groupHasOneCanary),
+		inEachGroup(clusterHasOneCanary),
+		inEachGroup(leaderGoesLast),
+		// Drains
+		earlierDrainsGoFirst,
+		drainCanEnd,
+		// The user's rollout settings
+		beforeTurn(earlierTurnsHaveEnded),
+		beforeTurn(turnsStayWithinLimits),
+		beforeTurn(oneZoneAtATime),
+	}
+}
+
+// refusal returns why a ready step may not start now, or "" if it may.
+func (e *execution) refusal(n *node) string {
+	for _, r := range e.rules {
+		if why := r(e, n); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// inEachGroup applies a rule to each of a step's groups.
+func inEachGroup(r func(*execution, *node, *group) string) rule {
+	return func(e *execution, n *node) string {
+		for _, g := range n.groups {
+			if why := r(e, n, g); why != "" {
+				return why
+			}
+		}
+		return ""
+	}
+}
+
+// beforeTurn applies a rule to the steps that would begin a turn.
+func beforeTurn(r rule) rule {
+	return func(e *execution, n *node) string {
+		if t := n.target.turn; !n.needsTurn() || t != nil && t.state == turnOpen {
+			return ""
+		}
+		return r(e, n)
+	}
+}
+
+func uncordonFollowsTest(_ *execution, n *node) string {
+	if p := n.target.proof; p != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && p.undecided() {
+		return n.Member() + " has not passed its test"
+	}
+	return ""
+}
+
+// suspectChangeIsHeld holds a change back if a canary, or too many other hosts, failed the test after it or were left
+// untested by an earlier run.
+func suspectChangeIsHeld(e *execution, n *node) string {
+	own := n.target.proof
+	inherited := own != nil && own.inherited
+	switch {
+	case len(e.untested) == 0, !n.needsSlot(), n.resumed(),
+		inherited && (own.failed || n.target.suspect()), // the step may repair the host
+		!inherited && own != nil && slices.Contains(own.steps, n.Key()):
+		return ""
+	}
+	var hosts []string
+	limit := len(e.untested) + 1
+	for _, h := range e.untested {
+		p := h.proof
+		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
+		mutual := inherited && !h.suspect() && p.awaitsRemedies() // the two hosts would wait for each other
+		if p != own && holds && !mutual && slices.Contains(p.steps, n.Key()) {
+			if hosts, limit = append(hosts, h.name), min(limit, p.stopAfter); p.canary {
+				limit = 1
+			}
+		}
+	}
+	if len(hosts) < limit {
+		return ""
+	}
+	slices.Sort(hosts)
+	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+}
+
+// failuresStopDisruptions enforces Group.StopAfter. A host in another group counts only if it was healthy before it was
+// disrupted: among thousands of workers, some are always broken for unrelated reasons.
+func failuresStopDisruptions(_ *execution, n *node, g *group) string {
+	if !n.beginsDisruption(g) {
+		return ""
+	}
+	broken := slices.Collect(maps.Keys(g.failed))
+	for other, of := range g.trials.broken[n.Key()] {
+		if of == g || of.failed[other] {
+			broken = append(broken, other)
+		}
+	}
+	return tooManyFailed(without(broken, n.Member()), g.StopAfter)
+}
+
+// failuresStopRollingSteps counts only the damage that this command caused, because rolling steps precede every repair,
+// and may be the repair.
+func failuresStopRollingSteps(_ *execution, n *node) string {
+	g := n.rollout
+	if g == nil {
+		return ""
+	}
+	var broken []string
+	if !n.wasUnhealthy && !n.target.disruptedIn(g) {
+		broken = slices.Collect(maps.Keys(g.failed))
+	}
+	for other, of := range g.trials.broken[n.Key()] {
+		if of.failed[other] {
+			broken = append(broken, other)
+		}
+	}
+	return tooManyFailed(without(broken, n.Member()), g.StopAfter)
+}
+
+// tooManyFailed returns an objection if the distinct hosts reach a limit other than 0.
+func tooManyFailed(hosts []string, limit int) string {
+	slices.Sort(hosts)
+	if hosts = slices.Compact(hosts); limit == 0 || len(hosts) < limit {
+		return ""
+	}
+	return words.Join(hosts, 5) + " failed, so no more hosts are disrupted"
+}
+
+// enoughStayHealthy enforces Group.MinHealthy.
+func enoughStayHealthy(_ *execution, n *node, g *group) string {
+	if g.MinHealthy == 0 {
+		return ""
+	}
+	// Disrupting an unhealthy host costs its group nothing, and may repair it. A drain repairs nothing.
+	costs := n.beginsDisruption(g) && (g.isHealthy(n.Member()) || n.until != nil)
+	// Another host may have been lost since this one was drained.
+	restarts := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
+	others := lists.Count(g.Members, func(host string) bool { return host != n.Member() && g.countsOn(host) })
+	if !costs && !restarts || others >= g.MinHealthy {
+		return ""
+	}
+	return fmt.Sprintf("%d of the other %s must be healthy to disrupt this host, and %d %s", g.MinHealthy, g.Name,
+		others, words.Plural(others, "is", "are"))
+}
+
+// failedCanaryStopsGroup tolerates no failure of a change that has not passed in the group.
+func failedCanaryStopsGroup(_ *execution, n *node, g *group) string {
+	victim := g.trials.victims[n.Key()]
+	if victim == "" || victim == n.Member() || !g.Canary || g.Urgent || g.passed[n.Key()] || !n.queuesIn(g) {
+		return ""
+	}
+	return tooManyFailed([]string{victim}, 1)
+}
+
+// slotIsFree enforces Group.AtOnce.
+func slotIsFree(_ *execution, n *node, g *group) string {
+	taken := g.occupied
+	if n.wasUnhealthy {
+		taken -= g.disrupted // they may be waiting for this host to restore a quorum
+	}
+	if taken < g.AtOnce || n.target.occupies(g) || n.rollout != g && !n.beginsDisruption(g) {
+		return ""
+	}
+	return groupIsFull(g)
+}
+
+func groupIsFull(g *group) string {
+	return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
+}
+
+// groupHasOneCanary lets the first host of a group, and the first with each change, finish alone.
+func groupHasOneCanary(_ *execution, n *node, g *group) string {
+	firstHost := !g.succeeded && g.occupied > 0 && !n.target.occupies(g)
+	firstChange := !g.passed[n.Key()] && g.trials.running[n.Key()][g.Name] > 0
+	if g.Canary && (firstHost || firstChange) && n.queuesIn(g) {
+		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
+	}
+	return ""
+}
+
+// clusterHasOneCanary tries a change in one group first. A slot that a host keeps for its test does not exempt it.
+func clusterHasOneCanary(_ *execution, n *node, g *group) string {
+	keptSlot := n.target.proof.holdsSlots() && n.stopsService() && !n.repairs()
+	if g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g) ||
+		keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group) {
+		return "the canary host must finish this step first"
+	}
+	return ""
+}
+
+func leaderGoesLast(e *execution, n *node, g *group) string {
+	if g.Name == n.Group && e.leader.waits(n) && n.beginsDisruption(g) && g.isHealthy(n.Member()) {
+		return "the etcd leader is restarted last"
+	}
+	return ""
+}
+
+// earlierDrainsGoFirst keeps a host that already has a slot from overtaking a drained node that waits for one.
+func earlierDrainsGoFirst(e *execution, n *node) string {
+	if !n.evicts() || !n.target.occupies(e.groups[n.Group]) {
+		return ""
+	}
+	for _, other := range e.ready {
+		if other.resumed() && other.Group == n.Group {
+			return other.Member() + " is still drained"
+		}
+	}
+	return ""
+}
+
+// drainCanEnd refuses a drain if a step that waits for it can no longer run, because the node would stay cordoned.
+func drainCanEnd(_ *execution, n *node) string {
+	if !n.evicts() {
+		return ""
+	}
+	for _, next := range n.blocks {
+		if next.state != waiting {
+			continue
+		}
+		for _, c := range next.needs {
+			if v, why := c.judge(c.tally(next.Host)); v == unsatisfiable && why != nil {
+				return why.Error()
+			}
+		}
+	}
+	return ""
+}
+
+// earlierTurnsHaveEnded waits for the host's own previous turn, and for those that stop the whole rollout.
+func earlierTurnsHaveEnded(e *execution, n *node) string {
+	if e.pacer.stopped == "" && n.target.turn != nil {
+		return n.Member() + " is finishing its previous change"
+	}
+	return e.pacer.stopped
+}
+
+// turnEffect reports whether a host's turn counts against the limits, or returns why it stops the whole rollout.
+func turnEffect(h *hostState) (counts bool, stops string) {
+	switch t := h.turn; {
+	case h.pace.KeepsTurn:
+		counts = true
+	case t.state == turnFailed:
+		stops = "the rollout stopped at " + h.name
+	case h.proof != nil && h.proof.yields && h.proof.awaitsRemedies(): // the host's rollback needs other hosts first
+	case t.state == turnOpen && !h.isBusy() && !h.isBack():
+		if h.pace.AfterReady.IsSet() {
+			stops = "rollout.afterReady cannot run until " + h.name + " is repaired or removed"
+		}
+	case t.inherited:
+		stops = "an earlier rollout must finish on " + h.name + " first"
+	default:
+		counts = true
+	}
+	return counts, stops
+}
+
+// turnsStayWithinLimits extends the limits to the hooks and the canary's pause, which hold no slot.
+func turnsStayWithinLimits(e *execution, n *node) string {
+	p, out := &n.target.pace, e.pacer.outOfService(n.target)
+	switch g := e.groups[p.Group]; {
+	case out.canaries[g.Name] != "":
+		return "the canary " + out.canaries[g.Name] + " must finish first"
+	case out.groups[g.Name] >= g.AtOnce:
+		return groupIsFull(g)
+	case p.MaxInPool > 0 && out.pools[p.Pool] >= p.MaxInPool:
+		return fmt.Sprintf("at most %d of a pool's hosts may be between beforeDrain and afterReady", p.MaxInPool)
+	case p.MaxInCluster > 0 && out.inCluster >= p.MaxInCluster:
+		return fmt.Sprintf("at most %d of the hosts of all pools may be disrupted at a time", p.MaxInCluster)
+	}
+	return ""
+}
+
+func oneZoneAtATime(e *execution, n *node) string {
+	own := n.target.pace.Zone
+	for zone, host := range e.pacer.outOfService(n.target).zones {
+		if own != "" && zone != "" && zone != own {
+			return host + " in zone " + zone + " is not back in service, and only one zone is changed at a time"
+		}
+	}
+	return ""
+}

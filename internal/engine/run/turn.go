@@ -1,0 +1,231 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// A host is changed in this order, which the functions of this file follow:
+//
+//  1. start: once the rules allow its first step, the host takes a slot in its groups.
+//  2. beginTurn: beforeDrain runs, and the turn is stored.
+//  3. Prover.Before stores what works on the host.
+//  4. The host's steps run: the drain, if any, and the changes. settleSlots keeps their slots.
+//  5. startProofs: when no step changes the host, Prover.After tests it. The changes release their slots.
+//  6. The uncordon, an ordinary step, follows the test. The drain releases its slot.
+//  7. finishTurn: a canary pauses, afterReady runs, and the stored turn is removed.
+//
+// Stages 2 and 7 need rollout settings. A host whose next step must wait for other hosts ends its turn, and takes
+// another later.
+
+// Turns runs the user's commands around the turns of hosts, and remembers open turns across commands. Its methods are
+// called concurrently.
+type Turns interface {
+	// Covers reports whether a host was in service when the command began. New hosts take no turns.
+	Covers(host string) bool
+	RunHook(ctx context.Context, host string, h plan.Hook) error
+	OpenTurns() map[string]facts.OpenTurn
+	// RecordTurn stores an open turn, or removes it if t is nil.
+	RecordTurn(ctx context.Context, host string, t *facts.OpenTurn) error
+}
+
+// TurnStep names the end of a host's turn in events and failures.
+const TurnStep = "wait after the change"
+
+// errNotBegun marks the error of a step whose host could not begin its turn.
+var errNotBegun = errors.New("the step did not start")
+
+type turnState int
+
+const (
+	turnOpen turnState = iota
+	turnEnding
+	turnFailed
+)
+
+// hostTurn is the time for which a host with rollout settings counts as out of service.
+type hostTurn struct {
+	state turnState
+	// begin waits for beforeDrain. Each step of the turn calls it first.
+	begin func() error
+	// changes lists the steps of the turn. canary is true if the group must wait for the result of one of them.
+	changes []groupChange
+	canary  bool
+	// recorded is true if the turn is stored until it has ended.
+	recorded bool
+	// inherited is true if an earlier run left the turn open. No other turn begins before it has ended. While
+	// awaitsSteps is true, it includes all remaining steps of its host, which may finish or undo the change.
+	inherited, awaitsSteps bool
+}
+
+type turnEnd struct {
+	host *hostState
+	err  error
+}
+
+func noHook() error { return nil }
+
+// start starts a step, and reports whether it runs. A drain of an earlier run only takes its slot.
+func (e *execution) start(ctx context.Context, n *node) bool {
+	awaitTurn := e.joinTurn(n)
+	if e.takeSlots(n); n.resumed() {
+		e.end(stepUpdate{node: n})
+		return false
+	}
+	n.state = running
+	e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
+	ctx, cancel := context.WithCancelCause(ctx)
+	n.cancel = cancel
+	storeBaseline := e.beginChange(n)
+	e.goroutines.Go(func() {
+		defer cancel(nil)
+		err := awaitTurn()
+		if err == nil {
+			storeBaseline(ctx)
+			err = e.step(ctx, n)
+		}
+		if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
+			err = gone
+		}
+		e.updates <- stepUpdate{node: n, err: err}
+	})
+	return true
+}
+
+// joinTurn adds a step to the turn of its host, which it opens if necessary. The result waits for beforeDrain.
+func (e *execution) joinTurn(n *node) (await func() error) {
+	if !n.needsTurn() {
+		return noHook
+	}
+	h := n.target
+	change, waits := groupChange{h.pace.Group, n.Key()}, h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
+	canary := waits && !e.pacer.tried[change]
+	if h.turn == nil {
+		var err error
+		begun := make(chan struct{}) // waiting for a sync.Once would stop the clock of testing/synctest
+		t := &hostTurn{recorded: waits || h.pace.BeforeDrain.IsSet(), begin: func() error { <-begun; return err }}
+		e.setTurn(h, t)
+		e.goroutines.Go(func() {
+			defer close(begun)
+			err = e.beginTurn(h, canary)
+		})
+	}
+	h.turn.changes, h.turn.canary = append(h.turn.changes, change), h.turn.canary || canary
+	e.pacer.zone = cmp.Or(h.pace.Zone, e.pacer.zone)
+	return h.turn.begin
+}
+
+// beginTurn runs beforeDrain, and then records the turn. A run that is killed in between repeats the command.
+func (e *execution) beginTurn(h *hostState, canary bool) error {
+	err := e.runHook(h.name, h.pace.BeforeDrain)
+	if err == nil && h.turn.recorded {
+		err = e.o.Turns.RecordTurn(e.connecting, h.name, &facts.OpenTurn{Canary: canary})
+	}
+	switch {
+	case e.connecting.Err() != nil:
+		return errInterrupted
+	case err != nil: // not wrapped, because a lost connection in it concerns another host
+		return fmt.Errorf("%w: %s", errNotBegun, err.Error())
+	}
+	return nil
+}
+
+// settleSlots keeps or releases the slots of a step that has ended.
+func (e *execution) settleSlots(n *node, err error) {
+	switch {
+	case e.endChange(n, err): // kept until the test
+	case errors.Is(err, errNotBegun):
+		n.target.turn.state = turnFailed
+		e.countTurns()
+		n.returnSlots()
+	case errors.Is(err, ErrUnsafe) && !n.admitted:
+		n.returnSlots()
+	case n.until != nil && n.until.state < done && err == nil: // kept until the uncordon
+		n.until.ends = append(n.until.ends, n)
+	default:
+		n.releaseSlots(err == nil)
+	}
+}
+
+// startProofs starts the tests that are due, and returns their number.
+func (e *execution) startProofs() (started int) {
+	for _, h := range e.untested {
+		p := h.proof
+		if !p.mayBegin() {
+			continue
+		}
+		var ctx context.Context
+		ctx, p.cancel = context.WithCancel(e.connecting)
+		p.due = false
+		started++
+		settings := p.settings
+		e.goroutines.Go(func() {
+			proven, err := e.o.Prover.After(ctx, h.name, settings...)
+			e.proofEnds <- proofEnd{h, proven, err}
+		})
+	}
+	return started
+}
+
+// startTurnEnds starts to end the turns of the hosts that are back in service, and returns their number.
+func (e *execution) startTurnEnds() (started int) {
+	for _, h := range e.inTurn {
+		if h.turn.state != turnOpen || h.pace.KeepsTurn || h.isBusy() || !h.isBack() {
+			continue
+		}
+		h.turn.state = turnEnding
+		started++
+		follows := func(other string) bool { return other != h.name && e.host(other).hasTurnsLeft() }
+		pauses := h.turn.canary && h.pace.Pause > 0 && slices.ContainsFunc(e.groups[h.pace.Group].Members, follows)
+		e.goroutines.Go(func() { e.turnEnds <- turnEnd{h, e.finishTurn(h, pauses)} })
+	}
+	return started
+}
+
+// finishTurn pauses before afterReady, so that the command can check for alerts that fired meanwhile.
+func (e *execution) finishTurn(h *hostState, pauses bool) error {
+	if pauses {
+		e.event(event.Event{Kind: event.Note, Host: h.name,
+			Message: fmt.Sprintf("pausing for %s after the canary (rollout.canaryPause)", h.pace.Pause)})
+		if !e.pause(e.connecting, h.pace.Pause) {
+			return errInterrupted
+		}
+	}
+	if err := e.runHook(h.name, h.pace.AfterReady); err != nil || !h.turn.recorded {
+		return err
+	}
+	return e.o.Turns.RecordTurn(e.connecting, h.name, nil)
+}
+
+func (e *execution) endTurn(end turnEnd) {
+	switch h, t, err := end.host, end.host.turn, end.err; {
+	case err == nil:
+		e.setTurn(h, nil)
+		for _, change := range t.changes {
+			e.pacer.tried[change] = true
+		}
+	case errors.Is(err, errInterrupted), e.connecting.Err() != nil:
+		e.interrupted()
+	default:
+		if t.state = turnFailed; t.inherited { // a repair elsewhere may need another round
+			err = BlockedForNowError{err}
+		}
+		e.result.Failed = append(e.result.Failed, Failure{plan.StepID{Host: h.name, Name: TurnStep}, err})
+		e.event(event.Event{Kind: event.StepFailed, Host: h.name, Step: TurnStep, Error: err.Error()})
+	}
+}
+
+func (e *execution) runHook(host string, h plan.Hook) error {
+	if !h.IsSet() {
+		return nil
+	}
+	e.event(event.Event{Kind: event.Note, Host: host, Message: "running rollout." + h.Name})
+	return e.o.Turns.RunHook(e.connecting, host, h)
+}
