@@ -226,8 +226,10 @@ func (o *operator) goBack() {
 	o.faults, o.allow = nil, condition.Allowed{}
 	o.edit("", "")
 	if bad == locksOut && len(harmed) > 0 {
-		if err := o.apply(); !errors.Is(err, errLocksLost) && !strings.Contains(fmt.Sprint(err), harmed[0]) {
-			o.violation("apply does not name the lockout from %s: %v", harmed[0], err)
+		err := o.apply()
+		named := func(host string) bool { return strings.Contains(fmt.Sprint(err), host+": ") }
+		if !errors.Is(err, errLocksLost) && !slices.ContainsFunc(harmed, named) {
+			o.violation("apply names no lockout from %v: %v", harmed, err)
 		}
 		for _, host := range harmed { // from the console
 			o.machines[host].files[hostsDeny], o.machines[host].gone = "", false
