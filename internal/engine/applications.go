@@ -2,127 +2,207 @@ package engine
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
-// Applications orders the rounds of the cluster and those of the user's applications. The loop takes the steps and
-// findings of applications out of every round, so that they cannot block the cluster.
-type Applications interface {
-	// Plan returns the applications' part of the first plan, which the user confirms together with the cluster's.
-	Plan(context.Context, *Execution) *plan.Plan
-	// Run is called with that part. It runs the cluster's rounds with Execution.Converge, and the applications.
-	Run(ctx context.Context, x *Execution, shown *plan.Plan) (clusterErr, applicationsErr error)
+// maxHostChanges limits how often applications move to another host because theirs was lost.
+const maxHostChanges = 2
+
+// applicationRun holds the state of the applications during one apply.
+type applicationRun struct {
+	x     *execution
+	shown *plan.Plan
+	// ended holds the steps that must not run again, with the error of those that failed.
+	ended map[plan.StepID]error
+	// started holds the steps that have run, and whether each had changes.
+	started map[plan.StepID]bool
+	// observed is true once rounds of applications have begun, which outdates the cluster's plan.
+	observed bool
+	// corrected is true if a step with changes has run since the cluster's last round.
+	corrected bool
+	// failures describes the failed steps, and err is the error that stopped the rounds of applications.
+	failures []string
+	err      error
 }
 
-func (r Round) hasApplications() bool { return r.Complete != nil && r.Complete.Applications != nil }
-
-// AdmitsApplications reports whether the cluster's latest plan is usable, and lets applications run.
-func (x *Execution) AdmitsApplications() bool {
-	return x.latest.hasApplications() && x.latest.plan != nil && x.latest.plan.BlockedHosts()[""] == ""
+// convergeWithApplications runs the rounds of the cluster and of the user's manifests and charts. These follow the
+// cluster's own steps, except for the providers: the entries that some of those steps require. Each entry is observed
+// separately, so a broken one blocks only the steps that come after it.
+func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, applicationsErr error) {
+	r := &applicationRun{x: x, shown: x.applications, ended: map[plan.StepID]error{}, started: map[plan.StepID]bool{}}
+	if clusterErr = r.applyProviders(ctx); clusterErr == nil && r.err == nil {
+		clusterErr = r.applyCluster(ctx)
+	}
+	r.applyRest(ctx, clusterErr)
+	if r.corrected && x.onlyUnhealthy && r.mayRun(ctx, clusterErr) { // the change may have repaired the cluster
+		maps.DeleteFunc(r.ended, func(id plan.StepID, _ error) bool { return !r.started[id] })
+		clusterErr = r.applyCluster(ctx)
+		r.applyRest(ctx, clusterErr)
+	}
+	clusterErr = r.suspectProviders(clusterErr)
+	if len(r.failures) == 0 {
+		return clusterErr, r.err
+	}
+	clusterDone := clusterErr == nil && r.err == nil && len(x.latest.plan.Missing) == 0
+	return clusterErr, errors.Join(&ApplicationsError{Failures: r.failures, ClusterDone: clusterDone}, r.err)
 }
 
-// MayPostpone reports whether the user has confirmed work, and that work can wait for applications.
-func (x *Execution) MayPostpone() bool {
-	return x.showedWork && x.AdmitsApplications() && x.latest.Complete.Advanced == nil
+// mayRun reports whether applications can run after the cluster's rounds have ended with clusterErr, which may be nil.
+func (r *applicationRun) mayRun(ctx context.Context, clusterErr error) bool {
+	return r.err == nil && (ctx.Err() == nil || clusterErr == nil) && r.x.admitsApplications()
 }
 
-// OnlyUnhealthy reports whether the cluster's rounds failed only in checks, which an application may have broken.
-func (x *Execution) OnlyUnhealthy() bool { return x.onlyUnhealthy }
-
-// ClusterPlan returns the latest plan of the cluster's own steps. It is nil after planning has failed.
-func (x *Execution) ClusterPlan() *plan.Plan { return x.latest.plan }
-
-// Ran reports whether steps have run since the first plan.
-func (x *Execution) Ran() bool { return x.ran }
-
-// Stale reports whether steps have run since the latest plan of the cluster.
-func (x *Execution) Stale() bool { return x.stale }
-
-// Review limits a later plan of applications to what the user confirmed, and reports its new warnings.
-func (x *Execution) Review(p *plan.Plan) {
-	x.restrict(p)
-	x.reportWarnings(p)
-}
-
-// HeldBack returns the application steps and findings of the latest round.
-func (x *Execution) HeldBack() HeldBack {
-	held := x.latest.held
-	held.Findings = override(held.Findings, x.loop.Allow, x.agreed)
-	return held
-}
-
-// Awaited returns, for each step of the cluster that requires application steps, those steps. The cluster's plan omits
-// these conditions.
-func (x *Execution) Awaited() map[plan.StepID][]plan.StepID { return x.latest.held.awaited }
-
-// HeldBack holds the application steps and findings of a round.
-type HeldBack struct {
-	Steps    []plan.Step
-	Findings []plan.Finding
-	awaited  map[plan.StepID][]plan.StepID
-}
-
-// holdBack returns a round without its application steps and findings, and returns those separately.
-func holdBack(r Round) (Round, HeldBack) {
-	var held HeldBack
-	steps, findings := r.Steps, r.Findings
-	r.Steps, r.Findings = make([]plan.Step, 0, len(steps)), nil
-	for _, s := range steps {
-		if s.Application == "" {
-			r.Steps = append(r.Steps, s)
-		} else {
-			held.Steps = append(held.Steps, s)
+// applyCluster runs the cluster's remaining steps.
+func (r *applicationRun) applyCluster(ctx context.Context) error {
+	r.corrected = false
+	if r.observed {
+		if err := r.x.replan(ctx); err != nil {
+			return err
 		}
 	}
-	for _, f := range findings {
-		if f.Application == "" {
-			r.Findings = append(r.Findings, f)
-		} else {
-			held.Findings = append(held.Findings, f)
-		}
+	if err := r.verifyBeforeDrains(ctx); err != nil {
+		return err
 	}
-	held.awaited = detach(r.Steps, held.Steps)
-	return r, held
+	return r.x.converge(ctx, r.failedByProviders)
 }
 
-// detach removes the conditions on applications from the cluster's steps, and returns their steps; see Awaited.
-func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
-	held, awaited := map[plan.StepID]bool{}, map[plan.StepID][]plan.StepID{}
-	for _, s := range applications {
-		held[s.StepID] = true
+// applyRest runs the application steps that have not ended.
+func (r *applicationRun) applyRest(ctx context.Context, clusterErr error) {
+	if r.mayRun(ctx, clusterErr) && r.due(clusterErr == nil) {
+		// If nothing has run, the first plan is still current. If it shows no work, the user was not asked, and a new
+		// observation must not lead to changes.
+		r.failures, r.err = r.runRounds(ctx, r.x.heldBack, r.x.ran, clusterErr)
 	}
-	// No goal is provided by both kinds of steps.
-	isHeld := func(c plan.Condition) bool { return len(c.Of) > 0 && held[c.Of[0]] }
-	for i, s := range cluster {
-		for _, c := range s.Requires {
-			if isHeld(c) {
-				awaited[s.StepID] = append(awaited[s.StepID], c.Of...)
+}
+
+// due reports whether the applications need rounds.
+func (r *applicationRun) due(clusterDone bool) bool {
+	x, shown := r.x, r.shown
+	held := x.heldBack()
+	// The steps that look for removed entries exist even if the cluster file lists no manifests or charts.
+	hasEntries := len(held.Findings) > 0 || slices.ContainsFunc(held.Steps, appliesEntry)
+	switch {
+	case shown.Counts().Hosts > 0:
+		return true
+	case shown.Empty(): // work on the cluster may have moved the Pods of applications
+		return clusterDone && x.ran && hasEntries
+	}
+	return clusterDone || hasEntries
+}
+
+// runRounds runs rounds of the steps that held returns, and describes those that failed. It starts from the first plan,
+// unless that is outdated. A step runs at most once, unless its host is lost.
+func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, outdated bool, clusterErr error,
+) ([]string, error) {
+	x, p, ended := r.x, r.shown, r.ended
+	// After a failure, only a new plan shows which of the cluster's steps are done.
+	replan := clusterErr != nil && x.stale
+	r.observed = true
+	for hostChanges := 0; ; {
+		if replan { // this also moves applications away from a lost host
+			if err := x.replan(ctx); err != nil {
+				return nil, err
 			}
 		}
-		if awaited[s.StepID] != nil {
-			cluster[i].Requires = slices.DeleteFunc(slices.Clone(s.Requires), isHeld)
+		mayMove, lost := hostChanges < maxHostChanges, false
+		if outdated {
+			p, lost = x.observeApplications(ctx, held(), ended)
+			x.restrict(p)
+			x.reportWarnings(p)
+		}
+		if ctx.Err() != nil {
+			return describeFailures(p, ended), ErrInterrupted
+		}
+		if !lost || !mayMove {
+			maps.Copy(ended, blockedSteps(p, x.latest.plan))
+			next, err := r.nextRound(p)
+			if next == nil {
+				return describeFailures(p, ended), err
+			}
+			result, err := x.runRound(ctx, next)
+			lost, outdated = r.recordEnded(next, result, mayMove), result.Done > 0
+			if err != nil {
+				return describeFailures(p, ended), err
+			}
+		}
+		if replan = lost && mayMove; replan {
+			hostChanges, outdated = hostChanges+1, true
 		}
 	}
-	return awaited
 }
 
-// withoutWanted returns the orphans of a host without the resources of application steps, which the host was not told
-// about, and without those that must stay until an application step is done.
-func (h HeldBack) withoutWanted(host string, orphans []resource.ID) []resource.ID {
-	return slices.DeleteFunc(slices.Clone(orphans), func(id resource.ID) bool {
-		return h.Wants(host, id) || slices.ContainsFunc(h.Steps, func(s plan.Step) bool {
-			return s.Host == host && slices.Contains(s.Replaces, id)
-		})
-	})
+// recordEnded adds the steps of a plan that ran to ended, and reports whether it left out steps so that they can move
+// away from a lost host.
+func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (lost bool) {
+	ended := r.ended
+	for _, s := range p.Steps {
+		if ended[s.StepID] = nil; !isStuck(&s) {
+			r.started[s.StepID] = len(s.Changes) > 0
+		}
+	}
+	for _, f := range result.Skipped {
+		ended[f.Step] = fmt.Errorf("not started because %w", f.Err)
+		delete(r.started, f.Step)
+	}
+	for _, f := range result.Failed {
+		if ended[f.Step] = f.Err; agent.IsLost(f.Err) && mayMove {
+			lost = true
+			delete(ended, f.Step)
+		}
+	}
+	for _, s := range p.Steps {
+		// A corrected entry may have repaired the cluster even if its own workloads are not ready yet.
+		r.corrected = r.corrected || r.started[s.StepID]
+	}
+	return lost
 }
 
-// Wants reports whether an application step on a host has a resource.
-func (h HeldBack) Wants(host string, id resource.ID) bool {
-	return slices.ContainsFunc(h.Steps, func(s plan.Step) bool {
-		return s.Host == host &&
-			slices.ContainsFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == id })
-	})
+// describeFailures returns a line for each step of p that failed, and for each blocking finding that has no step.
+func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string) {
+	failed := map[string]bool{}
+	for _, s := range p.Graph {
+		err := ended[s.StepID]
+		if err == nil {
+			continue
+		}
+		line := s.Name + ": " + strings.TrimPrefix(err.Error(), s.Name+": ")
+		if !appliesEntry(s) { // such a step may run on every node
+			line = s.Host + ": " + line
+		}
+		failed[s.Application], lines = true, append(lines, line)
+	}
+	for _, f := range p.Problems {
+		if f.Blocks && !failed[f.Application] {
+			lines = append(lines, f.Application+": "+f.String())
+		}
+	}
+	return lines
+}
+
+// ApplicationsError reports that manifests or charts were not applied, or did not become ready.
+type ApplicationsError struct {
+	// Failures names each entry that failed, with the reason.
+	Failures []string
+	// ClusterDone is true if the cluster itself is up to date.
+	ClusterDone bool
+}
+
+func (e *ApplicationsError) Error() string {
+	head := "these manifests and charts failed too:"
+	if e.ClusterDone {
+		head = "the cluster is up to date, but these manifests and charts failed:"
+	}
+	for _, failure := range words.Truncate(e.Failures, 20) {
+		head += "\n  " + strings.ReplaceAll(failure, "\n", "\n    ")
+	}
+	return head
 }

@@ -18,12 +18,12 @@ import (
 const maxRounds = 70
 
 // runComplete brings the cluster and the applications up to date, and records success if both succeed.
-func (x *Execution) runComplete(ctx context.Context) error {
+func (x *execution) runComplete(ctx context.Context) error {
 	var err, applicationsErr error
 	if x.applications == nil {
-		err = x.Converge(ctx, nil)
+		err = x.converge(ctx, nil)
 	} else {
-		err, applicationsErr = x.latest.Complete.Applications.Run(ctx, x, x.applications)
+		err, applicationsErr = x.convergeWithApplications(ctx)
 	}
 	if p := x.latest.plan; err == nil && p != nil && p.MissesHosts() { // a host was lost meanwhile
 		err = &IncompleteError{Plan: p}
@@ -39,15 +39,15 @@ func (x *Execution) runComplete(ctx context.Context) error {
 	return err
 }
 
-// Converge runs and plans the cluster's rounds until no work is left. The function failed, if not nil, returns the
+// converge runs and plans the cluster's rounds until no work is left. The function failed, if not nil, returns the
 // steps of the latest plan that count as failed.
-func (x *Execution) Converge(ctx context.Context, failed func() map[plan.StepID]error) error {
+func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]error) error {
 	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
 		if failed != nil {
 			p.Failed = failed()
 		}
 		if p.Empty() || onlySuccessLeft(p) {
-			if err := x.Verify(ctx); err != nil {
+			if err := x.verify(ctx); err != nil {
 				return true, err
 			}
 			if err := x.endOpenTurns(ctx); err != nil {
@@ -63,10 +63,10 @@ func (x *Execution) Converge(ctx context.Context, failed func() map[plan.StepID]
 	})
 }
 
-// ConvergeBefore runs the cluster's rounds without the selected steps and their dependents. A round that makes no
+// convergeBefore runs the cluster's rounds without the selected steps and their dependents. A round that makes no
 // progress ends it without an error, because the postponed work may remove the obstacle. Urgent work is left to
-// Converge, which never postpones any of it.
-func (x *Execution) ConvergeBefore(ctx context.Context, selected func(plan.Step) bool) error {
+// converge, which never postpones any of it.
+func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step) bool) error {
 	inTurn := func(host string) (open bool) {
 		if x.loop.Turns != nil {
 			_, open = x.loop.Turns.OpenTurns()[host]
@@ -88,7 +88,7 @@ func (x *Execution) ConvergeBefore(ctx context.Context, selected func(plan.Step)
 }
 
 // repeat calls round with the latest plan, and plans again, until round is done or fails.
-func (x *Execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
+func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
 	x.last, x.result = nil, run.Result{Broken: x.result.Broken}
 	for range maxRounds {
 		x.onlyUnhealthy = false
@@ -104,7 +104,7 @@ func (x *Execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete
 		if done, err := round(p, x.latest.Complete); done || err != nil {
 			return err
 		}
-		if err := x.Replan(ctx); err != nil {
+		if err := x.replan(ctx); err != nil {
 			return err
 		}
 	}
@@ -112,8 +112,8 @@ func (x *Execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete
 		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
 }
 
-// Verify calls Hooks.Verify, if it is set.
-func (x *Execution) Verify(ctx context.Context) (err error) {
+// verify calls Hooks.Verify, if it is set.
+func (x *execution) verify(ctx context.Context) (err error) {
 	if x.loop.Verify != nil {
 		err = x.loop.Verify(ctx, x.changed, x.latest.canRollBack)
 	}
@@ -122,7 +122,7 @@ func (x *Execution) Verify(ctx context.Context) (err error) {
 }
 
 // runWork runs a plan, and returns an error if another round would not get further; see Complete.Advanced.
-func (x *Execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Snapshot) bool) error {
+func (x *execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Snapshot) bool) error {
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
 	if err := x.runSteps(ctx, p); err != nil {
 		return err
@@ -146,7 +146,7 @@ func onlyChecksFailed(p *plan.Plan, r run.Result) bool {
 }
 
 // holdsNow reports whether a fresh snapshot, without details, meets a condition.
-func (x *Execution) holdsNow(ctx context.Context, condition func(Snapshot) bool) bool {
+func (x *execution) holdsNow(ctx context.Context, condition func(Snapshot) bool) bool {
 	if x.loop.Target.Refresh(ctx) != nil {
 		return false
 	}
@@ -157,7 +157,7 @@ func (x *Execution) holdsNow(ctx context.Context, condition func(Snapshot) bool)
 }
 
 // recordSuccess runs the steps of plan.SuccessPhase. They change nothing else, so no further plan follows.
-func (x *Execution) recordSuccess(ctx context.Context, p *plan.Plan) (err error) {
+func (x *execution) recordSuccess(ctx context.Context, p *plan.Plan) (err error) {
 	p.Missing = x.latest.plan.Missing // includes the hosts that were lost during the applications
 	p.Steps = slices.DeleteFunc(p.Steps, func(s plan.StepChange) bool { return p.Missing[s.Host] != "" })
 	if countWork(p) > 0 {
@@ -168,7 +168,7 @@ func (x *Execution) recordSuccess(ctx context.Context, p *plan.Plan) (err error)
 }
 
 // nothingLeft returns the result of an operation whose latest plan has no work.
-func (x *Execution) nothingLeft() error {
+func (x *execution) nothingLeft() error {
 	p := x.latest.plan
 	for _, note := range x.latest.Complete.Reminders {
 		x.event(event.Event{Kind: event.Note, Message: note})
@@ -194,13 +194,13 @@ func hasPermanentFailure(r run.Result) bool {
 }
 
 // planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
-func (x *Execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
+func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
 	c := next.Complete
 	in.Hosts, in.Untested, in.Missing = c.Hosts, c.Untested, map[string]string{}
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
 	var failed map[string]error
-	if in.Found, failed, err = x.Compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
+	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
 		return err
 	}
 	for host, err := range failed {

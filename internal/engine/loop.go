@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -29,8 +30,8 @@ type Loop struct {
 	Hooks
 }
 
-// Execution holds what the loop remembers between the rounds of a run.
-type Execution struct {
+// execution holds what the loop remembers between the rounds of a run.
+type execution struct {
 	loop      Loop
 	confirmed bool
 	// stale is true if steps have run since the facts were gathered.
@@ -66,7 +67,7 @@ type operationState struct {
 
 // Plan returns the plan of an operation's first round. It changes nothing.
 func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
-	x := &Execution{loop: l}
+	x := &execution{loop: l}
 	if err := x.begin(ctx, op); err != nil {
 		return nil, err
 	}
@@ -76,13 +77,13 @@ func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 // Run plans and runs an operation, and those that follow it, until they are finished. It returns the last snapshot. If
 // ctx is canceled, the steps in progress on the hosts are completed.
 func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
-	x := &Execution{loop: l, warned: map[plan.Warning]bool{}}
+	x := &execution{loop: l, warned: map[plan.Warning]bool{}}
 	err := x.runOperations(ctx, op)
 	l.Recorder.end(ctx, x, err)
 	return x.latest.Snapshot, err
 }
 
-func (x *Execution) runOperations(ctx context.Context, op Operation) error {
+func (x *execution) runOperations(ctx context.Context, op Operation) error {
 	var failures []error
 	for op != nil {
 		err := x.runOperation(ctx, op)
@@ -106,7 +107,7 @@ func (x *Execution) runOperations(ctx context.Context, op Operation) error {
 	return errors.Join(failures...)
 }
 
-func (x *Execution) runOperation(ctx context.Context, op Operation) error {
+func (x *execution) runOperation(ctx context.Context, op Operation) error {
 	if err := x.begin(ctx, op); err != nil {
 		return err
 	}
@@ -120,7 +121,7 @@ func (x *Execution) runOperation(ctx context.Context, op Operation) error {
 }
 
 // agree obtains the user's consent to the first plan of an operation, and records what that consent covers.
-func (x *Execution) agree(ctx context.Context) error {
+func (x *execution) agree(ctx context.Context) error {
 	shown := x.shown()
 	x.reportWarnings(shown)
 	if !x.confirmed && x.loop.Confirm != nil {
@@ -140,7 +141,7 @@ func (x *Execution) agree(ctx context.Context) error {
 }
 
 // admit rejects the latest plan if it is more destructive than the operation's first.
-func (x *Execution) admit() error {
+func (x *execution) admit() error {
 	if x.restrict(x.latest.plan) {
 		return &IncompleteError{Plan: x.latest.plan, Result: x.result}
 	}
@@ -150,25 +151,26 @@ func (x *Execution) admit() error {
 
 // restrict removes unannounced restarts from a plan, adds blocking findings for unannounced destructive changes, and
 // reports whether there are any.
-func (x *Execution) restrict(p *plan.Plan) bool {
+func (x *execution) restrict(p *plan.Plan) bool {
 	x.announced.Withhold(p)
 	surprises := x.announced.Exceeded(p)
 	p.Problems = append(p.Problems, surprises...)
 	return len(surprises) > 0
 }
 
-// RunRound announces a round and runs its plan. Failed steps are reported in the result.
-func (x *Execution) RunRound(ctx context.Context, p *plan.Plan) (run.Result, error) {
+// runRound announces a round and runs its plan. Failed steps are reported in the result.
+func (x *execution) runRound(ctx context.Context, p *plan.Plan) (run.Result, error) {
 	x.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps)})
 	err := x.runSteps(ctx, p)
 	return x.result, err
 }
 
 // runSteps runs a plan.
-func (x *Execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
+func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	if err := x.loop.Recorder.beforeSteps(ctx, x.latest, p); err != nil {
 		return err
 	}
+	x.loop.Target.Authorize(lists.Map(p.Steps, func(c plan.StepChange) plan.Step { return c.Step }))
 	o := x.loop.Steps
 	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
@@ -183,7 +185,7 @@ func (x *Execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 }
 
 // reportWarnings emits an event for each warning in a plan that no earlier plan of the run had.
-func (x *Execution) reportWarnings(p *plan.Plan) {
+func (x *execution) reportWarnings(p *plan.Plan) {
 	for _, w := range p.Warnings() {
 		if !x.warned[w] {
 			x.warned[w] = true
@@ -192,7 +194,7 @@ func (x *Execution) reportWarnings(p *plan.Plan) {
 	}
 }
 
-func (x *Execution) event(v event.Event) {
+func (x *execution) event(v event.Event) {
 	v.Time = time.Now()
 	x.loop.Events(v)
 }

@@ -51,6 +51,8 @@ func (*loopTarget) Snapshot(ctx context.Context, _ engine.Needs) (engine.Snapsho
 	return engine.Snapshot{}, ctx.Err()
 }
 
+func (*loopTarget) Authorize([]plan.Step) {}
+
 func (*loopTarget) Refresh(context.Context) error { return nil }
 
 func (l *loopTarget) Observe(_ context.Context, steps []plan.Step, hosts []string,

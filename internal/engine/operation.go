@@ -79,8 +79,8 @@ type Complete struct {
 	Advanced func(Snapshot) bool
 	// Reminders holds the notes to show when no work is left.
 	Reminders []string
-	// If Applications is nil, applications stay unchanged, as they do in partial rounds, and no step waits for them.
-	Applications Applications
+	// If Applications is false, applications stay unchanged, as they do in partial rounds, and no step waits for them.
+	Applications bool
 }
 
 // Hooks holds the optional callbacks of a run.
@@ -105,6 +105,8 @@ type Target interface {
 	// Observe calls report once for each of the hosts, possibly concurrently, with the state of the steps' resources.
 	Observe(ctx context.Context, steps []plan.Step, hosts []string,
 		report func(host string, o resource.Observation, err error)) error
+	// Authorize lets each host request the certificates and secrets of only the given steps.
+	Authorize([]plan.Step)
 	// Host returns a connected and locked host on which steps can run.
 	Host(ctx context.Context, name string) (run.Host, error)
 }

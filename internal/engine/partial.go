@@ -24,7 +24,7 @@ func (r Partial) explain(err error) error {
 }
 
 // runPartial runs the latest round until it has succeeded once, or has no retries left.
-func (x *Execution) runPartial(ctx context.Context) error {
+func (x *execution) runPartial(ctx context.Context) error {
 	for retries := x.latest.Retries; ; retries-- {
 		err := x.attempt(ctx)
 		if _, failed := errors.AsType[roundError](err); !failed || retries <= 0 {
@@ -41,7 +41,7 @@ func (x *Execution) runPartial(ctx context.Context) error {
 	}
 }
 
-func (x *Execution) attempt(ctx context.Context) error {
+func (x *execution) attempt(ctx context.Context) error {
 	if err := x.admit(); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (x *Execution) attempt(ctx context.Context) error {
 }
 
 // planPartial plans a partial round. It fails if the state of any resource cannot be observed.
-func (x *Execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error) {
+func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error) {
 	var observed, unobserved []string
 	seen := map[string]bool{}
 	for _, s := range in.Steps {
@@ -83,7 +83,7 @@ func (x *Execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 			observed = append(observed, s.Host)
 		}
 	}
-	found, failed, err := x.Compare(ctx, in.Steps, observed, nil)
+	found, failed, err := x.compare(ctx, in.Steps, observed, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -17,27 +17,27 @@ type plannedRound struct {
 	Snapshot
 	Round
 	// held holds the application steps and findings, which Round and plan omit.
-	held HeldBack
+	held heldBack
 	plan *plan.Plan
 	// canRollBack is true if an earlier healthy state is on record and can be applied.
 	canRollBack bool
 }
 
 // begin makes the first plan of an operation.
-func (x *Execution) begin(ctx context.Context, op Operation) error {
+func (x *execution) begin(ctx context.Context, op Operation) error {
 	x.operationState = operationState{op: op, changed: map[string]bool{}}
 	if err := x.next(ctx); err != nil {
 		return err
 	}
-	// The cluster is planned last, because hosts may request the secrets of only the steps that were observed last.
+	// The cluster is planned last, because comparing the applications can take minutes.
 	if x.latest.hasApplications() {
-		x.applications = x.latest.Complete.Applications.Plan(ctx, x)
+		x.applications = x.planApplications(ctx)
 	}
 	return x.plan(ctx)
 }
 
-// Replan gathers facts, asks the operation for its next round, and plans that round.
-func (x *Execution) Replan(ctx context.Context) error {
+// replan gathers facts, asks the operation for its next round, and plans that round.
+func (x *execution) replan(ctx context.Context) error {
 	x.stale = true
 	if err := x.next(ctx); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (x *Execution) Replan(ctx context.Context) error {
 }
 
 // refresh gathers facts if they are stale.
-func (x *Execution) refresh(ctx context.Context) (err error) {
+func (x *execution) refresh(ctx context.Context) (err error) {
 	if x.stale {
 		err = x.loop.Target.Refresh(ctx)
 		x.stale = err != nil
@@ -55,7 +55,7 @@ func (x *Execution) refresh(ctx context.Context) (err error) {
 }
 
 // next takes a snapshot, and asks the operation for its next round.
-func (x *Execution) next(ctx context.Context) (err error) {
+func (x *execution) next(ctx context.Context) (err error) {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func checkOwnHosts(v Snapshot, steps []plan.Step) error {
 }
 
 // plan compares the steps of the latest round with the hosts.
-func (x *Execution) plan(ctx context.Context) (err error) {
+func (x *execution) plan(ctx context.Context) (err error) {
 	next := &x.latest
 	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Pacing: next.Pacing, Problems: next.Findings}
 	in.Problems = override(in.Problems, x.loop.Allow, x.agreed)
@@ -117,9 +117,9 @@ func override(findings []plan.Finding, allow condition.Allowed, agreed map[strin
 	return findings
 }
 
-// Compare observes hosts and returns how each differs from its steps, or why it could not be observed. The orphans
+// compare observes hosts and returns how each differs from its steps, or why it could not be observed. The orphans
 // function selects the resources to remove among those that no step mentions. If it is nil, none is removed.
-func (x *Execution) Compare(ctx context.Context, steps []plan.Step, hosts []string,
+func (x *execution) compare(ctx context.Context, steps []plan.Step, hosts []string,
 	orphans func(host string, unmentioned []resource.ID) []resource.ID,
 ) (found map[string]plan.Difference, failed map[string]error, err error) {
 	found, failed = map[string]plan.Difference{}, map[string]error{}
@@ -145,7 +145,7 @@ func (x *Execution) Compare(ctx context.Context, steps []plan.Step, hosts []stri
 }
 
 // shown returns the first plan as the user sees it.
-func (x *Execution) shown() *plan.Plan {
+func (x *execution) shown() *plan.Plan {
 	p := x.latest.plan
 	if x.applications != nil {
 		p = p.With(x.applications)

@@ -87,7 +87,7 @@ func removesClusterFile(c plan.ResourceChange) bool {
 
 // end records the result of the run. A run that changed nothing adds no revision, but may have found that an earlier
 // run's work is complete.
-func (r *Recorder) end(ctx context.Context, x *Execution, err error) {
+func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	c := x.latest.Complete
 	if r == nil || !r.begun && (err != nil || c == nil || len(c.File) == 0) {
 		return

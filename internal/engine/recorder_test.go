@@ -26,7 +26,7 @@ func TestDowngradeIsRecordedOnlyWhenAllHostsHaveIt(t *testing.T) {
 		"limited":   {limit: &plan.Limit{}, want: "v1.5.4"},
 	} {
 		r := &Recorder{Spec: &v1alpha1.Cluster{}, Store: revisions.New(nil, nil), Fence: intactFence{}}
-		x := &Execution{}
+		x := &execution{}
 		x.latest.Cluster = &cluster.Cluster{Cluster: r.Spec}
 		x.latest.Complete = &Complete{File: []byte("file"), Limit: c.limit, Versions: history.Versions{
 			During: map[string]string{"runc": "v1.5.4"}, After: map[string]string{"runc": "v1.5.3"}}}

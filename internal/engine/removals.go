@@ -81,7 +81,7 @@ func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 }
 
 // safeguard obtains the confirmation and takes the backup that the first plan of an operation needs.
-func (x *Execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
+func (x *execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
 	if protected := r.protection(shown); protected != nil {
 		if x.loop.ConfirmRemovals == nil {
 			return protected
@@ -118,16 +118,15 @@ func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
 	return true
 }
 
-// backUp runs the attempts until one succeeds. It does not observe them first: hosts may request the secrets
-// of only the steps that were observed last, and those of the confirmed plan have yet to run.
-func (x *Execution) backUp(ctx context.Context, attempts []plan.Step) error {
-	separate := Execution{loop: x.loop}
+// backUp runs the attempts until one succeeds. They always have work, so they are not observed first.
+func (x *execution) backUp(ctx context.Context, attempts []plan.Step) error {
+	separate := execution{loop: x.loop}
 	separate.loop.Recorder = nil // a backup does not change the cluster
 	var failures []string
 	for _, s := range attempts {
 		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{{Step: s, ID: s.StepID,
 			Changes: []plan.ResourceChange{{Resource: s.Resources[0].ID(), Action: plan.Create}}}}}
-		result, err := separate.RunRound(ctx, p)
+		result, err := separate.runRound(ctx, p)
 		if err != nil {
 			return err
 		}

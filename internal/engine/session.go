@@ -156,6 +156,9 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 	})
 }
 
+// Authorize implements Target.
+func (s *Session) Authorize(steps []plan.Step) { s.keys.Authorize(steps) }
+
 // Host returns a connected and locked host on which steps can run.
 func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 	return s.fleet.LockedHost(ctx, name)

@@ -7,7 +7,7 @@ import (
 )
 
 // endOpenTurns finishes the waits that an earlier run left, when the latest plan has no work that would do so.
-func (x *Execution) endOpenTurns(ctx context.Context) error {
+func (x *execution) endOpenTurns(ctx context.Context) error {
 	p := *x.latest.plan
 	if x.loop.Turns == nil || p.Pacing == nil || len(x.loop.Turns.OpenTurns()) == 0 {
 		return nil

@@ -24,7 +24,6 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
-	"github.com/kubewright/kubewright/internal/operation/applications"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
@@ -103,7 +102,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.OnlyKeys = true
 	} else if a.restored == nil {
-		whole.Applications = applications.Apply{}
+		whole.Applications = true
 	}
 	steps, ofFiles := all.DropConflictingFiles(c, steps)
 	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}

@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/operation/applications"
 )
 
 // withManifests adds four manifests to a scenario: one that cannot be read, one that the API rejects, one that comes
@@ -68,7 +67,7 @@ func TestBrokenManifestsBlockNoApply(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newModelWithManifests(t, s, trial{rollout: r.Is != nil, faults: faults})
 				err := w.apply()
-				failed, ok := errors.AsType[*applications.Error](err)
+				failed, ok := errors.AsType[*engine.ApplicationsError](err)
 				if !ok || !failed.ClusterDone || len(failed.Failures) != 3 {
 					w.violation("want three failed manifests on a cluster that is up to date, got: %v", err)
 				}

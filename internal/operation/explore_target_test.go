@@ -242,6 +242,9 @@ func (w *clusterModel) Observe(ctx context.Context, steps []plan.Step, hosts []s
 	return ctx.Err()
 }
 
+// Authorize implements engine.Target. The model has no secrets.
+func (*clusterModel) Authorize([]plan.Step) {}
+
 // Host implements engine.Target. It fails for a lost host, and for all hosts once the run has lost most of its locks.
 func (w *clusterModel) Host(_ context.Context, host string) (run.Host, error) {
 	w.mu.Lock()

@@ -21,7 +21,7 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	for _, name := range hosts {
 		selected[name] = true
 	}
-	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected}, nil
+	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected}, false
 	why := cmp.Or(changedMembership(v, selected), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
 	if len(keys.Moves) > 0 || keys.Compromised {
 		why = "a key rotation must reach all hosts"

@@ -1,4 +1,4 @@
-package applications
+package engine
 
 import (
 	"context"
@@ -8,19 +8,18 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
-	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // applyProviders runs the cluster's steps that need no provider, and then the providers, even if some of those steps
 // failed. It returns the cluster's error. If the providers are up to date and ready, it does nothing.
-func (r *progress) applyProviders(ctx context.Context) (clusterErr error) {
+func (r *applicationRun) applyProviders(ctx context.Context) (clusterErr error) {
 	x, left := r.x, unfinished(r.shown)
 	pending := func(s plan.Step) bool { return left[s.StepID] != nil || s.Unavailable() }
-	if !x.MayPostpone() || !slices.ContainsFunc(r.providers().Steps, pending) {
+	if !x.mayPostpone() || !slices.ContainsFunc(r.providers().Steps, pending) {
 		return nil
 	}
-	clusterErr = x.ConvergeBefore(ctx, func(s plan.Step) bool { return len(x.Awaited()[s.StepID]) > 0 })
+	clusterErr = x.convergeBefore(ctx, func(s plan.Step) bool { return len(x.latest.held.awaited[s.StepID]) > 0 })
 	if r.mayRun(ctx, clusterErr) {
 		r.failures, r.err = r.runRounds(ctx, r.providers, true, clusterErr)
 	}
@@ -28,9 +27,9 @@ func (r *progress) applyProviders(ctx context.Context) (clusterErr error) {
 }
 
 // providers returns the application steps that the cluster requires, directly or indirectly, with their findings.
-func (r *progress) providers() engine.HeldBack {
-	held := r.x.HeldBack()
-	awaited := slices.Concat(slices.Collect(maps.Values(r.x.Awaited()))...)
+func (r *applicationRun) providers() heldBack {
+	held := r.x.heldBack()
+	awaited := slices.Concat(slices.Collect(maps.Values(r.x.latest.held.awaited))...)
 	required, names := plan.NewGraph(held.Steps).WithPrerequisites(awaited...), map[string]bool{}
 	held.Steps = lists.Filter(held.Steps, func(s plan.Step) bool { return required[s.StepID] })
 	for _, s := range held.Steps {
@@ -41,7 +40,7 @@ func (r *progress) providers() engine.HeldBack {
 }
 
 // changedProviders names the entries that the cluster requires, and that this apply has changed.
-func (r *progress) changedProviders() (names []string) {
+func (r *applicationRun) changedProviders() (names []string) {
 	for _, s := range r.providers().Steps {
 		if appliesEntry(s) && r.started[s.StepID] {
 			names = append(names, s.Name)
@@ -52,8 +51,8 @@ func (r *progress) changedProviders() (names []string) {
 
 // suspectProviders adds the changed providers to the error of an unhealthy cluster. A wrong value often leaves the
 // provider ready, so the error would name only its victim, such as CoreDNS.
-func (r *progress) suspectProviders(clusterErr error) error {
-	if clusterErr == nil || !r.x.OnlyUnhealthy() {
+func (r *applicationRun) suspectProviders(clusterErr error) error {
+	if clusterErr == nil || !r.x.onlyUnhealthy {
 		return clusterErr
 	}
 	if names := r.changedProviders(); len(names) > 0 {
@@ -65,9 +64,9 @@ func (r *progress) suspectProviders(clusterErr error) error {
 
 // failedByProviders returns the cluster's steps that require a provider which failed. A provider that could not even
 // start, for example because its repository is down, has changed nothing. It fails only a step that has work.
-func (r *progress) failedByProviders() map[plan.StepID]error {
-	failed, left := map[plan.StepID]error{}, unfinished(r.x.ClusterPlan())
-	for step, providers := range r.x.Awaited() {
+func (r *applicationRun) failedByProviders() map[plan.StepID]error {
+	failed, left := map[plan.StepID]error{}, unfinished(r.x.latest.plan)
+	for step, providers := range r.x.latest.held.awaited {
 		for _, id := range providers {
 			if _, started := r.started[id]; r.ended[id] != nil && (started || left[step] != nil) {
 				failed[step] = fmt.Errorf("%s failed", id.Name)
@@ -79,15 +78,15 @@ func (r *progress) failedByProviders() map[plan.StepID]error {
 
 // verifyBeforeDrains tests the cluster if a provider has changed and nodes are about to be drained. A provider can be
 // ready although the Pods that replace the evicted ones would not work.
-func (r *progress) verifyBeforeDrains(ctx context.Context) error {
-	if len(r.changedProviders()) == 0 || !r.x.MayPostpone() || len(r.failedByProviders()) > 0 ||
-		!slices.ContainsFunc(r.x.ClusterPlan().Graph, plan.Step.Drains) {
+func (r *applicationRun) verifyBeforeDrains(ctx context.Context) error {
+	if len(r.changedProviders()) == 0 || !r.x.mayPostpone() || len(r.failedByProviders()) > 0 ||
+		!slices.ContainsFunc(r.x.latest.plan.Graph, plan.Step.Drains) {
 		return nil
 	}
-	if err := r.x.ConvergeBefore(ctx, plan.Step.Drains); err != nil {
+	if err := r.x.convergeBefore(ctx, plan.Step.Drains); err != nil {
 		return err
 	}
-	if err := r.x.Verify(ctx); err != nil {
+	if err := r.x.verify(ctx); err != nil {
 		return fmt.Errorf("apply stopped before it drained nodes: %w", err)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package applications_test
+package engine_test
 
 import (
 	"context"
@@ -17,7 +17,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/operation/applications"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -47,8 +46,9 @@ func (neverReady) Takes() time.Duration { return userTimeout }
 // stagedCluster is both an operation and its target. The cluster takes two rounds, "one" and "two", and records its
 // success in "last". The application "b" comes after "a", and "c" stands alone. All three need the step "one".
 type stagedCluster struct {
-	findings []plan.Finding
-	skip     bool
+	authorized []plan.Step
+	findings   []plan.Finding
+	skip       bool
 	// program adds a step that serves several applications.
 	program bool
 	// provider adds the cluster's step "pods", which needs "b", and which "c" needs. With drains, a drain follows it.
@@ -110,7 +110,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	}
 	whole := &engine.Complete{Hosts: []string{"m1", "m2"}}
 	if !c.skip {
-		whole.Applications = applications.Apply{}
+		whole.Applications = true
 	}
 	return engine.Round{Steps: steps, Findings: c.findings, Complete: whole}, nil
 }
@@ -120,6 +120,8 @@ func (c *stagedCluster) finished(step string) bool { return slices.Contains(c.do
 func (*stagedCluster) Snapshot(context.Context, engine.Needs) (engine.Snapshot, error) {
 	return engine.Snapshot{}, nil
 }
+
+func (c *stagedCluster) Authorize(steps []plan.Step) { c.authorized = steps }
 
 func (*stagedCluster) Refresh(context.Context) error { return nil }
 
@@ -166,6 +168,9 @@ func (c *stagedCluster) Host(_ context.Context, name string) (run.Host, error) {
 }
 
 func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) error {
+	if known := plan.NewGraph(h.c.authorized)[s.StepID]; known == nil || len(known.Resources) == 0 {
+		return errors.New("the step may not request its secrets")
+	}
 	if s.Application == "c" || s.Application == "program" { // fix the order of concurrent steps
 		time.Sleep(time.Second)
 	}
@@ -360,7 +365,7 @@ func TestUnconfirmedApplicationsDoNotRun(t *testing.T) {
 				return nil
 			})}
 		_, err := engine.Loop{Target: c, Events: func(event.Event) {}}.Run(t.Context(), c)
-		if _, failed := errors.AsType[*applications.Error](err); !failed || len(c.log) > 0 {
+		if _, failed := errors.AsType[*engine.ApplicationsError](err); !failed || len(c.log) > 0 {
 			t.Errorf("got %v and the error %v, want no changes and a failed application", c.log, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package applications
+package engine
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package applications
+package engine
 
 import (
 	"cmp"
@@ -57,18 +57,18 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 // A step is left out until the application steps that it requires have ended, so that it can be observed again after
 // them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
 // several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
-func (r *progress) nextRound(p *plan.Plan) (*plan.Plan, error) {
-	cluster, ended, left := r.x.ClusterPlan(), r.ended, unfinished(p)
+func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
+	cluster, ended, left := r.x.latest.plan, r.ended, unfinished(p)
 	for id := range ended {
 		delete(left, id)
 	}
-	failed, graph := failures(cluster), p.Graph
+	failed, graph := undoneSteps(cluster), p.Graph
 	maps.Copy(failed, r.failedByProviders())
 	switch {
 	case len(r.changedProviders()) == 0:
 		graph = allowCorrections(graph, left, failed)
-	case r.x.OnlyUnhealthy(): // the provider's change is the likely cause, so other entries stay unchanged
-		for id := range r.x.Awaited() {
+	case r.x.onlyUnhealthy: // the provider's change is the likely cause, so other entries stay unchanged
+		for id := range r.x.latest.held.awaited {
 			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
 		}
 	}
@@ -134,8 +134,8 @@ func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, 
 	return steps
 }
 
-// failures returns the reason for each step of the plan that is not known to be done.
-func failures(p *plan.Plan) map[plan.StepID]error {
+// undoneSteps returns the reason for each step of the plan that is not known to be done.
+func undoneSteps(p *plan.Plan) map[plan.StepID]error {
 	failed, left := map[plan.StepID]error{}, unfinished(p)
 	for _, s := range p.Graph {
 		if _, missing := p.Missing[s.Host]; missing {

@@ -1,4 +1,4 @@
-package applications
+package engine
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -26,19 +25,19 @@ const (
 	maxObservers = 8
 )
 
-// Plan implements engine.Applications.
-func (Apply) Plan(ctx context.Context, x *engine.Execution) *plan.Plan {
+// planApplications returns the applications' part of the first plan, which the user confirms with the cluster's.
+func (x *execution) planApplications(ctx context.Context) *plan.Plan {
 	ctx, cancel := context.WithTimeoutCause(ctx, previewTime,
 		fmt.Errorf("manifests and charts took more than %s to compare; \"kubewright status\" reports webhooks that "+
 			"do not respond", previewTime))
 	defer cancel()
-	p, _ := observe(ctx, x, x.HeldBack(), nil)
+	p, _ := x.observeApplications(ctx, x.heldBack(), nil)
 	return p
 }
 
-// observe observes the application steps that have not ended, and reports whether one of their hosts was
+// observeApplications observes the application steps that have not ended, and reports whether one of their hosts was
 // lost. It makes one request for each step name, so that an error concerns only those steps.
-func observe(ctx context.Context, x *engine.Execution, held engine.HeldBack, ended map[plan.StepID]error,
+func (x *execution) observeApplications(ctx context.Context, held heldBack, ended map[plan.StepID]error,
 ) (p *plan.Plan, lost bool) {
 	byName := map[string][]plan.Step{}
 	for _, s := range held.Steps {
@@ -53,7 +52,7 @@ func observe(ctx context.Context, x *engine.Execution, held engine.HeldBack, end
 	observers.SetLimit(maxObservers)
 	for _, steps := range byName {
 		observers.Go(func() error {
-			observed, failed := observeSteps(ctx, x, steps)
+			observed, failed := x.observeSteps(ctx, steps)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, s := range steps {
@@ -74,7 +73,7 @@ func observe(ctx context.Context, x *engine.Execution, held engine.HeldBack, end
 
 // observeSteps returns, for the host of each step, either how it differs from the step or an error. Only
 // the orphans that a step replaces are removed.
-func observeSteps(ctx context.Context, x *engine.Execution, steps []plan.Step) (map[string]plan.Difference,
+func (x *execution) observeSteps(ctx context.Context, steps []plan.Step) (map[string]plan.Difference,
 	map[string]error) {
 	limited, cancel := context.WithTimeoutCause(ctx, observeTime,
 		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
@@ -82,9 +81,9 @@ func observeSteps(ctx context.Context, x *engine.Execution, steps []plan.Step) (
 	defer cancel()
 	byHost := plan.IndexByHost(steps)
 	hosts := byHost.Hosts()
-	found, failed, err := x.Compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
+	found, failed, err := x.compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
 		return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
-			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.HeldBack().Wants(host, id)
+			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.heldBack().wants(host, id)
 		})
 	})
 	for _, host := range hosts {

@@ -1,4 +1,4 @@
-package applications_test
+package engine_test
 
 import (
 	"context"
