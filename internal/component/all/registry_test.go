@@ -62,7 +62,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	}
 	for what, want := range map[string]string{
 		"lacking": "bundle build --kubernetes v1.37.1 --with registry",
-		"groups":  "{registries [w e r1 r2] 1 3 false 1} {workers [w] ",
+		"groups":  "{registries [w e r1 r2] 1 3 false 1 false} {workers [w] ",
 		"haproxy": "server r2 10.0.0.5:5000", "nginx": "server 10.0.0.5:5000",
 		"r1": "authorities, registry, certificate renewal",
 		"r1/etc/kubewright-registry/settings.json": `"r2": "10.0.0.5:5000"`,
