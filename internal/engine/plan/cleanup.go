@@ -95,8 +95,8 @@ func (in Input) suspectHosts() map[string]bool {
 }
 
 // removeSettings adds a step that removes a suspect host's orphaned files and sysctls without waiting for the host to
-// be healthy, because they may be why it is not. The step follows only the host's other settings, and the changes of
-// static Pods, which may still mount the files. It returns the remaining removals.
+// be healthy, because they may be why it is not. The step follows only the host's other settings, the changes of static
+// Pods, which may still mount the files, and of configuration that names them. It returns the remaining removals.
 func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced map[resource.ID][]StepID,
 ) (later []resource.ID) {
 	first := Step{StepID: StepID{host, CleanUp}, Phase: CleanupPhase}
@@ -106,7 +106,8 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
 	for _, c := range d.steps {
 		filesInUse = filesInUse || c.changes(c.Together)
-		if c.Rolls() && c.Installs() || len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0 {
+		if c.Rolls() && c.Installs() || c.dropsReferenceTo(d.removals) ||
+			len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0 {
 			first.Requires = append(first.Requires, After(c.StepID))
 		}
 	}
@@ -126,6 +127,18 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 		p.remove(first, ids, nil, steps)
 	}
 	return later
+}
+
+// dropsReferenceTo reports whether the step removes a line of configuration that names one of the given files.
+func (s *StepChange) dropsReferenceTo(ids []resource.ID) bool {
+	drops := func(line string) bool {
+		return strings.HasPrefix(line, "-") && slices.ContainsFunc(ids,
+			func(id resource.ID) bool { return isPlainFile(id) && strings.Contains(line, id.Name) })
+	}
+	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+		return slices.ContainsFunc(r.Changes,
+			func(c resource.Change) bool { return slices.ContainsFunc(c.Lines, drops) })
+	})
 }
 
 // isPlainFile reports whether a resource is a file outside the directories of records, keys and static Pods.

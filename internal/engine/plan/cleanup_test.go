@@ -70,3 +70,21 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestFileIsRemovedAfterTheConfigurationThatNamesIt(t *testing.T) {
+	all := []plan.Step{{StepID: id("m1", "prepare"), Disruption: plan.Disruption{Rollout: "members"}},
+		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{config}}}
+	for text, waits := range map[string]bool{"resolvConf: /etc/own\n": true, "maxPods: 1\n": false} {
+		found := resource.Observation{Removals: []resource.ID{{Kind: "file", Name: "/etc/own"}},
+			Resources: map[string]resource.Observed{config.ID().String(): {State: resource.Present, Text: text,
+				Values: map[string]string{"type": "file"}}}}
+		p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1"}, Untested: []string{"m1"},
+			Found: compared(all, map[string]resource.Observation{"m1": found})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := p.Steps[len(p.Steps)-1].Requires; len(got) > 0 != waits {
+			t.Errorf("with %q, the removal waits for %v", text, got)
+		}
+	}
+}
