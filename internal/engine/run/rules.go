@@ -262,7 +262,7 @@ func earlierTurnsHaveEnded(e *execution, n *node) string {
 func turnEffect(h *hostState) (counts bool, stops string) {
 	switch t := h.turn; {
 	case h.pace.KeepsTurn:
-		counts = true
+		counts = !h.outOfReach || h.pace.AfterReady.IsSet()
 	case t.state == turnFailed:
 		stops = "the rollout stopped at " + h.name
 	case h.proof != nil && h.proof.yields && h.proof.awaitsRemedies(): // the host's rollback needs other hosts first
