@@ -119,5 +119,5 @@ func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan
 
 // forgetCanceled drops the pending tests of the hosts that only a reboot has changed.
 func forgetCanceled(ctx context.Context, prover *proof.Prover) {
-	prover.ForgetUntested(ctx, plan.DrainKey, commandStep, rebootStep)
+	prover.ForgetUntested(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
 }

@@ -25,8 +25,8 @@ import (
 
 // The names of the steps on a host that reboots.
 const (
-	commandStep = "run command"
-	rebootStep  = "reboot"
+	commandStep = string(plan.CommandKey)
+	rebootStep  = string(plan.RebootKey)
 )
 
 // rebootPlanner builds the steps of a request.

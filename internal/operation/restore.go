@@ -140,22 +140,31 @@ func checkRestorable(s *engine.Session) error {
 
 // checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped.
 func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
-	var hosts []string
+	var hosts, sources []string
 	for host, p := range proof.Stored(v.Cluster, v.Hosts).Pending {
-		if (p.Canary || p.Failure.Failed()) && !r.Allow.AcceptsRegression(host) {
+		if (p.Canary || p.Failure.Failed()) && len(proof.ConfiguringSteps(p)) > 0 && !r.Allow.AcceptsRegression(host) {
 			hosts = append(hosts, host)
+			for _, f := range v.Cluster.Files {
+				if slices.Contains(p.Settings, files.File{Path: f.Path}.ID().String()) {
+					sources = lists.AppendNew(sources, f.Source)
+				}
+			}
 		}
 	}
 	if len(hosts) == 0 {
 		return nil
 	}
+	advice := `Restore with the file from "kubewright recover-config --last-healthy". If your file is not the cause`
 	if healthy, err := lastHealthy(); err == nil && bytes.Equal(healthy.File, r.Apply.File) {
-		return nil
+		if len(sources) == 0 {
+			return nil
+		}
+		slices.Sort(sources) // the history does not have their former content
+		advice = "The change came from " + words.Join(sources, 5) + ". Once you have undone it there"
 	}
 	slices.Sort(hosts)
 	return fmt.Errorf("nothing was changed, because a rollout stopped at %s, and a restore applies the cluster file "+
-		"to all hosts without testing them. Restore with the file from \"kubewright recover-config --last-healthy\". "+
-		"If your file is not the cause, pass %s", words.Join(hosts, 5),
+		"to all hosts without testing them. %s, pass %s", words.Join(hosts, 5), advice,
 		strings.Join(lists.Map(hosts, condition.RegressionFlag), " "))
 }
 

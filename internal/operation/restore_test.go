@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -58,17 +59,23 @@ func TestClosure(t *testing.T) {
 }
 
 func TestRestoreDoesNotSpreadAHeldChange(t *testing.T) {
-	failed := facts.PendingProof{Failure: condition.New(condition.NotReady, "", "not Ready")}
+	steps := []string{"kubelet"}
+	edited := facts.PendingProof{Steps: steps, Canary: true, Settings: []string{"file /etc/own"}}
+	failed := facts.PendingProof{Steps: steps, Failure: condition.New(condition.NotReady, "", "not Ready")}
 	for _, c := range []struct {
 		pending        facts.PendingProof
 		file, accepted string
 		refused        bool
 	}{
-		{failed, "bad", "w2", true}, {facts.PendingProof{Canary: true}, "bad", "", true},
-		{failed, "healthy", "", false}, {failed, "bad", "w1", false}, {facts.PendingProof{}, "bad", "", false},
+		{failed, "bad", "w2", true}, {facts.PendingProof{Steps: steps, Canary: true}, "bad", "", true},
+		{edited, "healthy", "", true}, {facts.PendingProof{Steps: []string{"drain"}, Canary: true}, "bad", "", false},
+		{failed, "healthy", "", false}, {failed, "bad", "w1", false},
+		{facts.PendingProof{Steps: steps}, "bad", "", false},
 	} {
 		v := engine.Snapshot{Cluster: clustertest.RingCluster(t, ""), Hosts: map[string]facts.Host{
 			"cp1": {Proofs: facts.Proofs{Serial: 1, Pending: map[string]facts.PendingProof{"w1": c.pending}}}}}
+		v.Cluster.Files = make([]cluster.File, 1)
+		v.Cluster.Files[0].Path = "/etc/own"
 		r := Restore{Apply: Apply{File: []byte(c.file)}, Allow: condition.Allowed{RegressionsOn: []string{c.accepted}}}
 		err := r.checkHeldChange(v, func() (StoredConfig, error) { return StoredConfig{File: []byte("healthy")}, nil })
 		if strings.Contains(fmt.Sprint(err), "--allow Regression=w1") != c.refused {

@@ -11,8 +11,15 @@ import (
 // are stored in pending proofs, so changing one releases a held rollout.
 type Key string
 
-// DrainKey is the key of the steps that drain a node for a change.
-const DrainKey Key = "drain"
+// The keys of the steps that drain a node, run the user's command before a reboot, and reboot a host.
+const (
+	DrainKey   Key = "drain"
+	CommandKey Key = "run command"
+	RebootKey  Key = "reboot"
+)
+
+// Configures reports whether the steps with a key apply something from the cluster file.
+func (k Key) Configures() bool { return k != DrainKey && k != CommandKey && k != RebootKey }
 
 // Scope states what a step acts on.
 type Scope uint8

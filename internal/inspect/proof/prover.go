@@ -79,6 +79,7 @@ func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events 
 		if of.Identity.Cluster != "" && (running || pending) || pending && !reachable {
 			p.hosts[h.Name] = &subject{name: h.Name}
 			if earlier.Canary && len(earlier.Settings) > 0 || earlier.Failure.Reason == condition.Reverted {
+				earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
 				p.hosts[h.Name].unverified = &earlier
 			}
 			if c.IsNode(h) && of.Kubernetes.Joined {

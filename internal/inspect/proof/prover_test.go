@@ -281,3 +281,15 @@ func TestSettingThatTheTestPodUndoesFails(t *testing.T) {
 		}
 	})
 }
+
+func TestUncheckedSettingsDoNotHoldUpAReboot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		f.record = []byte(`{"serial":1,"pending":{"w1":{"steps":["host","drain"],"canary":true,"settings":["a"]}}}`)
+		p := f.command(t, false)
+		_, err := p.After(t.Context(), "w1")
+		if err != nil || !slices.Equal(p.Pending()["w1"].Steps, []string{"host"}) {
+			t.Errorf("the record is %s: %v", f.record, err)
+		}
+	})
+}

@@ -57,3 +57,8 @@ func (p *Prover) reverted(ctx context.Context, host string, settings []resource.
 	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
 		"or another program manages it", differing[0].ID())
 }
+
+// ConfiguringSteps returns the steps of a record that applied the cluster file, as opposed to those of a reboot.
+func ConfiguringSteps(p facts.PendingProof) []string {
+	return lists.Filter(p.Steps, func(step string) bool { return plan.Key(step).Configures() })
+}
