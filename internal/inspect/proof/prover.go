@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -44,6 +46,8 @@ type subject struct {
 	name string
 	// address is the address that the node should have. It is empty if the host is no joined node.
 	address string
+	// changesAPIServer is true if the host gains or loses its own API server, which its kubelet uses.
+	changesAPIServer bool
 
 	// mu is held during a test, and guards the remaining fields.
 	mu sync.Mutex
@@ -84,6 +88,8 @@ func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events 
 			}
 			if c.IsNode(h) && of.Kubernetes.Joined {
 				p.hosts[h.Name].address = cluster.NodeAddress(h)
+				p.hosts[h.Name].changesAPIServer =
+					slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(of)
 			}
 		}
 	}
@@ -164,9 +170,13 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 	if s.address != "" {
 		state := p.tester.testNode(ctx, r, s.name, pending)
 		pending.Watched, pending.BootID, pending.MaxPods = state.Stable, state.BootID, state.MaxPods
-		if r.passed(facts.CheckNode) && !slices.Contains(state.Addresses, s.address) {
-			// The node works again only after other hosts have learned the address.
+		// After these changes, the node works only once other hosts have had their turns, which a test would block.
+		switch {
+		case !r.passed(facts.CheckNode):
+		case !slices.Contains(state.Addresses, s.address):
 			r[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
+		case s.changesAPIServer:
+			r[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
 		}
 		if !r.passed(facts.CheckNode) {
 			r = Result{facts.CheckLogin: r[facts.CheckLogin], facts.CheckNode: r[facts.CheckNode]}
@@ -175,7 +185,9 @@ func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.Pendin
 		}
 	}
 	if v := r.Verdict(); v.Failed() && ctx.Err() == nil {
-		v.Condition = v.Prefixed("even before it, ")
+		if v.Reason != condition.NotChecked {
+			v.Condition = v.Prefixed("even before it, ")
+		}
 		p.warnUnproven(s, v)
 	}
 	if v := judge(r, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {

@@ -38,6 +38,7 @@ type faults struct {
 	unready    bool
 	evicted    bool
 	reverts    bool
+	swapsRoles bool // c3 is still a worker, and w1 a control plane
 	rebooted   bool
 }
 
@@ -71,7 +72,7 @@ func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte)
 func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result any) error {
 	switch r := r.(type) {
 	case testpod.Node:
-		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
+		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.3", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
 			BootID: resource.YesNo(f.rebooted)}
 		if !f.unready && !f.evicted {
 			s.Stable = []string{"web"}
@@ -137,7 +138,13 @@ hosts:
 	if accept {
 		allow.Reasons = []condition.Reason{condition.Regression}
 	}
-	return NewProver(f, c, map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": h}, func(v event.Event) {
+	worker := h
+	worker.Kubernetes.Manifests = nil
+	hosts := map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": worker}
+	if f.swapsRoles {
+		hosts["c3"], hosts["w1"] = worker, h
+	}
+	return NewProver(f, c, hosts, func(v event.Event) {
 		if v.Kind == event.Warning {
 			f.warnings = append(f.warnings, v.Message)
 		}
@@ -170,6 +177,8 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"Pod stuck":             {host: "w1", after: stuck, failure: `since the step "kubelet", Starting`},
 		"stuck before":          {host: "w1", before: stuck, after: stuck, warning: "even before it, Starting"},
 		"another fault before":  {host: "w1", before: noDNS, after: stuck, failure: "Starting", warning: "resolve"},
+		"promoted":              {host: "c3", before: faults{swapsRoles: true}, after: stuck, warning: "another API"},
+		"demoted":               {host: "w1", before: faults{swapsRoles: true}, after: stuck, warning: "another API"},
 		"DNS":                   {host: "w1", after: noDNS, failure: "cannot resolve"},
 		"one peer":              {host: "w1", after: faults{deadPorts: []uint16{1}}},
 		"all peers":             {host: "w1", after: faults{deadPorts: []uint16{1, 2}}, failure: "reach a on c2"},
