@@ -185,6 +185,11 @@ tests:
     bundle: newest
   - name: TestControlPlaneAnswers
     bundle: patches
+  - name: TestReadme
+    gate: true
+    bundle: newest
+    realTimes: true
+    timeout: 25m
   - name: TestPulledBundle
     gate: true
     bundle: newest
