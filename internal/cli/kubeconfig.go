@@ -227,8 +227,8 @@ func (w *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster
 func resolves(ctx context.Context, host string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	_, err := net.DefaultResolver.LookupHost(ctx, host)
-	return err == nil
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, host) // the list can be empty without an error
+	return len(addresses) > 0
 }
 
 // write prints the kubeconfig, writes it to a file, or merges it into the user's kubeconfig, depending on the flags.

@@ -126,3 +126,12 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestANameWithoutAddressesDoesNotResolve(t *testing.T) {
+	// No name server is queried for these (RFC 7686).
+	for host, want := range map[string]bool{"127.0.0.1": true, "alias.onion": false} {
+		if got := resolves(t.Context(), host); got != want {
+			t.Errorf("resolves(%q) = %t; want %t", host, got, want)
+		}
+	}
+}
