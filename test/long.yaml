@@ -56,14 +56,16 @@ tests:
   # Without machines
   - name: race
     run: >-
-      go test -v -race -count=1 -timeout 110m -skip '^(TestFailures|TestSimulation|TestUpgradeOfFleets)$'
+      go test -v -race -vet=off -count=1 -timeout 110m
+      -skip '^(TestFailures|TestSimulation|TestCommandSequences|TestUpgradeOfFleets)$'
       ./api/... ./cmd/... ./internal/... ./test/repository ./tools/...
     maySkip: true
     timeout: 2h
   # Each of these runs the scheduler thousands of times, which takes long.
   - name: race-explorations
     run: >-
-      go test -v -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation)$' ./internal/operation -one-in=1
+      go test -v -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation|TestCommandSequences)$'
+      ./internal/operation -one-in=1
       -fleets=1000 &&
       go test -v -race -count=1 -timeout 110m -run TestUpgradeOfFleets ./internal/component/all -upgrades=200
     timeout: 2h
