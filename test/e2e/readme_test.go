@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// thinkingTime is how long the reader takes to answer a question. It exceeds the time limit of a login.
+// thinkingTime is the delay before each answer. It exceeds the time limit of a login.
 const thinkingTime = 20 * time.Second
 
 // cloud is a set of machines that the workstation reaches through NAT. Host cpN is machine mN.

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/measure"
 )
 
-// datagramTime is how long a host waits for datagrams that have already been sent.
+// datagramTime limits how long a host waits for datagrams that have already been sent.
 const datagramTime = 2 * time.Second
 
 // Collect runs reports on hosts, and returns their results by host.

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// datagramCopies is how often a datagram is sent, so that a lost one is not mistaken for a firewall.
+// datagramCopies is the number of copies to send, so that a lost one is not mistaken for a firewall.
 const datagramCopies = 3
 
 // Datagrams tests a UDP port at its receiving end. A sender alone cannot tell a firewall from an unused port, because
