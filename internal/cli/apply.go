@@ -169,7 +169,7 @@ func withTroubleshootingHints(ctx context.Context, output, file string, err erro
 		file = " " + file
 	}
 	err = fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, file)
-	if incomplete && left.WayBack && len(left.Result.Failed) > 0 || network && pods.WayBack {
+	if incomplete && left.CanRollBack && len(left.Result.Failed) > 0 || network && pods.CanRollBack {
 		err = fmt.Errorf("%w\nTo roll back, apply the last healthy cluster file: "+
 			"\"kubewright recover-config --last-healthy%s\" prints it", err, file)
 	}

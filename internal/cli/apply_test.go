@@ -114,9 +114,9 @@ func TestWayBack(t *testing.T) {
 		of   engine.IncompleteError
 		says bool
 	}{
-		{engine.IncompleteError{Result: failed, WayBack: true}, true},
+		{engine.IncompleteError{Result: failed, CanRollBack: true}, true},
 		{engine.IncompleteError{Result: failed}, false},
-		{engine.IncompleteError{WayBack: true}, false},
+		{engine.IncompleteError{CanRollBack: true}, false},
 	} {
 		c.of.Plan = &plan.Plan{}
 		got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &c.of)
@@ -125,7 +125,7 @@ func TestWayBack(t *testing.T) {
 		}
 	}
 	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml",
-		&status.PodNetworkError{Why: "no", WayBack: true})
+		&status.PodNetworkError{Why: "no", CanRollBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
 		t.Errorf("no rollback hint for a broken Pod network: %v", got)
 	}

@@ -33,12 +33,12 @@ type Context struct {
 	All List
 	// Bundle names the software of the cluster. BundleOf returns the software to install on a host.
 	Bundle *bundle.Set
-	// Ahead is the newer software bundle during the stage of a minor upgrade in which the control plane already runs
-	// the new binaries but emulates the old version (that of the Bundle field). It is nil otherwise.
-	Ahead *bundle.Set
-	// Leaves is the software bundle of the old version, during the stage of a minor upgrade that only a restore from
-	// backup can undo. It is nil otherwise.
-	Leaves *bundle.Set
+	// NextBundle is the newer software bundle during the stage of a minor upgrade in which the control plane already
+	// runs the new binaries but emulates the old version (that of the Bundle field). It is nil otherwise.
+	NextBundle *bundle.Set
+	// PreviousBundle is the software bundle of the old version, during the stage of a minor upgrade that only a restore
+	// from backup can undo. It is nil otherwise.
+	PreviousBundle *bundle.Set
 	// FirstStep names the step that precedes the components' steps on every host. It may be empty.
 	FirstStep string
 	// Running reports whether any host has a record that the cluster was bootstrapped.
@@ -83,11 +83,11 @@ type Restore struct {
 }
 
 // First returns the conditions that the first step on a host must wait for.
-func (c Context) First(host string) []plan.Condition {
+func (c Context) First(host string) []plan.Prerequisite {
 	if c.FirstStep == "" {
 		return nil
 	}
-	return []plan.Condition{plan.After(plan.StepID{Host: host, Name: c.FirstStep})}
+	return []plan.Prerequisite{plan.After(plan.StepID{Host: host, Name: c.FirstStep})}
 }
 
 // With returns the reachable hosts that have a role.

@@ -11,8 +11,8 @@ import (
 // BundleOf returns the bundle that provides a host's binaries, images and packages.
 func (c Context) BundleOf(h v1alpha1.Host) *bundle.Bundle { return c.BundleFrom(c.Bundle, h) }
 
-// BundleFrom returns a host's bundle from a set, such as Context.Ahead. Components need not handle a host without a
-// usable bundle: they get a stand-in, and package all discards the resources of that host's steps.
+// BundleFrom returns a host's bundle from a set, such as Context.NextBundle. Components need not handle a host without
+// a usable bundle: they get a stand-in, and package all discards the resources of that host's steps.
 func (c Context) BundleFrom(s *bundle.Set, h v1alpha1.Host) *bundle.Bundle {
 	b, _ := c.lookUp(s, h)
 	return b

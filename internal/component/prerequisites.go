@@ -60,9 +60,9 @@ func (c Context) AwaitsCustomResources(name string) bool {
 func (c Context) CheckAfterProviders(s plan.Step, key plan.Key, exists bool) []plan.Step {
 	check := plan.Step{StepID: plan.StepID{Host: s.Host, Name: string(key)}}
 	if s.Scope() == plan.NodeScope {
-		check = plan.NodeStep(s.Host, key, s.Member())
+		check = plan.NodeStep(s.Host, key, s.TargetHost())
 	}
-	check.Requires, check.Needs = []plan.Condition{plan.After(s.StepID)}, []plan.Goal{ProvidersReady}
+	check.Requires, check.Needs = []plan.Prerequisite{plan.After(s.StepID)}, []plan.Goal{ProvidersReady}
 	if slices.Contains(s.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}

@@ -116,8 +116,8 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 // correction of an entry that comes after it.
 func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
 ) []plan.Step {
-	toInstall := func(c plan.Condition) bool { return c.ToInstall }
-	unmet := func(c plan.Condition) bool {
+	toInstall := func(c plan.Prerequisite) bool { return c.ToInstall }
+	unmet := func(c plan.Prerequisite) bool {
 		return c.ToInstall && slices.ContainsFunc(c.Of, func(id plan.StepID) bool { return failed[id] != nil })
 	}
 	steps = slices.Clone(steps)

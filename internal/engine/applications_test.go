@@ -93,7 +93,8 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	}
 	if c.provider {
 		pods := step("pods", "", "manifest b")
-		steps[4].Requires = append(steps[4].Requires, plan.Condition{Of: []plan.StepID{pods.StepID}, ToInstall: true})
+		steps[4].Requires = append(steps[4].Requires,
+			plan.Prerequisite{Of: []plan.StepID{pods.StepID}, ToInstall: true})
 		steps = append(steps, pods)
 	}
 	if c.drains {

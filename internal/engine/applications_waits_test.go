@@ -16,7 +16,7 @@ func TestUnchangedEntryAwaitsCustomResourcesOnlyForANewEntry(t *testing.T) {
 	db := plan.Step{StepID: plan.StepID{Name: "manifest db"}, Application: "db",
 		Health: plan.Health{Ensures: []resource.Probe{objectset.Ready{Scope: scope}, helm.Ready{Scope: scope}}}}
 	web := plan.Step{StepID: plan.StepID{Name: "manifest web"}, Application: "web",
-		Order: plan.Order{Requires: []plan.Condition{plan.After(db.StepID)}}}
+		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(db.StepID)}}}
 	create, update := []plan.ResourceChange{{Action: plan.Create}}, []plan.ResourceChange{{Action: plan.Update}}
 	for name, c := range map[string]struct {
 		db, web     []plan.ResourceChange

@@ -16,8 +16,8 @@ import (
 type IncompleteError struct {
 	Plan   *plan.Plan
 	Result run.Result
-	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
-	WayBack bool
+	// CanRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
+	CanRollBack bool
 }
 
 func (e *IncompleteError) Error() string {

@@ -66,7 +66,7 @@ func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
 		held[s.StepID] = true
 	}
 	// No goal is provided by both kinds of steps.
-	isHeld := func(c plan.Condition) bool { return len(c.Of) > 0 && held[c.Of[0]] }
+	isHeld := func(c plan.Prerequisite) bool { return len(c.Of) > 0 && held[c.Of[0]] }
 	for i, s := range cluster {
 		for _, c := range s.Requires {
 			if isHeld(c) {

@@ -126,7 +126,7 @@ func loopSteps(names ...string) (steps []plan.Step) {
 			s.Phase = plan.SuccessPhase
 		}
 		if i > 0 {
-			s.Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
+			s.Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
 		}
 		steps = append(steps, s)
 	}

@@ -160,7 +160,7 @@ func (x *execution) shown() *plan.Plan {
 		p.Problems = slices.Concat(p.LoginWarnings(belongs), p.Problems)
 	}
 	if p.Limited {
-		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Careful: true, Message: p.LeftSummary()})
+		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Warning: true, Message: p.LeftSummary()})
 	}
 	return p
 }

@@ -64,7 +64,7 @@ func (r *plannedRound) needingBackup(p *plan.Plan) []resource.Subject {
 func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 	shown := *p
 	announce := func(message string) {
-		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Careful: true, Message: message})
+		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Warning: true, Message: message})
 	}
 	if protected := r.protection(p); protected != nil {
 		shown.Protected = true

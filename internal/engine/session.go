@@ -168,7 +168,7 @@ func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 	p, err := Loop{Target: s, Allow: s.o.Allow, NeedsTouch: s.o.NeedsTouch}.Plan(ctx, op)
 	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
-		p.Problems = append(p.Problems, plan.Finding{Careful: true, Message: outdated.Error()})
+		p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: outdated.Error()})
 	}
 	return p, err
 }

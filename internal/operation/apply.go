@@ -67,7 +67,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 			preflight.UnfinishedAdoption(c, v.Hosts))
 		undone = preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
-			undone = append(undone, plan.Finding{Careful: true, Message: warning})
+			undone = append(undone, plan.Finding{Warning: true, Message: warning})
 		}
 	} else if a.backup.MayLackOwnership() {
 		v.Stored.Inherited, _ = v1alpha1.Parse("", a.backup.ClusterFile) // an invalid file proves no ownership
@@ -209,7 +209,7 @@ func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool, bo
 	return func(ctx context.Context, _ map[string]bool, canRollBack bool) error {
 		if failed := prover.Settle(ctx); len(failed) > 0 {
 			return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
-				Result: run.Result{Failed: failed}, WayBack: canRollBack})
+				Result: run.Result{Failed: failed}, CanRollBack: canRollBack})
 		}
 		return nil
 	}
@@ -220,7 +220,7 @@ func verifyPodNetwork(s *engine.Session) func(context.Context, map[string]bool, 
 	return func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
 		err := status.AwaitPodNetwork(ctx, s, changed)
 		if broken, ok := errors.AsType[*status.PodNetworkError](err); ok {
-			broken.WayBack = canRollBack
+			broken.CanRollBack = canRollBack
 		}
 		return err
 	}

@@ -54,7 +54,7 @@ func TestBadSetting(t *testing.T) {
 			runs = id == "second"
 			s, err := apply(id, 2, bad)
 			incomplete, ok := errors.AsType[*engine.IncompleteError](err)
-			if !ok || !incomplete.WayBack || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
+			if !ok || !incomplete.CanRollBack || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 				t.Errorf("the %s run returned %v", id, err)
 			}
 			healthy(s, "good")

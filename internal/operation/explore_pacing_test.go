@@ -97,7 +97,7 @@ func (w *clusterModel) checkTurn(step plan.StepID, host string) {
 		return
 	}
 	if !slices.ContainsFunc(w.round.Steps, func(s plan.Step) bool {
-		return s.Member() == host && w.round.repairs[s.StepID]
+		return s.TargetHost() == host && w.round.repairs[s.StepID]
 	}) {
 		w.violation("%s disrupts %s outside its turn", step, host)
 	}

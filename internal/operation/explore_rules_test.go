@@ -73,7 +73,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 // drains reports whether the plan drains a node that stays in the cluster.
 func (w *clusterModel) drains(node string) bool {
 	return slices.ContainsFunc(w.round.Steps, func(s plan.Step) bool {
-		return s.Until != plan.StepID{} && s.Member() == node
+		return s.Until != plan.StepID{} && s.TargetHost() == node
 	})
 }
 

@@ -64,7 +64,7 @@ func (o modelledOperation) Next(v engine.Snapshot) (engine.Round, error) {
 		w.round.failed[s.StepID] = w.lost(s.Host)
 		w.notePlanned(s.StepID)
 		// Pending proofs of earlier releases hold the name without the host.
-		if stored := strings.TrimSuffix(s.Name, " "+s.Member()); b.Pacing != nil && string(s.Key()) != stored {
+		if stored := strings.TrimSuffix(s.Name, " "+s.TargetHost()); b.Pacing != nil && string(s.Key()) != stored {
 			w.violation("%s has the key %q, want %q", s.StepID, s.Key(), stored)
 		}
 	}

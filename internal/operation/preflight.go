@@ -59,11 +59,11 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var obstacles []drain.Obstacle
 	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
-		return []plan.Finding{{Careful: true, Message: "cannot check whether the nodes can be drained: " + failure}}
+		return []plan.Finding{{Warning: true, Message: "cannot check whether the nodes can be drained: " + failure}}
 	}
 	var list []plan.Finding
 	for _, o := range obstacles {
-		list = append(list, plan.Finding{Careful: true, Message: o.String(), Remedy: o.Remedy})
+		list = append(list, plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy})
 	}
 	return list
 }

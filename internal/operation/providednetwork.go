@@ -49,7 +49,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 	if len(failed) == 0 {
 		return nil
 	}
-	return &status.PodNetworkError{Findings: failed, Waited: timing.Recovery, WayBack: canRollBack}
+	return &status.PodNetworkError{Findings: failed, Waited: timing.Recovery, CanRollBack: canRollBack}
 }
 
 // nodesToTest returns the nodes for verifyProvidedNetwork, preferring the changed ones. The latest revision is

@@ -100,13 +100,13 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		switch {
 		case r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
 		case r.Scope == facts.RebootNeeded && !answered:
-			notes = append(notes, plan.Finding{Host: h.Name, Careful: true,
+			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
 		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed:
 		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
 			return nil, nil, fmt.Errorf("%s is not part of the cluster yet. Run \"kubewright apply\" first", h.Name)
 		case answered && f.Identity.Cluster == "":
-			notes = append(notes, plan.Finding{Host: h.Name, Careful: true,
+			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is not rebooted, because it is not part of the cluster yet"})
 		default:
 			request.Hosts[h.Name] = f.BootID

@@ -80,7 +80,7 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps := closingSteps(v)
 	for i := range steps {
-		steps[i].Requires = []plan.Condition{plan.After(uncordon.StepID)}
+		steps[i].Requires = []plan.Prerequisite{plan.After(uncordon.StepID)}
 	}
 	then := endCanceledTurns{request}
 	turns, err := then.Next(v)

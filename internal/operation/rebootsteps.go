@@ -86,7 +86,7 @@ func (p rebootPlanner) round() engine.Round {
 		stages[stage] = append(stages[stage], h)
 	}
 	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, *p.record)}
-	previous := plan.Condition{Name: "the record of the request"}
+	previous := plan.Prerequisite{Name: "the record of the request"}
 	for _, s := range r.Steps {
 		previous.Of = append(previous.Of, s.StepID)
 	}
@@ -99,20 +99,20 @@ func (p rebootPlanner) round() engine.Round {
 		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
 		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
 		end := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
-			Order: plan.Order{Requires: []plan.Condition{{Name: "the " + stage}}}}
+			Order: plan.Order{Requires: []plan.Prerequisite{{Name: "the " + stage}}}}
 		for _, h := range hosts {
 			steps := p.finishingSteps(h)
 			if stage != rebooted {
 				steps, r.Findings = p.steps(h), append(r.Findings, p.warnings(h)...)
 			}
-			steps[0].Requires = []plan.Condition{previous}
+			steps[0].Requires = []plan.Prerequisite{previous}
 			for i := 1; i < len(steps); i++ {
-				steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
+				steps[i].Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
 			}
 			r.Steps = append(r.Steps, steps...)
 			end.Requires[0].Of = append(end.Requires[0].Of, steps[len(steps)-1].StepID)
 		}
-		r.Steps, previous = append(r.Steps, end), plan.Condition{Name: "the " + stage, Of: []plan.StepID{end.StepID}}
+		r.Steps, previous = append(r.Steps, end), plan.Prerequisite{Name: "the " + stage, Of: []plan.StepID{end.StepID}}
 	}
 	return r
 }
@@ -163,7 +163,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Disruption: plan.Disruption{Outages: outages},
 		Health: plan.Health{Steady: true, Restores: append(p.probes(h, outages), booted)},
 		Resources: append(etcd.Followers(p.Cluster, h), reboot.Reboot{BootID: f.BootID,
-			VirtualIP: f.Ways.Address, StaticPods: p.Cluster.RunsStaticPods(h)}),
+			VirtualIP: f.EndpointServices.Address, StaticPods: p.Cluster.RunsStaticPods(h)}),
 		Action: plan.Reboot{Booted: booted, Timeout: p.timeout}}
 	p.assignGroups(&s, h)
 	steps = append(steps, s)
@@ -269,7 +269,7 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 // warnings names the services and Pods that are unavailable while a host reboots.
 func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 	warn := func(format string, args ...any) {
-		warnings = append(warnings, plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(format, args...)})
+		warnings = append(warnings, plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf(format, args...)})
 	}
 	for _, o := range p.outages(h) {
 		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd

@@ -53,7 +53,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	// A reset may remove a host's lock. If the control-plane and etcd hosts did not come last, another run could lock a
 	// majority of them while this run is still working.
-	others := plan.Condition{Name: "the other hosts, because hosts whose locks the run needs are reset last",
+	others := plan.Prerequisite{Name: "the other hosts, because hosts whose locks the run needs are reset last",
 		Ended: true}
 	round := engine.Round{Partial: engine.Partial{KeepGoing: true}}
 	var former []string
@@ -78,7 +78,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	for i, s := range round.Steps {
 		if core[s.Host] && len(others.Of) > 0 {
-			round.Steps[i].Requires = []plan.Condition{others}
+			round.Steps[i].Requires = []plan.Prerequisite{others}
 		}
 	}
 	if len(former) > 0 {

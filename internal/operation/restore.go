@@ -50,8 +50,8 @@ type RestorePreview struct {
 	// backup whose unfinished restore will be abandoned.
 	Again   bool
 	Instead string
-	// Careful lists other destructive effects of the cluster file, mainly the removal of hosts.
-	Careful []plan.Finding
+	// Warnings lists other destructive effects of the cluster file, mainly the removal of hosts.
+	Warnings []plan.Finding
 }
 
 // Restore restores the cluster from a backup file: the etcd data, and any keys that the hosts lack. The hosts may
@@ -238,7 +238,7 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 // describe adds the hosts that the restore stops, and its other destructive effects, to a preview.
 func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (RestorePreview, error) {
 	whole, err := r.restoredCluster(v)
-	preview.Careful = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Careful })
+	preview.Warnings = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Warning })
 	for _, step := range r.stopSteps(v) {
 		preview.Ends = lists.AppendNew(preview.Ends, step.Host)
 	}

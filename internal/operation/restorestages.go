@@ -131,7 +131,7 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.
 		if f.Reason == condition.NoBundle && !slices.ContainsFunc(v.Cluster.CoreHosts(),
 			func(h v1alpha1.Host) bool { return h.Name == f.Host }) {
-			whole.Findings[i].Blocks, whole.Findings[i].Careful = false, true
+			whole.Findings[i].Blocks, whole.Findings[i].Warning = false, true
 		}
 		if whole.Findings[i].Blocks {
 			return engine.Round{}, errors.New(f.String())

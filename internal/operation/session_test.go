@@ -85,7 +85,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		wanted := true
 		var seen []bool // whether the load balancer existed, for each plan
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
-			has := w.Hosts["c0"].Ways.Balancer
+			has := w.Hosts["c0"].EndpointServices.Balancer
 			seen = append(seen, has)
 			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"},
 				Order: plan.Order{Requires: first(w, "c0")}}
@@ -93,7 +93,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 				prepare.Resources = []resource.Resource{files.NewFile("/usr/sbin/haproxy", "x")}
 			}
 			endpoint := plan.Step{StepID: plan.StepID{Host: "c0", Name: "endpoint"},
-				Order: plan.Order{Requires: []plan.Condition{plan.After(prepare.StepID)}}}
+				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(prepare.StepID)}}}
 			if wanted {
 				endpoint.Resources = []resource.Resource{files.NewFile(facts.UnitDir+"/"+facts.BalancerUnit,
 					"[Unit]\n")}
@@ -131,7 +131,7 @@ func TestNoProgress(t *testing.T) {
 			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Order: plan.Order{Requires: first(w, "c0")},
 				Resources: []resource.Resource{kernel.Sysctl{Name: "none", Value: "1"}}}
 			next := plan.Step{StepID: plan.StepID{Host: "c1", Name: "next"},
-				Order:     plan.Order{Requires: []plan.Condition{plan.After(s.StepID)}},
+				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(s.StepID)}},
 				Resources: []resource.Resource{files.NewFile("/etc/next", "x")}}
 			return []plan.Step{s, next}, []plan.Finding{{Host: "c2", Message: "its disk is old", Remedy: "Buy one",
 				Blocks: true}}
@@ -170,15 +170,15 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 		file := func(host, name string, requires ...plan.StepID) plan.Step {
 			return plan.Step{StepID: plan.StepID{Host: host, Name: name},
 				Resources: []resource.Resource{files.NewFile("/etc/"+name, "x")},
-				Order:     plan.Order{Requires: []plan.Condition{plan.After(requires...)}}}
+				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(requires...)}}}
 		}
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
 			slow, rest := file("c0", "slow"), file("c2", "rest")
 			steps := []plan.Step{slow}
 			if _, answers := w.Hosts["c1"]; answers {
 				last, about := file("c1", "last"), file("c0", "about", slow.StepID)
-				about.About = "c1"
-				rest.Requires = []plan.Condition{plan.After(last.StepID)}
+				about.Target = "c1"
+				rest.Requires = []plan.Prerequisite{plan.After(last.StepID)}
 				steps = append(steps, last, about)
 			}
 			return append(steps, rest), nil
@@ -974,6 +974,6 @@ func (s *session) Forget(ctx context.Context, names []string) error {
 }
 
 // first returns the conditions of a component's first step on a host.
-func first(w all.Input, host string) []plan.Condition {
+func first(w all.Input, host string) []plan.Prerequisite {
 	return component.Context{FirstStep: w.FirstStep}.First(host)
 }

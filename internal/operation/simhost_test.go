@@ -215,7 +215,7 @@ func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error
 	f.Identity.Machine = "machine of " + h.name
 	f.Kubernetes.Manifests = h.fleet.manifests
 	_, err := env.Files.Stat(facts.UnitDir + "/" + facts.BalancerUnit)
-	f.Ways.Balancer = err == nil
+	f.EndpointServices.Balancer = err == nil
 	return f, nil
 }
 

@@ -350,7 +350,7 @@ func (o *simOperator) components(version int) all.Components {
 		o.mu.Lock()
 		o.looked = time.Now()
 		o.mu.Unlock()
-		any := plan.Condition{Name: "a control plane answers", AtLeast: 1}
+		any := plan.Prerequisite{Name: "a control plane answers", AtLeast: 1}
 		for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 			any.Of = append(any.Of, plan.StepID{Host: h.Name, Name: "service"})
 		}
@@ -377,14 +377,14 @@ func (o *simOperator) components(version int) all.Components {
 				prepare.Resources = append(prepare.Resources, files.NewFile("/etc/only/in/version1.conf", "1\n"))
 			}
 			slow := plan.Step{StepID: id("packages"),
-				Order: plan.Order{Requires: []plan.Condition{plan.After(prepare.StepID)}},
+				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(prepare.StepID)}},
 				Resources: []resource.Resource{
 					o.fleet.slow,
 				}}
 			config := files.NewFile("/etc/service.conf", fmt.Sprintf("version %d of %s\n", version, h.Name))
 			unit := files.NewFile(serviceUnit, fmt.Sprintf("[Service]\nExecStart=/bin/service%d\n", (version+1)/2))
 			works := plan.Step{StepID: id("service"), Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
-				Order: plan.Order{Requires: []plan.Condition{plan.After(slow.StepID)}},
+				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(slow.StepID)}},
 				Resources: []resource.Resource{config, unit, systemd.Unit{Name: service, Active: true, Enabled: true,
 					RestartOn: []resource.ID{config.ID(), unit.ID()}}},
 				Health: plan.Health{
@@ -394,7 +394,7 @@ func (o *simOperator) components(version int) all.Components {
 				works.Requires = append(works.Requires, any)
 			}
 			last := plan.Step{StepID: id("labels"),
-				Order: plan.Order{Requires: []plan.Condition{plan.After(works.StepID)}},
+				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(works.StepID)}},
 				Resources: []resource.Resource{
 					files.NewFile("/etc/labels", fmt.Sprintf("version=%d\n", version)),
 				}}

@@ -156,8 +156,8 @@ type Host struct {
 	Signer Signer `json:"signer,omitzero"`
 	// Kubernetes is the state of the Kubernetes components on the host.
 	Kubernetes Kubernetes `json:"kubernetes"`
-	// Ways describes the host's services for the API endpoint.
-	Ways Ways `json:"ways,omitzero"`
+	// EndpointServices describes the host's services for the API endpoint.
+	EndpointServices EndpointServices `json:"ways,omitzero"`
 }
 
 // Platform returns the host's platform as bundles name it, such as "linux/arm64". It is empty if the architecture is

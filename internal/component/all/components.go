@@ -66,8 +66,8 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.upgrade().Stage(b)
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
-		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), Ahead: bundle.NewSet(now.Ahead, w.Bundles...),
-		Leaves: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
+		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), NextBundle: bundle.NewSet(now.NextBundle, w.Bundles...),
+		PreviousBundle: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
 		Running: inventory.Bootstrapped(w.Hosts), Stored: w.Stored, Urgent: w.Keys.Urgent,
 
 		Executor: component.Executor(w.Cluster, w.Hosts),

@@ -24,7 +24,7 @@ func TestKubeletsAndDNSCache(t *testing.T) {
 		t.Error(err)
 	}
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" && s.Name == kubelet.Step })]
-	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+	if !slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 		return slices.Contains(c.Of, plan.StepID{Host: "w1", Name: nodelocaldns.AddressStep})
 	}) {
 		t.Errorf("the kubelet waits only for %v", s.Requires)

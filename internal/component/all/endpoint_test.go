@@ -119,7 +119,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 		w.Hosts[h.Name] = clustertest.Debian(h)
 	}
 	f := w.Hosts["w1"]
-	f.Ways.Balancer = true
+	f.EndpointServices.Balancer = true
 	w.Hosts["w1"] = f
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(model, w.Hosts)
 	steps, _ := all.Standard(withoutHostImages(clustertest.Everything()))(w)
@@ -155,7 +155,7 @@ func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, bal
 	t.Helper()
 	return topologyFunc(t, file, func(name string, f *facts.Host) {
 		f.Kubernetes = is[name]
-		f.Ways.Balancer = slices.Contains(balancers, name)
+		f.EndpointServices.Balancer = slices.Contains(balancers, name)
 	}, leaving...)
 }
 

@@ -66,7 +66,7 @@ func TestNewClusterWithEvents(t *testing.T) {
 				}
 			}
 			if s.Name == controlplane.Step &&
-				slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+				slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 					return c.Name == "quorum of etcd-events" && c.AtLeast == 2
 				}) {
 				waits++
@@ -85,7 +85,7 @@ func TestEventsMove(t *testing.T) {
 	lives := facts.Kubernetes{Formed: true, Settings: map[string]string{}}
 	said := func(list []plan.Finding, part string) bool {
 		return slices.ContainsFunc(list,
-			func(p plan.Finding) bool { return p.Careful && strings.Contains(p.Message, part) })
+			func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, part) })
 	}
 	moves := func(events string, k facts.Kubernetes) []plan.Finding {
 		c := component.Context{Cluster: clustertest.LoadCluster(t, eventsAlone+events), Hosts: map[string]facts.Host{}}

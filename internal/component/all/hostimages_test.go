@@ -35,7 +35,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 				"e2fsprogs ethtool haproxy iproute2 iptables keepalived kmod mount nftables procps util-linux"},
 		"units still run packages": {bundle: clustertest.Everything(), images: images,
 			packages: "haproxy iptables keepalived",
-			is:       func(f *facts.Host) { f.Brought, f.Ways.Packaged = brought, true }},
+			is:       func(f *facts.Host) { f.Brought, f.EndpointServices.Packaged = brought, true }},
 		"units already run images": {bundle: clustertest.Everything(), images: images, packages: "apparmor iptables",
 			is: func(f *facts.Host) { f.Brought, f.AppArmor = brought, true }},
 		"another distribution": {bundle: clustertest.Everything(), images: images, is: func(f *facts.Host) {

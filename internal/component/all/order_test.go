@@ -47,7 +47,7 @@ func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 
 // implied returns the steps that must be done whenever a condition holds, whichever of the condition's steps satisfied
 // it.
-func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Condition) map[plan.StepID]bool {
+func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Prerequisite) map[plan.StepID]bool {
 	by := map[plan.StepID]int{}
 	for _, id := range c.Of {
 		by[id]++
@@ -66,19 +66,19 @@ func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Condition) map[
 
 // reduced returns the conditions of a step that its other conditions do not imply. A condition that needs all of its
 // steps is split into one condition per step.
-func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Condition {
-	var all []plan.Condition
+func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Prerequisite {
+	var all []plan.Prerequisite
 	for _, c := range s.Requires {
 		if c.Needed() < len(c.Of) {
 			all = append(all, c)
 			continue
 		}
 		for _, id := range c.Of {
-			all = append(all, plan.Condition{Of: []plan.StepID{id}})
+			all = append(all, plan.Prerequisite{Of: []plan.StepID{id}})
 		}
 	}
 	// Of two equivalent conditions, keep the condition with fewer steps.
-	slices.SortStableFunc(all, func(a, b plan.Condition) int { return len(b.Of) - len(a.Of) })
+	slices.SortStableFunc(all, func(a, b plan.Prerequisite) int { return len(b.Of) - len(a.Of) })
 	for i := 0; i < len(all); {
 		others := map[plan.StepID]bool{}
 		for j, c := range all {
@@ -124,7 +124,7 @@ func order(steps []plan.Step) string {
 }
 
 // describe formats the conditions of a step as sorted lines. It omits the host for steps on the same host.
-func describe(host string, conditions []plan.Condition) []string {
+func describe(host string, conditions []plan.Prerequisite) []string {
 	all := map[string][]string{} // the hosts that must all have finished a step, by step name
 	var lines []string
 	for _, c := range conditions {

@@ -33,7 +33,7 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 	delete(w.Hosts, "e2")
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp1 control plane" })]
-	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+	if !slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 		return c.Name == "quorum of etcd" && c.Needed() == 2
 	}) {
 		t.Errorf("the API server does not wait for two members: %+v", s.Requires)
@@ -51,7 +51,7 @@ func TestUnreachableHostsWithholdGoals(t *testing.T) {
 func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	gone := plan.StepID{Host: "gone", Name: "a"}
 	here := plan.Step{StepID: plan.StepID{Host: "c1", Name: "a"},
-		Order: plan.Order{Requires: []plan.Condition{plan.After(gone)}}}
+		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(gone)}}}
 	steps := all.AddPlaceholders([]plan.Step{here, {StepID: plan.StepID{Host: "c1", Name: "b"},
 		Order: plan.Order{Requires: here.Requires}}},
 		map[string]facts.Host{"c1": {}})

@@ -23,7 +23,7 @@ func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []
 	for _, h := range c.Reachable(c.Cluster.Hosts) {
 		list = append(list, c.CheckBundles(h, sets...)...)
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // its binaries test the backup before the upgrade
-			list = append(list, c.CheckBundles(h, c.Leaves)...)
+			list = append(list, c.CheckBundles(h, c.PreviousBundle)...)
 		}
 	}
 	for _, h := range c.Cluster.CoreHosts() {

@@ -35,7 +35,7 @@ func resourcesByHost(t *testing.T, base all.Input, fields string) map[string]str
 				t.Fatal(err)
 			}
 			if s.Name != "runtime classes" && s.Name != "removed add-ons" {
-				texts[cmp.Or(s.About, s.Host)] += string(e.Spec) + "\n"
+				texts[cmp.Or(s.Target, s.Host)] += string(e.Spec) + "\n"
 			}
 		}
 	}

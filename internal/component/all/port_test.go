@@ -143,9 +143,10 @@ func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
 		{"an API server at another port", "apiServer: {port: 7443}\n", "7443/tcp",
 			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
-		{"a local load balancer", "", "", facts.Host{Ways: facts.Ways{Balancer: true}}},
+		{"a local load balancer", "", "", facts.Host{EndpointServices: facts.EndpointServices{Balancer: true}}},
 		{"a load balancer for other hosts", "", "8443/tcp 9000/tcp vrrp",
-			facts.Host{Ways: facts.Ways{Balancer: true, Address: true, Ports: []int{8443, 9000}}}},
+			facts.Host{EndpointServices: facts.EndpointServices{Balancer: true, Address: true,
+				Ports: []int{8443, 9000}}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := twoHosts(t, c.more)
@@ -162,7 +163,7 @@ func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 	model := twoHosts(t, "endpoint: {kind: keepalived, address: 10.0.0.10}\n")
 	whole := static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"},
 		Etcd: facts.Etcd{ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380"}})
-	whole.Ways = facts.Ways{Balancer: true, Address: true, Ports: []int{16443}}
+	whole.EndpointServices = facts.EndpointServices{Balancer: true, Address: true, Ports: []int{16443}}
 	if got, want := opened(model, "cp1", whole), opened(model, "cp1", facts.Host{}); !slices.Equal(got, want) {
 		t.Errorf("on an unchanged host, %q are open, want %q", got, want)
 	}

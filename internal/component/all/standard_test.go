@@ -76,7 +76,7 @@ func TestStandardOrdersKubelets(t *testing.T) {
 	}
 	waits := func(host, step, other string) bool {
 		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.StepID == plan.StepID{Host: host, Name: step} })
-		return slices.ContainsFunc(steps[i].Requires, func(c plan.Condition) bool {
+		return slices.ContainsFunc(steps[i].Requires, func(c plan.Prerequisite) bool {
 			return slices.Contains(c.Of, plan.StepID{Host: host, Name: other})
 		})
 	}

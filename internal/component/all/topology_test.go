@@ -113,7 +113,7 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 		t.Errorf("unexpected blockers: %q", got)
 	}
 	if !slices.ContainsFunc(problems,
-		func(p plan.Finding) bool { return p.Careful && strings.Contains(p.Message, "hostNetwork: true") }) {
+		func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, "hostNetwork: true") }) {
 		t.Errorf("no warning about webhooks: %q", problems)
 	}
 	planes, workers := []string{"cp1", "cp2", "cp3"}, []string{"w1", "w2"}

@@ -167,7 +167,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	}
 	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.36.8")}
 	now, _ := upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles}.Stage(clustertest.Everything())
-	if f.next = "v1.37.1"; now.Ahead != nil {
+	if f.next = "v1.37.1"; now.NextBundle != nil {
 		f.next = "v1.37.1/1.36"
 	}
 	steps, problems := all.Standard(clustertest.Everything())(w)
@@ -200,11 +200,11 @@ func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 		case s.Name == controlplane.Step:
 			left = f.serves[s.Host] != f.next
 		case s.Until != plan.StepID{}:
-			left = !f.cordoned[s.Member()]
+			left = !f.cordoned[s.TargetHost()]
 		case isNode:
 			left = f.cordoned[about] ||
 				slices.ContainsFunc(steps,
-					func(s plan.Step) bool { return s.Until != plan.StepID{} && s.Member() == about })
+					func(s plan.Step) bool { return s.Until != plan.StepID{} && s.TargetHost() == about })
 		case s.Name == "backup before the upgrade":
 			left = !f.done["backup"]
 		}
@@ -277,7 +277,7 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	case s.Name == controlplane.Step:
 		f.serves[s.Host] = f.next
 	case s.Until != plan.StepID{}:
-		f.cordoned[s.Member()] = true
+		f.cordoned[s.TargetHost()] = true
 	case isNode:
 		delete(f.cordoned, about)
 	case s.Name == "backup before the upgrade":
@@ -320,7 +320,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 		plane := strings.HasPrefix(name, "cp")
 		// A node whose kubelet an earlier run upgraded only has to be uncordoned.
 		if f.cordoned[name] && !f.done[name+" kubelet"] &&
-			strings.HasPrefix(name, "cp") == strings.HasPrefix(s.Member(), "cp") {
+			strings.HasPrefix(name, "cp") == strings.HasPrefix(s.TargetHost(), "cp") {
 			drained++
 		}
 		if plane && s.Name == controlplane.Step && commits && f.serves[name] == "" {
@@ -342,7 +342,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 		f.t.Errorf("%s begins without a backup", s.StepID)
 	case s.Name == "kubelet" && !f.cordoned[s.Host] && workers > 1 && !strings.HasPrefix(s.Host, "e"):
 		f.t.Errorf("%s begins, and its node is not drained", s.StepID)
-	case s.Until != plan.StepID{} && drained > max(0, workers/10-1) && !f.cordoned[s.Member()]:
+	case s.Until != plan.StepID{} && drained > max(0, workers/10-1) && !f.cordoned[s.TargetHost()]:
 		f.t.Errorf("%s begins while %v are drained", s.StepID, f.cordoned)
 	}
 }

@@ -65,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
 					"its public key to backup.recipients"})
 	}
-	taking := cmp.Or(in.Leaves, in.Bundle) // test backups with the version that took them
+	taking := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
 	lacks := missingProgram(taking)
 	if taking.Pulled() && !taking.HasProgram(component.APIServerMember()) {
 		problems = append(problems, noAPIServer(in, taking))
@@ -115,14 +115,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, units("kubewright-backup-test",
 				"Restore the newest backups, to see that they can be", "test", weekly(in.Cluster, h))...)
 		}
-		if in.Leaves != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
+		if in.PreviousBundle != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
 			s.Needs = []plan.Goal{component.KeysPlaced}
 		}
 		steps = append(steps, s)
 	}
 	if lacks != "" {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
-	} else if in.Leaves != nil {
+	} else if in.PreviousBundle != nil {
 		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
@@ -131,10 +131,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // noAPIServer returns the finding for a bundle that an older Kubewright pulled without the kube-apiserver binary. It
 // blocks the stage of an upgrade that needs a tested backup.
 func noAPIServer(in component.Context, b *bundle.Set) plan.Finding {
-	f := plan.Finding{Blocks: in.Leaves != nil, Remedy: "Pull it again with " + b.Request().String() + ", then apply",
+	f := plan.Finding{Blocks: in.PreviousBundle != nil,
+		Remedy: "Pull it again with " + b.Request().String() + ", then apply",
 		Message: "backups cannot be tested or opened: the bundle for Kubernetes " + b.Kubernetes +
 			" was pulled without the kube-apiserver binary"}
-	if in.Ahead != nil || in.Leaves != nil {
+	if in.NextBundle != nil || in.PreviousBundle != nil {
 		f.Message += ", and the second stage of the upgrade needs a tested backup"
 	}
 	return f
@@ -143,11 +144,11 @@ func noAPIServer(in component.Context, b *bundle.Set) plan.Finding {
 // noUpgradeBackup returns a warning that no backup will be taken before an upgrade that only a restore can undo. It
 // returns nil if no such upgrade is in progress.
 func noUpgradeBackup(in component.Context, why string) []plan.Finding {
-	if in.Leaves == nil {
+	if in.PreviousBundle == nil {
 		return nil
 	}
-	return []plan.Finding{{Careful: true, Message: "cluster backups are " + why +
-		": take a backup before the upgrade, or you cannot roll back to " + in.Leaves.Kubernetes}}
+	return []plan.Finding{{Warning: true, Message: "cluster backups are " + why +
+		": take a backup before the upgrade, or you cannot roll back to " + in.PreviousBundle.Kubernetes}}
 }
 
 // preUpgradeStep returns the step that takes a backup before API servers move to another minor version. It runs after
@@ -156,9 +157,9 @@ func preUpgradeStep(in component.Context) plan.Step {
 	return plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "backup before the upgrade"},
 		Order: plan.Order{Provides: []plan.Goal{component.Saved},
-			Requires: []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: Step})}},
+			Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: in.Executor, Name: Step})}},
 		Resources: []resource.Resource{etcdmember.BackupBefore{
-			What: "Kubernetes " + semver.MajorMinor(in.Bundle.Kubernetes), Of: in.Leaves.Kubernetes,
+			What: "Kubernetes " + semver.MajorMinor(in.Bundle.Kubernetes), Of: in.PreviousBundle.Kubernetes,
 			Directory: in.Cluster.Backup.Directory,
 		}},
 	}
@@ -214,8 +215,9 @@ func programs(b *bundle.Bundle) (list []resource.Resource) {
 func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup.Settings {
 	c := in.Cluster
 	s := backup.Settings{
-		Format: backup.Format, Cluster: c.Name, Host: h.Name, Kubernetes: cmp.Or(in.Leaves, in.Bundle).Kubernetes,
-		Directory: c.Backup.Directory, Every: every,
+		Format: backup.Format, Cluster: c.Name, Host: h.Name,
+		Kubernetes: cmp.Or(in.PreviousBundle, in.Bundle).Kubernetes,
+		Directory:  c.Backup.Directory, Every: every,
 		Retention: backup.Retention{Hourly: c.Backup.Retention.Hourly, Daily: c.Backup.Retention.Daily,
 			Weekly: c.Backup.Retention.Weekly},
 		Recipients: c.Backup.Recipients, Identity: credential.BackupKey, Signing: true,

@@ -132,10 +132,11 @@ func TestPulledAPIServer(t *testing.T) {
 		in                      component.Context
 		installs, warns, blocks bool
 	}{
-		"complete":                 {in: component.Context{Bundle: complete}, installs: true},
-		"second stage":             {in: component.Context{Bundle: newer, Leaves: complete}, installs: true},
-		"older pull":               {in: component.Context{Bundle: released}, warns: true},
-		"older pull, second stage": {in: component.Context{Bundle: newer, Leaves: released}, warns: true, blocks: true},
+		"complete":     {in: component.Context{Bundle: complete}, installs: true},
+		"second stage": {in: component.Context{Bundle: newer, PreviousBundle: complete}, installs: true},
+		"older pull":   {in: component.Context{Bundle: released}, warns: true},
+		"older pull, second stage": {in: component.Context{Bundle: newer, PreviousBundle: released},
+			warns: true, blocks: true},
 	} {
 		c.in.Cluster, c.in.Hosts, c.in.Executor = load(t, ""), map[string]facts.Host{"cp1": {}, "w1": {}}, "cp1"
 		c.in.Shared = map[string]string{credential.BackupKey: "x"}

@@ -49,7 +49,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 			Resources: []resource.Resource{program}, Order: plan.Order{Needs: []plan.Goal{component.Access}}})
 	}
 	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
-	before := []plan.Condition{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
+	before := []plan.Prerequisite{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
 	for _, s := range steps {
 		before = append(before, plan.After(s.StepID))
 	}

@@ -140,7 +140,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		formed = append(formed, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: FormedOf(in.Etcd)},
 			Resources: []resource.Resource{files.NewFile(formedFile(in.Etcd), formedText)},
-			Order: plan.Order{Requires: []plan.Condition{plan.After(ids...)},
+			Order: plan.Order{Requires: []plan.Prerequisite{plan.After(ids...)},
 				Needs: []plan.Goal{component.MemberVotes(in.Etcd, h.Name)}},
 		})
 	}
@@ -191,7 +191,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		s.Stops = []plan.Goal{component.APIServer(h.Name)}
 	}
 	if in.restoring() {
-		s.Requires = []plan.Condition{RestoredOn(in.Etcd)}
+		s.Requires = []plan.Prerequisite{RestoredOn(in.Etcd)}
 	} else {
 		s.Resources = append(s.Resources, dataDirectory(in.Etcd))
 	}

@@ -26,12 +26,12 @@ func MoveEvents(c component.Context) []plan.Finding {
 		switch f := c.Hosts[h.Name]; {
 		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wanted:
 		case wanted:
-			return []plan.Finding{{Careful: true,
+			return []plan.Finding{{Warning: true,
 				Message: "events move to a separate etcd: API servers switch to it one at a time; existing events " +
 					"stay in the main etcd, are no longer visible, and expire within an hour",
 				Remedy: restartWatchers}}
 		default:
-			return []plan.Finding{{Careful: true,
+			return []plan.Finding{{Warning: true,
 				Message: "the events etcd will be removed: API servers switch back to the main etcd one at a time, " +
 					"and existing events are lost",
 				Remedy: restartWatchers}}

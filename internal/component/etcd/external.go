@@ -124,7 +124,7 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 				StepID: plan.StepID{Host: h.Name, Name: Formed},
 				Resources: []resource.Resource{files.NewFile(facts.ExternalFile, externalText+facts.ExternalCluster+id+
 					"\n")},
-				Order: plan.Order{Requires: []plan.Condition{plan.After(s.StepID)},
+				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(s.StepID)},
 					Needs: []plan.Goal{component.APIReady}},
 			})
 		}
@@ -230,7 +230,7 @@ type externalProblems struct {
 }
 
 func (p *externalProblems) add(blocks bool, remedy, format string, values ...any) {
-	one := plan.Finding{Blocks: blocks, Careful: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
+	one := plan.Finding{Blocks: blocks, Warning: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
 	if !slices.ContainsFunc(p.list, func(o plan.Finding) bool { return o.Message == one.Message }) {
 		p.list = append(p.list, one)
 	}

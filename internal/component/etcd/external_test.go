@@ -195,7 +195,7 @@ func TestExternalProblems(t *testing.T) {
 				text = "!" + text
 			}
 			got = append(got, text)
-			if p.Remedy == "" || p.Blocks == p.Careful {
+			if p.Remedy == "" || p.Blocks == p.Warning {
 				t.Errorf("%s: %+v", name, p)
 			}
 		}

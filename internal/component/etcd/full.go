@@ -27,7 +27,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	warn := func(message, remedy string) []plan.Finding {
-		return []plan.Finding{{Careful: true, Reason: condition.DatabaseFull, Remedy: remedy,
+		return []plan.Finding{{Warning: true, Reason: condition.DatabaseFull, Remedy: remedy,
 			Message: in.Etcd.Name + " is full and rejects writes (alarm NOSPACE)" + message}}
 	}
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {
@@ -52,7 +52,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil // the members' steps report the error
 	}
 	var steps []plan.Step
-	last, hosts := []plan.Condition{plan.After(started...)}, in.AllFacts()
+	last, hosts := []plan.Prerequisite{plan.After(started...)}, in.AllFacts()
 	for _, name := range in.Members.voters {
 		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"},

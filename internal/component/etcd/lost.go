@@ -28,5 +28,5 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 		},
 	}
 	m.stopped[h.Name] = true
-	m.Steps, m.last = append(m.Steps, s), []plan.Condition{plan.After(s.StepID)}
+	m.Steps, m.last = append(m.Steps, s), []plan.Prerequisite{plan.After(s.StepID)}
 }

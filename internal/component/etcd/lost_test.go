@@ -37,7 +37,7 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 			var names []string
 			for i, s := range steps {
 				names = append(names, s.StepID.String())
-				if i > 0 && !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+				if i > 0 && !slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 					return reflect.DeepEqual(c, plan.After(steps[i-1].StepID))
 				}) {
 					t.Errorf("%s does not wait for %s", s.StepID, steps[i-1].StepID)

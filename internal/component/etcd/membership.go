@@ -109,7 +109,7 @@ type membership struct {
 	MembershipInput
 	Membership
 	listed []facts.EtcdMember
-	last   []plan.Condition // conditions that the next change waits for
+	last   []plan.Prerequisite // conditions that the next change waits for
 	// replaced holds, by host, the IDs of members whose data is lost or stale. The host's new member gets a different
 	// ID.
 	replaced map[string]string
@@ -292,7 +292,7 @@ func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
 	s.StepID, s.Resources = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does},
 		[]resource.Resource{r}
 	s.Requires = slices.Concat(m.last, s.Requires)
-	m.Steps, m.last = append(m.Steps, s), []plan.Condition{plan.After(s.StepID)}
+	m.Steps, m.last = append(m.Steps, s), []plan.Prerequisite{plan.After(s.StepID)}
 }
 
 // removalPrerequisites returns the goals that ensure no API server still uses the healthy member on host. The removal
@@ -355,9 +355,9 @@ func (m *membership) relist(h v1alpha1.Host) {
 // restart of the previously updated member and, if the other healthy members are not a quorum, the repair of all
 // unhealthy ones. unreachable lists the members that are needed but cannot be waited for. enough reports whether the
 // other members form a quorum once the unhealthy ones are repaired.
-func (m *membership) quorumWithout(host string) (requires []plan.Condition, unreachable []string, enough bool) {
+func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, unreachable []string, enough bool) {
 	if m.moved != "" {
-		requires = []plan.Condition{m.started(m.moved)}
+		requires = []plan.Prerequisite{m.started(m.moved)}
 	}
 	voters, healthy, unhealthy := 0, 0, []string{}
 	for _, is := range m.listed { // members that are added later cannot be waited for
@@ -386,7 +386,7 @@ func (m *membership) quorumWithout(host string) (requires []plan.Condition, unre
 }
 
 // started returns the condition that the member on host has completed its step and is healthy.
-func (m *membership) started(host string) plan.Condition {
+func (m *membership) started(host string) plan.Prerequisite {
 	return plan.After(plan.StepID{Host: host, Name: StepOf(m.Etcd)})
 }
 
@@ -394,7 +394,7 @@ func (m *membership) started(host string) plan.Condition {
 // quorum even if the new one never starts (isConnectedToQuorumAfterAddingNewMemberSince in server/etcdserver/util.go of
 // v3.7). Unhealthy members on reachable hosts are waited for, because the same run repairs them. Members on unreachable
 // hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal.
-func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
+func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
 	needed := quorum.Majority(p.voters + 1)
 	if p.voters == 1 || p.healthy >= needed {
 		return nil
@@ -432,7 +432,7 @@ func (m *membership) addMember(h v1alpha1.Host) {
 	m.step(plan.Step{Order: plan.Order{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}},
 		h.Name, "comes", member)
 	m.step(plan.Step{
-		Order: plan.Order{Requires: []plan.Condition{m.started(h.Name)},
+		Order: plan.Order{Requires: []plan.Prerequisite{m.started(h.Name)},
 			Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)}},
 	}, h.Name, "votes", etcdmember.Vote{Member: member})
 	for i := range m.listed {
@@ -527,7 +527,7 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
 		its := words.Plural(len(p.doubtful), "its member is", "their members are")
-		return []plan.Finding{{Careful: true,
+		return []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf(
 				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
 					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), its),
@@ -535,7 +535,7 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
 				joinWithAnd(p.doubtful))}}
 	case p.changes && p.at != "":
-		return []plan.Finding{{Careful: true,
+		return []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.minTolerance),
 				without)}}
 	}

@@ -114,7 +114,7 @@ func summarize(m Membership) string {
 	}
 	for _, p := range m.Problems {
 		kind := "note"
-		if p.Careful {
+		if p.Warning {
 			kind = "warning"
 		}
 		if p.Blocks {

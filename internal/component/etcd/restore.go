@@ -15,8 +15,8 @@ import (
 const Restored = "etcd restored"
 
 // RestoredOn returns the condition that the data of all members has been restored. No member starts before then.
-func RestoredOn(e cluster.EtcdCluster) plan.Condition {
-	c := plan.Condition{Name: "all members of etcd have the state of the backup"}
+func RestoredOn(e cluster.EtcdCluster) plan.Prerequisite {
+	c := plan.Prerequisite{Name: "all members of etcd have the state of the backup"}
 	for _, h := range e.Hosts {
 		c.Of = append(c.Of, plan.StepID{Host: h.Name, Name: Restored})
 	}

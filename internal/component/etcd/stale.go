@@ -41,7 +41,7 @@ func (s StaleMember) Finding() plan.Finding {
 
 // announcement returns the finding that announces the replacement in a plan.
 func (s StaleMember) announcement(e cluster.EtcdCluster) plan.Finding {
-	return plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Careful: true,
+	return plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Warning: true,
 		Message: fmt.Sprintf(
 			"the etcd data is stale: %s; %s/member will be set aside, and the host will join as a new member",
 			s.Evidence, e.DataDir)}

@@ -84,7 +84,7 @@ func TestMissingNetfilterModules(t *testing.T) {
 		var got []string
 		for _, p := range checkNetfilter(model, model.Hosts[0], f) {
 			message := strings.NewReplacer("the kernel module ", "", " cannot work", "").Replace(p.Message)
-			got = append(got, string(p.Judged().Severity)+": "+message)
+			got = append(got, string(p.WithSeverity().Severity)+": "+message)
 			if !strings.Contains(p.Remedy, "kernel-modules-extra-$(uname -r)") {
 				t.Errorf("the remedy is %q", p.Remedy)
 			}
@@ -124,7 +124,7 @@ func TestFapolicydAndFIPS(t *testing.T) {
 		f.Identity.Cluster = id
 		var got []plan.Severity
 		for _, p := range slices.Concat(checkFapolicyd(c, c.Hosts[0], f), checkFIPS(f)) {
-			got = append(got, p.Judged().Severity)
+			got = append(got, p.WithSeverity().Severity)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("cluster %q: the severities are %q, want %q", id, got, want)

@@ -129,7 +129,7 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 			chance.Shuffle(len(steps), reflect.Swapper(steps))
 		}
 		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool {
-			return !done[s.StepID] && !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+			return !done[s.StepID] && !slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 				met := slices.DeleteFunc(slices.Clone(c.Of), func(id plan.StepID) bool { return !done[id] })
 				return len(met) < c.Needed()
 			})

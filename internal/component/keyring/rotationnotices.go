@@ -39,7 +39,7 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 // announce describes the remaining stages of a key rotation, because the plan shows only the next stage while apply
 // runs all of them.
 func (r rotations) announce(m rotation.Move) []plan.Finding {
-	say := func(text string) []plan.Finding { return []plan.Finding{{Careful: true, Message: text}} }
+	say := func(text string) []plan.Finding { return []plan.Finding{{Warning: true, Message: text}} }
 	switch {
 	case m.Forgets():
 		return say("clients that trust only an earlier generation of " + m.Name.Title() +

@@ -22,7 +22,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return nil
 	}
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Reason: condition.RotationWaiting, Careful: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
 			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
 	}
 	own := r.wanted.Keys[m.Name]
@@ -50,7 +50,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 // the plan, because earlier releases applied the rest of such a cluster file.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Reason: condition.RotationWaiting, Careful: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
 			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
 	}
 	provider, resources := r.encryption()

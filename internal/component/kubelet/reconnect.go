@@ -27,7 +27,7 @@ func reconnectSteps(in component.Context, h v1alpha1.Host) []plan.Step {
 		StepID: plan.StepID{Host: h.Name, Name: reconnectStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
 		Resources: []resource.Resource{
 			systemd.KubeletReconnected{Manifest: path.Join(staticpod.Dir, "kube-apiserver.yaml")}},
-		Order: plan.Order{Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: Step})},
+		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: Step})},
 			Needs: []plan.Goal{component.APIServer(h.Name)}, Provides: []plan.Goal{component.Kubelet(h.Name)}},
 		Health: plan.Health{Ensures: probes(in.Cluster, h)},
 	}}

@@ -60,7 +60,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			ended.Resources = transition.RetireMember(in, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
 		steps = append(steps, ended)
-		p := plan.Finding{Host: h.Name, Careful: true,
+		p := plan.Finding{Host: h.Name, Warning: true,
 			Message: "is no longer a control plane node: its API server will be stopped and its etcd member removed"}
 		switch {
 		case !stops:
@@ -71,7 +71,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		problems = append(problems, p)
 	}
 	// completion of the earlier removals; true for control plane and etcd hosts
-	lanes := map[bool][]plan.Condition{}
+	lanes := map[bool][]plan.Prerequisite{}
 	d := drain.Drain{API: in.API, Unreachable: in.Unreachable(), Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
 	for _, l := range in.Leaving {
 		d.Together = append(d.Together, l.Name)
@@ -83,7 +83,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !plane {
 			together = in.Cluster.Rollout.AtOnce(len(in.Cluster.Hosts))
 		}
-		var begin []plan.Condition
+		var begin []plan.Prerequisite
 		if n := len(lanes[plane]); n >= together {
 			begin = append(begin, lanes[plane][n-together])
 		}
@@ -99,12 +99,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // removalWarning returns a warning that describes what happens to a removed host.
 func removalWarning(l facts.Leaver) plan.Finding {
 	if l.Renamed != "" {
-		return plan.Finding{Careful: true, Message: fmt.Sprintf(
+		return plan.Finding{Warning: true, Message: fmt.Sprintf(
 			"%s is renamed to %s: in one run it will leave the cluster as %s, be reset, and rejoin as %s",
 			l.Name, l.Renamed, l.Name, l.Renamed)}
 	}
 	if l.Host == nil {
-		return plan.Finding{Host: l.Name, Careful: true,
+		return plan.Finding{Host: l.Name, Warning: true,
 			Message: "was removed from the cluster file and is unreachable (" +
 				l.Unreachable +
 				"): it will be removed from the cluster without a reset, and anything still running on " +
@@ -112,16 +112,16 @@ func removalWarning(l facts.Leaver) plan.Finding {
 	}
 	if !l.Host.Kubernetes.Joined && slices.Contains(l.Roles, string(v1alpha1.Etcd)) &&
 		!slices.Contains(l.Roles, string(v1alpha1.Worker)) {
-		return plan.Finding{Host: l.Name, Careful: true,
+		return plan.Finding{Host: l.Name, Warning: true,
 			Message: "was removed from the cluster file: its etcd member will be removed, and the host will be reset"}
 	}
-	return plan.Finding{Host: l.Name, Careful: true,
+	return plan.Finding{Host: l.Name, Warning: true,
 		Message: "was removed from the cluster file: it will be drained and reset"}
 }
 
 // removalSteps returns the steps that remove one host, and the condition that the removal is complete.
-func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []plan.Condition) (steps []plan.Step,
-	left plan.Condition) {
+func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []plan.Prerequisite) (steps []plan.Step,
+	left plan.Prerequisite) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
 	evict := plan.Step{
@@ -130,7 +130,7 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 		Resources: []resource.Resource{d},
 	}
 	steps = append(steps, evict)
-	done := []plan.Condition{plan.After(evict.StepID)}
+	done := []plan.Prerequisite{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
 		s := stop(in, l.Name, l.Name, done...)
 		steps, done = append(steps, s), append(done, plan.After(s.StepID))
@@ -149,7 +149,7 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 		}
 		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Disruption: plan.Disruption{Leaves: l.Name},
 			Action: plan.Reset{}, Order: plan.Order{Requires: done, Needs: needs}}
-		steps, done, needs = append(steps, reset), []plan.Condition{plan.After(reset.StepID)}, nil
+		steps, done, needs = append(steps, reset), []plan.Prerequisite{plan.After(reset.StepID)}, nil
 	}
 	node := plan.Step{
 		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},
@@ -167,7 +167,7 @@ func membersRemoved(in component.Context, host string) []plan.Goal {
 }
 
 // stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it.
-func stop(in component.Context, name, leaves string, after ...plan.Condition) plan.Step {
+func stop(in component.Context, name, leaves string, after ...plan.Prerequisite) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop},
 		Disruption: plan.Disruption{Leaves: leaves,
 			Outages: []plan.Outage{component.APIServerOutage(in.Cluster, name)}},

@@ -69,7 +69,7 @@ func summarize(steps []plan.Step, problems []plan.Finding) string {
 		fmt.Fprintf(&b, "%s [%s] after %s\n", s.StepID, strings.Join(does, ", "), strings.Join(waits, "; "))
 	}
 	for _, p := range problems {
-		fmt.Fprintf(&b, "careful %v: %s\n", p.Careful, p)
+		fmt.Fprintf(&b, "careful %v: %s\n", p.Warning, p)
 	}
 	return b.String()
 }

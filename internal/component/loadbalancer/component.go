@@ -42,7 +42,7 @@ func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
 // ports returns the ports of the load balancer that h should run, and of the one that it currently runs for other
 // hosts.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
-	c, has := in.Cluster, in.Hosts[h.Name].Ways
+	c, has := in.Cluster, in.Hosts[h.Name].EndpointServices
 	var list []component.Port
 	if c.LocalBalancer(h) {
 		list = append(list, component.LocalTCP(c.Cluster.APIServer.Port, "haproxy"))
@@ -67,7 +67,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // packages change before anything else. With host images, the packages are removed in the round after the units are
 // restarted.
 func packages(in component.Context, h v1alpha1.Host) []string {
-	switch has := in.Hosts[h.Name].Ways; {
+	switch has := in.Hosts[h.Name].EndpointServices; {
 	case hostimage.Available(in.BundleOf(h)) && !has.Packaged:
 		return nil
 	case in.Cluster.HoldsVIP(h) || has.Address:

@@ -258,7 +258,7 @@ func problems(in component.Context) []plan.Finding {
 		name, has, found := f.InterfaceOf(a)
 		if !in.Cluster.HoldsVIP(h) {
 			// our keepalived releases it when it stops
-			if found && !(f.Ways.Address && has.Bits() == a.BitLen()) {
+			if found && !(f.EndpointServices.Address && has.Bits() == a.BitLen()) {
 				blocks(h.Name, another+", or remove the address from this host if it is a leftover",
 					"the host has the virtual IP %s on %s, but only hosts with the role %s may hold it", a, name,
 					in.Cluster.Endpoint.Keepalived.Role)

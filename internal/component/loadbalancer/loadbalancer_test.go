@@ -75,7 +75,7 @@ func withAddresses(addresses ...string) facts.Host {
 
 // holding marks a host as running Kubewright's keepalived and HAProxy.
 func holding(f facts.Host) facts.Host {
-	f.Ways = facts.Ways{Balancer: true, Address: true}
+	f.EndpointServices = facts.EndpointServices{Balancer: true, Address: true}
 	return f
 }
 
@@ -207,9 +207,9 @@ func TestPackages(t *testing.T) {
 // Packages stay installed while their units exist, because other hosts use them until they switch.
 func TestPackagesStayForWhatIsThere(t *testing.T) {
 	c := load(t, hosts+"endpoint: {kind: external, address: 10.0.0.10}\n")
-	for want, ways := range map[string]facts.Ways{"": {}, "haproxy": {Balancer: true},
+	for want, ways := range map[string]facts.EndpointServices{"": {}, "haproxy": {Balancer: true},
 		"haproxy keepalived": {Balancer: true, Address: true}} {
-		in := component.Context{Cluster: c, Hosts: map[string]facts.Host{"w1": {Ways: ways}}}
+		in := component.Context{Cluster: c, Hosts: map[string]facts.Host{"w1": {EndpointServices: ways}}}
 		if got := strings.Join(packages(in, *in.Cluster.Host("w1")), " "); got != want {
 			t.Errorf("with %+v, w1 needs %q, want %q", ways, got, want)
 		}

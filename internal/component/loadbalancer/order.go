@@ -29,7 +29,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 func waitsForNewAPIServers(in component.Context, h v1alpha1.Host) bool {
 	f := in.Hosts[h.Name]
 	added := slices.Contains(h.Roles, v1alpha1.ControlPlane) && !component.HasAPIServer(f)
-	return in.Running && in.Cluster.Balancer(h) && f.Ways.Balancer && !added
+	return in.Running && in.Cluster.Balancer(h) && f.EndpointServices.Balancer && !added
 }
 
 // held reports whether some VRRP host can hold the virtual IP without first stopping its API server. It is also true if

@@ -111,12 +111,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
 		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
 		// frees a port or a host name that it needs.
-		applied := plan.Condition{Name: "manifests", Ended: true}
+		applied := plan.Prerequisite{Name: "manifests", Ended: true}
 		for _, s := range steps {
 			applied.Of = append(applied.Of, s.StepID)
 		}
 		if len(applied.Of) > 0 {
-			removed.Requires = []plan.Condition{applied}
+			removed.Requires = []plan.Prerequisite{applied}
 		}
 		steps = append(steps, removed)
 	}

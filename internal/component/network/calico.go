@@ -166,7 +166,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: all[len(all)-1:],
 		Health: plan.Health{Ensures: component.AsProbes(others)}})
 	for i := 1; i < len(steps); i++ {
-		steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
+		steps[i].Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
 	}
 	return steps, nil
 }
@@ -187,7 +187,7 @@ func calicoRemovalSteps(in component.Context) []plan.Step {
 		}
 		steps = append(steps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: leftStep},
-			Order:     plan.Order{Requires: []plan.Condition{plan.After(workloads.StepID)}},
+			Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(workloads.StepID)}},
 			Resources: []resource.Resource{podnetwork.Calico{Record: *k.Calico, Gone: true}},
 		})
 	}

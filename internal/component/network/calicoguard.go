@@ -46,20 +46,20 @@ func calicoGuard(in component.Context) []plan.Finding {
 			}
 		}
 		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
-			return []plan.Finding{{Careful: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
+			return []plan.Finding{{Warning: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
 				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s. "+
 				"Afterwards, reboot the nodes one at a time to clear old routes", had.Tunnel, kind,
 				pluginOf(in.Cluster).hint)}}
 		}
 	case n.Policy && had == nil:
-		return []plan.Finding{{Careful: true,
+		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will be enforced (network.policy): " + evictions}}
 	case n.Plugin == v1alpha1.NoPlugin && had != nil:
-		return []plan.Finding{{Careful: true,
+		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
 				"own network plugin"}}
 	case !n.Policy && had != nil:
-		return []plan.Finding{{Careful: true,
+		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictions}}
 	}
 	return nil

@@ -186,7 +186,7 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})
 		return s
 	}
-	s.Requires = []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
+	s.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
 	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
 	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
 	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
@@ -204,7 +204,7 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
-		Order: plan.Order{Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
+		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
 			Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 	}
 	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration

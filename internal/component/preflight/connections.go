@@ -148,7 +148,7 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 			Remedy: ClosedRemedy}
 		f.Blocks = slices.ContainsFunc(byHost[host],
 			func(r Connection) bool { return !withMember(r) || !works[useOf(r)] })
-		if f.Careful = !f.Blocks; f.Blocks {
+		if f.Warning = !f.Blocks; f.Blocks {
 			f.Loss = "hosts may fail to join, or their Pods may be unreachable"
 		}
 		findings = append(findings, f)

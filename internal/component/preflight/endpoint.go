@@ -58,7 +58,7 @@ func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 	return []plan.Finding{{Reason: condition.APIUnavailable,
 		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
 			c.PublicAddress(), strings.Join(from, ", "), strings.TrimPrefix(why, c.PublicAddress()+": ")),
-		Careful: true, // nodes that use the endpoint cannot reach the API
+		Warning: true, // nodes that use the endpoint cannot reach the API
 		Remedy: "Check that your load balancer is running and has the control planes as backends; \"kubewright " +
 			"endpoint config\" prints a configuration for it",
 	}}

@@ -54,7 +54,7 @@ func TestUnreachableEndpoint(t *testing.T) {
 		map[string]string{"w2": "10.0.0.10:6443: connection refused"})
 	const want = "none of the cluster's API servers responds at the endpoint 10.0.0.10:6443 (probed from w2): " +
 		"connection refused"
-	if len(list) != 1 || list[0].Blocks || !list[0].Careful || list[0].Message != want ||
+	if len(list) != 1 || list[0].Blocks || !list[0].Warning || list[0].Message != want ||
 		!strings.Contains(list[0].Remedy, "kubewright endpoint config") {
 		t.Errorf("unreachable from one host: got %+v", list)
 	}

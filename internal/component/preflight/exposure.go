@@ -43,7 +43,7 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	if port != 0 {
 		ports = fmt.Sprintf("%d/udp", port)
 	}
-	f := plan.Finding{Careful: true, Reason: condition.PodNetworkPublic,
+	f := plan.Finding{Warning: true, Reason: condition.PodNetworkPublic,
 		Message: "the Pod network will be open on public addresses: anyone who reaches " + ports + " on " +
 			words.Join(exposed, 3) + " may be able to send packets to Pods",
 		Remedy: "In a firewall around the cluster, allow " + ports + " only between the nodes"}

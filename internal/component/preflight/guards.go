@@ -34,7 +34,7 @@ func standaloneWarning(c component.Context) []plan.Finding {
 	if !c.Cluster.ControlPlane.Standalone || c.Running {
 		return nil
 	}
-	return []plan.Finding{{Careful: true,
+	return []plan.Finding{{Warning: true,
 		Message: "control planes have no Node objects (controlPlane.standalone), so API servers cannot reach Pods " +
 			"or Services: admission webhooks and aggregated APIs must run in Pods with hostNetwork: true"}}
 }

@@ -132,5 +132,5 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			rest = stays
 		}
 	}
-	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, pods, images, rest)}
+	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, pods, images, rest)}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // imagesStep returns the step that loads a host's images into a runtime.
-func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.Condition) plan.Step {
+func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.Prerequisite) plan.Step {
 	s := plan.Step{
 		StepID:    plan.StepID{Host: h.Name, Name: Images},
 		Resources: []resource.Resource{e.images(in, h, imagesOf(in, h))},
@@ -35,10 +35,10 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 func imagesOf(in component.Context, h v1alpha1.Host) []containerd.Image {
 	names := in.All.Images(in, h)
 	list := imagesFrom(in.BundleOf(h), names)
-	if in.Ahead != nil {
+	if in.NextBundle != nil {
 		ahead := slices.DeleteFunc(component.ControlPlanePods(),
 			func(n string) bool { return !slices.Contains(names, n) })
-		list = append(list, imagesFrom(in.BundleFrom(in.Ahead, h), ahead)...)
+		list = append(list, imagesFrom(in.BundleFrom(in.NextBundle, h), ahead)...)
 	}
 	return list
 }

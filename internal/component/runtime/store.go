@@ -44,7 +44,7 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 	}
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
-	if finding.Careful = store.OnlyBundle; !store.OnlyBundle {
+	if finding.Warning = store.OnlyBundle; !store.OnlyBundle {
 		finding.Reason = condition.CorruptStore
 		finding.Blocks, finding.Loss = true, "images on "+h.Name+" that are not in the bundle are lost"
 		finding.Remedy = "The store may hold your own images: check that they can be pulled or imported again"

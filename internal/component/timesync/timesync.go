@@ -57,7 +57,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 		if !serves[h.Name] && len(serverSteps) > 0 {
-			s.Requires = []plan.Condition{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}
+			s.Requires = []plan.Prerequisite{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}
 		}
 		steps = append(steps, s)
 	}

@@ -34,12 +34,12 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 	}
 	for i := range findings {
 		f := &findings[i]
-		f.Reason, f.Blocks, f.Careful = condition.VersionMismatch, !w.Restoring, w.Restoring
+		f.Reason, f.Blocks, f.Warning = condition.VersionMismatch, !w.Restoring, w.Restoring
 	}
 	blocked := slices.ContainsFunc(slices.Concat(problems, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
 	if len(downgrades) > 0 && !blocked {
-		findings = append(findings, plan.Finding{Reason: condition.Downgrade, Careful: true,
+		findings = append(findings, plan.Finding{Reason: condition.Downgrade, Warning: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s downgrades %s, which may undo security fixes. To keep "+
 				"them, use the cluster file and the bundle of the last apply; see \"kubewright history\"",
 				stage.Bundle.Kubernetes, strings.Join(downgrades, ", "))})

@@ -31,7 +31,7 @@ func isOnlyFinding(findings []plan.Finding, want string) bool {
 	}
 	text, blocks := strings.CutPrefix(want, "!")
 	f := findings[0]
-	return f.Blocks == blocks && f.Careful != blocks && strings.Contains(f.Message+f.Remedy, text)
+	return f.Blocks == blocks && f.Warning != blocks && strings.Contains(f.Message+f.Remedy, text)
 }
 
 func TestMismatchesBlockAndDowngradesWarn(t *testing.T) {

@@ -33,5 +33,5 @@ func stateOf(w all.Input) upgrade.State {
 func contextOf(w all.Input, wanted *bundle.Bundle) component.Context {
 	stage, _ := stateOf(w).Stage(wanted)
 	return component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Running: inventory.Bootstrapped(w.Hosts),
-		Bundle: bundle.NewSet(stage.Bundle), Ahead: bundle.NewSet(stage.Ahead)}
+		Bundle: bundle.NewSet(stage.Bundle), NextBundle: bundle.NewSet(stage.NextBundle)}
 }

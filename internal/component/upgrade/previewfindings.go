@@ -56,7 +56,7 @@ func (v Preview) Findings() []plan.Finding {
 			ending[a.Name] = a
 		}
 		for _, why := range hindrances {
-			list = append(list, plan.Finding{Careful: true, Message: why})
+			list = append(list, plan.Finding{Warning: true, Message: why})
 		}
 		list = slices.Concat(list, v.drainObstacles(obstacles), v.diskSpace(h.Name, rooms), v.skew(nodes))
 	}
@@ -70,9 +70,9 @@ func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	begun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
 	var list []plan.Finding
 	for _, o := range obstacles {
-		f := plan.Finding{Careful: true, Message: o.String(), Remedy: o.Remedy}
+		f := plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy}
 		if o.Irreplaceable && !begun {
-			f.Careful, f.Blocks = false, true
+			f.Warning, f.Blocks = false, true
 			f.Reason = condition.PodsRejected
 			f.Loss = "the upgrade may stop halfway, when a rollback already requires restoring a backup"
 		}
@@ -88,7 +88,7 @@ func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	for _, r := range rooms {
 		needs := float64(v.imageSize(v.Hosts[host]))
 		if float64(r.Free)-needs < MinImageFree*float64(r.Size) {
-			list = append(list, plan.Finding{Host: host, Careful: true,
+			list = append(list, plan.Finding{Host: host, Warning: true,
 				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
 					"disk free; by default the kubelet then evicts Pods", v.To, units.BytesSize(needs), r.Dir,
 					MinImageFree*100),
@@ -148,14 +148,14 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		if others := names[g][1:]; len(others) > 0 {
 			message += "; the same applies to " + words.Join(others, kubeapi.MaxNames)
 		}
-		list = append(list, plan.Finding{Careful: true, Message: message, Remedy: g.remedy})
+		list = append(list, plan.Finding{Warning: true, Message: message, Remedy: g.remedy})
 	}
 	return list
 }
 
 // previewFailed returns the warning for a host whose pre-upgrade reports failed.
 func previewFailed(host, why string) plan.Finding {
-	return plan.Finding{Host: host, Careful: true, Message: "the pre-upgrade checks could not run: " + why}
+	return plan.Finding{Host: host, Warning: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 
 // removedAPIProblems reports clients that use APIs which the target minor version no longer serves.
@@ -171,7 +171,7 @@ func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Find
 			by = "used by " + strings.Join(a.By, ", ")
 		}
 		problems = append(problems,
-			plan.Finding{Careful: true,
+			plan.Finding{Warning: true,
 				Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s", a.Name, a.Removed,
 					by)})
 	}

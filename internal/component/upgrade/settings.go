@@ -41,7 +41,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 	}
 	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
 	// it.
-	if c.Ahead != nil {
+	if c.NextBundle != nil {
 		list = append(list, settings(c, withSettings(c, c.Bundle))...)
 	}
 	return list
@@ -68,7 +68,7 @@ func withSettings(c component.Context, s *bundle.Set) *bundle.Bundle {
 // It skips programs whose settings were not recorded; for a pulled bundle, it warns about that.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
-		emulated: c.Ahead != nil && wanted.Kubernetes == c.Bundle.Kubernetes}
+		emulated: c.NextBundle != nil && wanted.Kubernetes == c.Bundle.Kubernetes}
 	f := c.Cluster.Cluster
 	for _, o := range component.AllOptions(c.Cluster) {
 		of := "kubernetes"

@@ -300,12 +300,12 @@ func TestFirstStageChecksCalicoOfTargetBundle(t *testing.T) {
 	upgrades := 0
 	for name, r := range alltest.Topologies(t) {
 		w := r.Input(t)
-		if c := contextOf(w, clustertest.Everything()); c.Ahead != nil {
+		if c := contextOf(w, clustertest.Everything()); c.NextBundle != nil {
 			upgrades++
 			w.Cluster.Network.Policy = true
 			_, problems := all.Standard(clustertest.Everything())(w)
 			if got := fmt.Sprint(clustertest.Blocking(problems)); !strings.Contains(got,
-				c.Ahead.Kubernetes+" does not contain Calico") {
+				c.NextBundle.Kubernetes+" does not contain Calico") {
 				t.Errorf("%s: %s", name, got)
 			}
 		}

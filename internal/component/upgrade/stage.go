@@ -37,9 +37,9 @@ type State struct {
 type Stage struct {
 	// Bundle is the release bundle of the Kubernetes version that the cluster runs in this upgrade stage.
 	Bundle *bundle.Bundle
-	// Ahead is the newer release bundle, which provides the control plane binaries while they emulate the older
+	// NextBundle is the newer release bundle, which provides the control plane binaries while they emulate the older
 	// version. It is nil at other times.
-	Ahead *bundle.Bundle
+	NextBundle *bundle.Bundle
 	// Previous is the release bundle of the older version, set only when the API servers are about to stop emulating
 	// it.
 	Previous *bundle.Bundle
@@ -106,7 +106,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 		// Some API servers may already run the new version, after an unfinished run.
 		older := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
 		from := servers[max(older, 0)]
-		return last, []plan.Finding{{Careful: true,
+		return last, []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf(
 				"Kubernetes %s will be changed to %s: control planes one by one, then kubelets; Pods keep running. "+
 					"To roll back, set kubernetesVersion: %s and apply",
@@ -123,7 +123,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 		for _, b := range append(via, wanted) {
 			way += " → " + b.Kubernetes
 		}
-		problems = slices.Insert(problems, 0, plan.Finding{Careful: true,
+		problems = slices.Insert(problems, 0, plan.Finding{Warning: true,
 			Message: "minor versions cannot be skipped, so apply upgrades " + way +
 				", with both stages and a drain of every node for each"})
 	}
@@ -170,7 +170,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 	}
 	if on := w.olderKubelet(reached); on != "" && !began &&
 		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > reached }) {
-		return Stage{Bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+		return Stage{Bundle: before}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
 			on, next.Kubernetes)}}
@@ -181,17 +181,17 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 		if !began {
 			now.Previous = before
 		}
-		return now, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+		return now, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
 				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
 	}
-	now := Stage{Bundle: before, Ahead: next}
+	now := Stage{Bundle: before, NextBundle: next}
 	if ahead {
 		return now, waits
 	}
 	// An API server with the older binary exists, because the case in which all are upgraded returned above.
 	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == reached })
-	return now, []plan.Finding{{Careful: true,
+	return now, []plan.Finding{{Warning: true,
 		Message: fmt.Sprintf(
 			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
 				"by one and emulate 1.%d; until all have them, you can roll back by setting kubernetesVersion: "+

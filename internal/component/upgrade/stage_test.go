@@ -98,8 +98,8 @@ func TestStages(t *testing.T) {
 		}
 		got, problems := stateOf(w).Stage(wanted)
 		stage, says := got.Bundle.Kubernetes, ""
-		if got.Ahead != nil {
-			stage += ", ahead " + got.Ahead.Kubernetes
+		if got.NextBundle != nil {
+			stage += ", ahead " + got.NextBundle.Kubernetes
 		}
 		for _, p := range problems {
 			if p.Blocks {
@@ -124,7 +124,7 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 		t.Errorf("with an older kubelet, got the wrong stage and findings %v", says)
 	}
 	delete(w.Hosts, "w1")
-	if got, says := stateOf(w).Stage(w.Bundles[0]); got.Ahead == nil {
+	if got, says := stateOf(w).Stage(w.Bundles[0]); got.NextBundle == nil {
 		t.Errorf("with an unreachable worker, got the wrong stage and findings %v", says)
 	}
 }
@@ -162,7 +162,7 @@ func TestSecondStageWaitsForTheBundleOfAWorker(t *testing.T) {
 	w.Hosts["w2"] = f
 	wanted, older := w.Bundles[0], w.Bundles[1]
 	got, says := stateOf(w).Stage(wanted)
-	if got != (upgrade.Stage{Bundle: older, Ahead: wanted}) || len(says) != 1 ||
+	if got != (upgrade.Stage{Bundle: older, NextBundle: wanted}) || len(says) != 1 ||
 		!strings.Contains(says[0].Message, "w2 has no usable bundle") {
 		t.Errorf("without the bundle, got the wrong stage or findings %v", says)
 	}

@@ -39,7 +39,7 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 					Phase:     remembered.phase,
 					Resources: []resource.Resource{f},
 					Order: plan.Order{
-						Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}},
+						Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}},
 				})
 			}
 		}

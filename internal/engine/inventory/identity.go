@@ -92,7 +92,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 // IdentitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts
 // gets it first, because later runs read it from there.
 func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) []plan.Step {
-	known := plan.Condition{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
+	known := plan.Prerequisite{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
 	keeps := map[string]bool{}
 	for _, h := range c.CoreHosts() {
 		keeps[h.Name] = true
@@ -109,7 +109,7 @@ func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 			Resources: []resource.Resource{files.Identity{Cluster: id, ClusterName: c.Name}},
 		}
 		if !keeps[h.Name] {
-			s.Requires = []plan.Condition{known}
+			s.Requires = []plan.Prerequisite{known}
 		}
 		steps = append(steps, s)
 	}

@@ -96,7 +96,7 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 	if err != nil {
 		return nil, err
 	}
-	var gone []plan.Condition
+	var gone []plan.Prerequisite
 	for _, l := range leavers {
 		done, _ := removalConditions(others, l.Name)
 		gone = append(gone, done...)
@@ -111,7 +111,7 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 				Phase:     plan.RecordPhase,
 				Resources: []resource.Resource{f},
 				Order: plan.Order{
-					Requires: append([]plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
+					Requires: append([]plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
 						gone...)},
 			})
 		}

@@ -32,7 +32,7 @@ func NotInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 
 // removalConditions returns a completion condition for every step that removes the host from the cluster. All
 // conditions must hold before the host is recorded as removed. The boolean is false if no step removes the host.
-func removalConditions(steps []plan.Step, host string) (done []plan.Condition, known bool) {
+func removalConditions(steps []plan.Step, host string) (done []plan.Prerequisite, known bool) {
 	for _, s := range steps {
 		if s.Leaves == host {
 			done, known = append(done, plan.After(s.StepID)), true

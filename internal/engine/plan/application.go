@@ -16,7 +16,7 @@ func OfApplications(steps []Step, findings []Finding, found map[StepID]Differenc
 		}
 		if replaced := found[s.StepID].removals; len(replaced) > 0 {
 			p.remove(Step{StepID: StepID{s.Host, "cleanup after " + s.Name}, Application: s.Application,
-				Order: Order{Requires: []Condition{After(s.StepID)}}}, replaced, nil, nil)
+				Order: Order{Requires: []Prerequisite{After(s.StepID)}}}, replaced, nil, nil)
 		}
 	}
 	return p

@@ -30,7 +30,7 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 	}
 	for _, id := range ids {
 		if by := replaced[id]; len(by) > 0 {
-			s.Requires = append(s.Requires, Condition{Name: "the replacement of " + id.String(), Of: by})
+			s.Requires = append(s.Requires, Prerequisite{Name: "the replacement of " + id.String(), Of: by})
 		}
 	}
 	if slices.ContainsFunc(ids, func(id resource.ID) bool { return slices.Contains(running, id) }) {
@@ -43,7 +43,7 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 // step, and the probes of all of them.
 func groupAndProbes(host string, steps []Step) (group string, probes []resource.Probe) {
 	for _, s := range steps {
-		if s.Group != "" && s.Member() == host {
+		if s.Group != "" && s.TargetHost() == host {
 			group, probes = cmp.Or(group, s.Group), append(probes, s.Ensures...)
 		}
 	}
@@ -87,7 +87,7 @@ func (in Input) suspectHosts() map[string]bool {
 	for _, d := range in.Found {
 		for i := range d.steps {
 			if s := &d.steps[i]; len(s.Unhealthy) > 0 && len(s.Changes) == 0 {
-				suspect[s.Member()] = true
+				suspect[s.TargetHost()] = true
 			}
 		}
 	}

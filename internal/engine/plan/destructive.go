@@ -72,7 +72,7 @@ func (p *Plan) Announcement() Announcement {
 		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
-		warned[f.Host] = warned[f.Host] || f.Careful && f.Host != ""
+		warned[f.Host] = warned[f.Host] || f.Warning && f.Host != ""
 	}
 	for _, s := range p.Graph {
 		a.leaving[s.Leaves] = warned[s.Leaves]

@@ -37,8 +37,8 @@ type Finding struct {
 	// Blocks, if true, prevents the plan from changing the host, or from changing anything if the finding concerns the
 	// whole cluster.
 	Blocks bool `json:"blocks,omitempty"`
-	// Careful marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
-	Careful bool `json:"careful,omitempty"`
+	// Warning marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
+	Warning bool `json:"careful,omitempty"`
 	// Loss states what is lost if a blocking finding is overridden with --allow, as a sentence without a final period.
 	// It is empty if the finding cannot be overridden, which is the usual case: the steps could not succeed, or their
 	// effect is unknown.
@@ -78,7 +78,7 @@ func (f Finding) Classified() Finding {
 		f.Kind = condition.KindOf(f.Reason)
 	case f.Blocks:
 		f.Reason = condition.Blocked
-	case f.Careful:
+	case f.Warning:
 		f.Reason = condition.Risky
 	default:
 		f.Reason = condition.Advisory
@@ -86,9 +86,9 @@ func (f Finding) Classified() Finding {
 	return f
 }
 
-// Judged converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a warning if
-// it has a remedy.
-func (f Finding) Judged() Finding {
+// WithSeverity converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a
+// warning if it has a remedy.
+func (f Finding) WithSeverity() Finding {
 	switch f = f.Classified(); {
 	case f.Severity != "":
 	case f.Blocks:
@@ -96,7 +96,7 @@ func (f Finding) Judged() Finding {
 	case f.Remedy != "":
 		f.Severity = SeverityWarning
 	}
-	f.Blocks, f.Careful, f.Loss = false, false, ""
+	f.Blocks, f.Warning, f.Loss = false, false, ""
 	return f
 }
 
@@ -104,16 +104,16 @@ func (f Finding) Judged() Finding {
 // returns other findings unchanged.
 func (f Finding) Override() Finding {
 	if f.Blocks && f.Loss != "" {
-		f.Blocks, f.Careful, f.Remedy = false, true, ""
+		f.Blocks, f.Warning, f.Remedy = false, true, ""
 	}
 	return f
 }
 
 // Overridden reports whether the finding would block the plan without --allow.
-func (f Finding) Overridden() bool { return f.Careful && f.Loss != "" }
+func (f Finding) Overridden() bool { return f.Warning && f.Loss != "" }
 
 // harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
-func (f Finding) harmless() bool { return !f.Blocks && !f.Careful && f.Remedy == "" }
+func (f Finding) harmless() bool { return !f.Blocks && !f.Warning && f.Remedy == "" }
 
 func (f Finding) String() string {
 	s := f.Message

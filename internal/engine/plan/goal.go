@@ -49,7 +49,7 @@ func Wire(steps []Step) []Step {
 		s.Requires = slices.Clip(s.Requires)
 		for j, g := range slices.Concat(s.Needs, s.NeedsToInstall) {
 			if of := by[g]; len(of) > 0 {
-				s.Requires = append(s.Requires, Condition{Name: g.String(), Of: of, AtLeast: g.AtLeast,
+				s.Requires = append(s.Requires, Prerequisite{Name: g.String(), Of: of, AtLeast: g.AtLeast,
 					Mostly: g.Mostly, ToInstall: j >= len(s.Needs)})
 			}
 		}

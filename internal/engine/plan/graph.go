@@ -28,7 +28,7 @@ func (g Graph) WithPrerequisites(roots ...StepID) map[StepID]bool {
 
 // Dependents returns the steps that name one of the roots in a condition, directly or indirectly.
 func (g Graph) Dependents(roots ...StepID) map[StepID]bool {
-	next := g.successors(func(Condition) int { return 0 })
+	next := g.successors(func(Prerequisite) int { return 0 })
 	var direct []StepID
 	for _, id := range roots {
 		direct = append(direct, next(id)...)
@@ -38,7 +38,7 @@ func (g Graph) Dependents(roots ...StepID) map[StepID]bool {
 
 // WithBlocked returns the roots, and the steps that cannot start without them. The end of a drain needs the drain.
 func (g Graph) WithBlocked(roots ...StepID) map[StepID]bool {
-	next := g.successors(func(c Condition) int { return len(c.Of) - c.Needed() })
+	next := g.successors(func(c Prerequisite) int { return len(c.Of) - c.Needed() })
 	return reach(roots, func(id StepID) []StepID {
 		if s := g[id]; s != nil && s.Drains() {
 			return append(next(id), s.Until)
@@ -49,7 +49,7 @@ func (g Graph) WithBlocked(roots ...StepID) map[StepID]bool {
 
 // successors returns a function that takes one step away. That function returns the steps with a condition that has
 // now lost more steps than it can spare.
-func (g Graph) successors(spare func(Condition) int) func(StepID) []StepID {
+func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 	type waiter struct {
 		step  StepID
 		spare int

@@ -51,7 +51,7 @@ const (
 func NodeStep(executor string, key Key, node string) Step {
 	s := Step{StepID: StepID{Host: executor, Name: string(key) + " " + node}, NodeKey: key}
 	if node != executor {
-		s.About = node
+		s.Target = node
 	}
 	return s
 }

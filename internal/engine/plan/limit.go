@@ -34,7 +34,7 @@ func (p *Plan) Restrict(l Limit) {
 		if s.Phase == RecordPhase || s.Phase == SuccessPhase { // they do not count as left
 			continue
 		}
-		if l.Hosts[s.Member()] && s.Scope() != ClusterScope && !s.deletes() {
+		if l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope && !s.deletes() {
 			kept = append(kept, s)
 			continue
 		}
@@ -57,7 +57,7 @@ func (p *Plan) Restrict(l Limit) {
 	}
 	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
 		// Manual changes concern API objects, whose steps are withheld.
-		return f.Reason == condition.ManualChange || f.Careful && f.Host != "" && !l.Hosts[f.Host]
+		return f.Reason == condition.ManualChange || f.Warning && f.Host != "" && !l.Hosts[f.Host]
 	})
 	p.Problems = slices.Concat(p.Problems, split, unmetPrerequisite(kept, withheld))
 }

@@ -24,7 +24,7 @@ func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
 	add(plan.Step{StepID: id("m1", "node m1"), NodeKey: "node", Resources: node}, plan.Update)
 	add(plan.Step{StepID: id("m1", "record"), Phase: plan.RecordPhase}, plan.Update)
 	add(plan.Step{StepID: id("m1", "node m2"), NodeKey: "node", Resources: node,
-		Disruption: plan.Disruption{About: "m2"}}, plan.Update)
+		Disruption: plan.Disruption{Target: "m2"}}, plan.Update)
 	add(plan.Step{StepID: id("m1", "DNS"), Resources: []resource.Resource{kubeapi.Object{}}}, plan.Update)
 	add(plan.Step{StepID: id("m1", "orphans")}, plan.Remove)
 	add(plan.Step{StepID: id("m1", "drain m9"), Disruption: plan.Disruption{Leaves: "m9"}}, plan.Update)

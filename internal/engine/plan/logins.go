@@ -12,13 +12,13 @@ func (p *Plan) LoginWarnings(belongs func(host string) bool) []Finding {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		_, reboots := s.Action.(Reboot)
-		if host := s.Member(); !seen[host] && s.HasWork() && (reboots || s.mayTakeTurn() && belongs(host)) {
+		if host := s.TargetHost(); !seen[host] && s.HasWork() && (reboots || s.mayTakeTurn() && belongs(host)) {
 			seen[host], hosts = true, append(hosts, host)
 		}
 	}
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []Finding{{Careful: true, Message: "your SSH key seems to need a touch or a confirmation, so stay at this " +
+	return []Finding{{Warning: true, Message: "your SSH key seems to need a touch or a confirmation, so stay at this " +
 		"workstation: the run logs in again before and after it changes or reboots " + words.Join(hosts, maxNames)}}
 }

@@ -208,7 +208,7 @@ func dangers(p *Plan, maxDeleted int) []*danger {
 		}
 	}
 	for _, q := range p.Problems {
-		if q.Careful {
+		if q.Warning {
 			host := q.Host
 			q.Host = ""
 			add(red, host, q.String())
@@ -281,7 +281,7 @@ func (p *Plan) Warnings() (all []Warning) {
 		}
 	}
 	for _, f := range p.Problems {
-		if host := f.Host; !f.Careful && !f.harmless() {
+		if host := f.Host; !f.Warning && !f.harmless() {
 			f.Host = ""
 			all = append(all, Warning{host, f.String()})
 		}

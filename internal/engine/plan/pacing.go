@@ -71,19 +71,19 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 	var rules []string
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		pace, paced := p.Pacing[s.Member()]
-		if !paced || seen[s.Member()] || !s.mayTakeTurn() {
+		pace, paced := p.Pacing[s.TargetHost()]
+		if !paced || seen[s.TargetHost()] || !s.mayTakeTurn() {
 			continue
 		}
-		seen[s.Member()] = true
+		seen[s.TargetHost()] = true
 		for _, rule := range pace.rules() {
-			if hosts[rule] = append(hosts[rule], s.Member()); !slices.Contains(rules, rule) {
+			if hosts[rule] = append(hosts[rule], s.TargetHost()); !slices.Contains(rules, rule) {
 				rules = append(rules, rule)
 			}
 		}
 	}
 	for _, rule := range rules {
-		warnings = append(warnings, Finding{Careful: true, Message: words.Join(hosts[rule], maxNames) + ": " + rule})
+		warnings = append(warnings, Finding{Warning: true, Message: words.Join(hosts[rule], maxNames) + ": " + rule})
 	}
 	return warnings
 }

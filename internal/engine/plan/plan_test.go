@@ -45,7 +45,7 @@ func steps() []plan.Step {
 			plan.Step{StepID: id(h, "service"), Disruption: plan.Disruption{Group: "members"},
 				Resources: []resource.Resource{config, token, unit},
 				Health:    plan.Health{Ensures: []resource.Probe{healthy}},
-				Order:     plan.Order{Requires: []plan.Condition{plan.After(id(h, "before"))}}},
+				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(id(h, "before"))}}},
 		)
 	}
 	return all
@@ -338,7 +338,7 @@ func TestWarningsAtTheEnd(t *testing.T) {
 		}
 	}
 	for i := range 20 {
-		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Careful: true})
+		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Warning: true})
 	}
 	got := text(t, p, plan.TextOptions{Notes: true, Columns: 80, Rows: 24})
 	if strings.Count(got, "loss 19\n") != 1 || !strings.Contains(got, "loss 11\n  11 more; see the full list above\n\nPlan: ") {
@@ -348,7 +348,7 @@ func TestWarningsAtTheEnd(t *testing.T) {
 
 // A problem that no step can fix is reported even if there is nothing to do.
 func TestLookTwiceAtWhatIsNotOurs(t *testing.T) {
-	problem := plan.Finding{Message: "nobody answers at your load balancer", Remedy: "See that it runs", Careful: true}
+	problem := plan.Finding{Message: "nobody answers at your load balancer", Remedy: "See that it runs", Warning: true}
 	p, err := plan.Make(plan.Input{Hosts: []string{"m1"}, Problems: []plan.Finding{problem}})
 	if err != nil {
 		t.Fatal(err)
@@ -548,13 +548,13 @@ func TestSave(t *testing.T) {
 // report that they were overridden.
 func TestOverride(t *testing.T) {
 	hard := plan.Finding{Host: "m1", Message: "it belongs to another cluster", Remedy: "Leave it", Blocks: true}
-	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Careful: true}
+	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Warning: true}
 	for _, p := range []plan.Finding{hard, careful, {Message: "a note", Remedy: "Read it"}} {
 		if got := p.Override(); got != p || got.Overridden() {
 			t.Errorf("%+v becomes %+v", p, got)
 		}
 	}
-	want := plan.Finding{Message: refused.Message, Careful: true, Loss: refused.Loss}
+	want := plan.Finding{Message: refused.Message, Warning: true, Loss: refused.Loss}
 	if got := refused.Override(); got != want || !got.Overridden() || refused.Overridden() || got.Override() != got {
 		t.Errorf("%+v becomes %+v", refused, got)
 	}
@@ -579,12 +579,12 @@ func TestCheckSeesMistakes(t *testing.T) {
 	for want, steps := range map[string][]plan.Step{
 		"duplicate step m1 a":         {{StepID: a}, {StepID: a}},
 		`refers to unknown group "x"`: {{StepID: a, Disruption: plan.Disruption{Group: "x"}}},
-		"waits for unknown step m1 b": {{StepID: a, Order: plan.Order{Requires: []plan.Condition{plan.After(b)}}}},
+		"waits for unknown step m1 b": {{StepID: a, Order: plan.Order{Requires: []plan.Prerequisite{plan.After(b)}}}},
 		"m1 has a duplicate resource unit a.service": {{StepID: a, Resources: []resource.Resource{unit}},
 			{StepID: b, Resources: []resource.Resource{unit}}},
 		"dependency cycle: m1 a waits for m1 b waits for m1 a": {{StepID: a,
-			Order: plan.Order{Requires: []plan.Condition{plan.After(b)}}},
-			{StepID: b, Order: plan.Order{Requires: []plan.Condition{plan.After(a)}}}},
+			Order: plan.Order{Requires: []plan.Prerequisite{plan.After(b)}}},
+			{StepID: b, Order: plan.Order{Requires: []plan.Prerequisite{plan.After(a)}}}},
 	} {
 		if _, err := plan.Make(plan.Input{Steps: steps}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -605,8 +605,8 @@ func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 	steps := func(atLeast int) []plan.Step {
 		return []plan.Step{
 			{StepID: a},
-			{StepID: b, Order: plan.Order{Requires: []plan.Condition{plan.After(c)}}},
-			{StepID: c, Order: plan.Order{Requires: []plan.Condition{{Of: []plan.StepID{a, b}, AtLeast: atLeast}}}},
+			{StepID: b, Order: plan.Order{Requires: []plan.Prerequisite{plan.After(c)}}},
+			{StepID: c, Order: plan.Order{Requires: []plan.Prerequisite{{Of: []plan.StepID{a, b}, AtLeast: atLeast}}}},
 		}
 	}
 	if err := plan.Check(steps(1), nil); err != nil {
@@ -621,7 +621,7 @@ func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 func TestNeeded(t *testing.T) {
 	three := []plan.StepID{id("m1", "a"), id("m2", "a"), id("m3", "a")}
 	for _, c := range []struct{ atLeast, want int }{{0, 3}, {1, 1}, {3, 3}, {5, 3}} {
-		if got := (plan.Condition{Of: three, AtLeast: c.atLeast}).Needed(); got != c.want {
+		if got := (plan.Prerequisite{Of: three, AtLeast: c.atLeast}).Needed(); got != c.want {
 			t.Errorf("AtLeast %d of three: Needed = %d", c.atLeast, got)
 		}
 	}

@@ -25,8 +25,8 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 	for i := range rest.Graph {
 		s := &rest.Graph[i]
 		if later[s.StepID] {
-			if s.Drains() && inTurn(s.Member()) {
-				rest.Failed[s.StepID] = fmt.Errorf("%s may still be drained", s.Member())
+			if s.Drains() && inTurn(s.TargetHost()) {
+				rest.Failed[s.StepID] = fmt.Errorf("%s may still be drained", s.TargetHost())
 			}
 			continue
 		}

@@ -9,11 +9,12 @@ import (
 
 func TestPostponedStepsNeverCountAsDone(t *testing.T) {
 	id := func(name string) plan.StepID { return plan.StepID{Host: "m1", Name: name} }
-	step := func(name string, after ...plan.Condition) plan.Step {
+	step := func(name string, after ...plan.Prerequisite) plan.Step {
 		return plan.Step{StepID: id(name), Order: plan.Order{Requires: after}}
 	}
 	both := []plan.StepID{id("drain"), id("free")}
-	p := &plan.Plan{Graph: []plan.Step{step("any", plan.Condition{Of: both, AtLeast: 1}), step("drain"), step("free"),
+	p := &plan.Plan{Graph: []plan.Step{step("any", plan.Prerequisite{Of: both, AtLeast: 1}),
+		step("drain"), step("free"),
 		step("all", plan.After(both...)), step("uncordon"), step("broken", plan.After(id("all")))}}
 	p.Graph[1].Until = id("uncordon")
 	for _, s := range p.Graph {

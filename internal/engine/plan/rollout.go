@@ -27,7 +27,7 @@ func (s *StepChange) Rolls() bool {
 
 // Installs reports whether the step only puts something on its own host, and so waits for no other host.
 func (s *StepChange) Installs() bool {
-	return s.About == "" && len(s.Probes()) == 0 &&
+	return s.Target == "" && len(s.Probes()) == 0 &&
 		!slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return ofCluster(c.Resource) })
 }
 

@@ -47,7 +47,7 @@ type Step struct {
 // Order states when a step may start.
 type Order struct {
 	// Requires lists the conditions that must hold before the step starts.
-	Requires []Condition
+	Requires []Prerequisite
 	// Needs lists the goals (named states) that must be reached before the step starts. Provides lists the goals that
 	// the step helps to reach. Wire replaces both with conditions.
 	Needs, Provides []Goal
@@ -61,17 +61,17 @@ type Order struct {
 
 // Disruption states which host and services a step interrupts, and for how long.
 type Disruption struct {
-	// Group names the disruption group of the host that the step disrupts (see Step.Member). It is empty if the step
-	// disrupts no host. The limits of OtherGroups must also allow the step to start.
+	// Group names the disruption group of the host that the step disrupts (see Step.TargetHost). It is empty if the
+	// step disrupts no host. The limits of OtherGroups must also allow the step to start.
 	Group       string
 	OtherGroups []string
 	// Rollout names the group in which the step takes its turn even if it stops no service; see StepChange.Rolls.
 	Rollout string
 	// KillsPods marks a repair that stops Pods which have outlived the broken service.
 	KillsPods bool
-	// About names another host that the step acts on or waits for, if any. The step fails if that host becomes
+	// Target names another host that the step acts on or waits for, if any. The step fails if that host becomes
 	// unreachable.
-	About string
+	Target string
 	// Together names a resource that hosts must change together to keep working. The step does not roll if it changes.
 	Together resource.ID
 	// Leaves names the host that this step helps to remove from the cluster, if any.
@@ -105,8 +105,8 @@ type Health struct {
 	Steady bool
 }
 
-// Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.
-func (s Step) Member() string { return cmp.Or(s.About, s.Host) }
+// TargetHost returns the host that the step disrupts: Target if it is set, otherwise the step's own host.
+func (s Step) TargetHost() string { return cmp.Or(s.Target, s.Host) }
 
 // Groups returns the step's own and inherited disruption groups, starting with Group, which may be empty.
 func (s Step) Groups() []string {
@@ -121,9 +121,9 @@ func (s Step) Probes() []resource.Probe {
 	return slices.Concat(s.Ensures, s.Restores, s.Inherited.Probes)
 }
 
-// Condition is a prerequisite of a step. It is met while enough of the listed steps are done and healthy, and fails
-// when too few of them can still succeed.
-type Condition struct {
+// Prerequisite lists steps that another step waits for. It is met while enough of the listed steps are done and
+// healthy, and fails when too few of them can still succeed.
+type Prerequisite struct {
 	// Name is shown to users while a step waits for the condition.
 	Name string
 	Of   []StepID
@@ -139,7 +139,7 @@ type Condition struct {
 }
 
 // Needed returns the number of steps that must be done.
-func (c Condition) Needed() int {
+func (c Prerequisite) Needed() int {
 	if c.AtLeast == 0 {
 		return len(c.Of)
 	}
@@ -147,7 +147,7 @@ func (c Condition) Needed() int {
 }
 
 // After returns a condition that holds when all the given steps are done.
-func After(ids ...StepID) Condition {
+func After(ids ...StepID) Prerequisite {
 	name := ""
 	for i, id := range ids {
 		if i > 0 {
@@ -155,7 +155,7 @@ func After(ids ...StepID) Condition {
 		}
 		name += id.String()
 	}
-	return Condition{Name: name, Of: ids}
+	return Prerequisite{Name: name, Of: ids}
 }
 
 // Group limits how many of its member hosts are disrupted at a time.

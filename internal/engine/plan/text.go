@@ -119,7 +119,7 @@ func (t *textWriter) problems(p *Plan) {
 	hosts := map[Finding][]string{}
 	var order []Finding
 	for _, q := range p.Problems {
-		if q.Careful || q.harmless() && !t.o.Notes {
+		if q.Warning || q.harmless() && !t.o.Notes {
 			continue // warnings are written after the summary
 		}
 		host := q.Host
@@ -266,7 +266,7 @@ func (t *textWriter) summary(p *Plan) {
 	n := p.Counts()
 	if p.Empty() {
 		suffix := ", everything matches the cluster file"
-		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
+		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Warning }) {
 			suffix = "" // after a warning, do not claim that everything matches
 		}
 		if p.Limited {

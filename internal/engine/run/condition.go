@@ -7,10 +7,11 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// need is a prerequisite of a step (a plan.Condition), together with the run-time state of the steps that it waits for.
+// need is a prerequisite of a step (a plan.Prerequisite), together with the run-time state of the steps that it waits
+// for.
 type need struct {
-	plan.Condition
-	of []*node
+	plan.Prerequisite
+	of []*task
 }
 
 // verdict states whether a step's prerequisite is met. Higher values are worse.
@@ -18,30 +19,31 @@ type verdict int
 
 const (
 	satisfied verdict = iota
-	// tainted means that enough of the awaited steps are done, but only by counting steps whose own prerequisites
+	// degraded means that enough of the awaited steps are done, but only by counting steps whose own prerequisites
 	// include a failure. Only a step that removes and disrupts nothing may then run.
-	tainted
+	degraded
 	pending
 	unsatisfiable
 )
 
 // tally counts the steps of a condition by outcome.
 type tally struct {
-	clean, tainted, unfinished int
-	// failure is the original failure behind a failed or skipped step. taint is the failure among the prerequisites of
-	// a step that is done nevertheless.
-	failure, taint *becauseError
+	clean, degraded, unfinished int
+	// failure is the original failure behind a failed or skipped step. upstreamFailure is the failure among the
+	// prerequisites of a step that is done nevertheless.
+	failure, upstreamFailure *becauseError
 }
 
 // tally counts the condition's steps by outcome, as seen by a waiting step on the given host.
 func (c need) tally(host string) (t tally) {
 	for _, other := range c.of {
 		unfinished, failure := other.earlyStartOutcome(host)
-		finished, taint := other.finishedFor(host) && len(unfinished) == 0, cmp.Or(other.taint, failure)
+		finished := other.finishedFor(host) && len(unfinished) == 0
+		upstreamFailure := cmp.Or(other.upstreamFailure, failure)
 		switch {
-		case finished && taint != nil:
-			t.tainted++
-			t.taint = taint
+		case finished && upstreamFailure != nil:
+			t.degraded++
+			t.upstreamFailure = upstreamFailure
 		case finished:
 			t.clean++
 		case other.state == failed, other.state == skipped:
@@ -70,16 +72,16 @@ func (c need) judge(t tally) (verdict, *becauseError) {
 		return satisfied, nil
 	case t.clean+t.unfinished >= needed:
 		return pending, nil
-	case t.clean+t.tainted >= needed:
-		return tainted, t.taint
-	case t.clean+t.tainted+t.unfinished >= needed:
+	case t.clean+t.degraded >= needed:
+		return degraded, t.upstreamFailure
+	case t.clean+t.degraded+t.unfinished >= needed:
 		return pending, nil
 	}
 	return unsatisfiable, t.failure
 }
 
 // cause returns the original failure that made a step fail or be skipped.
-func (n *node) cause() *becauseError {
+func (n *task) cause() *becauseError {
 	if why, ok := errors.AsType[*becauseError](n.err); ok {
 		return why
 	}
@@ -88,13 +90,13 @@ func (n *node) cause() *becauseError {
 
 // consider advances step n after its prerequisites may have changed. The argument because is the step that changed, or
 // nil.
-func (e *execution) consider(n, because *node) {
+func (e *execution) consider(n, because *task) {
 	switch {
 	case n.state == idle:
 		e.considerNoOp(n, because)
 	case n.state != waiting:
-	case n.About != "" && n.target.lost:
-		e.fail(n, &hostLostError{n.About})
+	case n.Target != "" && n.target.lost:
+		e.fail(n, &hostLostError{n.Target})
 	default:
 		e.considerWork(n, because)
 	}
@@ -102,8 +104,8 @@ func (e *execution) consider(n, because *node) {
 
 // considerNoOp completes a step without changes once its prerequisites have finished, which preserves transitive order.
 // If a prerequisite failed, the step passes that failure on to its own dependents.
-func (e *execution) considerNoOp(n, because *node) {
-	var taint *becauseError
+func (e *execution) considerNoOp(n, because *task) {
+	var upstreamFailure *becauseError
 	for _, c := range n.needs {
 		t := c.tally("")
 		v, why := c.judge(t)
@@ -111,14 +113,14 @@ func (e *execution) considerNoOp(n, because *node) {
 			return
 		}
 		if why != nil {
-			taint = why
+			upstreamFailure = why
 		}
 	}
-	e.completeNoOp(n, taint, because)
+	e.completeNoOp(n, upstreamFailure, because)
 }
 
-func (e *execution) completeNoOp(n *node, taint *becauseError, because *node) {
-	n.state, n.taint = done, taint
+func (e *execution) completeNoOp(n *task, upstreamFailure *becauseError, because *task) {
+	n.state, n.upstreamFailure = done, upstreamFailure
 	e.releaseHeldSlots(n, true)
 	for _, other := range n.blocks {
 		e.consider(other, because)
@@ -126,22 +128,22 @@ func (e *execution) completeNoOp(n *node, taint *becauseError, because *node) {
 }
 
 // considerWork makes a step ready if its conditions hold, and skips it if they never will.
-func (e *execution) considerWork(n, because *node) {
-	var taint *becauseError
+func (e *execution) considerWork(n, because *task) {
+	var upstreamFailure *becauseError
 	for _, c := range n.needs {
 		switch v, why := c.judge(c.tally(n.Host)); {
 		case v == pending:
 			return
 		case v == unsatisfiable && e.repairsDespiteStop(n, c):
-			taint = why
-		case v == unsatisfiable, v == tainted && !n.harmless():
+			upstreamFailure = why
+		case v == unsatisfiable, v == degraded && !n.harmless():
 			e.skip(n, why)
 			return
-		case v == tainted:
-			taint = why
+		case v == degraded:
+			upstreamFailure = why
 		}
 	}
-	n.state, n.taint = ready, taint
+	n.state, n.upstreamFailure = ready, upstreamFailure
 	n.recordEarlyStart()
 	if because != nil {
 		n.after = because.StepID.String()
@@ -152,7 +154,7 @@ func (e *execution) considerWork(n, because *node) {
 // harmless reports whether a step removes nothing, stops nothing that works, and neither drains nor uncordons a node.
 // Such a step may run although an indirect prerequisite failed, so that one broken host does not block repairs on the
 // others.
-func (n *node) harmless() bool {
+func (n *task) harmless() bool {
 	if n.until != nil || n.uncordons || n.Leaves != "" || n.change.Removes() {
 		return false
 	}

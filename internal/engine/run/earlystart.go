@@ -8,13 +8,13 @@ import (
 
 // finishedFor reports whether a step counts as finished for a step that waits on the given host. On its own host it
 // does as soon as it is healthy again; for other hosts, only once it has stayed healthy.
-func (n *node) finishedFor(host string) bool {
+func (n *task) finishedFor(host string) bool {
 	return n.state == done || n.state == running && n.healthy && n.Host == host
 }
 
 // recordEarlyStart notes which unfinished steps a ready step relies on. They can still fail after it is done, so the
 // steps that follow it depend on them too.
-func (n *node) recordEarlyStart() {
+func (n *task) recordEarlyStart() {
 	n.reliesOn = nil
 	for _, c := range n.needs {
 		if v, _ := c.judge(c.tally("")); v != pending {
@@ -29,7 +29,7 @@ func (n *node) recordEarlyStart() {
 	}
 }
 
-func (n *node) relyOn(steps ...*node) {
+func (n *task) relyOn(steps ...*task) {
 	for _, other := range steps {
 		if other.state == running && !slices.Contains(n.reliesOn, other) {
 			n.reliesOn, other.blocks = append(n.reliesOn, other), append(other.blocks, n.blocks...)
@@ -39,7 +39,7 @@ func (n *node) relyOn(steps ...*node) {
 
 // earlyStartOutcome returns what became of the steps that n relies on, as seen from the given host: those that have not
 // finished, and a failure.
-func (n *node) earlyStartOutcome(host string) (unfinished []plan.StepID, failure *becauseError) {
+func (n *task) earlyStartOutcome(host string) (unfinished []plan.StepID, failure *becauseError) {
 	for _, other := range n.reliesOn {
 		if other.state == failed || other.state == skipped {
 			failure = other.cause()
@@ -52,7 +52,7 @@ func (n *node) earlyStartOutcome(host string) (unfinished []plan.StepID, failure
 
 // setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
 // on that host.
-func (e *execution) setHealthy(n *node, now bool) {
+func (e *execution) setHealthy(n *task, now bool) {
 	n.healthy = now && !n.Steady
 	if !n.healthy {
 		e.unready(n)
@@ -64,8 +64,8 @@ func (e *execution) setHealthy(n *node, now bool) {
 
 // unready takes back the early start of steps that follow step n on the same host: they were ready while that host was
 // healthy, and now wait again.
-func (e *execution) unready(n *node) {
-	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
+func (e *execution) unready(n *task) {
+	e.ready = slices.DeleteFunc(e.ready, func(other *task) bool {
 		back := other.Host == n.Host && slices.Contains(n.blocks, other)
 		if back {
 			other.state = waiting

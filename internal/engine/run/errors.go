@@ -27,7 +27,7 @@ var errInterrupted = errors.New("interrupted")
 
 // becauseError is the error of a skipped step. It refers to the prerequisite step that caused the skip: either a failed
 // step, whose error was already reported, or another skipped step.
-type becauseError struct{ failed *node }
+type becauseError struct{ failed *task }
 
 func (b *becauseError) Error() string {
 	switch {

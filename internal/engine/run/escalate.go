@@ -54,7 +54,7 @@ func (s *escalator) tried(p resource.Probe, fix resource.Resource, changed bool,
 //
 // A restart waits for its turn in the step's group and for the admission of its outages. The turn ends with the
 // restart, not with the step: of three hung etcd members, the first becomes healthy only after the second restarts.
-func (e *execution) escalate(ctx context.Context, h Host, n *node, p resource.Probe, x resource.Escalation) (
+func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Probe, x resource.Escalation) (
 	changed bool, err error,
 ) {
 	if !x.Routine {

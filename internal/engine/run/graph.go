@@ -23,7 +23,8 @@ const (
 	skipped
 )
 
-type node struct {
+// task is a step and its state during a run.
+type task struct {
 	*plan.Step
 	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
@@ -36,13 +37,13 @@ type node struct {
 	unproven bool
 	state    state
 	err      error
-	// taint is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run, despite
-	// that failure.
-	taint *becauseError
+	// upstreamFailure is the failure, if any, of an indirect prerequisite of this step. The step is done, or may run,
+	// despite that failure.
+	upstreamFailure *becauseError
 	// until is the step that ends the disruption which this step starts (Step.Until). The field affects lists that step
 	// and the steps whose services this step interrupts (Step.Inherited).
-	until   *node
-	affects []*node
+	until   *task
+	affects []*task
 	// uncordons reports whether the step ends the disruption that a drain started.
 	uncordons bool
 	// admitted reports whether the step passed the check that it leaves enough healthy replicas of each service.
@@ -60,17 +61,17 @@ type node struct {
 	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
 	healthy bool
 	// reliesOn lists the earlier steps on this host that were healthy, but unfinished, when this step became ready.
-	reliesOn []*node
+	reliesOn []*task
 	// after names the prerequisite step that finished last.
 	after  string
 	needs  []need
-	blocks []*node // steps that wait for this step, or for one that relies on it
+	blocks []*task // steps that wait for this step, or for one that relies on it
 	// ends lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
-	ends []*node
+	ends []*task
 }
 
 func newExecution(p *plan.Plan, o Options) *execution {
-	e := &execution{o: o, rules: startRules(), nodes: map[plan.StepID]*node{}, groups: map[string]*group{},
+	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
 		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd)}
 	e.addSteps(p)
@@ -98,7 +99,7 @@ func (e *execution) addSteps(p *plan.Plan) {
 	blocked := p.BlockedHosts()
 	for i := range p.Graph {
 		s := &p.Graph[i]
-		n := &node{Step: s, state: idle, target: e.host(s.Member())}
+		n := &task{Step: s, state: idle, target: e.host(s.TargetHost())}
 		c := changes[s.StepID]
 		why, missing := p.Missing[s.Host]
 		switch {
@@ -121,7 +122,7 @@ func (e *execution) addSteps(p *plan.Plan) {
 		case c.HasWork():
 			n.state, n.change = waiting, c
 		}
-		e.nodes[s.StepID] = n
+		e.tasks[s.StepID] = n
 		e.order = append(e.order, n)
 	}
 }
@@ -130,9 +131,9 @@ func (e *execution) addSteps(p *plan.Plan) {
 func (e *execution) linkSteps() {
 	for _, n := range e.order {
 		for _, c := range n.Requires {
-			c := need{Condition: c}
+			c := need{Prerequisite: c}
 			for _, id := range c.Of {
-				other := e.nodes[id]
+				other := e.tasks[id]
 				c.of, other.blocks = append(c.of, other), append(other.blocks, n)
 			}
 			n.needs = append(n.needs, c)
@@ -152,12 +153,12 @@ func (e *execution) addGroups(p *plan.Plan) {
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
 		g := e.groups[n.Group]
-		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
+		left[n.TargetHost()] = left[n.TargetHost()] || g != nil && n.state == waiting
 		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
-			g.markUnhealthy(n.Member(), n.Key())
+			g.markUnhealthy(n.TargetHost(), n.Key())
 		}
 		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
-			trials.recordFailure(n.Key(), n.Member(), g)
+			trials.recordFailure(n.Key(), n.TargetHost(), g)
 		}
 	}
 	for _, g := range e.groups {
@@ -166,7 +167,7 @@ func (e *execution) addGroups(p *plan.Plan) {
 }
 
 // addDisruption connects a step with its groups, and with the steps whose services it interrupts.
-func (e *execution) addDisruption(n *node) {
+func (e *execution) addDisruption(n *task) {
 	for _, name := range n.Groups() {
 		if g := e.groups[name]; g != nil {
 			n.groups = append(n.groups, g)
@@ -174,13 +175,13 @@ func (e *execution) addDisruption(n *node) {
 	}
 	e.joinRollout(n)
 	for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
-		if other := e.nodes[id]; other != nil {
+		if other := e.tasks[id]; other != nil {
 			n.affects = append(n.affects, other)
 		}
 	}
 	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
 	// hosts, because the steps after the drain disrupt it.
-	if n.until = e.nodes[n.Until]; n.until != nil {
+	if n.until = e.tasks[n.Until]; n.until != nil {
 		n.until.uncordons = true
 		if n.state == idle && n.until.state == waiting {
 			n.state = waiting
@@ -189,7 +190,7 @@ func (e *execution) addDisruption(n *node) {
 }
 
 // joinRollout adds a rolling step to its group.
-func (e *execution) joinRollout(n *node) {
+func (e *execution) joinRollout(n *task) {
 	g := e.groups[n.Rollout]
 	if g == nil || n.change == nil || !n.change.Rolls() {
 		return
@@ -199,6 +200,6 @@ func (e *execution) joinRollout(n *node) {
 		n.groups = append(n.groups, g)
 	}
 	for _, other := range e.groups {
-		n.wasUnhealthy = n.wasUnhealthy || !other.isHealthy(n.Member())
+		n.wasUnhealthy = n.wasUnhealthy || !other.isHealthy(n.TargetHost())
 	}
 }

@@ -23,7 +23,7 @@ const (
 
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
 // healthy before the step disrupted it, the probes must keep passing for a while.
-func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
+func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 	probes := n.Probes()
 	if len(probes) == 0 {
 		return nil
@@ -48,13 +48,13 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 		switch {
 		case !healthy && !since.IsZero():
 			since = time.Time{}
-			e.updates <- stepUpdate{node: n, unhealthy: true}
+			e.updates <- stepUpdate{task: n, unhealthy: true}
 		case !healthy:
 		case lasting == 0, !since.IsZero() && time.Since(since) >= lasting:
 			return nil
 		case since.IsZero():
 			since = time.Now()
-			e.updates <- stepUpdate{node: n, healthy: true}
+			e.updates <- stepUpdate{task: n, healthy: true}
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 				Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", lasting)})
 		}
@@ -96,7 +96,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *node) error {
 
 // recheckPeers allows another round for the members of a quorum that timed out before step n brought up one more. A
 // rollout can hold a member back for longer than the others wait. Steps that disrupted a healthy member do not qualify.
-func (e *execution) recheckPeers(n *node) {
+func (e *execution) recheckPeers(n *task) {
 	if g := e.groups[n.Group]; g == nil || g.MinHealthy == 0 || n.disrupts {
 		return
 	}
@@ -104,7 +104,7 @@ func (e *execution) recheckPeers(n *node) {
 		if !errors.Is(f.Err, errStillUnhealthy) {
 			continue
 		}
-		if peer := e.nodes[f.Step]; peer.Key() == n.Key() && peer.Group == n.Group && !peer.disrupts {
+		if peer := e.tasks[f.Step]; peer.Key() == n.Key() && peer.Group == n.Group && !peer.disrupts {
 			e.result.Failed[i].Err = BlockedForNowError{peer.err}
 		}
 	}

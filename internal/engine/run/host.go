@@ -11,7 +11,7 @@ import (
 type hostState struct {
 	name string
 	// steps lists the steps that have work on the host or its Node.
-	steps []*node
+	steps []*task
 	// pace holds the host's rollout settings, if paced is true.
 	pace  plan.Pace
 	paced bool
@@ -32,7 +32,7 @@ type hostState struct {
 
 // slot is a place in a group that a step has taken for its host.
 type slot struct {
-	step  *node
+	step  *task
 	group *group
 }
 
@@ -75,7 +75,7 @@ func (h *hostState) disruptedIn(g *group) bool {
 }
 
 // take gives a step a slot, and keeps the group's counts up to date.
-func (h *hostState) take(n *node, g *group) {
+func (h *hostState) take(n *task, g *group) {
 	h.count(g, -1)
 	h.slots = append(h.slots, slot{n, g})
 	h.count(g, 1)
@@ -83,7 +83,7 @@ func (h *hostState) take(n *node, g *group) {
 }
 
 // release reverses take, and reports whether the step had a slot.
-func (h *hostState) release(n *node, g *group) bool {
+func (h *hostState) release(n *task, g *group) bool {
 	i := slices.Index(h.slots, slot{n, g})
 	if i < 0 {
 		return false
@@ -117,7 +117,7 @@ func (h *hostState) isBusy() bool {
 	if p := h.proof; p != nil && (p.due || p.cancel != nil) {
 		return true
 	}
-	return slices.ContainsFunc(h.steps, func(n *node) bool {
+	return slices.ContainsFunc(h.steps, func(n *task) bool {
 		// A turn spans the steps between two disruptions. A repair does not count, because it may need the next host.
 		bridges := n.state == running && len(n.change.Unhealthy) == 0 && (n.isVital() || h.hasTurnsLeft())
 		return n.holdsSlot() || bridges || h.turn.awaitsSteps && n.state < done
@@ -125,7 +125,7 @@ func (h *hostState) isBusy() bool {
 }
 
 func (h *hostState) hasTurnsLeft() bool {
-	return slices.ContainsFunc(h.steps, func(n *node) bool { return n.state < running && n.needsTurn() })
+	return slices.ContainsFunc(h.steps, func(n *task) bool { return n.state < running && n.needsTurn() })
 }
 
 // isBack reports whether a host that is no longer busy is back in service.
@@ -133,7 +133,7 @@ func (h *hostState) isBack() bool {
 	if h.proof != nil && h.proof.failed || h.outOfReach {
 		return false
 	}
-	return !slices.ContainsFunc(h.steps, func(n *node) bool {
+	return !slices.ContainsFunc(h.steps, func(n *task) bool {
 		staysDrained := n.until != nil && n.state == done && n.until.state != done
 		return staysDrained || n.state == failed && (n.isVital() || n.rollout != nil)
 	})

@@ -14,7 +14,7 @@ import (
 type leader struct {
 	host string // the etcd leader's host; empty if no step restarts the leader
 	// peers holds, for each disruptive change, the steps that make it on the hosts of one disruption group.
-	peers map[groupChange][]*node
+	peers map[groupChange][]*task
 	// first holds, for each disruptive change, the host on which it started first.
 	first map[groupChange]string
 }
@@ -25,19 +25,19 @@ type groupChange struct {
 	step  plan.Key
 }
 
-func (n *node) groupChange() groupChange { return groupChange{n.Group, n.Key()} }
+func (n *task) groupChange() groupChange { return groupChange{n.Group, n.Key()} }
 
-func (n *node) leads() bool { return n.Leads || n.Inherited.Leads }
+func (n *task) leads() bool { return n.Leads || n.Inherited.Leads }
 
-func newLeader(nodes []*node) leader {
-	l := leader{peers: map[groupChange][]*node{}, first: map[groupChange]string{}}
+func newLeader(nodes []*task) leader {
+	l := leader{peers: map[groupChange][]*task{}, first: map[groupChange]string{}}
 	for _, n := range nodes {
 		if n.state != waiting || n.Group == "" || !n.disruptive() {
 			continue
 		}
 		l.peers[n.groupChange()] = append(l.peers[n.groupChange()], n)
 		if n.leads() {
-			l.host = n.Member()
+			l.host = n.TargetHost()
 		}
 	}
 	return l
@@ -45,20 +45,20 @@ func newLeader(nodes []*node) leader {
 
 // waits reports whether a step on the etcd leader's host must wait until the same step has started on the other hosts
 // of its group.
-func (l *leader) waits(n *node) bool {
+func (l *leader) waits(n *task) bool {
 	peers := l.peers[n.groupChange()]
-	return n.Member() == l.host && !n.resumed() && slices.ContainsFunc(peers, func(other *node) bool {
-		return other.Member() != l.host && other.state < running
+	return n.TargetHost() == l.host && !n.resumed() && slices.ContainsFunc(peers, func(other *task) bool {
+		return other.TargetHost() != l.host && other.state < running
 	})
 }
 
 // begin records that a step starts, and predicts the next etcd leader. The member that restarted first has run longest
 // when the leader stops, so it leads during the next round of restarts.
-func (l *leader) begin(n *node) {
+func (l *leader) begin(n *task) {
 	if l.first[n.groupChange()] == "" {
-		l.first[n.groupChange()] = n.Member()
+		l.first[n.groupChange()] = n.TargetHost()
 	}
-	if n.leads() && n.Member() == l.host {
+	if n.leads() && n.TargetHost() == l.host {
 		l.host = l.first[n.groupChange()]
 	}
 }

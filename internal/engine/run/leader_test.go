@@ -34,7 +34,7 @@ func TestLeaderGoesLast(t *testing.T) {
 				l.step(plan.Step{StepID: id(h, "etcd"),
 					Disruption: plan.Disruption{Group: "planes", Leads: h == leads}}, disrupts)
 				drain := plan.Step{StepID: id("cp1", "drain "+h), NodeKey: plan.DrainKey,
-					Disruption: plan.Disruption{Group: "planes", About: h, Until: id(h, "kubelet")},
+					Disruption: plan.Disruption{Group: "planes", Target: h, Until: id(h, "kubelet")},
 					Order:      plan.Order{Requires: after(id("cp1", "etcd"), id("cp2", "etcd"), id("cp3", "etcd"))}}
 				l.step(drain, disrupts)
 				l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{Group: "planes", Leads: h == leads},
@@ -53,7 +53,7 @@ func TestLeaderGoesLast(t *testing.T) {
 func TestLeaderHoldsUpNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		leader plan.StepChange
-		other  []plan.Condition
+		other  []plan.Prerequisite
 	}{
 		"the other member waits for the leader": {disrupts, after(id("cp1", "etcd"))},
 		"the leader is unhealthy":               {repairs, nil},

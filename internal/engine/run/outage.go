@@ -35,9 +35,9 @@ var ErrUnsafe = errors.New("nothing was changed")
 type gate struct {
 	mu       sync.Mutex
 	services map[string]*service
-	// turns counts how often a step was allowed to stop a healthy replica. Probe results from before the latest such
-	// stop are out of date.
-	turns int
+	// generation counts how often a step was allowed to stop a healthy replica. Probe results from before the latest
+	// such stop are out of date.
+	generation int
 }
 
 // service is the state of a replicated service, such as etcd, during a run. Its replicas are identified by name.
@@ -46,7 +46,7 @@ type service struct {
 	holder string
 	// steps maps each unfinished step that was allowed to interrupt this service to the name of the replica that the
 	// step stops.
-	steps map[*node]string
+	steps map[*task]string
 	// stopped holds the service's replicas that were healthy until this run disrupted them.
 	stopped map[string]bool
 }
@@ -62,17 +62,17 @@ type survey struct {
 }
 
 // admit waits until every replicated service that a step interrupts has enough other healthy replicas.
-func (e *execution) admit(ctx context.Context, n *node, outages []plan.Outage) error {
+func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) error {
 	surveys := make([]survey, len(outages))
 	deadline, said := time.Now().Add(outagePatience), ""
 	for len(outages) > 0 {
-		turns, why, busy := e.gate.inspect(outages)
+		generation, why, busy := e.gate.inspect(outages)
 		outdated := false
 		if why == "" {
 			for i, o := range outages {
 				surveys[i] = e.survey(n, o, surveys[i])
 			}
-			why, outdated = e.gate.enter(n, turns, outages, surveys)
+			why, outdated = e.gate.enter(n, generation, outages, surveys)
 		}
 		switch {
 		case outdated:
@@ -98,7 +98,7 @@ func (e *execution) admit(ctx context.Context, n *node, outages []plan.Outage) e
 
 // survey probes all replicas of a service concurrently. A replica that cannot be probed counts as neither healthy nor
 // down.
-func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
+func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
 	s := survey{unhealthy: map[string]string{}}
@@ -122,7 +122,7 @@ func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	if s.downSince = previous.downSince; s.downSince.IsZero() {
 		s.downSince = time.Now()
 	}
-	s.expected = slices.ContainsFunc(append([]*node{n}, n.affects...), func(step *node) bool {
+	s.expected = slices.ContainsFunc(append([]*task{n}, n.affects...), func(step *task) bool {
 		return step.change != nil && step.change.Fails(o.Instance.Probe)
 	})
 	return s
@@ -149,7 +149,7 @@ func (e *execution) probe(ctx context.Context, instance plan.Instance) (why stri
 // service returns the state of a service. The caller holds the lock.
 func (g *gate) service(name string) *service {
 	if g.services[name] == nil {
-		g.services[name] = &service{steps: map[*node]string{}, stopped: map[string]bool{}}
+		g.services[name] = &service{steps: map[*task]string{}, stopped: map[string]bool{}}
 	}
 	return g.services[name]
 }
@@ -157,7 +157,7 @@ func (g *gate) service(name string) *service {
 // inspect returns the number of stops of healthy replicas allowed so far and, if another replica of one of the services
 // is being disrupted, the reason to wait. The result busy reports whether any step is working on another replica of
 // these services.
-func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool) {
+func (g *gate) inspect(outages []plan.Outage) (generation int, why string, busy bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, o := range outages {
@@ -169,16 +169,16 @@ func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool)
 			why = fmt.Sprintf("%s is restarting on %s", o.Service, s.holder)
 		}
 	}
-	return g.turns, why, busy
+	return g.generation, why, busy
 }
 
 // enter allows a step to stop either all of the service replicas that it interrupts, or none. It returns the reason for
 // a refusal, or reports that the probe results are outdated because another step has since been allowed to stop a
 // replica.
-func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
+func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if turns != g.turns {
+	if generation != g.generation {
 		return "", true
 	}
 	holds := make([]bool, len(outages))
@@ -193,7 +193,7 @@ func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey
 		if holds[i] {
 			s.holder, s.stopped[o.Instance.Name] = o.Instance.Name, true
 			n.disrupts = true
-			g.turns++
+			g.generation++
 		}
 	}
 	n.admitted = true
@@ -244,7 +244,7 @@ func (s *service) inProgress(instance string) bool {
 }
 
 // leave records that a step has ended and no longer interrupts any replicated service.
-func (g *gate) leave(n *node) {
+func (g *gate) leave(n *task) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, s := range g.services {

@@ -89,7 +89,7 @@ func (p *pacer) outOfService(h *hostState) *occupancy {
 }
 
 // inCurrentZone reports whether a step continues the zone of the latest turn.
-func (e *execution) inCurrentZone(n *node) bool {
+func (e *execution) inCurrentZone(n *task) bool {
 	return e.pacer.zone != "" && n.target.pace.Zone == e.pacer.zone
 }
 
@@ -122,7 +122,7 @@ func (e *execution) countTurns() {
 
 // repairsDespiteStop reports whether a repair may start although the rollout stopped before its prerequisites. That is
 // the case if it needs only some replicas of a service, such as any API server, and enough of them run unchanged.
-func (e *execution) repairsDespiteStop(n *node, c need) bool {
+func (e *execution) repairsDespiteStop(n *task, c need) bool {
 	if e.pacer.stopped == "" || c.AtLeast == 0 || !n.down() || !n.harmless() {
 		return false
 	}

@@ -54,12 +54,12 @@ type proof struct {
 	// stopAfter is the number of failed hosts at which the rollout in the host's group stops.
 	stopAfter int
 	// running lists the steps that are changing the host, and finished those that keep their slots for the proof.
-	running, finished []*node
+	running, finished []*task
 	// awaited lists the other steps that the test waits for while they run, such as the one that loads images.
-	awaited []*node
+	awaited []*task
 	// repairs lists the running steps that restart a service which was down. They may need other hosts to take their
 	// turns, so the host can pass meanwhile, but it cannot fail.
-	repairs []*node
+	repairs []*task
 	// settings lists the resources that rolling steps have changed.
 	settings []resource.Resource
 	// due is true if the host has changed since its last test began.
@@ -76,7 +76,7 @@ type proof struct {
 	// tested is true if that run was an earlier round of this command.
 	tested bool
 	// remedies lists the host's steps in this plan, which may undo the change or await its effect.
-	remedies []*node
+	remedies []*task
 	// yields is true if the other hosts go first after all, because the remedies depend on them.
 	yields bool
 }
@@ -90,7 +90,7 @@ type proofEnd struct {
 
 // inheritProofs takes over the pending proofs, if the plan has a step that could depend on their results.
 func (e *execution) inheritProofs() {
-	hasTurn := func(n *node) bool { return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0) }
+	hasTurn := func(n *task) bool { return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0) }
 	if e.o.Prover == nil || !slices.ContainsFunc(e.order, hasTurn) {
 		return
 	}
@@ -118,8 +118,8 @@ func (e *execution) inherit(h *hostState, stored facts.PendingProof) *proof {
 }
 
 // beginChange records that a step starts. It returns the call that must precede the step's work.
-func (e *execution) beginChange(n *node) (before func(context.Context)) {
-	host := n.Member()
+func (e *execution) beginChange(n *task) (before func(context.Context)) {
+	host := n.TargetHost()
 	p := n.target.proof
 	remedy := p != nil && slices.Contains(p.remedies, n)
 	changes := n.holdsSlot() || remedy && len(n.change.Changes) > 0
@@ -154,7 +154,7 @@ func (e *execution) beginChange(n *node) (before func(context.Context)) {
 }
 
 // endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
-func (e *execution) endChange(n *node, err error) (keepsSlots bool) {
+func (e *execution) endChange(n *task, err error) (keepsSlots bool) {
 	p := n.target.proof
 	if p != nil && slices.Contains(p.repairs, n) {
 		p.repairs = without(p.repairs, n)
@@ -191,13 +191,13 @@ func (p *proof) undecided() bool { return p.due || p.cancel != nil || p.failed }
 func (p *proof) holdsSlots() bool { return p != nil && len(p.finished) > 0 }
 
 func (p *proof) awaitsRemedies() bool {
-	return slices.ContainsFunc(p.remedies, func(n *node) bool { return n.state == waiting || n.state == ready })
+	return slices.ContainsFunc(p.remedies, func(n *task) bool { return n.state == waiting || n.state == ready })
 }
 
 // mayBegin reports whether a test is due, and no step that it waits for is left.
 func (p *proof) mayBegin() bool {
 	return p.due && p.cancel == nil && len(p.running) == 0 && !p.awaitsRemedies() &&
-		!slices.ContainsFunc(p.awaited, func(n *node) bool { return n.state == running })
+		!slices.ContainsFunc(p.awaited, func(n *task) bool { return n.state == running })
 }
 
 // endProof records the result of a test, and releases the slots that were kept for it.
@@ -253,7 +253,7 @@ func (e *execution) unblockProofs() bool {
 		if !p.awaitsRemedies() {
 			continue
 		}
-		corrects := func(n *node) bool {
+		corrects := func(n *task) bool {
 			return n.state < running && n.until == nil && len(n.change.Changes) > 0 &&
 				slices.Contains(p.steps, n.Key())
 		}

@@ -76,7 +76,7 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"),
 					Order: plan.Order{Requires: after(id(host, "first"))}})
 			}
-			quorum := []plan.Condition{{Of: members, AtLeast: 2}}
+			quorum := []plan.Prerequisite{{Of: members, AtLeast: 2}}
 			l.step(plan.Step{StepID: id("m4", "restart"), Order: plan.Order{Requires: quorum}}, disrupts)
 			l.apply = failing(firsts[:failed]...)
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Skipped) != skipped {
@@ -95,7 +95,7 @@ func TestCycleAfterAFailure(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "a"), Order: plan.Order{Requires: after(id("m3", "b"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "b"),
 			Order: plan.Order{
-				Requires: []plan.Condition{{Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}}, adds)
+				Requires: []plan.Prerequisite{{Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)

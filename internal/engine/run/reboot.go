@@ -23,7 +23,7 @@ const loginPause = 10 * time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
-func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) (Host, error) {
+func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot) (Host, error) {
 	err := h.Apply(ctx, *n.Step, e.progress(n))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
@@ -56,7 +56,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *node, r plan.Reboot) 
 
 // checkBooted returns the host of a step, or the reason why it is not back yet. The result err means that waiting will
 // not help.
-func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why, err error) {
+func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, why, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
 	if _, busy := errors.AsType[*BusyError](err); busy || superseded {
@@ -79,7 +79,7 @@ func (e *execution) checkBooted(n *node, r plan.Reboot) (h Host, why, err error)
 }
 
 // showOutput emits a note for each line of a command's output.
-func (e *execution) showOutput(n *node, output string) {
+func (e *execution) showOutput(n *task, output string) {
 	for line := range strings.SplitSeq(output, "\n") {
 		line = strings.Map(func(r rune) rune {
 			if unicode.IsControl(r) {

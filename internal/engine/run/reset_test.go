@@ -18,7 +18,7 @@ func TestEndedConditionOrdersWithoutPropagatingFailure(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "skipped"), Order: plan.Order{Requires: after(id("m1", "fails"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "slow")}, adds)
 		l.step(plan.Step{StepID: id("m4", "unreachable")}, adds)
-		l.step(plan.Step{StepID: id("m5", "last"), Order: plan.Order{Requires: []plan.Condition{{Ended: true,
+		l.step(plan.Step{StepID: id("m5", "last"), Order: plan.Order{Requires: []plan.Prerequisite{{Ended: true,
 			Of: []plan.StepID{id("m1", "fails"), id("m2", "skipped"), id("m3", "slow"), id("m4", "unreachable")}}}}},
 			disrupts)
 		l.apply = func(_ context.Context, step plan.StepID) error {

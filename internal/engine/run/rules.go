@@ -11,7 +11,7 @@ import (
 
 // A rule returns why a step whose prerequisites are met must still wait, or "" if it has no objection. Rules change
 // nothing and do no I/O. Quorums are probed once more after a step has started; see gate.
-type rule func(*execution, *node) string
+type rule func(*execution, *task) string
 
 // startRules returns all rules. A step starts if none objects, and users see the first objection.
 func startRules() []rule {
@@ -39,7 +39,7 @@ func startRules() []rule {
 }
 
 // refusal returns why a ready step may not start now, or "" if it may.
-func (e *execution) refusal(n *node) string {
+func (e *execution) refusal(n *task) string {
 	for _, r := range e.rules {
 		if why := r(e, n); why != "" {
 			return why
@@ -49,8 +49,8 @@ func (e *execution) refusal(n *node) string {
 }
 
 // inEachGroup applies a rule to each of a step's groups.
-func inEachGroup(r func(*execution, *node, *group) string) rule {
-	return func(e *execution, n *node) string {
+func inEachGroup(r func(*execution, *task, *group) string) rule {
+	return func(e *execution, n *task) string {
 		for _, g := range n.groups {
 			if why := r(e, n, g); why != "" {
 				return why
@@ -62,7 +62,7 @@ func inEachGroup(r func(*execution, *node, *group) string) rule {
 
 // beforeTurn applies a rule to the steps that would begin a turn.
 func beforeTurn(r rule) rule {
-	return func(e *execution, n *node) string {
+	return func(e *execution, n *task) string {
 		if t := n.target.turn; !n.needsTurn() || t != nil && t.state == turnOpen {
 			return ""
 		}
@@ -70,16 +70,16 @@ func beforeTurn(r rule) rule {
 	}
 }
 
-func uncordonFollowsTest(_ *execution, n *node) string {
+func uncordonFollowsTest(_ *execution, n *task) string {
 	if p := n.target.proof; p != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && p.undecided() {
-		return n.Member() + " has not passed its test"
+		return n.TargetHost() + " has not passed its test"
 	}
 	return ""
 }
 
 // suspectChangeIsHeld holds a change back if a canary, or too many other hosts, failed the test after it or were left
 // untested by an earlier run.
-func suspectChangeIsHeld(e *execution, n *node) string {
+func suspectChangeIsHeld(e *execution, n *task) string {
 	own := n.target.proof
 	inherited := own != nil && own.inherited
 	switch {
@@ -109,7 +109,7 @@ func suspectChangeIsHeld(e *execution, n *node) string {
 
 // failuresStopDisruptions enforces Group.StopAfter. A host in another group counts only if it was healthy before it was
 // disrupted: among thousands of workers, some are always broken for unrelated reasons.
-func failuresStopDisruptions(_ *execution, n *node, g *group) string {
+func failuresStopDisruptions(_ *execution, n *task, g *group) string {
 	if !n.beginsDisruption(g) {
 		return ""
 	}
@@ -119,12 +119,12 @@ func failuresStopDisruptions(_ *execution, n *node, g *group) string {
 			broken = append(broken, other)
 		}
 	}
-	return tooManyFailed(without(broken, n.Member()), g.StopAfter)
+	return tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
 }
 
 // failuresStopRollingSteps counts only the damage that this command caused, because rolling steps precede every repair,
 // and may be the repair.
-func failuresStopRollingSteps(_ *execution, n *node) string {
+func failuresStopRollingSteps(_ *execution, n *task) string {
 	g := n.rollout
 	if g == nil {
 		return ""
@@ -138,7 +138,7 @@ func failuresStopRollingSteps(_ *execution, n *node) string {
 			broken = append(broken, other)
 		}
 	}
-	return tooManyFailed(without(broken, n.Member()), g.StopAfter)
+	return tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
 }
 
 // tooManyFailed returns an objection if the distinct hosts reach a limit other than 0.
@@ -151,15 +151,15 @@ func tooManyFailed(hosts []string, limit int) string {
 }
 
 // enoughStayHealthy enforces Group.MinHealthy.
-func enoughStayHealthy(_ *execution, n *node, g *group) string {
+func enoughStayHealthy(_ *execution, n *task, g *group) string {
 	if g.MinHealthy == 0 {
 		return ""
 	}
 	// Disrupting an unhealthy host costs its group nothing, and may repair it. A drain repairs nothing.
-	costs := n.beginsDisruption(g) && (g.isHealthy(n.Member()) || n.until != nil)
+	costs := n.beginsDisruption(g) && (g.isHealthy(n.TargetHost()) || n.until != nil)
 	// Another host may have been lost since this one was drained.
 	restarts := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
-	others := lists.Count(g.Members, func(host string) bool { return host != n.Member() && g.countsOn(host) })
+	others := lists.Count(g.Members, func(host string) bool { return host != n.TargetHost() && g.countsOn(host) })
 	if !costs && !restarts || others >= g.MinHealthy {
 		return ""
 	}
@@ -168,16 +168,16 @@ func enoughStayHealthy(_ *execution, n *node, g *group) string {
 }
 
 // failedCanaryStopsGroup tolerates no failure of a change that has not passed in the group.
-func failedCanaryStopsGroup(_ *execution, n *node, g *group) string {
+func failedCanaryStopsGroup(_ *execution, n *task, g *group) string {
 	victim := g.trials.victims[n.Key()]
-	if victim == "" || victim == n.Member() || !g.Canary || g.Urgent || g.passed[n.Key()] || !n.queuesIn(g) {
+	if victim == "" || victim == n.TargetHost() || !g.Canary || g.Urgent || g.passed[n.Key()] || !n.queuesIn(g) {
 		return ""
 	}
 	return tooManyFailed([]string{victim}, 1)
 }
 
 // slotIsFree enforces Group.AtOnce.
-func slotIsFree(_ *execution, n *node, g *group) string {
+func slotIsFree(_ *execution, n *task, g *group) string {
 	taken := g.occupied
 	if n.wasUnhealthy {
 		taken -= g.disrupted // they may be waiting for this host to restore a quorum
@@ -193,7 +193,7 @@ func groupIsFull(g *group) string {
 }
 
 // groupHasOneCanary lets the first host of a group, and the first with each change, finish alone.
-func groupHasOneCanary(_ *execution, n *node, g *group) string {
+func groupHasOneCanary(_ *execution, n *task, g *group) string {
 	firstHost := !g.succeeded && g.occupied > 0 && !n.target.occupies(g)
 	firstChange := !g.passed[n.Key()] && g.trials.running[n.Key()][g.Name] > 0
 	if g.Canary && (firstHost || firstChange) && n.queuesIn(g) {
@@ -203,7 +203,7 @@ func groupHasOneCanary(_ *execution, n *node, g *group) string {
 }
 
 // clusterHasOneCanary tries a change in one group first. A slot that a host keeps for its test does not exempt it.
-func clusterHasOneCanary(_ *execution, n *node, g *group) string {
+func clusterHasOneCanary(_ *execution, n *task, g *group) string {
 	keptSlot := n.target.proof.holdsSlots() && n.stopsService() && !n.repairs()
 	if g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g) ||
 		keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group) {
@@ -212,28 +212,28 @@ func clusterHasOneCanary(_ *execution, n *node, g *group) string {
 	return ""
 }
 
-func leaderGoesLast(e *execution, n *node, g *group) string {
-	if g.Name == n.Group && e.leader.waits(n) && n.beginsDisruption(g) && g.isHealthy(n.Member()) {
+func leaderGoesLast(e *execution, n *task, g *group) string {
+	if g.Name == n.Group && e.leader.waits(n) && n.beginsDisruption(g) && g.isHealthy(n.TargetHost()) {
 		return "the etcd leader is restarted last"
 	}
 	return ""
 }
 
 // earlierDrainsGoFirst keeps a host that already has a slot from overtaking a drained node that waits for one.
-func earlierDrainsGoFirst(e *execution, n *node) string {
+func earlierDrainsGoFirst(e *execution, n *task) string {
 	if !n.evicts() || !n.target.occupies(e.groups[n.Group]) {
 		return ""
 	}
 	for _, other := range e.ready {
 		if other.resumed() && other.Group == n.Group {
-			return other.Member() + " is still drained"
+			return other.TargetHost() + " is still drained"
 		}
 	}
 	return ""
 }
 
 // drainCanEnd refuses a drain if a step that waits for it can no longer run, because the node would stay cordoned.
-func drainCanEnd(_ *execution, n *node) string {
+func drainCanEnd(_ *execution, n *task) string {
 	if !n.evicts() {
 		return ""
 	}
@@ -251,9 +251,9 @@ func drainCanEnd(_ *execution, n *node) string {
 }
 
 // earlierTurnsHaveEnded waits for the host's own previous turn, and for those that stop the whole rollout.
-func earlierTurnsHaveEnded(e *execution, n *node) string {
+func earlierTurnsHaveEnded(e *execution, n *task) string {
 	if e.pacer.stopped == "" && n.target.turn != nil {
-		return n.Member() + " is finishing its previous change"
+		return n.TargetHost() + " is finishing its previous change"
 	}
 	return e.pacer.stopped
 }
@@ -279,7 +279,7 @@ func turnEffect(h *hostState) (counts bool, stops string) {
 }
 
 // turnsStayWithinLimits extends the limits to the hooks and the canary's pause, which hold no slot.
-func turnsStayWithinLimits(e *execution, n *node) string {
+func turnsStayWithinLimits(e *execution, n *task) string {
 	p, out := &n.target.pace, e.pacer.outOfService(n.target)
 	switch g := e.groups[p.Group]; {
 	case out.canaries[g.Name] != "":
@@ -294,7 +294,7 @@ func turnsStayWithinLimits(e *execution, n *node) string {
 	return ""
 }
 
-func oneZoneAtATime(e *execution, n *node) string {
+func oneZoneAtATime(e *execution, n *task) string {
 	own := n.target.pace.Zone
 	for zone, host := range e.pacer.outOfService(n.target).zones {
 		if own != "" && zone != "" && zone != own {

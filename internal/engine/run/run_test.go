@@ -76,7 +76,7 @@ var (
 		Unhealthy: []plan.Remark{{Resource: file, Text: "it fell over"}}}
 )
 
-func after(ids ...plan.StepID) []plan.Condition { return []plan.Condition{plan.After(ids...)} }
+func after(ids ...plan.StepID) []plan.Prerequisite { return []plan.Prerequisite{plan.After(ids...)} }
 
 // run executes the plan. It must be called in a synctest bubble.
 func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
@@ -258,7 +258,7 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
 		l.step(plan.Step{StepID: id("m3", "any"),
 			Order: plan.Order{
-				Requires: []plan.Condition{{Name: "one",
+				Requires: []plan.Prerequisite{{Name: "one",
 					Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}},
 			adds)
 		l.step(plan.Step{StepID: id("m4", "all"),
@@ -325,11 +325,11 @@ func TestSkipped(t *testing.T) {
 		l.step(plan.Step{StepID: id("m1", "last"), Order: plan.Order{Requires: after(id("m1", "next"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "any"),
 			Order: plan.Order{
-				Requires: []plan.Condition{{Name: "one",
+				Requires: []plan.Prerequisite{{Name: "one",
 					Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 1}}}}, adds)
 		l.step(plan.Step{StepID: id("m2", "both"),
 			Order: plan.Order{
-				Requires: []plan.Condition{{Name: "two",
+				Requires: []plan.Prerequisite{{Name: "two",
 					Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 2}}}}, adds)
 		cause := resource.BlockedError{Reason: "the disk is full"}
 		l.apply = func(_ context.Context, s plan.StepID) error {
@@ -395,8 +395,8 @@ func TestHostGivenUp(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 3}}
 		l.step(plan.Step{StepID: id("m1", "etcd")}, adds)
 		l.step(plan.Step{StepID: id("m2", "other")}, adds)
-		l.step(plan.Step{StepID: id("m2", "begun"), Disruption: plan.Disruption{About: "m1"}}, adds)
-		l.step(plan.Step{StepID: id("m2", "waits"), Disruption: plan.Disruption{About: "m1"},
+		l.step(plan.Step{StepID: id("m2", "begun"), Disruption: plan.Disruption{Target: "m1"}}, adds)
+		l.step(plan.Step{StepID: id("m2", "waits"), Disruption: plan.Disruption{Target: "m1"},
 			Order: plan.Order{Requires: after(id("m2", "other"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "builds on it"), Order: plan.Order{Requires: after(id("m2", "begun"))}}, adds)
 		l.apply = func(ctx context.Context, s plan.StepID) error {
@@ -462,7 +462,7 @@ func TestLostLocksDoNotMarkHostAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 1}}
 		l.step(plan.Step{StepID: id("m1", "etcd")}, adds)
-		l.step(plan.Step{StepID: id("m2", "node m1"), Disruption: plan.Disruption{About: "m1"}}, adds)
+		l.step(plan.Step{StepID: id("m2", "node m1"), Disruption: plan.Disruption{Target: "m1"}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s.Host == "m1" {
 				return &agent.LostError{Host: "the run", Err: errors.New("its locks are gone")}
@@ -746,7 +746,7 @@ func TestMostly(t *testing.T) {
 				l.step(plan.Step{StepID: all[i]}, adds)
 			}
 			l.step(plan.Step{StepID: id("cp1", "kube-proxy"),
-				Order: plan.Order{Requires: []plan.Condition{{Of: all, Mostly: true}}}},
+				Order: plan.Order{Requires: []plan.Prerequisite{{Of: all, Mostly: true}}}},
 				adds)
 			l.apply = func(_ context.Context, s plan.StepID) error {
 				time.Sleep(7 * time.Second)

@@ -15,14 +15,14 @@ import (
 
 type execution struct {
 	o      Options
-	nodes  map[plan.StepID]*node
-	order  []*node
+	tasks  map[plan.StepID]*task
+	order  []*task
 	groups map[string]*group
 	leader leader
 	gate   gate
 	pacer  pacer
 	rules  []rule
-	ready  []*node
+	ready  []*task
 	result Result
 
 	hosts map[string]*hostState
@@ -47,7 +47,7 @@ type execution struct {
 // stepUpdate is a message from a step's goroutine to the scheduler. Unless one of the flags is set, it means that the
 // step has ended.
 type stepUpdate struct {
-	node *node
+	task *task
 	err  error
 	// lost means that the step is still running, but its host is unreachable at the moment.
 	lost bool
@@ -119,12 +119,12 @@ func (e *execution) run(ctx context.Context) error {
 			changed = true
 		case end := <-e.updates:
 			if end.lost {
-				e.setHealthy(end.node, false)
-				e.markUnreachable(end.node.Host)
+				e.setHealthy(end.task, false)
+				e.markUnreachable(end.task.Host)
 				continue
 			}
 			if end.healthy || end.unhealthy {
-				e.setHealthy(end.node, end.healthy)
+				e.setHealthy(end.task, end.healthy)
 				changed = true
 				continue
 			}
@@ -136,7 +136,7 @@ func (e *execution) run(ctx context.Context) error {
 	if e.o.Waits != nil {
 		e.o.Waits(nil)
 	}
-	unstarted := func(n *node) bool { return n.state == waiting || n.state == ready }
+	unstarted := func(n *task) bool { return n.state == waiting || n.state == ready }
 	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || e.stopping && len(e.inTurn) > 0 {
 		e.result.Interrupted = true
 	}
@@ -145,12 +145,12 @@ func (e *execution) run(ctx context.Context) error {
 
 // next takes a step that the rules allow from the ready list, or returns nil. It prefers drains left over from an
 // earlier run, then steps that disrupt no additional host, then steps on unhealthy hosts, then the current zone.
-func (e *execution) next() *node {
+func (e *execution) next() *task {
 	e.countTurns()
-	anyStep := func(*node) bool { return true }
-	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost,
+	anyStep := func(*task) bool { return true }
+	for _, inClass := range []func(*task) bool{(*task).resumed, (*task).free, (*task).onUnhealthyHost,
 		e.inCurrentZone, anyStep} {
-		if i := slices.IndexFunc(e.ready, func(n *node) bool { return inClass(n) && e.refusal(n) == "" }); i >= 0 {
+		if i := slices.IndexFunc(e.ready, func(n *task) bool { return inClass(n) && e.refusal(n) == "" }); i >= 0 {
 			n := e.ready[i]
 			e.ready = slices.Delete(e.ready, i, i+1)
 			return n
@@ -188,7 +188,7 @@ func (e *execution) breakCycle() bool {
 		}
 		for _, c := range n.needs {
 			t := c.tally(n.Host)
-			why := cmp.Or(t.failure, t.taint)
+			why := cmp.Or(t.failure, t.upstreamFailure)
 			if why == nil || t.unfinished == 0 || t.clean >= c.Needed() {
 				continue
 			}
@@ -241,7 +241,7 @@ func (e *execution) giveUp(host string) {
 	}
 	e.host(host).lost = true
 	for _, n := range e.order {
-		if n.About != host {
+		if n.Target != host {
 			continue
 		}
 		switch n.state {
@@ -257,7 +257,7 @@ func (e *execution) giveUp(host string) {
 }
 
 func (e *execution) end(end stepUpdate) {
-	n := end.node
+	n := end.task
 	lost, _ := errors.AsType[*agent.LostError](end.err)
 	if lost != nil {
 		e.markUnreachable(n.Host)
@@ -286,7 +286,7 @@ func (e *execution) end(end stepUpdate) {
 	}
 }
 
-func (e *execution) fail(n *node, err error) {
+func (e *execution) fail(n *task, err error) {
 	e.unready(n)
 	n.state, n.err = failed, err
 	e.releaseHeldSlots(n, false)
@@ -303,7 +303,7 @@ func (e *execution) fail(n *node, err error) {
 	}
 }
 
-func (e *execution) skip(n *node, why error) {
+func (e *execution) skip(n *task, why error) {
 	n.state, n.err = skipped, why
 	e.releaseHeldSlots(n, false)
 	e.result.Skipped = append(e.result.Skipped, Failure{n.StepID, why})

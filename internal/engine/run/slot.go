@@ -3,7 +3,7 @@ package run
 import "slices"
 
 // takeSlots counts the host of a step that starts against the limits of its groups.
-func (e *execution) takeSlots(n *node) {
+func (e *execution) takeSlots(n *task) {
 	switch h := n.target; {
 	case n.rollout != nil:
 		h.take(n, n.rollout)
@@ -22,34 +22,34 @@ func (e *execution) takeSlots(n *node) {
 	}
 }
 
-func (n *node) holdsSlot() bool {
+func (n *task) holdsSlot() bool {
 	return slices.ContainsFunc(n.target.slots, func(s slot) bool { return s.step == n })
 }
 
 // releaseSlots records that a step's disruption ended, and whether its host became healthy again.
-func (n *node) releaseSlots(healthy bool) {
+func (n *task) releaseSlots(healthy bool) {
 	for _, g := range n.groups {
 		held := n.target.release(n, g)
-		g.end(n.Member(), n.Key(), held && n.tests(healthy), healthy)
+		g.end(n.TargetHost(), n.Key(), held && n.tests(healthy), healthy)
 		if blockedDrain := n.until != nil && n.state != done; held && !healthy && !n.target.sick && !blockedDrain {
-			g.trials.victims[n.Key()] = n.Member()
+			g.trials.victims[n.Key()] = n.TargetHost()
 		}
 	}
 }
 
 // returnSlots stops counting a host as disrupted, without recording an outcome, for a step that changed nothing.
-func (n *node) returnSlots() {
+func (n *task) returnSlots() {
 	for _, g := range n.groups {
 		n.target.release(n, g)
 		if g.Name != n.Group || len(n.change.Unhealthy) == 0 {
-			delete(g.unhealthy[n.Member()], n.Key())
+			delete(g.unhealthy[n.TargetHost()], n.Key())
 		}
 	}
 }
 
 // releaseHeldSlots ends the disruptions, such as drains, that earlier steps started and that last until step n has
 // ended.
-func (e *execution) releaseHeldSlots(n *node, success bool) {
+func (e *execution) releaseHeldSlots(n *task, success bool) {
 	for _, before := range n.ends {
 		before.releaseSlots(success)
 	}
@@ -58,9 +58,9 @@ func (e *execution) releaseHeldSlots(n *node, success bool) {
 
 // tests reports whether the outcome of a step that holds a slot shows if its change is good. On a host that was
 // unhealthy already, a rolling step shows nothing, unless it cut the connection.
-func (n *node) tests(success bool) bool {
+func (n *task) tests(success bool) bool {
 	if n.unproven {
 		return false
 	}
-	return !n.wasUnhealthy || !success && n.rollout.unhealthy[n.Member()][reasonUnreachable]
+	return !n.wasUnhealthy || !success && n.rollout.unhealthy[n.TargetHost()][reasonUnreachable]
 }

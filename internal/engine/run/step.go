@@ -20,7 +20,7 @@ const (
 )
 
 // step runs a step, and retries it after a lost connection or a transient error.
-func (e *execution) step(ctx context.Context, n *node) error {
+func (e *execution) step(ctx context.Context, n *task) error {
 	defer e.gate.leave(n)
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the node outlives the step, and a run can have tens of thousands
@@ -48,7 +48,7 @@ func (e *execution) step(ctx context.Context, n *node) error {
 			if lost++; lost == e.o.Attempts {
 				return fmt.Errorf("%w (after %d attempts)", err, lost)
 			}
-			e.updates <- stepUpdate{node: n, lost: true}
+			e.updates <- stepUpdate{task: n, lost: true}
 		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
 			if transient.IsZero() {
 				transient, pause = time.Now(), shortestRetry
@@ -80,7 +80,7 @@ func (e *execution) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-func (e *execution) attempt(ctx context.Context, n *node) error {
+func (e *execution) attempt(ctx context.Context, n *task) error {
 	h, err := e.o.Host(e.connecting, n.Host)
 	if err != nil {
 		if e.connecting.Err() != nil {
@@ -126,7 +126,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 }
 
 // progress returns a callback that turns an agent's progress reports for a step into events.
-func (e *execution) progress(n *node) func(agent.Progress) {
+func (e *execution) progress(n *task) func(agent.Progress) {
 	begun := map[resource.ID]time.Time{}
 	return func(p agent.Progress) {
 		v := event.Event{Host: n.Host, Step: n.Name, Resource: p.Resource.String(), Message: p.Message}

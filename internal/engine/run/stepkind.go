@@ -14,57 +14,57 @@ import (
 
 // resumed reports whether a step is the drain of a node that is drained already. Such a step only counts the node as
 // disrupted.
-func (n *node) resumed() bool { return n.change == nil }
+func (n *task) resumed() bool { return n.change == nil }
 
 // disruptive reports whether a step counts against the limit of concurrently disrupted hosts. A drain always does, on
 // behalf of the steps that follow it.
-func (n *node) disruptive() bool { return n.until != nil || n.change.Disturbs() }
+func (n *task) disruptive() bool { return n.until != nil || n.change.Disturbs() }
 
 // down reports whether the plan found the step's own service down, and the step has not succeeded since.
-func (n *node) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
+func (n *task) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
 
-func (n *node) onUnhealthyHost() bool {
-	return n.wasUnhealthy || len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member())
+func (n *task) onUnhealthyHost() bool {
+	return n.wasUnhealthy || len(n.groups) > 0 && !n.groups[0].isHealthy(n.TargetHost())
 }
 
 // repairs reports whether a step restarts a service that is down. Such a step is exempt from the limit of disrupted
 // hosts. An unrelated failure on the same host does not count: a broken scheduler is no reason to restart a healthy
 // etcd member out of turn.
-func (n *node) repairs() bool {
-	return n.onUnhealthyHost() && (n.down() || slices.ContainsFunc(n.affects, (*node).down))
+func (n *task) repairs() bool {
+	return n.onUnhealthyHost() && (n.down() || slices.ContainsFunc(n.affects, (*task).down))
 }
 
 // needsSlot reports whether a step that has work needs a slot in its groups.
-func (n *node) needsSlot() bool {
+func (n *task) needsSlot() bool {
 	return n.rollout != nil || len(n.groups) > 0 && n.disruptive() && !n.repairs()
 }
 
 // free reports whether a step can run without raising the number of disrupted hosts in any group.
-func (n *node) free() bool {
+func (n *task) free() bool {
 	return !n.needsSlot() || !slices.ContainsFunc(n.groups, func(g *group) bool { return !n.target.occupies(g) })
 }
 
 // isVital reports whether a step concerns a host's services or its Node, unlike, for example, its backup timer.
-func (n *node) isVital() bool { return n.Group != "" || n.Scope() == plan.NodeScope }
+func (n *task) isVital() bool { return n.Group != "" || n.Scope() == plan.NodeScope }
 
 // evicts reports whether a step drains a node that is not drained yet.
-func (n *node) evicts() bool { return n.until != nil && !n.resumed() }
+func (n *task) evicts() bool { return n.until != nil && !n.resumed() }
 
 // stopsService reports whether a step is a disruption or a repair.
-func (n *node) stopsService() bool { return n.rollout == nil && n.disruptive() }
+func (n *task) stopsService() bool { return n.rollout == nil && n.disruptive() }
 
 // beginsDisruption reports whether a step would add its host to the disrupted hosts of one of its groups.
-func (n *node) beginsDisruption(g *group) bool {
+func (n *task) beginsDisruption(g *group) bool {
 	return n.stopsService() && !n.target.disruptedIn(g) && !n.repairs()
 }
 
 // queuesIn reports whether a step must wait for the canaries of one of its groups.
-func (n *node) queuesIn(g *group) bool {
+func (n *task) queuesIn(g *group) bool {
 	return n.rollout == g && !n.wasUnhealthy || n.beginsDisruption(g)
 }
 
 // needsTurn reports whether a step that has work may run only during its host's turn.
-func (n *node) needsTurn() bool {
+func (n *task) needsTurn() bool {
 	h := n.target
 	if !h.paced || h.pace.Down || n.resumed() || n.Leaves != "" {
 		return false

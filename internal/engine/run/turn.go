@@ -73,10 +73,10 @@ type turnEnd struct {
 func noHook() error { return nil }
 
 // start starts a step, and reports whether it runs. A drain of an earlier run only takes its slot.
-func (e *execution) start(ctx context.Context, n *node) bool {
+func (e *execution) start(ctx context.Context, n *task) bool {
 	awaitTurn := e.joinTurn(n)
 	if e.takeSlots(n); n.resumed() {
-		e.end(stepUpdate{node: n})
+		e.end(stepUpdate{task: n})
 		return false
 	}
 	n.state = running
@@ -94,13 +94,13 @@ func (e *execution) start(ctx context.Context, n *node) bool {
 		if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
 			err = gone
 		}
-		e.updates <- stepUpdate{node: n, err: err}
+		e.updates <- stepUpdate{task: n, err: err}
 	})
 	return true
 }
 
 // joinTurn adds a step to the turn of its host, which it opens if necessary. The result waits for beforeDrain.
-func (e *execution) joinTurn(n *node) (await func() error) {
+func (e *execution) joinTurn(n *task) (await func() error) {
 	if !n.needsTurn() {
 		return noHook
 	}
@@ -138,7 +138,7 @@ func (e *execution) beginTurn(h *hostState, canary bool) error {
 }
 
 // settleSlots keeps or releases the slots of a step that has ended.
-func (e *execution) settleSlots(n *node, err error) {
+func (e *execution) settleSlots(n *task, err error) {
 	switch {
 	case e.endChange(n, err): // kept until the test
 	case errors.Is(err, errNotBegun):

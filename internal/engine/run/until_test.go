@@ -24,7 +24,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				StopAfter: 1}}}
 			for _, w := range []string{"w1", "w2", "w3"} {
 				drain := plan.Step{StepID: id("cp", "drain "+w), NodeKey: plan.DrainKey,
-					Disruption: plan.Disruption{Group: "workers", About: w, Until: id("cp", "node "+w)}}
+					Disruption: plan.Disruption{Group: "workers", Target: w, Until: id("cp", "node "+w)}}
 				if strings.Contains(before, w) {
 					l.steps = append(l.steps, drain)
 				} else {
@@ -32,7 +32,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				}
 				l.step(plan.Step{StepID: id(w, "kubelet"), Disruption: plan.Disruption{Group: "workers"},
 					Order: plan.Order{Requires: after(drain.StepID)}}, disrupts)
-				l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: w},
+				l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: w},
 					Order: plan.Order{Requires: after(id(w, "kubelet"))}}, adds)
 			}
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
@@ -96,14 +96,14 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 		l.step(plan.Step{StepID: id("w1", "runtime")}, adds)
 		for _, h := range []string{"cp2", "cp3"} {
 			drain := plan.Step{StepID: id("cp1", "drain "+h), NodeKey: plan.DrainKey,
-				Disruption: plan.Disruption{Group: "planes", About: h, Until: id("cp1", "node "+h)},
+				Disruption: plan.Disruption{Group: "planes", Target: h, Until: id("cp1", "node "+h)},
 				Order:      plan.Order{Requires: after(id("w1", "runtime"))}}
 			if h == "cp2" {
 				l.steps = append(l.steps, drain)
 			} else {
 				l.step(drain, disrupts)
 			}
-			l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: h},
+			l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: h},
 				Order: plan.Order{Requires: after(drain.StepID)}}, adds)
 		}
 		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
@@ -121,15 +121,15 @@ func TestNoDrainForAStepThatCannotRun(t *testing.T) {
 		l := &lab{apply: failing(id("cp2", "control plane")),
 			groups: []plan.Group{{Name: "planes", Members: []string{"cp2"}, AtOnce: 1, StopAfter: 1}}}
 		l.step(plan.Step{StepID: id("cp2", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
-		l.step(plan.Step{StepID: id("e1", "etcd"), Order: plan.Order{Requires: []plan.Condition{
+		l.step(plan.Step{StepID: id("e1", "etcd"), Order: plan.Order{Requires: []plan.Prerequisite{
 			{Of: []plan.StepID{id("cp2", "control plane")}, Ended: true}}}}, adds)
 		drain := plan.Step{StepID: id("cp1", "drain cp2"), NodeKey: plan.DrainKey,
-			Disruption: plan.Disruption{Group: "planes", About: "cp2", Until: id("cp1", "node cp2")},
+			Disruption: plan.Disruption{Group: "planes", Target: "cp2", Until: id("cp1", "node cp2")},
 			Order:      plan.Order{Requires: after(id("e1", "etcd"))}}
 		l.step(drain, disrupts)
 		l.step(plan.Step{StepID: id("cp2", "kubelet"), Disruption: plan.Disruption{Group: "planes"},
 			Order: plan.Order{Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}}, disrupts)
-		l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{About: "cp2"},
+		l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: "cp2"},
 			Order: plan.Order{Requires: after(id("cp2", "kubelet"))}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil {

@@ -57,7 +57,7 @@ func (e *execution) waits(active int) []Wait {
 }
 
 // pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
-func (e *execution) pendingCondition(n *node) (name string, of []plan.StepID) {
+func (e *execution) pendingCondition(n *task) (name string, of []plan.StepID) {
 	for _, c := range n.needs {
 		if v, _ := c.judge(c.tally(n.Host)); v != pending {
 			continue

@@ -37,7 +37,8 @@ func TestWaits(t *testing.T) {
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
 		l.step(plan.Step{StepID: id("m5", "a"),
 			Order: plan.Order{
-				Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1},
+				Requires: []plan.Prerequisite{
+					{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1},
 					plan.After(id("m1", "b"), id("m2", "a"))}}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5, "m3": 4, "m4": 8, "m5": 1}[s.Host] * time.Second)

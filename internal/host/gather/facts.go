@@ -65,7 +65,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root
 	}
 	f.Mounts = g.mounts(f)
-	f.Ways = g.endpointServices()
+	f.EndpointServices = g.endpointServices()
 	f.Signer = g.signer()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)

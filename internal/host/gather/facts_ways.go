@@ -11,8 +11,8 @@ import (
 )
 
 // endpointServices returns which services for the API endpoint the host has: a load balancer and a virtual IP.
-func (g *gatherer) endpointServices() facts.Ways {
-	e := facts.Ways{Balancer: g.exists(facts.UnitDir + "/" + facts.BalancerUnit),
+func (g *gatherer) endpointServices() facts.EndpointServices {
+	e := facts.EndpointServices{Balancer: g.exists(facts.UnitDir + "/" + facts.BalancerUnit),
 		Address: g.exists(facts.UnitDir + "/" + facts.AddressUnit)}
 	if e.Balancer {
 		e.Ports = boundPorts(g.text(facts.BalancerConfig))

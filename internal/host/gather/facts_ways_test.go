@@ -13,18 +13,19 @@ func TestWays(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		files map[string]string
-		want  facts.Ways
+		want  facts.EndpointServices
 	}{
-		{"none", nil, facts.Ways{}},
-		{"local load balancer", map[string]string{unit: "", facts.BalancerConfig: own}, facts.Ways{Balancer: true}},
+		{"none", nil, facts.EndpointServices{}},
+		{"local load balancer", map[string]string{unit: "", facts.BalancerConfig: own},
+			facts.EndpointServices{Balancer: true}},
 		{"load balancer for other hosts", map[string]string{unit: "", address: "", facts.BalancerConfig: own +
 			"    bind [fd00::10]:16443\nfrontend statistics\n    bind 10.0.0.11:9000\n"},
-			facts.Ways{Balancer: true, Address: true, Ports: []int{9000, 16443}}},
+			facts.EndpointServices{Balancer: true, Address: true, Ports: []int{9000, 16443}}},
 		{"a configuration without a unit", map[string]string{facts.BalancerConfig: "    bind 10.0.0.10:16443\n"},
-			facts.Ways{}},
-		{"a unit without a configuration", map[string]string{unit: ""}, facts.Ways{Balancer: true}},
+			facts.EndpointServices{}},
+		{"a unit without a configuration", map[string]string{unit: ""}, facts.EndpointServices{Balancer: true}},
 	} {
-		if got := gather(t, c.files).Ways; !reflect.DeepEqual(got, c.want) {
+		if got := gather(t, c.files).EndpointServices; !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)
 		}
 	}

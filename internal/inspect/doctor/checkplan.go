@@ -60,7 +60,7 @@ func (v *surveyResult) planChecks() []Check {
 func problemChecks(problems []plan.Finding) []Check {
 	var list []Check
 	for _, p := range problems {
-		p = p.Judged()
+		p = p.WithSeverity()
 		if p.Severity == "" && p.Reason != condition.ClockSkew { // report clock skew even if apply will correct it
 			continue
 		}

@@ -67,7 +67,7 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 	pending := Stored(c, hosts).Pending
 	for _, host := range slices.Sorted(maps.Keys(pending)) {
 		if p := pending[host]; p.Failure.Failed() {
-			findings = append(findings, plan.Finding{Host: host, Careful: true, Reason: condition.Regression,
+			findings = append(findings, plan.Finding{Host: host, Warning: true, Reason: condition.Regression,
 				Message: "a rollout stopped at this host: after " + changeOf(p) + ", " + p.Failure.Message,
 				Remedy: `Correct the cluster file or the host; "kubewright apply" then tests the host again. ` +
 					`"kubewright recover-config --last-healthy" prints the file from before the change`})

@@ -89,7 +89,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	if err := Refusal(append(s.adoption.Obstacles(v), s.adoption.mismatches(v)...)); err != nil {
 		return r, err
 	}
-	w := whole{Snapshot: v, bundle: s.adoption.Bundle}
+	w := applyRound{Snapshot: v, bundle: s.adoption.Bundle}
 	if s.usesApply() {
 		if w.Round, err = s.applyRound(v); err != nil {
 			return r, err

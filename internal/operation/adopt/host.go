@@ -29,7 +29,7 @@ import (
 
 // hostRound returns the round that takes over one host. It is a complete round, so it is repeated until the host is
 // healthy, even while the API is down, and the host's record advances only after its test.
-func (w whole) hostRound(h v1alpha1.Host) engine.Round {
+func (w applyRound) hostRound(h v1alpha1.Host) engine.Round {
 	w.Steps = append(w.Steps, w.adapt(h)...)
 	executor, selected := w.executor(), w.serviceSteps(h.Name)
 	for _, name := range []string{drainName(h), node.StepOf(h.Name)} {
@@ -48,7 +48,7 @@ func (w whole) hostRound(h v1alpha1.Host) engine.Round {
 }
 
 // serviceSteps returns the steps of a host's services and those that they depend on, as far as they change that host.
-func (w whole) serviceSteps(host string) map[plan.StepID]bool {
+func (w applyRound) serviceSteps(host string) map[plan.StepID]bool {
 	own := plan.NewGraph(lists.Filter(w.Steps, func(s plan.Step) bool {
 		return s.Host == host && s.Scope() != plan.ClusterScope
 	}))
@@ -60,7 +60,7 @@ func (w whole) serviceSteps(host string) map[plan.StepID]bool {
 
 // checkSteps returns an error if the round lacks a step that the takeover of a host edits or selects. An ordering or a
 // quorum check would otherwise vanish silently.
-func (w whole) checkSteps(h v1alpha1.Host) error {
+func (w applyRound) checkSteps(h v1alpha1.Host) error {
 	if len(w.blockers()) > 0 {
 		return nil // the findings explain why steps are missing
 	}
@@ -83,7 +83,7 @@ func (w whole) checkSteps(h v1alpha1.Host) error {
 }
 
 // adapt edits the steps of a host that runs kubeadm's services, and returns the steps to add.
-func (w whole) adapt(h v1alpha1.Host) []plan.Step {
+func (w applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	runtimeStep, endpoint := w.step(h.Name, runtime.Step), w.step(h.Name, loadbalancer.Step)
 	// The kubelet's new kubeconfig has the endpoint's name, which the host cannot resolve yet.
 	require(w.step(h.Name, kubelet.Step), *endpoint)
@@ -113,7 +113,7 @@ func (w whole) adapt(h v1alpha1.Host) []plan.Step {
 func drainName(h v1alpha1.Host) string { return plan.NodeStep(h.Name, plan.DrainKey, h.Name).Name }
 
 // replacesContainerd reports whether a host's containerd changes its minor version.
-func (w whole) replacesContainerd(h v1alpha1.Host) bool {
+func (w applyRound) replacesContainerd(h v1alpha1.Host) bool {
 	part := lists.First(w.bundle.Parts, func(p bundle.Part) bool {
 		return p.Kind == bundle.Programs &&
 			slices.ContainsFunc(p.Blobs, func(b bundle.Blob) bool { return b.Title == v1alpha1.Containerd })
@@ -123,7 +123,7 @@ func (w whole) replacesContainerd(h v1alpha1.Host) bool {
 }
 
 // restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
-func (w whole) restartPods(h v1alpha1.Host, s *plan.Step) {
+func (w applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
 	pods := resourcesOf[container.Pods](*s)[0]
 	var edited []resource.Resource
 	for _, r := range s.Resources {

@@ -23,7 +23,7 @@ import (
 
 // ownershipSteps returns the steps that give each host the records of a host that Kubewright installed. That includes
 // their order, because a removal must stop each service before it deletes the service's data.
-func (w whole) ownershipSteps() ([]plan.Step, error) {
+func (w applyRound) ownershipSteps() ([]plan.Step, error) {
 	byHost := plan.IndexByHost(w.Steps)
 	return lists.TryMap(recordedHosts(w.Snapshot), func(h v1alpha1.Host) (plan.Step, error) {
 		claims, err := claimsOf(byHost.Of(h.Name))

@@ -36,7 +36,7 @@ func archiveSteps(v engine.Snapshot) []plan.Step {
 
 // claimSteps returns the steps that mark the cluster as existing. The identity comes last, because apply would treat
 // a host that has only an identity as part of a new cluster.
-func (w whole) claimSteps() []plan.Step {
+func (w applyRound) claimSteps() []plan.Step {
 	steps := inventory.IdentitySteps(w.Cluster, w.Hosts, w.ID)
 	for i, s := range steps {
 		steps[i].Resources = slices.Concat(w.step(s.Host, etcd.Formed).Resources,
@@ -49,7 +49,7 @@ func (w whole) claimSteps() []plan.Step {
 func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane)[0].Name }
 
 // backupSteps returns the steps that take and test a backup.
-func (w whole) backupSteps() []plan.Step {
+func (w applyRound) backupSteps() []plan.Step {
 	keys := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
 		return newStep(h.Name, "backup keys",
 			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
@@ -70,7 +70,7 @@ func (w whole) backupSteps() []plan.Step {
 
 // certificateSteps returns the steps that add the endpoint's name to the API servers' certificates, one at a time. API
 // servers reload their certificates without a restart.
-func (w whole) certificateSteps() (steps []plan.Step) {
+func (w applyRound) certificateSteps() (steps []plan.Step) {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		s := newStep(h.Name, "API server certificate",
 			named(w.step(h.Name, controlplane.Step), credential.PKIDir+"/apiserver")...)
@@ -86,7 +86,7 @@ func (w whole) certificateSteps() (steps []plan.Step) {
 // The roles come before any control plane, because its new certificate for kubelets lacks kubeadm's administrator
 // group. The images are loaded into the old containerd, so that Pods can start as soon as it is replaced, and so that
 // "etcd recover" works on every host.
-func (w whole) preparationSteps() []plan.Step {
+func (w applyRound) preparationSteps() []plan.Step {
 	TransferFields(w.Snapshot, w.Steps)
 	roles := w.step(w.executor(), clusterobjects.Roles)
 	steps := []plan.Step{newStep(w.executor(), clusterobjects.Roles, roles.Resources...)}
@@ -99,14 +99,14 @@ func (w whole) preparationSteps() []plan.Step {
 
 // TransferFields edits the steps of an apply so that they take over the fields that kubeadm set in API objects.
 func TransferFields(v engine.Snapshot, steps []plan.Step) {
-	w := whole{Snapshot: v, Round: engine.Round{Steps: steps}}
+	w := applyRound{Snapshot: v, Round: engine.Round{Steps: steps}}
 	roles := w.step(w.executor(), clusterobjects.Roles)
 	fields := takeover.Fields{API: w.api(w.executor()), Refs: w.objects()}
 	roles.Resources = append([]resource.Resource{fields}, roles.Resources...)
 }
 
 // retirementStep returns the step that keeps the former installation from changing a host.
-func (w whole) retirementStep(h v1alpha1.Host) plan.Step {
+func (w applyRound) retirementStep(h v1alpha1.Host) plan.Step {
 	s := newStep(h.Name, "old packages and timers", takeover.TimersStopped{})
 	if w.Hosts[h.Name].Packages == "apt" {
 		s.Resources = append(s.Resources, takeover.PackagesHeld{})

@@ -17,7 +17,7 @@ import (
 const maxNames = 10
 
 // preview returns the steps of all stages as one round, with warnings about the effects that steps do not show.
-func (w whole) preview() engine.Round {
+func (w applyRound) preview() engine.Round {
 	left := remainingHosts(w.Snapshot)
 	for _, h := range left {
 		w.Steps = append(w.Steps, append(w.adapt(h), w.retirementStep(h))...)
@@ -26,10 +26,10 @@ func (w whole) preview() engine.Round {
 	return w.Round
 }
 
-func (w whole) warnings(left []v1alpha1.Host) (list []plan.Finding) {
+func (w applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 	warn := func(applies bool, message string) {
 		if applies {
-			list = append(list, plan.Finding{Careful: true, Message: message})
+			list = append(list, plan.Finding{Warning: true, Message: message})
 		}
 	}
 	warnOn := func(format string, applies func(v1alpha1.Host) bool) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// whole holds the round of an ordinary apply, from which the stages take their steps.
-type whole struct {
+// applyRound holds the round of an ordinary apply, from which the stages take their steps.
+type applyRound struct {
 	engine.Snapshot
 	engine.Round
 	bundle *bundle.Bundle
@@ -22,7 +22,7 @@ type whole struct {
 
 // step returns a step for editing. If the round lacks it, the result is empty and not part of the round;
 // checkSteps lists the steps that must exist.
-func (w whole) step(host, name string) *plan.Step {
+func (w applyRound) step(host, name string) *plan.Step {
 	for i := range w.Steps {
 		if s := &w.Steps[i]; s.Host == host && s.Name == name {
 			return s
@@ -32,16 +32,18 @@ func (w whole) step(host, name string) *plan.Step {
 }
 
 // blockers returns the blocking findings. The user has seen the others in the preview.
-func (w whole) blockers() []plan.Finding {
+func (w applyRound) blockers() []plan.Finding {
 	return lists.Filter(w.Findings, func(f plan.Finding) bool { return f.Blocks })
 }
 
-func (w whole) executor() string { return component.Executor(w.Cluster, w.Hosts) }
+func (w applyRound) executor() string { return component.Executor(w.Cluster, w.Hosts) }
 
-func (w whole) api(from string) kubeapi.API { return kubeapi.API{Servers: w.Cluster.APIServers(from)} }
+func (w applyRound) api(from string) kubeapi.API {
+	return kubeapi.API{Servers: w.Cluster.APIServers(from)}
+}
 
 // objects returns the API objects of the cluster's components.
-func (w whole) objects() (refs []kube.Ref) {
+func (w applyRound) objects() (refs []kube.Ref) {
 	for _, s := range w.Steps {
 		refs = append(refs, lists.Map(resourcesOf[kubeapi.Object](s), kubeapi.Object.Ref)...)
 	}
@@ -80,7 +82,7 @@ func named(s *plan.Step, names ...string) []resource.Resource {
 func subset(steps []plan.Step, selected map[plan.StepID]bool) []plan.Step {
 	steps = lists.Filter(steps, func(s plan.Step) bool { return selected[s.StepID] })
 	for i := range steps {
-		var conditions []plan.Condition
+		var conditions []plan.Prerequisite
 		for _, c := range steps[i].Requires {
 			kept := lists.Filter(c.Of, func(id plan.StepID) bool { return selected[id] })
 			if needed := c.Needed() - (len(c.Of) - len(kept)); needed > 0 {

@@ -45,7 +45,7 @@ func TestPoolsOverrideTheRolloutButNoQuorum(t *testing.T) {
 		}
 	}
 	p := plan.Plan{Pacing: r.Pacing, Steps: []plan.StepChange{{Step: plan.Step{
-		Disruption: plan.Disruption{About: "s1", Until: plan.StepID{Name: "uncordon"}}}}}}
+		Disruption: plan.Disruption{Target: "s1", Until: plan.StepID{Name: "uncordon"}}}}}}
 	if got := fmt.Sprint(p.PacingWarnings()); !strings.Contains(got, "s1: rollout.afterReady runs") ||
 		!strings.Contains(got, "tell") || strings.Contains(got, "hunter2") {
 		t.Errorf("the plan must show the command without its password: %s", got)

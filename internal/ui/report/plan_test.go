@@ -30,7 +30,7 @@ func TestPlanJSON(t *testing.T) {
 		Problems: []plan.Finding{
 			lost, lost.Override(),
 			{Reason: condition.ClockSkew, Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
-			{Host: "m1", Message: "it leaves", Careful: true},
+			{Host: "m1", Message: "it leaves", Warning: true},
 			{Host: "m1", Message: "its kernel is old", Remedy: "Take a newer one"},
 			{Message: "a note"},
 		},

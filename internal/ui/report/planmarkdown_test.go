@@ -51,7 +51,7 @@ func FuzzMarkdownKeepsUserTextInCodeBlocks(f *testing.F) {
 		markupWith := func(text string) string {
 			p := planWithDiffs(1, text)
 			p.Missing = map[string]string{"w0": text}
-			p.Problems = []plan.Finding{{Blocks: true, Message: text}, {Careful: true, Message: text}}
+			p.Problems = []plan.Finding{{Blocks: true, Message: text}, {Warning: true, Message: text}}
 			p.Steps[0].Changes[0].Changes[0].Removes = []resource.Subject{{Kind: resource.SubjectChart, Name: text}}
 			_, markup := markdownOf(t, p, plan.Warning{Message: text})
 			return markup
@@ -72,7 +72,7 @@ func TestMarkdownCutsDetailsButNoWarnings(t *testing.T) {
 		want := []string{"settings is removed", "the disk is read-only", "host old1", "from the file", "Omitted to fit"}
 		for i := range warnings {
 			message := fmt.Sprintf("all data in the volume number %d will be lost", i)
-			p.Problems, want = append(p.Problems, plan.Finding{Careful: true, Message: message}), append(want, message)
+			p.Problems, want = append(p.Problems, plan.Finding{Warning: true, Message: message}), append(want, message)
 		}
 		text, _ := markdownOf(t, p, plan.Warning{Message: "from the file"})
 		if (len(text) <= MaxComment) != fits || strings.Contains(text, "</details>") != fits {

@@ -60,7 +60,7 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 			"%s (%s) was a control plane or etcd host when the backup was taken, but is not in the cluster file. "+
 				"Shut it down or reset it.\n", h.Name, h.Address)
 	}
-	for _, p := range r.Careful {
+	for _, p := range r.Warnings {
 		fmt.Fprintf(&b, "After the restore: %s\n", p)
 	}
 	_, err := io.WriteString(out, ui.Printable(b.String()))

@@ -47,7 +47,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 			image, _ := hostimage.Unpacked(in.BundleOf(h), "coredns", "coredns")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
-				Order:      plan.Order{Requires: []plan.Condition{plan.After(first.StepID)}},
+				Order:      plan.Order{Requires: []plan.Prerequisite{plan.After(first.StepID)}},
 				Resources:  cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
 		}
 		for _, note := range notes(address, f) {

@@ -35,7 +35,7 @@ func (r Recorded) Input(t *testing.T) all.Input {
 	w := InputFor(t, r.File, func(name string, f *facts.Host) {
 		f.Kubernetes = r.Is[name]
 		f.Docker.Bundled = f.Kubernetes.Runtime != ""
-		f.Ways.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
+		f.EndpointServices.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
 		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0],
 			24)}}}
 	}, r.leaving...)

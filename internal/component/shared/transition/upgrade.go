@@ -15,12 +15,12 @@ import (
 )
 
 // ControlPlaneBundle returns the bundles that provide the control plane binaries.
-func ControlPlaneBundle(c component.Context) *bundle.Set { return cmp.Or(c.Ahead, c.Bundle) }
+func ControlPlaneBundle(c component.Context) *bundle.Set { return cmp.Or(c.NextBundle, c.Bundle) }
 
 // EmulatedVersion returns the minor version that the control plane binaries must emulate, such as "1.36", or "" if they
 // run as their own version.
 func EmulatedVersion(c component.Context) string {
-	if c.Ahead == nil {
+	if c.NextBundle == nil {
 		return ""
 	}
 	return strings.TrimPrefix(semver.MajorMinor(c.Bundle.Kubernetes), "v")

@@ -1,8 +1,8 @@
 package facts
 
-// Ways describes a host's services for the API endpoint: a load balancer and a virtual IP. They serve the host itself,
-// or other hosts until these are switched to another endpoint.
-type Ways struct {
+// EndpointServices describes a host's services for the API endpoint: a load balancer and a virtual IP. They serve the
+// host itself, or other hosts until these are switched to another endpoint.
+type EndpointServices struct {
 	// Balancer reports whether Kubewright's load balancer is installed (see BalancerUnit), whether or not it is
 	// running.
 	Balancer bool `json:"balancer,omitempty"`
