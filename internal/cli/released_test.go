@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/config/explain"
 	"github.com/kubewright/kubewright/internal/config/importer"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/command"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/status"
@@ -101,7 +101,7 @@ func jsonOutputs() map[string]any {
 	return map[string]any{
 		"apply": event.Event{}, "plan": report.PlanJSON(&plan.Plan{}), "status": status.Status{},
 		"check": doctor.Checks{}, "doctor": doctor.Diagnosis{},
-		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
+		"runs show": journal.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
 		"authorize": report.Authorization{}, "backup list": operation.KeptBackup{}, "bundle prune": bundle.Unneeded{},
 		"certificates": status.CertificateList{}, "explain": explain.Field{}, "import": importer.Report{},
 		"join-command": operation.JoinInfo{}, "node add": report.EditResult{}, "node list": kubenode.NodeFound{},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui/picture"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -50,18 +50,18 @@ can safely delete these files.`,
 			if err != nil {
 				return err
 			}
-			ids, err := run.Runs(dir)
+			ids, err := journal.Runs(dir)
 			if err != nil {
 				return err
 			}
 			all := []report.ListedRun{}
 			for _, id := range ids {
-				events, err := run.ReadRun(dir, id)
+				events, err := journal.ReadRun(dir, id)
 				if err != nil {
 					warningsOf(c).warn(id + ": " + err.Error())
 					continue
 				}
-				all = append(all, report.ListedRun{ID: id, Report: run.MakeReport(events)})
+				all = append(all, report.ListedRun{ID: id, Report: journal.MakeReport(events)})
 			}
 			if output == "json" {
 				return printJSON(c, all)
@@ -96,7 +96,7 @@ their output, so the file is readable only by you.`,
 				return err
 			}
 			if len(args) == 0 {
-				ids, err := run.Runs(dir)
+				ids, err := journal.Runs(dir)
 				if err != nil {
 					return err
 				}
@@ -105,14 +105,14 @@ their output, so the file is readable only by you.`,
 				}
 				args = ids[:1]
 			}
-			events, err := run.ReadRun(dir, args[0])
+			events, err := journal.ReadRun(dir, args[0])
 			if err != nil {
 				return cmdline.Usage(err)
 			}
 			if html != "" {
 				return drawRun(c.OutOrStdout(), html, args[0], events)
 			}
-			r := run.MakeReport(events)
+			r := journal.MakeReport(events)
 			if *output == "json" {
 				return report.JSON(c.OutOrStdout(), r)
 			}
@@ -126,7 +126,7 @@ their output, so the file is readable only by you.`,
 
 // drawRun writes the HTML timeline of a run to path, and prints the path.
 func drawRun(out io.Writer, path, id string, events []event.Event) error {
-	t := run.MakeTimeline(events)
+	t := journal.MakeTimeline(events)
 	if path == "-" {
 		return picture.Write(out, id, t)
 	}

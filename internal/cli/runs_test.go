@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 // TestDrawRun checks that a run's timeline is written to a file with mode 0600, or to standard output.
@@ -20,7 +20,7 @@ func TestDrawRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []string{"20260301-120000-aaaaaa", "20260302-120000-bbbbbb"} {
-		j, err := run.NewJournal(runs, id)
+		j, err := journal.Create(runs, id)
 		if err != nil {
 			t.Fatal(err)
 		}

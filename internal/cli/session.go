@@ -28,8 +28,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/prompt"
@@ -234,17 +234,17 @@ func (w *clusterSession) record(warnings io.Writer) error {
 	if err != nil {
 		return err
 	}
-	journal, err := run.NewJournal(dir, w.runID)
+	j, err := journal.Create(dir, w.runID)
 	if err != nil {
 		return err
 	}
 	w.close = append(w.close, func() {
-		if err := journal.Close(); err != nil {
+		if err := j.Close(); err != nil {
 			fmt.Fprintln(warnings, "Warning: the run record is incomplete:", err)
 		}
 	})
 	w.events = func(v event.Event) {
-		journal.Record(v)
+		j.Record(v)
 		w.view.Event(v)
 	}
 	return nil

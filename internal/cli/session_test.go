@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 // TestOutcomes checks which outcome, such as "failed" or "declined", the run history shows for each kind of error.
@@ -28,7 +28,7 @@ func TestOutcomes(t *testing.T) {
 		w := &clusterSession{events: func(v event.Event) { events = append(events, v) }}
 		w.event(event.Event{Kind: event.RunStarted})
 		w.end(c.err)
-		if r := run.MakeReport(events); r.Outcome != c.want {
+		if r := journal.MakeReport(events); r.Outcome != c.want {
 			t.Errorf("%v: %s, want %s", c.err, r.Outcome, c.want)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/inspect/support"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -98,7 +97,7 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 	addText("status.txt", func(out io.Writer) error { return report.Status(out, d.Status) })
 	addText("check.txt", func(out io.Writer) error { return report.Checks(out, d.Checks) })
 	if d.Plan != nil {
-		addText("plan.txt", func(out io.Writer) error { return d.Plan.Text(out, plan.TextOptions{Notes: true}) })
+		addText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, d.Plan) })
 	}
 	hosts, _ := w.Facts()
 	if !w.cluster.Has(cluster.PasswordInputs) {

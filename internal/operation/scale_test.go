@@ -153,7 +153,7 @@ func TestScale(t *testing.T) {
 			err = fmt.Errorf("the plan has something to do on %d of %d hosts", p.Counts().Hosts, n)
 		}
 		if err == nil {
-			err = p.Text(io.Discard, plan.TextOptions{Lines: 10})
+			p.Warnings() // part of showing a plan
 		}
 		return err
 	})

@@ -31,11 +31,12 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	record "github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/machines"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -96,11 +97,11 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 			}
 		}
 	}
-	report(b, took)
+	reportComparison(b, took)
 }
 
-// report prints the medians, and the ratio of Ansible's time to Kubewright's.
-func report(b *testing.B, took map[string][]cost) {
+// reportComparison prints the medians, and the ratio of Ansible's time to Kubewright's.
+func reportComparison(b *testing.B, took map[string][]cost) {
 	var table strings.Builder
 	fmt.Fprintf(&table, "%-17s %9s   %s\n%-17s %9s %9s %9s %9s\n", "five hosts,", "wall", "CPU of", "medians", "",
 		"operator", "machines", "others")
@@ -362,15 +363,15 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	view := ui.New(w, false)
 	defer view.Close()
 	id := engine.NewRunID(time.Now())
-	journal, err := record.NewJournal(filepath.Join(os.Getenv("XDG_STATE_HOME"), "kubewright", "runs"), id)
+	j, err := journal.Create(filepath.Join(os.Getenv("XDG_STATE_HOME"), "kubewright", "runs"), id)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = journal.Close() }()
+	defer func() { _ = j.Close() }()
 	s, err := operation.Open(ctx, engine.Options{
 		Cluster: c, Connect: fleet.OverSSH(dialer, agent.BinariesOf(binary), nil),
 		Blobs:  blobsOf{store},
-		Events: func(v event.Event) { journal.Record(v); view.Event(v) },
+		Events: func(v event.Event) { j.Record(v); view.Event(v) },
 		Holder: agent.Holder{Run: id, Who: "somebody", From: "here", Since: time.Now(), Doing: doing},
 	})
 	if err != nil {
@@ -379,14 +380,14 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	defer s.Close()
 	apply := operation.Apply{Components: hostPreparation(all[0])}
 	if doing == "apply" {
-		_, err := apply.Run(ctx, s, func(p *plan.Plan) error { return p.Text(w, plan.TextOptions{Lines: 20}) })
+		_, err := apply.Run(ctx, s, func(p *plan.Plan) error { return report.Plan(w, p, false) })
 		return err
 	}
 	p, err := s.Plan(ctx, apply)
 	if err != nil {
 		return err
 	}
-	return p.Text(w, plan.TextOptions{Lines: 20})
+	return report.Plan(w, p, false)
 }
 
 // hostPreparation returns the components that prepare hosts, without the packages that other components need.

@@ -3,6 +3,7 @@ package repository
 import (
 	"io/fs"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +16,8 @@ import (
 func TestOverridableFindingsHaveAnAllowableReason(t *testing.T) {
 	setsLoss, tree, found := regexp.MustCompile(`\bLoss(: | = (true|"[^"]))`), os.DirFS(root), 0
 	err := fs.WalkDir(tree, "internal", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
+			holdsTestHelpers(path.Dir(name)) {
 			return err
 		}
 		source, err := fs.ReadFile(tree, name)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -14,9 +15,9 @@ func TestCleanUpIsGuarded(t *testing.T) {
 
 func checkCleanUp(t *testing.T, onM3 plan.Action) {
 	orphan := resource.ID{Kind: "unit", Name: "b.service"}
-	all := append(steps(), plan.Step{StepID: id("m3", "incomplete"), Action: onM3})
-	p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1", "m2", "m3"},
-		Found: compared(all, map[string]resource.Observation{
+	all := append(plantest.Steps(), plan.Step{StepID: id("m3", "incomplete"), Action: onM3})
+	p, err := plan.Make(plan.Input{Steps: all, Groups: plantest.Groups, Hosts: []string{"m1", "m2", "m3"},
+		Found: plantest.Compare(all, map[string]resource.Observation{
 			"m1": {Removals: []resource.ID{orphan}},
 			"m2": {Removals: []resource.ID{orphan}, Running: []resource.ID{orphan}},
 			"m3": {Removals: []resource.ID{orphan}},
@@ -39,7 +40,7 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 	file, sysctl := resource.ID{Kind: "file", Name: "/etc/a"}, resource.ID{Kind: "sysctl", Name: "b"}
 	key, unit := resource.ID{Kind: "file", Name: "/etc/kubernetes/k"}, resource.ID{Kind: "unit", Name: "u"}
 	all := []plan.Step{{StepID: id("m1", "prepare"), Disruption: plan.Disruption{Rollout: "members"}},
-		{StepID: id("m1", "pod"), Resources: []resource.Resource{config},
+		{StepID: id("m1", "pod"), Resources: []resource.Resource{plantest.Config},
 			Disruption: plan.Disruption{Group: "members", Outages: []plan.Outage{{Service: "etcd"}}}}}
 	for want, found := range map[string]resource.Observation{
 		"/etc/a b after;": {Removals: []resource.ID{file, sysctl}},
@@ -47,10 +48,11 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 		"b after; /etc/a u after prepare pod;": {Removals: []resource.ID{file, sysctl, unit},
 			Running: []resource.ID{unit}},
 		"/etc/a after pod;": {Removals: []resource.ID{file},
-			Resources: map[string]resource.Observed{config.ID().String(): {State: resource.Absent}}},
+			Resources: map[string]resource.Observed{plantest.Config.ID().String(): {State: resource.Absent}}},
 	} {
-		p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1"}, Untested: []string{"m1"},
-			Found: compared(all, map[string]resource.Observation{"m1": found})})
+		p, err := plan.Make(plan.Input{Steps: all, Groups: plantest.Groups, Hosts: []string{"m1"},
+			Untested: []string{"m1"},
+			Found:    plantest.Compare(all, map[string]resource.Observation{"m1": found})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,13 +75,14 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 
 func TestFileIsRemovedAfterTheConfigurationThatNamesIt(t *testing.T) {
 	all := []plan.Step{{StepID: id("m1", "prepare"), Disruption: plan.Disruption{Rollout: "members"}},
-		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{config}}}
+		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{plantest.Config}}}
 	for text, waits := range map[string]bool{"resolvConf: /etc/own\n": true, "maxPods: 1\n": false} {
 		found := resource.Observation{Removals: []resource.ID{{Kind: "file", Name: "/etc/own"}},
-			Resources: map[string]resource.Observed{config.ID().String(): {State: resource.Present, Text: text,
+			Resources: map[string]resource.Observed{plantest.Config.ID().String(): {State: resource.Present, Text: text,
 				Values: map[string]string{"type": "file"}}}}
-		p, err := plan.Make(plan.Input{Steps: all, Groups: members, Hosts: []string{"m1"}, Untested: []string{"m1"},
-			Found: compared(all, map[string]resource.Observation{"m1": found})})
+		p, err := plan.Make(plan.Input{Steps: all, Groups: plantest.Groups, Hosts: []string{"m1"},
+			Untested: []string{"m1"},
+			Found:    plantest.Compare(all, map[string]resource.Observation{"m1": found})})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
@@ -19,7 +20,7 @@ func TestAnnouncement(t *testing.T) {
 	}
 	unknown := []plan.StepChange{{Step: step, Unknown: []plan.Remark{{Resource: stale.ID()}}}}
 	warning := []plan.Finding{{Host: "m1", Warning: true}}
-	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp), Phase: plan.CleanupPhase}, config.ID())
+	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp), Phase: plan.CleanupPhase}, plantest.Config.ID())
 	for _, c := range []struct {
 		name      string
 		first     plan.Plan
@@ -27,7 +28,7 @@ func TestAnnouncement(t *testing.T) {
 		announced bool
 	}{
 		{"the change was shown", plan.Plan{Steps: change(step, stale.ID())}, change(step, stale.ID()), true},
-		{"the change is harmless", plan.Plan{}, change(step, config.ID()), true},
+		{"the change is harmless", plan.Plan{}, change(step, plantest.Config.ID()), true},
 		{"the change is new", plan.Plan{}, change(step, stale.ID()), false},
 		{"its host had an unrelated warning", plan.Plan{Problems: warning}, change(step, stale.ID()), false},
 		{"the resource was unknown", plan.Plan{Steps: unknown}, change(step, stale.ID()), false},
@@ -35,7 +36,8 @@ func TestAnnouncement(t *testing.T) {
 			change(step, stale.ID()), true},
 		{"its host is being removed", plan.Plan{Graph: []plan.Step{leaving}, Problems: warning},
 			change(leaving, stale.ID()), true},
-		{"its host's reset was shown", plan.Plan{Graph: []plan.Step{leaving, reset}, Steps: change(reset, config.ID())},
+		{"its host's reset was shown",
+			plan.Plan{Graph: []plan.Step{leaving, reset}, Steps: change(reset, plantest.Config.ID())},
 			change(leaving, stale.ID()), true},
 		{"its host's removal was not shown", plan.Plan{Graph: []plan.Step{leaving, reset}},
 			change(leaving, stale.ID()), false},

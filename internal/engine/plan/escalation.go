@@ -145,25 +145,3 @@ func (a Announcement) Withhold(later *Plan) {
 		})
 	}
 }
-
-// health writes a step's failing probes and its escalations. For a step with changes, it writes only the escalations,
-// and the routine ones only with TextOptions.Notes.
-func (t *textWriter) health(s *StepChange) {
-	if len(s.Changes) == 0 {
-		for _, r := range s.Unhealthy {
-			t.printf(yellow, "    ! up to date but unhealthy: %s\n",
-				resource.DescribeFailure(r.Resource.String(), r.Text))
-			if i := slices.IndexFunc(s.Escalations, func(e Escalation) bool { return e.Probe == r.Resource }); i >= 0 {
-				t.printf(yellow, "        %s\n", s.Escalations[i])
-			}
-		}
-		return
-	}
-	for _, e := range s.Escalations {
-		if e.Disturbs {
-			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe, e)
-		} else if t.o.Notes {
-			t.printf("", "    waits for %s; %s\n", e.Probe, e)
-		}
-	}
-}

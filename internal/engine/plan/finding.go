@@ -112,8 +112,8 @@ func (f Finding) Override() Finding {
 // Overridden reports whether the finding would block the plan without --allow.
 func (f Finding) Overridden() bool { return f.Warning && f.Loss != "" }
 
-// harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
-func (f Finding) harmless() bool { return !f.Blocks && !f.Warning && f.Remedy == "" }
+// Harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
+func (f Finding) Harmless() bool { return !f.Blocks && !f.Warning && f.Remedy == "" }
 
 func (f Finding) String() string {
 	s := f.Message

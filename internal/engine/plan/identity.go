@@ -27,7 +27,7 @@ type Scope uint8
 // The scopes.
 const (
 	HostScope    Scope = iota // the host on which the step runs
-	NodeScope                 // the Node object of Step.Member
+	NodeScope                 // the Node object of Step.TargetHost
 	ClusterScope              // the cluster, for which the step's host only makes the requests
 )
 

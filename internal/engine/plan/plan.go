@@ -283,7 +283,7 @@ func (p *Plan) Counts() Counts {
 	hosts := map[string]bool{}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		create, update, remove := s.tally()
+		create, update, remove := s.Tally()
 		n.Create, n.Update, n.Remove = n.Create+create, n.Update+update, n.Remove+remove
 		if s.HasWork() {
 			hosts[s.Host] = true
@@ -383,4 +383,30 @@ func displayed(changes []ResourceChange) []ResourceChange {
 		changes[i].Changes = details
 	}
 	return changes
+}
+
+// Tally returns the numbers of resources that the step creates, changes and removes. Each object that a resource
+// creates or deletes counts, and all its other changes count as one.
+func (s *StepChange) Tally() (create, update, remove int) {
+	for _, r := range s.Changes {
+		created, deleted := 0, 0
+		for _, c := range r.Changes {
+			switch c.Action {
+			case resource.Delete:
+				deleted++
+			case resource.Create:
+				created++
+			}
+		}
+		switch {
+		case r.Action == Create:
+			created = max(created, 1)
+		case r.Action == Remove:
+			deleted = 1
+		case created+deleted < max(len(r.Changes), 1):
+			update++
+		}
+		create, remove = create+created, remove+deleted
+	}
+	return create, update, remove
 }

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -45,15 +44,4 @@ func (s *StepChange) Settings() []resource.Resource {
 func (r ResourceChange) affectsHost() bool {
 	ownOrphan := r.Action == Remove && strings.HasPrefix(r.Resource.Name, resource.Dir+"/")
 	return !ownOrphan && !kinds.TraitsOf(r.Resource).Passive
-}
-
-// rollout explains the rows of the summary that are marked as rolling.
-func (t *textWriter) rollout(p *Plan) {
-	var limits []string
-	for _, g := range p.Groups {
-		if slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.Rollout == g.Name && s.Rolls() }) {
-			limits = append(limits, fmt.Sprintf("%d of the %s", g.AtOnce, g.Name))
-		}
-	}
-	t.printf("", "  Rolling changes reach one host first, then %s at a time.\n", strings.Join(limits, " and "))
 }

@@ -1,5 +1,5 @@
 // Package plan describes changes before they are made. It defines steps with their resources, prerequisites and
-// disruption limits, computes the difference between the observed and the desired state, and renders it for users. It
+// disruption limits, and computes the difference between the observed and the desired state. It
 // opens no connections and changes nothing.
 package plan
 

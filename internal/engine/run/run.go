@@ -1,6 +1,6 @@
 // Package run executes a plan. Each step starts as soon as its conditions hold, groups limit how many hosts are
 // disrupted at a time, transient failures are retried, and an interrupt lets running steps finish. The package also
-// acquires a run's locks and writes its journal. It does not know how hosts are connected or what the steps are for.
+// acquires a run's locks. It does not know how hosts are connected or what the steps are for.
 //
 // rules.go lists why a step waits, and turn.go shows in which order a host is changed. Both use the record in host.go.
 package run

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 // runsKept is the number of recent runs to include in a support bundle.
@@ -13,7 +13,7 @@ const runsKept = 5
 
 // AddRuns adds the most recent runs on a cluster from the run records in dir.
 func (a *Archive) AddRuns(dir, cluster string) error {
-	ids, err := run.Runs(dir)
+	ids, err := journal.Runs(dir)
 	if err != nil {
 		return err
 	}
@@ -22,8 +22,8 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 		if kept == runsKept {
 			break
 		}
-		events, err := run.ReadRun(dir, id)
-		if err != nil || !strings.HasSuffix(run.MakeReport(events).What, " "+cluster) {
+		events, err := journal.ReadRun(dir, id)
+		if err != nil || !strings.HasSuffix(journal.MakeReport(events).What, " "+cluster) {
 			continue
 		}
 		var lines bytes.Buffer

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 // tick is a labeled grid line on the time axis.
@@ -72,7 +72,7 @@ type mark struct {
 const markRoom = 0.12
 
 // marks returns a labeled vertical line for the start of each plan-and-apply pass and for each interrupt.
-func marks(t *run.Timeline, total time.Duration) []mark {
+func marks(t *journal.Timeline, total time.Duration) []mark {
 	var all []mark
 	free := 0.0 // free is the leftmost position at which another label fits.
 	add := func(at time.Duration, class, text string) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -41,7 +41,7 @@ const (
 
 // drawBar returns the timeline bar for a step or another timed activity. The bar's label may extend to the start of the
 // next bar on the same line, minus the pixels that another label takes.
-func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
+func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
 		Tell: tooltip(s)}
 	text, least := stepname.Display(s.Step), float64(leastLabel)
@@ -53,13 +53,13 @@ func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 		b.Class = "phase"
 	}
 	switch s.State {
-	case run.Failed:
+	case journal.Failed:
 		b.Class += " failed"
 		text += ": FAILED"
 		if s.Step == connecting {
 			text = "FAILED: " + cut(reason(s.Host, s.Error), maxReason)
 		}
-	case run.Unfinished:
+	case journal.Unfinished:
 		b.Class += " unfinished"
 		text += " (not finished)"
 	}
@@ -77,28 +77,30 @@ func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 
 // pack distributes the timeline bars of one row over lanes (sub-rows) so that they do not overlap. Bars on the critical
 // path, which are sequential, go into the first lane.
-func pack(spans []*run.Span) [][]*run.Span {
+func pack(spans []*journal.Span) [][]*journal.Span {
 	// Among bars that start this close together, the longest is placed first.
 	const alike = 100 * time.Millisecond
-	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *run.Span) int {
+	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *journal.Span) int {
 		if (a.Critical > 0) != (b.Critical > 0) {
 			return cmp.Compare(b.Critical, a.Critical)
 		}
 		return cmp.Or(cmp.Compare(a.Begin/alike, b.Begin/alike), cmp.Compare(b.Elapsed, a.Elapsed))
 	})
 	// Give a bar of zero duration a minimal length, so that it still occupies space.
-	end := func(s *run.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) }
-	var lanes [][]*run.Span
+	end := func(s *journal.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) }
+	var lanes [][]*journal.Span
 next:
 	for _, s := range ordered {
 		for i, lane := range lanes {
-			at, _ := slices.BinarySearchFunc(lane, s, func(a, b *run.Span) int { return cmp.Compare(a.Begin, b.Begin) })
+			at, _ := slices.BinarySearchFunc(lane, s, func(a, b *journal.Span) int {
+				return cmp.Compare(a.Begin, b.Begin)
+			})
 			if (at == 0 || end(lane[at-1]) <= s.Begin) && (at == len(lane) || end(s) <= lane[at].Begin) {
 				lanes[i] = slices.Insert(lane, at, s)
 				continue next
 			}
 		}
-		lanes = append(lanes, []*run.Span{s})
+		lanes = append(lanes, []*journal.Span{s})
 	}
 	return lanes
 }

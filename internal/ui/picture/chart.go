@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -60,13 +60,13 @@ type link struct {
 	Y1, Y2 int
 }
 
-func draw(t *run.Timeline) chart {
+func draw(t *journal.Timeline) chart {
 	total := max(t.Elapsed, time.Millisecond)
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
 	full, rest := fold(t)
 	// middle holds the vertical center of each bar on the critical path, for the line that connects those bars.
-	middle := map[*run.Span]int{}
+	middle := map[*journal.Span]int{}
 	y := rowGap
 	longest := len("the run")
 	add := func(r row, height int) {
@@ -89,7 +89,8 @@ func draw(t *run.Timeline) chart {
 
 // drawRow adds bars to a row of the timeline chart, and returns the row and its height. Idle periods share the row's
 // top line with bars.
-func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, middle map[*run.Span]int) (row, int) {
+func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Duration,
+	middle map[*journal.Span]int) (row, int) {
 	r.NameY = r.Y + 11
 	lanes := pack(spans)
 	for i, lane := range lanes {
@@ -116,7 +117,7 @@ func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, mid
 }
 
 // drawHost returns a host's row in the timeline chart, and the row's height.
-func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (row, int) {
+func drawHost(h *journal.HostTimeline, total time.Duration, y int, middle map[*journal.Span]int) (row, int) {
 	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: hostTooltip(h)}
 	if failed(h) > 0 {
 		r.Class = "failed"
@@ -138,9 +139,9 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 }
 
 // links returns the line segments that connect the bars of the critical path in the timeline chart.
-func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) []link {
+func links(critical []*journal.Span, total time.Duration, middle map[*journal.Span]int) []link {
 	var all []link
-	var last *run.Span
+	var last *journal.Span
 	for _, s := range critical {
 		y, drawn := middle[s]
 		if !drawn {
@@ -161,11 +162,11 @@ func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) 
 }
 
 // locks returns a timeline entry for each period spent waiting for another run's lock.
-func locks(t *run.Timeline) []*run.Span {
-	var all []*run.Span
+func locks(t *journal.Timeline) []*journal.Span {
+	var all []*journal.Span
 	for _, w := range t.Locks {
-		all = append(all, &run.Span{Spent: run.Spent{Step: "waiting for another run", Begin: w.Begin,
-			Elapsed: w.Elapsed}, State: run.Done, Waits: []run.Pause{w}})
+		all = append(all, &journal.Span{Spent: journal.Spent{Step: "waiting for another run", Begin: w.Begin,
+			Elapsed: w.Elapsed}, State: journal.Done, Waits: []journal.Pause{w}})
 	}
 	return all
 }

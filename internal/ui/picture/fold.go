@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -17,8 +17,8 @@ const maxFull = 24
 // hosts, it draws in full the ones that explain the run's duration: some with the most time on the critical path, some
 // with failures, and those that finished last. The thin lines list hosts with failures first, then those that finished
 // last.
-func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
-	hosts := slices.SortedStableFunc(slices.Values(t.Hosts), func(a, b *run.HostTimeline) int {
+func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
+	hosts := slices.SortedStableFunc(slices.Values(t.Hosts), func(a, b *journal.HostTimeline) int {
 		return ui.CompareNames(a.Name, b.Name)
 	})
 	if len(hosts) <= maxFull {
@@ -28,11 +28,11 @@ func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 	for _, s := range t.Critical {
 		critical[s.Host] += s.Elapsed
 	}
-	wait := func(h *run.HostTimeline) int64 { return int64(critical[h.Name]) }
-	wrong := func(h *run.HostTimeline) int64 { return int64(failed(h)) }
-	late := func(h *run.HostTimeline) int64 { return int64(ended(h)) }
-	chosen := map[*run.HostTimeline]bool{}
-	choose := func(upTo int, by func(*run.HostTimeline) int64, least int64) {
+	wait := func(h *journal.HostTimeline) int64 { return int64(critical[h.Name]) }
+	wrong := func(h *journal.HostTimeline) int64 { return int64(failed(h)) }
+	late := func(h *journal.HostTimeline) int64 { return int64(ended(h)) }
+	chosen := map[*journal.HostTimeline]bool{}
+	choose := func(upTo int, by func(*journal.HostTimeline) int64, least int64) {
 		for _, h := range sortDescending(hosts, by) {
 			if len(chosen) < upTo && by(h) >= least {
 				chosen[h] = true
@@ -53,14 +53,14 @@ func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 }
 
 // sortDescending returns the hosts sorted by a key, highest first.
-func sortDescending(hosts []*run.HostTimeline, of func(*run.HostTimeline) int64) []*run.HostTimeline {
-	return slices.SortedStableFunc(slices.Values(hosts), func(a, b *run.HostTimeline) int {
+func sortDescending(hosts []*journal.HostTimeline, of func(*journal.HostTimeline) int64) []*journal.HostTimeline {
+	return slices.SortedStableFunc(slices.Values(hosts), func(a, b *journal.HostTimeline) int {
 		return cmp.Compare(of(b), of(a))
 	})
 }
 
 // ended returns the time at which a host's last step or connection attempt ended.
-func ended(h *run.HostTimeline) time.Duration {
+func ended(h *journal.HostTimeline) time.Duration {
 	var last time.Duration
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		last = max(last, s.End())
@@ -69,8 +69,8 @@ func ended(h *run.HostTimeline) time.Duration {
 }
 
 // failed returns the number of a host's failed steps and connection attempts.
-func failed(h *run.HostTimeline) int {
-	return lists.Count(slices.Concat(h.Connecting, h.Steps), func(s *run.Span) bool {
-		return s.State == run.Failed
+func failed(h *journal.HostTimeline) int {
+	return lists.Count(slices.Concat(h.Connecting, h.Steps), func(s *journal.Span) bool {
+		return s.State == journal.Failed
 	})
 }

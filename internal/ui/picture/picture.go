@@ -1,5 +1,5 @@
 // Package picture renders a run as a self-contained HTML page without scripts: a timeline for each host, and a
-// description of the critical path. It takes a run.Timeline and does not read or create files.
+// description of the critical path. It takes a journal.Timeline and does not read or create files.
 package picture
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -27,7 +27,7 @@ import (
 var page string
 
 // Write renders a timeline as an HTML page that is labeled with the run's ID.
-func Write(w io.Writer, id string, t *run.Timeline) error {
+func Write(w io.Writer, id string, t *journal.Timeline) error {
 	parsed, err := template.New("picture").Parse(page)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ type compared struct {
 	Typical, Longest, LongestHost string
 }
 
-func describe(id string, t *run.Timeline) pageData {
+func describe(id string, t *journal.Timeline) pageData {
 	r := t.Report()
 	hosts := words.Count(len(t.Hosts), "host")
 	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
@@ -140,9 +140,9 @@ func describe(id string, t *run.Timeline) pageData {
 }
 
 // path returns the rows of the critical path table, and a phrase that names its longest steps.
-func path(t *run.Timeline) ([]critical, string) {
+func path(t *journal.Timeline) ([]critical, string) {
 	longestFirst := slices.SortedStableFunc(slices.Values(t.Critical),
-		func(a, b *run.Span) int { return byElapsed(a.Spent, b.Spent) })
+		func(a, b *journal.Span) int { return byElapsed(a.Spent, b.Spent) })
 	var longest []string
 	for _, s := range longestFirst[:min(len(longestFirst), maxLongest)] {
 		longest = append(longest, name(s)+" ("+ui.Seconds(s.Elapsed)+")")
@@ -163,7 +163,7 @@ func path(t *run.Timeline) ([]critical, string) {
 }
 
 // skipped returns one line per host that lists its skipped steps and the reason.
-func skipped(t *run.Timeline) []string {
+func skipped(t *journal.Timeline) []string {
 	var all []string
 	for _, h := range t.Hosts {
 		if len(h.Skipped) == 0 {
@@ -183,7 +183,7 @@ func skipped(t *run.Timeline) []string {
 }
 
 // failures returns the run's failures, and merges those that differ only in the host.
-func failures(r run.Report) []failure {
+func failures(r journal.Report) []failure {
 	type alike struct{ step, err string }
 	hosts := map[alike][]string{}
 	var order []alike
@@ -207,7 +207,7 @@ func failures(r run.Report) []failure {
 }
 
 // name returns a step's name and host as a phrase, such as "etcd on m1".
-func name(s *run.Span) string {
+func name(s *journal.Span) string {
 	if s.Host == "" {
 		return stepname.Display(s.Step)
 	}
@@ -215,9 +215,9 @@ func name(s *run.Span) string {
 }
 
 // note describes a step's failure, waits and retries.
-func note(s *run.Span) string {
+func note(s *journal.Span) string {
 	var notes []string
-	if s.State == run.Failed {
+	if s.State == journal.Failed {
 		notes = append(notes, "failed")
 	}
 	if w := waited(s); w > 0 {
@@ -232,7 +232,7 @@ func note(s *run.Span) string {
 	return strings.Join(notes, "; ")
 }
 
-func waited(s *run.Span) time.Duration {
+func waited(s *journal.Span) time.Duration {
 	var w time.Duration
 	for _, one := range s.Waits {
 		w += one.Elapsed
@@ -241,12 +241,12 @@ func waited(s *run.Span) time.Duration {
 }
 
 // parts returns the resources that took the most time in a step, and the step's longest wait.
-func parts(s *run.Span) []run.Spent {
-	all := lists.Filter(s.Resources, func(r run.Spent) bool { return r.Elapsed >= leastPart })
-	longest := run.Spent{Elapsed: leastWait}
+func parts(s *journal.Span) []journal.Spent {
+	all := lists.Filter(s.Resources, func(r journal.Spent) bool { return r.Elapsed >= leastPart })
+	longest := journal.Spent{Elapsed: leastWait}
 	for _, w := range s.Waits {
 		if w.Elapsed >= longest.Elapsed {
-			longest = run.Spent{Resource: "waiting: " + cut(w.Why, maxWhy), Elapsed: w.Elapsed}
+			longest = journal.Spent{Resource: "waiting: " + cut(w.Why, maxWhy), Elapsed: w.Elapsed}
 		}
 	}
 	slices.SortStableFunc(all, byElapsed)
@@ -259,20 +259,20 @@ func parts(s *run.Span) []run.Spent {
 }
 
 // byElapsed sorts by duration, longest first.
-func byElapsed(a, b run.Spent) int { return cmp.Compare(b.Elapsed, a.Elapsed) }
+func byElapsed(a, b journal.Spent) int { return cmp.Compare(b.Elapsed, a.Elapsed) }
 
 // compare returns the median and maximum durations of steps that ran on several hosts, longest first.
-func compare(t *run.Timeline) []compared {
-	byName := map[string][]*run.Span{}
+func compare(t *journal.Timeline) []compared {
+	byName := map[string][]*journal.Span{}
 	for _, h := range t.Hosts {
 		for _, s := range h.Steps {
-			if s.State == run.Done {
+			if s.State == journal.Done {
 				byName[s.Step] = append(byName[s.Step], s)
 			}
 		}
 	}
-	shortest := func(a, b *run.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
-	last := func(name string) *run.Span { return byName[name][len(byName[name])-1] }
+	shortest := func(a, b *journal.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
+	last := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		if len(byName[name]) > 1 {

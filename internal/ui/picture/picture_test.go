@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -86,7 +86,7 @@ var eventful = []event.Event{
 func drawn(t *testing.T, events []event.Event) string {
 	t.Helper()
 	var b bytes.Buffer
-	if err := Write(&b, "20260301-120000-aaaaaa", run.MakeTimeline(events)); err != nil {
+	if err := Write(&b, "20260301-120000-aaaaaa", journal.MakeTimeline(events)); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()
@@ -255,7 +255,7 @@ func TestManyHosts(t *testing.T) {
 		"worker99, worker199, worker299, worker399, worker499: step 5") {
 		t.Error("the page does not group hosts with the same failure")
 	}
-	c := draw(run.MakeTimeline(events))
+	c := draw(journal.MakeTimeline(events))
 	if len(c.Rows) != 1+maxFull || len(c.Thin.Rows) != 500-maxFull ||
 		c.Thin.Name+": "+c.Thin.Tell != "476 more: one line per host, slowest first; half of them finished by 1m2s" {
 		t.Fatalf("%d full rows and %d thin rows, titled %s: %s", len(c.Rows), len(c.Thin.Rows), c.Thin.Name, c.Thin.Tell)
@@ -280,14 +280,14 @@ func TestManyHosts(t *testing.T) {
 	if below > c.Height {
 		t.Errorf("the lines end at %d, below the chart's height of %d", below, c.Height)
 	}
-	many := &run.Timeline{Elapsed: 10 * time.Second}
+	many := &journal.Timeline{Elapsed: 10 * time.Second}
 	for i := range maxFull + maxThin + 7 {
-		h := &run.HostTimeline{Name: fmt.Sprintf("worker%d", i),
-			Connecting: []*run.Span{{Spent: run.Spent{Elapsed: time.Duration(i) * time.Millisecond}}}}
+		h := &journal.HostTimeline{Name: fmt.Sprintf("worker%d", i),
+			Connecting: []*journal.Span{{Spent: journal.Spent{Elapsed: time.Duration(i) * time.Millisecond}}}}
 		many.Hosts = append(many.Hosts, h)
 	}
 	for _, h := range many.Hosts[100:200] {
-		h.Connecting[0].State = run.Failed
+		h.Connecting[0].State = journal.Failed
 	}
 	if c := draw(many); len(c.Thin.Rows) != maxThin ||
 		!strings.HasPrefix(c.Thin.Tell,
@@ -298,7 +298,7 @@ func TestManyHosts(t *testing.T) {
 }
 
 func TestFold(t *testing.T) {
-	timeline := run.MakeTimeline(fleet(500))
+	timeline := journal.MakeTimeline(fleet(500))
 	full, thin := fold(timeline)
 	var names []string
 	for _, h := range full {
@@ -320,10 +320,10 @@ func TestFold(t *testing.T) {
 			t.Errorf("%s failed, and is not among %q", name, names)
 		}
 	}
-	if !slices.IsSortedFunc(thin, func(a, b *run.HostTimeline) int { return int(ended(b) - ended(a)) }) {
+	if !slices.IsSortedFunc(thin, func(a, b *journal.HostTimeline) int { return int(ended(b) - ended(a)) }) {
 		t.Error("the thin rows are not sorted by end time")
 	}
-	few := run.MakeTimeline(fleet(maxFull))
+	few := journal.MakeTimeline(fleet(maxFull))
 	if full, thin := fold(few); len(full) != maxFull || len(thin) != 0 {
 		t.Errorf("of %d, %d are drawn in full", maxFull, len(full))
 	}
@@ -332,13 +332,13 @@ func TestFold(t *testing.T) {
 // TestLanes checks that timeline bars do not overlap, and that bars on the critical path are in the top line of their
 // row.
 func TestLanes(t *testing.T) {
-	var spans []*run.Span
+	var spans []*journal.Span
 	for i := range 60 { // Generate bars of which some overlap and some have zero length.
-		spans = append(spans, &run.Span{Spent: run.Spent{Begin: time.Duration(i*37%20) * time.Second,
+		spans = append(spans, &journal.Span{Spent: journal.Spent{Begin: time.Duration(i*37%20) * time.Second,
 			Elapsed: time.Duration(i%4) * time.Second}})
 	}
 	for i := range 5 {
-		spans = append(spans, &run.Span{Spent: run.Spent{Begin: time.Duration(4*i) * time.Second,
+		spans = append(spans, &journal.Span{Spent: journal.Spent{Begin: time.Duration(4*i) * time.Second,
 			Elapsed: 4 * time.Second}, Critical: i + 1})
 	}
 	placed := 0
@@ -402,7 +402,7 @@ func TestTicks(t *testing.T) {
 }
 
 func TestMarks(t *testing.T) {
-	timeline := &run.Timeline{Rounds: []time.Duration{10 * time.Second, 12 * time.Second, 70 * time.Second},
+	timeline := &journal.Timeline{Rounds: []time.Duration{10 * time.Second, 12 * time.Second, 70 * time.Second},
 		Interrupts: []time.Duration{95 * time.Second}}
 	var got []string
 	for _, m := range marks(timeline, 100*time.Second) {
@@ -416,11 +416,12 @@ func TestMarks(t *testing.T) {
 }
 
 func TestUnion(t *testing.T) {
-	s := func(begin, elapsed int) run.Pause {
-		return run.Pause{Begin: time.Duration(begin) * time.Millisecond,
+	s := func(begin, elapsed int) journal.Pause {
+		return journal.Pause{Begin: time.Duration(begin) * time.Millisecond,
 			Elapsed: time.Duration(elapsed) * time.Millisecond}
 	}
-	got := union([]run.Pause{s(5000, 1000), s(1000, 2000), s(2000, 100), s(3005, 500), s(9900, 500)}, 10*time.Second)
+	got := union([]journal.Pause{s(5000, 1000), s(1000, 2000), s(2000, 100), s(3005, 500), s(9900, 500)},
+		10*time.Second)
 	want := [][2]float64{{0.1, 0.3505}, {0.5, 0.6}, {0.99, 1}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)

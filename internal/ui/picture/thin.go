@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -35,7 +35,7 @@ const maxThin = 2000
 
 // drawThin draws one thin line per host from the given y coordinate down, and returns the y coordinate below the last
 // line. It also records the vertical positions of steps on the critical path.
-func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (*thin, int) {
+func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, middle map[*journal.Span]int) (*thin, int) {
 	t := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
 	var ends []time.Duration
 	order := "slowest first"
@@ -69,23 +69,23 @@ const smallest = 0.001
 
 // segments returns the layers of a host's line, from bottom to top: waiting and connecting in a light color, work, the
 // critical path, and failures.
-func segments(h *run.HostTimeline, total time.Duration) []segment {
-	var light, work, critical, bad []run.Pause
+func segments(h *journal.HostTimeline, total time.Duration) []segment {
+	var light, work, critical, bad []journal.Pause
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
-		whole := run.Pause{Begin: s.Begin, Elapsed: s.Elapsed}
+		whole := journal.Pause{Begin: s.Begin, Elapsed: s.Elapsed}
 		light = append(light, whole)
 		if s.Critical > 0 {
 			critical = append(critical, whole)
 		}
-		if s.State == run.Failed {
+		if s.State == journal.Failed {
 			bad = append(bad, whole)
 		}
 	}
 	for _, s := range h.Steps {
 		at := s.Begin
-		for _, w := range slices.Concat(s.Waits, []run.Pause{{Begin: s.End()}}) {
+		for _, w := range slices.Concat(s.Waits, []journal.Pause{{Begin: s.End()}}) {
 			if w.Begin > at {
-				work = append(work, run.Pause{Begin: at, Elapsed: w.Begin - at})
+				work = append(work, journal.Pause{Begin: at, Elapsed: w.Begin - at})
 			}
 			at = w.Begin + w.Elapsed
 		}
@@ -93,7 +93,7 @@ func segments(h *run.HostTimeline, total time.Duration) []segment {
 	var all []segment
 	for _, layer := range []struct {
 		class string
-		times []run.Pause
+		times []journal.Pause
 	}{{"light", light}, {"work", work}, {"critical", critical}, {"failed", bad}} {
 		for _, p := range union(layer.times, total) {
 			all = append(all, segment{percent(p[0]), percent(max(p[1]-p[0], 2*smallest)), layer.class})
@@ -104,8 +104,8 @@ func segments(h *run.HostTimeline, total time.Duration) []segment {
 
 // union merges overlapping time periods, and returns them as fractions of the total duration. It closes gaps that are
 // too small to see.
-func union(times []run.Pause, total time.Duration) [][2]float64 {
-	slices.SortStableFunc(times, func(a, b run.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
+func union(times []journal.Pause, total time.Duration) [][2]float64 {
+	slices.SortStableFunc(times, func(a, b journal.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
 	var all [][2]float64
 	for _, w := range times {
 		from, to := share(w.Begin, total), share(w.Begin+w.Elapsed, total)

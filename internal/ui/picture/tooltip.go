@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -16,7 +16,7 @@ import (
 const connecting = "connecting"
 
 // tooltip returns the multi-line description shown when the pointer is over a bar in the timeline chart.
-func tooltip(s *run.Span) string {
+func tooltip(s *journal.Span) string {
 	var lines []string
 	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
 	if s.Host == "" {
@@ -35,9 +35,9 @@ func tooltip(s *run.Span) string {
 		say("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
 	}
 	switch s.State {
-	case run.Failed:
+	case journal.Failed:
 		say("FAILED: %s", s.Error)
-	case run.Unfinished:
+	case journal.Unfinished:
 		say("its end was not recorded")
 	}
 	for _, m := range lastOf(s.Retries) {
@@ -68,9 +68,9 @@ func tooltip(s *run.Span) string {
 }
 
 // hostTooltip returns the multi-line description shown when the pointer is over a host.
-func hostTooltip(h *run.HostTimeline) string {
+func hostTooltip(h *journal.HostTimeline) string {
 	lines := []string{h.Name}
-	var slowest *run.Span
+	var slowest *journal.Span
 	for _, s := range h.Steps {
 		if slowest == nil || s.Elapsed > slowest.Elapsed {
 			slowest = s
@@ -86,7 +86,7 @@ func hostTooltip(h *run.HostTimeline) string {
 		lines = append(lines, words.Count(len(h.Skipped), "step")+" skipped")
 	}
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
-		if s.State == run.Failed {
+		if s.State == journal.Failed {
 			lines = append(lines, stepname.Display(s.Step)+": FAILED: "+s.Error)
 		}
 	}
@@ -94,7 +94,7 @@ func hostTooltip(h *run.HostTimeline) string {
 }
 
 // waitedFor describes why a host was idle.
-func waitedFor(i run.Idle) string {
+func waitedFor(i journal.Idle) string {
 	switch {
 	case i.Next.After == "" || i.Next.SlotWait >= i.Elapsed:
 		return "waited for a disruption slot"

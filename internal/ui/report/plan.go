@@ -34,7 +34,7 @@ func PlanJSON(p *plan.Plan) any {
 // Plan prints a plan as text. If full is true, it includes complete file diffs and all notes.
 func Plan(out io.Writer, p *plan.Plan, full bool) error {
 	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
-	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
+	o := planOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
 		o.Lines, o.Notes = 0, true
 	}
@@ -45,5 +45,8 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 			o.Columns, o.Rows = width, height
 		}
 	}
-	return p.Text(out, o)
+	return writePlan(out, p, o)
 }
+
+// PlanFile writes the full text of a plan for a file, without colors or repeated warnings.
+func PlanFile(out io.Writer, p *plan.Plan) error { return writePlan(out, p, planOptions{Notes: true}) }

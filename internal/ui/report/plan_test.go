@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -41,7 +42,7 @@ func TestPlanJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden := filepath.Join("testdata", "plan.json")
-	if *update {
+	if plantest.Updating() {
 		if err := os.WriteFile(golden, append(got, '\n'), 0o644); err != nil {
 			t.Fatal(err)
 		}

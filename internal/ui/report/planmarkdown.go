@@ -28,11 +28,11 @@ var (
 // The summary and the details are cut to fit MaxComment. Problems, removals and warnings are never cut, so the result
 // is larger if they alone do not fit.
 func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bool) (string, error) {
-	o := plan.TextOptions{Lines: shownLines}
+	o := planOptions{Lines: shownLines}
 	if full {
-		o = plan.TextOptions{Notes: true}
+		o = planOptions{Notes: true}
 	}
-	s, err := p.Sections(o)
+	s, err := sectionsOf(p, o)
 	if err != nil {
 		return "", err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -15,7 +15,7 @@ import (
 const shownResources = 3
 
 // Run prints the outcome of a run, its failures, its critical path and its slowest resources.
-func Run(out io.Writer, id string, r run.Report) error {
+func Run(out io.Writer, id string, r journal.Report) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
 	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", words.Count(r.Hosts, "host"),
@@ -48,7 +48,7 @@ func Run(out io.Writer, id string, r run.Report) error {
 // ListedRun is an entry in the list of past runs.
 type ListedRun struct {
 	ID string `json:"id"`
-	run.Report
+	journal.Report
 }
 
 // Runs prints a table of past runs.

@@ -3,17 +3,15 @@ package report
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 )
-
-var update = flag.Bool("update", false, "regenerate the golden files")
 
 // TestShowStatus renders the status golden files of package status as text.
 func TestShowStatus(t *testing.T) {
@@ -45,7 +43,7 @@ func TestShowStatus(t *testing.T) {
 func compareGolden(t *testing.T, name, got string) {
 	t.Helper()
 	golden := filepath.Join("testdata", name)
-	if *update {
+	if plantest.Updating() {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
@@ -70,7 +71,7 @@ func TestWatchRows(t *testing.T) {
 				b.WriteString("\n")
 			}
 			golden := filepath.Join("testdata", fmt.Sprintf("watch-%s-%dx%d.golden", name, size[0], size[1]))
-			if *update {
+			if plantest.Updating() {
 				if err := os.WriteFile(golden, []byte(b.String()), 0o644); err != nil {
 					t.Fatal(err)
 				}

@@ -1,4 +1,5 @@
-// Package plantest renders steps as text, so that component tests can compare them with golden files.
+// Package plantest renders steps as text, so that component tests can compare them with golden files. It also
+// provides sample plans.
 package plantest
 
 import (

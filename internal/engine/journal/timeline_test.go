@@ -1,4 +1,4 @@
-package run_test
+package journal_test
 
 import (
 	"fmt"
@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 // lines renders a timeline as text for comparison.
-func lines(t *run.Timeline) []string {
+func lines(t *journal.Timeline) []string {
 	var all []string
 	say := func(format string, a ...any) { all = append(all, fmt.Sprintf(format, a...)) }
-	span := func(s *run.Span) {
+	span := func(s *journal.Span) {
 		line := fmt.Sprintf("%s %s %s+%s", s.Host, s.Step, s.Begin, s.Elapsed)
 		switch s.State {
-		case run.Failed:
+		case journal.Failed:
 			line += " failed: " + s.Error
-		case run.Unfinished:
+		case journal.Unfinished:
 			line += " unfinished"
 		}
 		if s.After != "" {
@@ -196,7 +196,7 @@ func TestTimeline(t *testing.T) {
 		}},
 		{"none", nil, nil},
 	} {
-		if got := lines(run.MakeTimeline(c.events)); !slices.Equal(got, c.want) {
+		if got := lines(journal.MakeTimeline(c.events)); !slices.Equal(got, c.want) {
 			t.Errorf("%s:\n%s\nwant\n%s", c.name, strings.Join(got, "\n"), strings.Join(c.want, "\n"))
 		}
 	}

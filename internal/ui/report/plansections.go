@@ -1,4 +1,4 @@
-package plan
+package report
 
 import (
 	"fmt"
@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// Sections holds the text of a plan in parts without headings, for formats that arrange them differently.
-type Sections struct {
+// planSections holds the text of a plan in parts without headings, for formats that arrange them differently.
+type planSections struct {
 	// Totals is one line. It contains no text from users or hosts.
 	Totals string
 	// Problems lists unreachable hosts, findings other than warnings, and resources that cannot be applied.
@@ -21,10 +22,10 @@ type Sections struct {
 	Summary, Details string
 }
 
-// Sections renders the parts of the plan's text.
-func (p *Plan) Sections(o TextOptions) (s Sections, err error) {
-	t := &textWriter{o: o}
-	render := func(p *Plan, parts ...func(*Plan)) string {
+// sectionsOf renders the parts of the plan's text.
+func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
+	t := &planWriter{o: o}
+	render := func(p *plan.Plan, parts ...func(*plan.Plan)) string {
 		var text strings.Builder
 		t.w = &text
 		for _, write := range parts {
@@ -32,9 +33,9 @@ func (p *Plan) Sections(o TextOptions) (s Sections, err error) {
 		}
 		return strings.TrimLeft(text.String(), "\n")
 	}
-	s = Sections{
+	s = planSections{
 		Totals:   render(p, t.summary),
-		Problems: render(p, t.unreachableHosts) + render(p.withBlockedResources(), t.problems),
+		Problems: render(p, t.unreachableHosts) + render(withBlockedResources(p), t.problems),
 		Warnings: render(p, t.allWarnings),
 		Summary:  render(p, t.stepRows),
 		Details:  render(p, t.steps, t.notes),
@@ -43,7 +44,7 @@ func (p *Plan) Sections(o TextOptions) (s Sections, err error) {
 }
 
 // unreachableHosts writes why the first few hosts are unreachable, and counts the others.
-func (t *textWriter) unreachableHosts(p *Plan) {
+func (t *planWriter) unreachableHosts(p *plan.Plan) {
 	names := slices.DeleteFunc(slices.Clone(p.Hosts), func(name string) bool { return p.Missing[name] == "" })
 	for i, name := range names {
 		if i == maxNames {
@@ -55,20 +56,20 @@ func (t *textWriter) unreachableHosts(p *Plan) {
 }
 
 // withBlockedResources returns a copy of the plan with a finding for each resource that cannot be applied.
-func (p *Plan) withBlockedResources() *Plan {
+func withBlockedResources(p *plan.Plan) *plan.Plan {
 	extended := *p
 	extended.Problems = slices.Clone(p.Problems)
 	for i := range p.Steps {
 		for _, r := range p.Steps[i].Blocked {
-			extended.Problems = append(extended.Problems, Finding{Host: p.Steps[i].Host, Blocks: true,
+			extended.Problems = append(extended.Problems, plan.Finding{Host: p.Steps[i].Host, Blocks: true,
 				Message: fmt.Sprintf("%s cannot be applied: %s", r.Resource, r.Text)})
 		}
 	}
 	return &extended
 }
 
-func (t *textWriter) allWarnings(p *Plan) {
-	for _, d := range dangers(p, math.MaxInt) {
-		t.printf(d.color, "%s\n", d)
+func (t *planWriter) allWarnings(p *plan.Plan) {
+	for _, d := range p.Risks(math.MaxInt) {
+		t.printf(colorOf(d.Impact), "%s\n", riskText(d))
 	}
 }

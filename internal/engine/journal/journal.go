@@ -1,4 +1,6 @@
-package run
+// Package journal stores the events of runs, and derives timelines and summaries from them. It must not depend on the
+// step runner.
+package journal
 
 import (
 	"bufio"
@@ -26,8 +28,8 @@ type Journal struct {
 	err  error
 }
 
-// NewJournal creates the journal file for a run in dir.
-func NewJournal(dir, id string) (*Journal, error) {
+// Create creates the journal file for a run in dir.
+func Create(dir, id string) (*Journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the directory for run journals: %w", err)
 	}

@@ -1,4 +1,4 @@
-package run_test
+package journal_test
 
 import (
 	"encoding/json"
@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/engine/journal"
 )
 
 var began = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -44,10 +44,10 @@ var sampleRun = []event.Event{
 
 func TestJournal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "runs")
-	if ids, err := run.Runs(dir); err != nil || ids != nil {
+	if ids, err := journal.Runs(dir); err != nil || ids != nil {
 		t.Errorf("Runs before the first run = %q, %v; want none", ids, err)
 	}
-	j, err := run.NewJournal(dir, "20260301-120000-aaaaaa")
+	j, err := journal.Create(dir, "20260301-120000-aaaaaa")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,24 +56,24 @@ func TestJournal(t *testing.T) {
 		j.Record(at(0, event.Event{Kind: event.ResourceProgress, Message: "12 %"}))
 	}
 	// The events must be readable before Close, in case the run is killed.
-	if got, err := run.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, sampleRun) {
+	if got, err := journal.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, sampleRun) {
 		t.Errorf("ReadRun before Close = %+v, %v", got, err)
 	}
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := run.NewJournal(dir, "20260301-120000-aaaaaa"); err == nil {
-		t.Error("NewJournal overwrote an existing journal")
+	if _, err := journal.Create(dir, "20260301-120000-aaaaaa"); err == nil {
+		t.Error("Create overwrote an existing journal")
 	}
 	for _, id := range []string{"20260302-120000-bbbbbb", "20251231-235959-cccccc"} {
-		if j, err = run.NewJournal(dir, id); err != nil {
+		if j, err = journal.Create(dir, id); err != nil {
 			t.Fatal(err)
 		}
 		if err := j.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if ids, err := run.Runs(dir); err != nil ||
+	if ids, err := journal.Runs(dir); err != nil ||
 		!slices.Equal(ids, []string{"20260302-120000-bbbbbb", "20260301-120000-aaaaaa", "20251231-235959-cccccc"}) {
 		t.Errorf("Runs = %q, %v; want newest first", ids, err)
 	}
@@ -101,21 +101,21 @@ func TestDamagedJournal(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, name+".jsonl"), []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := run.ReadRun(dir, name)
+		got, err := journal.ReadRun(dir, name)
 		if len(got) != c.events || (err == nil) != (c.want == "") || err != nil &&
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %d events, %v", name, len(got), err)
 		}
 	}
 	for _, id := range []string{"none", "../x", "a/b"} {
-		if _, err := run.ReadRun(dir, id); err == nil {
+		if _, err := journal.ReadRun(dir, id); err == nil {
 			t.Errorf("ReadRun(%s) succeeded, want an error", id)
 		}
 	}
 }
 
 func TestReport(t *testing.T) {
-	r := run.MakeReport(sampleRun)
+	r := journal.MakeReport(sampleRun)
 	if r.What != "apply prod" || r.Outcome != "failed" || r.Elapsed != 9500*time.Millisecond || r.Rounds != 1 ||
 		r.Hosts != 2 || r.Done != 2 || r.Failed != 1 || r.Skipped != 1 {
 		t.Errorf("%+v", r)
@@ -140,7 +140,7 @@ func TestReport(t *testing.T) {
 
 // TestReportOfRounds checks that every round is on the critical path, even if step names repeat.
 func TestReportOfRounds(t *testing.T) {
-	r := run.MakeReport([]event.Event{
+	r := journal.MakeReport([]event.Event{
 		at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 		at(1, event.Event{Kind: event.RoundStarted, Total: 2}),
 		at(1, event.Event{Kind: event.StepStarted, Host: "m1", Step: "a"}),
@@ -177,11 +177,11 @@ func TestOutcomes(t *testing.T) {
 		"interrupted": {sampleRun[0], at(1, interrupted),
 			at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
 	} {
-		if r := run.MakeReport(events); r.Outcome != want {
+		if r := journal.MakeReport(events); r.Outcome != want {
 			t.Errorf("%s, want %s", r.Outcome, want)
 		}
 	}
-	if r := run.MakeReport(nil); r.Outcome != "unfinished" {
+	if r := journal.MakeReport(nil); r.Outcome != "unfinished" {
 		t.Errorf("%+v", r)
 	}
 }

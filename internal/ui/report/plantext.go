@@ -1,4 +1,4 @@
-package plan
+package report
 
 import (
 	"encoding/json"
@@ -10,14 +10,15 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // maxNames is the number of hosts that a line names before it counts the rest.
 const maxNames = 5
 
-// TextOptions controls how Plan.Text renders a plan.
-type TextOptions struct {
+// planOptions controls how writePlan renders a plan.
+type planOptions struct {
 	// Lines is the maximum number of changed lines shown per file. Zero means no limit.
 	Lines int
 	// Notes, if true, shows informational findings and skipped host settings, and does not shorten lists.
@@ -38,18 +39,18 @@ const (
 	plain  = "\x1b[0m"
 )
 
-// sumRows is the number of screen rows reserved for the final totals: a blank line, a line that may wrap, and the
+// totalsRows is the number of screen rows reserved for the final totals: a blank line, a line that may wrap, and the
 // confirmation prompt.
-const sumRows = 4
+const totalsRows = 4
 
-type textWriter struct {
+type planWriter struct {
 	w    io.Writer
-	o    TextOptions
+	o    planOptions
 	rows int // screen rows written so far
 	err  error
 }
 
-func (t *textWriter) printf(color, format string, args ...any) {
+func (t *planWriter) printf(color, format string, args ...any) {
 	if t.err != nil {
 		return
 	}
@@ -65,11 +66,12 @@ func (t *textWriter) printf(color, format string, args ...any) {
 	_, t.err = io.WriteString(t.w, s)
 }
 
-// Text writes the plan for users: a short summary and the warnings, then the details by host and step, with file diffs,
-// reasons for restarts and resources that could not be observed. Changes already shown for an earlier host are only
-// counted. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single line.
-func (p *Plan) Text(w io.Writer, o TextOptions) error {
-	t := &textWriter{w: w, o: o}
+// writePlan writes the plan for users: a short summary and the warnings, then the details by host and step, with file
+// diffs, reasons for restarts and resources that could not be observed. Changes already shown for an earlier host are
+// only counted. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single
+// line.
+func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
+	t := &planWriter{w: w, o: o}
 	for _, name := range p.Hosts {
 		if why, ok := p.Missing[name]; ok {
 			t.unreachable(name, why)
@@ -81,19 +83,19 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	t.warnings(p, o.Notes)
 	t.steps(p)
 	t.notes(p)
-	if o.Rows > 0 && t.rows-above+sumRows > o.Rows {
+	if o.Rows > 0 && t.rows-above+totalsRows > o.Rows {
 		t.warnings(p, false)
 	}
 	t.summary(p)
 	return t.err
 }
 
-func (t *textWriter) unreachable(name, why string) {
+func (t *planWriter) unreachable(name, why string) {
 	t.printf(red, "%s is unreachable: %s\n", name, strings.TrimPrefix(why, name+": "))
 }
 
 // steps writes the details by host and step.
-func (t *textWriter) steps(p *Plan) {
+func (t *planWriter) steps(p *plan.Plan) {
 	shown := map[string]string{} // by step and change: the host under which the change was printed
 	section := ""
 	for i := range p.Steps {
@@ -115,11 +117,11 @@ func (t *textWriter) steps(p *Plan) {
 }
 
 // problems writes each distinct finding once, with the hosts that it affects.
-func (t *textWriter) problems(p *Plan) {
-	hosts := map[Finding][]string{}
-	var order []Finding
+func (t *planWriter) problems(p *plan.Plan) {
+	hosts := map[plan.Finding][]string{}
+	var order []plan.Finding
 	for _, q := range p.Problems {
-		if q.Warning || q.harmless() && !t.o.Notes {
+		if q.Warning || q.Harmless() && !t.o.Notes {
 			continue // warnings are written after the summary
 		}
 		host := q.Host
@@ -142,7 +144,7 @@ func (t *textWriter) problems(p *Plan) {
 	}
 }
 
-func (t *textWriter) step(s *StepChange, shown map[string]string) {
+func (t *planWriter) step(s *plan.StepChange, shown map[string]string) {
 	same, like := 0, ""
 	for _, r := range s.Changes {
 		key, err := json.Marshal(r)
@@ -157,7 +159,7 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 			continue
 		}
 		shown[k] = s.Host
-		if s.Application != "" && r.Action != Remove {
+		if s.Application != "" && r.Action != plan.Remove {
 			t.applicationChange(r)
 		} else {
 			t.change(r)
@@ -181,9 +183,9 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 	t.health(s)
 }
 
-func (t *textWriter) change(r ResourceChange) {
+func (t *planWriter) change(r plan.ResourceChange) {
 	switch r.Action {
-	case Create:
+	case plan.Create:
 		if t.o.Lines > 0 {
 			n := 0
 			for _, c := range r.Changes {
@@ -197,7 +199,7 @@ func (t *textWriter) change(r ResourceChange) {
 			return
 		}
 		t.printf(green, "    + %s\n", r.Resource)
-	case Remove:
+	case plan.Remove:
 		t.printf(red, "    - %s\n", r.Resource)
 		return
 	default:
@@ -205,10 +207,10 @@ func (t *textWriter) change(r ResourceChange) {
 	}
 	for _, c := range r.Changes {
 		// The "+" prefix already shows that a resource is new, so omit details that say only that.
-		if r.Action != Create || c.What != resource.WhatPresent && len(c.Lines) == 0 || c.Why != "" {
+		if r.Action != plan.Create || c.What != resource.WhatPresent && len(c.Lines) == 0 || c.Why != "" {
 			color := ""
 			if c.Disturbs {
-				color = warningColor(r.Resource, r.Action)
+				color = colorOf(r.Impact())
 			}
 			t.printf(color, "        %s\n", c)
 		}
@@ -216,7 +218,7 @@ func (t *textWriter) change(r ResourceChange) {
 	}
 }
 
-func (t *textWriter) lines(c resource.Change) {
+func (t *planWriter) lines(c resource.Change) {
 	lines := c.Lines
 	more := 0
 	if t.o.Lines > 0 && len(lines) > t.o.Lines {
@@ -238,13 +240,13 @@ func (t *textWriter) lines(c resource.Change) {
 	}
 }
 
-// notes writes each skipped host setting once, with its hosts. It writes nothing unless TextOptions.Notes is set.
-func (t *textWriter) notes(p *Plan) {
+// notes writes each skipped host setting once, with its hosts. It writes nothing unless planOptions.Notes is set.
+func (t *planWriter) notes(p *plan.Plan) {
 	if !t.o.Notes {
 		return
 	}
-	hosts := map[Remark][]string{}
-	var order []Remark
+	hosts := map[plan.Remark][]string{}
+	var order []plan.Remark
 	for i := range p.Steps {
 		for _, n := range p.Steps[i].Notes {
 			if hosts[n] == nil {
@@ -262,11 +264,11 @@ func (t *textWriter) notes(p *Plan) {
 	}
 }
 
-func (t *textWriter) summary(p *Plan) {
+func (t *planWriter) summary(p *plan.Plan) {
 	n := p.Counts()
 	if p.Empty() {
 		suffix := ", everything matches the cluster file"
-		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Warning }) {
+		if slices.ContainsFunc(p.Problems, func(q plan.Finding) bool { return q.Warning }) {
 			suffix = "" // after a warning, do not claim that everything matches
 		}
 		if p.Limited {
@@ -294,4 +296,62 @@ func (t *textWriter) summary(p *Plan) {
 		t.printf(red, " %s unreachable.", words.Quantity(len(p.Missing), "host is", "hosts are"))
 	}
 	t.printf("", "\n")
+}
+
+// health writes a step's failing probes and its escalations. For a step with changes, it writes only the escalations,
+// and the routine ones only with planOptions.Notes.
+func (t *planWriter) health(s *plan.StepChange) {
+	if len(s.Changes) == 0 {
+		for _, r := range s.Unhealthy {
+			t.printf(yellow, "    ! up to date but unhealthy: %s\n",
+				resource.DescribeFailure(r.Resource.String(), r.Text))
+			if i := slices.IndexFunc(s.Escalations, func(e plan.Escalation) bool {
+				return e.Probe == r.Resource
+			}); i >= 0 {
+				t.printf(yellow, "        %s\n", s.Escalations[i])
+			}
+		}
+		return
+	}
+	for _, e := range s.Escalations {
+		if e.Disturbs {
+			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe, e)
+		} else if t.o.Notes {
+			t.printf("", "    waits for %s; %s\n", e.Probe, e)
+		}
+	}
+}
+
+// maxApplicationChanges is the number of changes shown for an application without --full, apart from deletions.
+const maxApplicationChanges = 10
+
+// applicationChange writes the change of an application, which is one resource for many objects.
+func (t *planWriter) applicationChange(r plan.ResourceChange) {
+	if r.Action == plan.Create {
+		t.printf(green, "    + %s\n", r.Resource)
+	} else {
+		t.printf(yellow, "    ~ %s\n", r.Resource)
+	}
+	shown, hidden := 0, 0
+	for _, c := range r.Changes {
+		color := ""
+		switch {
+		case r.Action == plan.Create && c.What == resource.WhatPresent:
+			continue
+		case c.Action == resource.Delete:
+			color = red
+		case t.o.Lines > 0 && shown == maxApplicationChanges:
+			hidden++
+			continue
+		default:
+			shown++
+		}
+		t.printf(color, "        %s\n", c)
+		if r.Action != plan.Create || t.o.Lines == 0 {
+			t.lines(c)
+		}
+	}
+	if hidden > 0 {
+		t.printf("", "        … %s; --full shows all\n", words.Count(hidden, "more change"))
+	}
 }

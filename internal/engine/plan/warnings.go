@@ -1,0 +1,184 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// maxNames is the number of names that a message lists before it counts the rest.
+const maxNames = 5
+
+// Impact ranks warnings, the most serious first.
+type Impact uint8
+
+// The impacts.
+const (
+	Severe     Impact = iota // data is lost, Pods are evicted, or a finding is marked as a warning
+	Disruptive               // something that runs is stopped or restarted
+	Routine                  // only Kubewright used the removed resource
+)
+
+// Risk is a destructive or disruptive change, with the hosts that it affects.
+type Risk struct {
+	Message string
+	Impact  Impact
+	Hosts   []string
+}
+
+// describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the
+// static Pod instead of its manifest file.
+func describeDisruption(id resource.ID, c resource.Change) string {
+	what := id.String()
+	switch id.Kind {
+	case "file": // the only disruptive files are static Pod manifests
+		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
+	case "pod-restart", "pod-inputs":
+		what = "static Pod " + id.Name
+	case "static-pods-gone":
+		what, c.Action = "static Pod "+c.What, resource.Stop
+	case "resolver-copies":
+		what = id.Name
+	case "unit-stopped", "unit-inputs":
+		what = "unit " + id.Name
+	case "object": // the only disruptive objects are workloads with a changed Pod template
+		how := " by a rolling update"
+		if strings.HasPrefix(id.Name, "DaemonSet ") {
+			how = ", node by node"
+		}
+		return fmt.Sprintf("Pods of %s are replaced%s", id.Name, how)
+	case "node-absent":
+		return fmt.Sprintf("Node %s is deleted", id.Name)
+	}
+	switch {
+	case c.Action == resource.Stop:
+		what += " stops"
+	case c.What == resource.WhatRestart || c.What == resource.WhatContent:
+		what += " restarts"
+	default:
+		return fmt.Sprintf("%s: %s", id, c)
+	}
+	if c.Why != "" {
+		what += " (" + c.Why + ")"
+	}
+	return what
+}
+
+// Impact returns the impact of a disruptive change or a removal.
+func (r ResourceChange) Impact() Impact {
+	switch kind := r.Resource.Kind; {
+	case kind == "drain" || kind == "host":
+		return Severe
+	case r.Action == Remove && kind != "unit":
+		return Routine
+	}
+	return Disruptive
+}
+
+// Risks returns the warnings of a plan: first explicit warnings and data loss, then temporary or permanent stops,
+// then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
+func (p *Plan) Risks(maxDeleted int) []*Risk {
+	groups := map[string]Group{}
+	for _, g := range p.Groups {
+		groups[g.Name] = g
+	}
+	known, listed := map[string]*Risk{}, map[Warning]bool{}
+	var all []*Risk
+	add := func(impact Impact, host, what string) {
+		risk := known[what]
+		if risk == nil {
+			risk = &Risk{Message: what, Impact: impact}
+			known[what] = risk
+			all = append(all, risk)
+		}
+		if w := (Warning{host, what}); host != "" && !listed[w] {
+			listed[w], risk.Hosts = true, append(risk.Hosts, host)
+		}
+	}
+	for _, q := range p.Problems {
+		if q.Warning {
+			host := q.Host
+			q.Host = ""
+			add(Severe, host, q.String())
+		}
+	}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
+		if len(deleted) > 0 {
+			add(Severe, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
+		}
+		for _, e := range s.restarts() {
+			add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
+		}
+		for _, r := range s.Changes {
+			impact := r.Impact()
+			switch {
+			case r.Resource.Kind == "host":
+				add(impact, s.Host, "all cluster data on the host is deleted")
+				continue
+			case r.Action == Remove:
+				what := fmt.Sprintf("%s is removed", r.Resource)
+				if len(r.Changes) > 0 && r.Changes[0].Why != "" {
+					what, impact = what+" ("+r.Changes[0].Why+")", Disruptive
+				}
+				add(impact, s.Host, what)
+				continue
+			}
+			host := s.Host
+			if ofCluster(r.Resource) {
+				host = "" // the host only applies the change and is not affected by it
+			}
+			for _, c := range r.Changes {
+				if !c.Disturbs || s.Application != "" {
+					continue
+				}
+				at := ""
+				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
+					at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
+				}
+				add(impact, host, describeDisruption(r.Resource, c)+at)
+			}
+		}
+		for _, o := range s.ExpectedOutages() {
+			if o.SideEffect != "" {
+				add(Disruptive, s.Host, o.SideEffect)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *Risk) int { return cmp.Compare(a.Impact, b.Impact) })
+	return all
+}
+
+// Warning is a warning in JSON output. The host is empty if it concerns the whole cluster.
+type Warning struct {
+	Host    string `json:"host,omitempty"`
+	Message string `json:"message"`
+}
+
+// Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
+func (p *Plan) Warnings() (all []Warning) {
+	for _, risk := range p.Risks(math.MaxInt) {
+		if len(risk.Hosts) == 0 {
+			all = append(all, Warning{Message: risk.Message})
+		}
+		for _, host := range risk.Hosts {
+			all = append(all, Warning{host, risk.Message})
+		}
+	}
+	for _, f := range p.Problems {
+		if host := f.Host; !f.Warning && !f.Harmless() {
+			f.Host = ""
+			all = append(all, Warning{host, f.String()})
+		}
+	}
+	return all
+}
