@@ -3,6 +3,7 @@ package operation
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -123,6 +124,36 @@ func TestAPIServersVerifyKubeletsOnlyAfterTheLastAdoptedHost(t *testing.T) {
 			}
 			if err != nil || verifies == postponed || issues != postponed {
 				t.Errorf("stage %q: verifies: %t, issues a serving certificate: %t, %v", stage, verifies, issues, err)
+			}
+		}
+	})
+}
+
+// withoutStep omits the steps with a key from an operation.
+type withoutStep struct {
+	engine.Operation
+	key plan.Key
+}
+
+func (o withoutStep) Next(v engine.Snapshot) (engine.Round, error) {
+	r, err := o.Operation.Next(v)
+	r.Steps = slices.DeleteFunc(r.Steps, func(s plan.Step) bool { return s.Key() == o.key })
+	return r, err
+}
+
+func TestAdoptionFailsWithoutARequiredStep(t *testing.T) {
+	onKubeadm(t, "adopt one host", func(t *testing.T, w *clusterModel) {
+		w.gather()
+		for _, key := range []plan.Key{"etcd", "node", "kubelet", "etcd formed", "inventory", "authorities",
+			"backups"} {
+			a, v := w.adoption(), w.snapshot(engine.Needs{})
+			a.Apply = withoutStep{a.Apply, key}
+			_, err := a.Preview().Next(v)
+			for r := (engine.Round{Then: a.Save()}); err == nil && r.Then != nil; {
+				r, err = r.Then.Next(v)
+			}
+			if !strings.Contains(fmt.Sprint(err), fmt.Sprintf("without the step %q", key)) {
+				t.Errorf("without %s: got %v", key, err)
 			}
 		}
 	})

@@ -82,7 +82,9 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		steps = append(steps, more...)
 	}
 	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption
-		adopt.TransferFields(v, steps)
+		if err := adopt.TransferFields(v, engine.Round{Steps: steps, Findings: ofComponents}); err != nil {
+			return engine.Round{}, err
+		}
 	}
 	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
 	if a.Limit != nil {

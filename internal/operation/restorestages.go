@@ -104,7 +104,12 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 		}
 		var serve []plan.StepID
 		for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
-			serve = append(serve, plan.StepID{Host: h.Name, Name: controlplane.Step})
+			if s := plan.Find(whole.Steps, h.Name, controlplane.Step); s != nil {
+				serve = append(serve, s.StepID)
+			} else if _, reachable := v.Hosts[h.Name]; reachable {
+				return engine.Round{},
+					fmt.Errorf("internal error, please report it: %s has no control plane step", h.Name)
+			}
 		}
 		round.Steps = withPrerequisites(whole.Steps, serve)
 	case pruneStaleState:

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -19,17 +18,16 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 	for _, f := range c.Files {
 		users[f.Path] = true
 	}
-	// Some user files are written in the step of the component that reads them. Unlike Kubewright's own files, they
-	// always have an owner.
-	ofUser := func(s plan.Step, r resource.Resource) bool {
+	// Unlike Kubewright's own files, the user's always have an owner.
+	ofUser := func(r resource.Resource) bool {
 		f, ok := r.(files.File)
-		return ok && users[f.Path] && (s.Name == hostprep.Step || f.Owner != "")
+		return ok && users[f.Path] && f.Owner != ""
 	}
 	type place struct{ host, path string }
 	ours := map[place]bool{}
 	for _, s := range steps {
 		for _, r := range s.Resources {
-			if ofUser(s, r) {
+			if ofUser(r) {
 				continue
 			}
 			for _, path := range writtenPaths(r) {
@@ -41,7 +39,7 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 	for i := range steps {
 		s := &steps[i]
 		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r resource.Resource) bool {
-			if !ofUser(*s, r) ||
+			if !ofUser(r) ||
 				!ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/") {
 				return false
 			}

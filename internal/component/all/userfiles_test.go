@@ -38,10 +38,10 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 		for _, first := range []bool{true, false} {
 			m := clustertest.Model(t)
 			m.Files = []cluster.File{{File: v1alpha1.File{Path: c.path}}, {File: v1alpha1.File{Path: "/etc/mine"}}}
-			mine := files.NewFile("/etc/mine", "the user's")
+			mine := files.File{Path: "/etc/mine", Owner: "root"}
 			steps := []plan.Step{
 				{StepID: plan.StepID{Host: "c1", Name: hostprep.Step},
-					Resources: []resource.Resource{files.NewFile(c.path, "the user's"), mine}},
+					Resources: []resource.Resource{files.File{Path: c.path, Owner: "root"}, mine}},
 				{StepID: plan.StepID{Host: "c1", Name: "ours"}, Resources: []resource.Resource{c.ours}},
 				{StepID: plan.StepID{Host: "c2", Name: hostprep.Step}, Resources: []resource.Resource{mine}},
 			}

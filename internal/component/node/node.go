@@ -20,9 +20,10 @@ import (
 
 // StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API
 // requests.
-func StepOf(host string) string { return plan.NodeStep(host, key, host).Name }
+func StepOf(host string) string { return plan.NodeStep(host, Key, host).Name }
 
-const key plan.Key = "node"
+// Key identifies the steps for Node objects.
+const Key plan.Key = "node"
 
 // noBalancerLabel is a label that kubeadm also sets on control plane nodes (LabelExcludeFromExternalLB in its
 // constants).
@@ -58,7 +59,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			}
 			steps = append(steps, drainStep(in, h, unreachable))
 		}
-		s := plan.NodeStep(in.Executor, key, h.Name)
+		s := plan.NodeStep(in.Executor, Key, h.Name)
 		s.Resources, s.Needs = []resource.Resource{node}, []plan.Goal{component.Kubelet(h.Name), component.Access}
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)

@@ -69,3 +69,13 @@ func (s *Step) Scope() Scope {
 	}
 	return HostScope
 }
+
+// Find returns the step with a key that acts on a host or on its Node, or nil. The result points into steps.
+func Find(steps []Step, target string, key Key) *Step {
+	for i := range steps {
+		if s := &steps[i]; s.TargetHost() == target && s.Key() == key {
+			return s
+		}
+	}
+	return nil
+}

@@ -37,5 +37,5 @@ func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
 		require(w.step(host, abortStep), marker)
 		w.Steps = slices.Insert(w.Steps, 0, marker) // a host whose first step is a reset is not observed
 	}
-	return w.Round, nil
+	return w.Round, w.err()
 }

@@ -3,6 +3,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -98,7 +99,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	r = engine.Round{Findings: w.blockers(), Then: s.adoption.at(s.stage + 1)}
 	switch s.stage {
 	case preview:
-		return w.preview(), nil
+		r = w.preview()
 	case archive:
 		r.Steps = archiveSteps(v)
 	case claim:
@@ -116,11 +117,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	case choose:
 		return s.adoption.choose(v)
 	case changeHost:
-		h := *v.Cluster.Host(s.host)
-		if err := w.checkSteps(h); err != nil {
-			return r, err
-		}
-		r = w.hostRound(h)
+		r = w.hostRound(*v.Cluster.Host(s.host))
 		r.Then = s.adoption.at(choose)
 	case applyRest:
 		w.Then, w.Complete.Reversible = r.Then, false
@@ -132,7 +129,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 			Resources: []resource.Resource{takeover.Closed{}}})
 		r.Then = nil
 	}
-	return r, err
+	return r, cmp.Or(err, w.err())
 }
 
 // choose returns a round that leads to the first unfinished stage.

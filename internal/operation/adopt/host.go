@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -29,11 +28,12 @@ import (
 
 // hostRound returns the round that takes over one host. It is a complete round, so it is repeated until the host is
 // healthy, even while the API is down, and the host's record advances only after its test.
-func (w applyRound) hostRound(h v1alpha1.Host) engine.Round {
+func (w *applyRound) hostRound(h v1alpha1.Host) engine.Round {
 	w.Steps = append(w.Steps, w.adapt(h)...)
-	executor, selected := w.executor(), w.serviceSteps(h.Name)
-	for _, name := range []string{drainName(h), node.StepOf(h.Name)} {
-		selected[plan.StepID{Host: executor, Name: name}] = true
+	executor, selected := w.executor(), w.serviceSteps(h)
+	selected[w.nodeStep(h).StepID] = true
+	if s := plan.Find(w.Steps, h.Name, plan.DrainKey); s != nil {
+		selected[s.StepID] = true
 	}
 	steps, done := subset(w.Steps, selected), advance(h.Name, facts.AdoptionChanged)
 	done.Phase = plan.SuccessPhase
@@ -48,52 +48,38 @@ func (w applyRound) hostRound(h v1alpha1.Host) engine.Round {
 }
 
 // serviceSteps returns the steps of a host's services and those that they depend on, as far as they change that host.
-func (w applyRound) serviceSteps(host string) map[plan.StepID]bool {
+func (w *applyRound) serviceSteps(h v1alpha1.Host) map[plan.StepID]bool {
 	own := plan.NewGraph(lists.Filter(w.Steps, func(s plan.Step) bool {
-		return s.Host == host && s.Scope() != plan.ClusterScope
+		return s.Host == h.Name && s.Scope() != plan.ClusterScope
 	}))
-	selected := own.WithPrerequisites(plan.StepID{Host: host, Name: etcd.Step},
-		plan.StepID{Host: host, Name: controlplane.Step}, plan.StepID{Host: host, Name: kubelet.Step})
+	selected := own.WithPrerequisites(w.memberStep(h).StepID,
+		w.stepIf(w.Cluster.HasKubelet(h), h.Name, kubelet.Step).StepID,
+		w.stepIf(slices.Contains(h.Roles, v1alpha1.ControlPlane), h.Name, controlplane.Step).StepID)
 	maps.DeleteFunc(selected, func(id plan.StepID, _ bool) bool { return own[id] == nil })
 	return selected
 }
 
-// checkSteps returns an error if the round lacks a step that the takeover of a host edits or selects. An ordering or a
-// quorum check would otherwise vanish silently.
-func (w applyRound) checkSteps(h v1alpha1.Host) error {
-	if len(w.blockers()) > 0 {
-		return nil // the findings explain why steps are missing
-	}
-	c, graph := w.Cluster, plan.NewGraph(w.Steps)
-	for id, required := range map[plan.StepID]bool{
-		{Host: h.Name, Name: runtime.Step}:              c.HasKubelet(h),
-		{Host: h.Name, Name: kubelet.Programs}:          c.HasKubelet(h),
-		{Host: h.Name, Name: kubelet.Step}:              c.HasKubelet(h),
-		{Host: h.Name, Name: loadbalancer.Step}:         c.UsesLoadBalancer(h),
-		{Host: h.Name, Name: etcd.Step}:                 c.HasMember(h),
-		{Host: h.Name, Name: controlplane.Step}:         slices.Contains(h.Roles, v1alpha1.ControlPlane),
-		{Host: w.executor(), Name: node.StepOf(h.Name)}: c.IsNode(h),
-	} {
-		if required && graph[id] == nil {
-			return fmt.Errorf("internal error, please report it: %s cannot be taken over without the step %q", h.Name,
-				id.Display())
-		}
-	}
-	return nil
+func (w *applyRound) nodeStep(h v1alpha1.Host) *plan.Step {
+	return w.stepIf(w.Cluster.IsNode(h), h.Name, node.Key)
+}
+
+func (w *applyRound) memberStep(h v1alpha1.Host) *plan.Step {
+	return w.stepIf(w.Cluster.HasMember(h), h.Name, etcd.Step)
 }
 
 // adapt edits the steps of a host that runs kubeadm's services, and returns the steps to add.
-func (w applyRound) adapt(h v1alpha1.Host) []plan.Step {
-	runtimeStep, endpoint := w.step(h.Name, runtime.Step), w.step(h.Name, loadbalancer.Step)
+func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
+	runtimeStep := w.stepIf(w.Cluster.HasKubelet(h), h.Name, runtime.Step)
+	endpoint := w.stepIf(w.Cluster.UsesLoadBalancer(h), h.Name, loadbalancer.Step)
 	// The kubelet's new kubeconfig has the endpoint's name, which the host cannot resolve yet.
-	require(w.step(h.Name, kubelet.Step), *endpoint)
+	require(w.stepIf(w.Cluster.HasKubelet(h), h.Name, kubelet.Step), *endpoint)
 	require(endpoint, *runtimeStep)
 	if !w.replacesContainerd(h) || len(runtimeStep.Resources) == 0 {
 		return nil
 	}
 	w.restartPods(h, runtimeStep)
 	require(runtimeStep, *w.step(h.Name, kubelet.Programs))
-	uncordon := w.step(w.executor(), node.StepOf(h.Name))
+	uncordon := w.nodeStep(h)
 	if !transition.PodsCanMove(w.Cluster, h) {
 		return nil
 	}
@@ -110,10 +96,8 @@ func (w applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	return []plan.Step{s}
 }
 
-func drainName(h v1alpha1.Host) string { return plan.NodeStep(h.Name, plan.DrainKey, h.Name).Name }
-
 // replacesContainerd reports whether a host's containerd changes its minor version.
-func (w applyRound) replacesContainerd(h v1alpha1.Host) bool {
+func (w *applyRound) replacesContainerd(h v1alpha1.Host) bool {
 	part := lists.First(w.bundle.Parts, func(p bundle.Part) bool {
 		return p.Kind == bundle.Programs &&
 			slices.ContainsFunc(p.Blobs, func(b bundle.Blob) bool { return b.Title == v1alpha1.Containerd })
@@ -123,7 +107,7 @@ func (w applyRound) replacesContainerd(h v1alpha1.Host) bool {
 }
 
 // restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
-func (w applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
+func (w *applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
 	pods := resourcesOf[container.Pods](*s)[0]
 	var edited []resource.Resource
 	for _, r := range s.Resources {
@@ -135,7 +119,7 @@ func (w applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
 		edited = append(edited, r)
 	}
 	s.Resources = edited
-	s.Outages = slices.Clone(w.step(h.Name, etcd.Step).Outages)
+	s.Outages = slices.Clone(w.memberStep(h).Outages)
 	if component.HasAPIServer(w.Hosts[h.Name]) {
 		s.Outages = append(s.Outages, component.APIServerOutage(w.Cluster, h.Name))
 	}

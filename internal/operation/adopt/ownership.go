@@ -23,7 +23,7 @@ import (
 
 // ownershipSteps returns the steps that give each host the records of a host that Kubewright installed. That includes
 // their order, because a removal must stop each service before it deletes the service's data.
-func (w applyRound) ownershipSteps() ([]plan.Step, error) {
+func (w *applyRound) ownershipSteps() ([]plan.Step, error) {
 	byHost := plan.IndexByHost(w.Steps)
 	return lists.TryMap(recordedHosts(w.Snapshot), func(h v1alpha1.Host) (plan.Step, error) {
 		claims, err := claimsOf(byHost.Of(h.Name))
@@ -33,12 +33,12 @@ func (w applyRound) ownershipSteps() ([]plan.Step, error) {
 
 func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
 	// The settings of the operating system still return to their former values.
-	ofCluster := []string{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
+	ofCluster := []plan.Key{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
 		controlplane.Step}
 	for _, s := range steps {
 		for _, r := range lists.Filter(s.Resources, resource.Remembered) {
 			c := resource.Claim{ID: r.ID()}
-			if previous := onFreshHost(r); previous != nil && slices.Contains(ofCluster, s.Name) {
+			if previous := onFreshHost(r); previous != nil && slices.Contains(ofCluster, s.Key()) {
 				encoded, err := resource.Encode(r)
 				if err != nil {
 					return nil, err

@@ -36,11 +36,14 @@ func archiveSteps(v engine.Snapshot) []plan.Step {
 
 // claimSteps returns the steps that mark the cluster as existing. The identity comes last, because apply would treat
 // a host that has only an identity as part of a new cluster.
-func (w applyRound) claimSteps() []plan.Step {
+func (w *applyRound) claimSteps() []plan.Step {
 	steps := inventory.IdentitySteps(w.Cluster, w.Hosts, w.ID)
 	for i, s := range steps {
-		steps[i].Resources = slices.Concat(w.step(s.Host, etcd.Formed).Resources,
-			w.step(s.Host, inventory.Step).Resources, s.Resources)
+		h := *w.Cluster.Host(s.Host)
+		isControlPlane := slices.Contains(h.Roles, v1alpha1.ControlPlane)
+		steps[i].Resources = slices.Concat(w.stepIf(isControlPlane || w.Cluster.HasMember(h), s.Host,
+			etcd.Formed).Resources,
+			w.stepIf(isControlPlane, s.Host, inventory.Step).Resources, s.Resources)
 	}
 	return steps
 }
@@ -49,7 +52,7 @@ func (w applyRound) claimSteps() []plan.Step {
 func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane)[0].Name }
 
 // backupSteps returns the steps that take and test a backup.
-func (w applyRound) backupSteps() []plan.Step {
+func (w *applyRound) backupSteps() []plan.Step {
 	keys := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
 		return newStep(h.Name, "backup keys",
 			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
@@ -70,7 +73,7 @@ func (w applyRound) backupSteps() []plan.Step {
 
 // certificateSteps returns the steps that add the endpoint's name to the API servers' certificates, one at a time. API
 // servers reload their certificates without a restart.
-func (w applyRound) certificateSteps() (steps []plan.Step) {
+func (w *applyRound) certificateSteps() (steps []plan.Step) {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		s := newStep(h.Name, "API server certificate",
 			named(w.step(h.Name, controlplane.Step), credential.PKIDir+"/apiserver")...)
@@ -86,27 +89,34 @@ func (w applyRound) certificateSteps() (steps []plan.Step) {
 // The roles come before any control plane, because its new certificate for kubelets lacks kubeadm's administrator
 // group. The images are loaded into the old containerd, so that Pods can start as soon as it is replaced, and so that
 // "etcd recover" works on every host.
-func (w applyRound) preparationSteps() []plan.Step {
-	TransferFields(w.Snapshot, w.Steps)
+func (w *applyRound) preparationSteps() []plan.Step {
+	w.transferFields()
 	roles := w.step(w.executor(), clusterobjects.Roles)
 	steps := []plan.Step{newStep(w.executor(), clusterobjects.Roles, roles.Resources...)}
 	for _, h := range recordedHosts(w.Snapshot) {
 		steps = append(steps, w.retirementStep(h),
-			newStep(h.Name, runtime.Images, w.step(h.Name, runtime.Images).Resources...))
+			newStep(h.Name, runtime.Images, w.stepIf(w.Cluster.HasKubelet(h), h.Name, runtime.Images).Resources...))
 	}
 	return steps
 }
 
 // TransferFields edits the steps of an apply so that they take over the fields that kubeadm set in API objects.
-func TransferFields(v engine.Snapshot, steps []plan.Step) {
-	w := applyRound{Snapshot: v, Round: engine.Round{Steps: steps}}
+func TransferFields(v engine.Snapshot, r engine.Round) error {
+	w := applyRound{Snapshot: v, Round: r}
+	if len(w.objects()) > 0 {
+		w.transferFields()
+	}
+	return w.err()
+}
+
+func (w *applyRound) transferFields() {
 	roles := w.step(w.executor(), clusterobjects.Roles)
 	fields := takeover.Fields{API: w.api(w.executor()), Refs: w.objects()}
 	roles.Resources = append([]resource.Resource{fields}, roles.Resources...)
 }
 
 // retirementStep returns the step that keeps the former installation from changing a host.
-func (w applyRound) retirementStep(h v1alpha1.Host) plan.Step {
+func (w *applyRound) retirementStep(h v1alpha1.Host) plan.Step {
 	s := newStep(h.Name, "old packages and timers", takeover.TimersStopped{})
 	if w.Hosts[h.Name].Packages == "apt" {
 		s.Resources = append(s.Resources, takeover.PackagesHeld{})

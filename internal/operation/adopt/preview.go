@@ -17,7 +17,7 @@ import (
 const maxNames = 10
 
 // preview returns the steps of all stages as one round, with warnings about the effects that steps do not show.
-func (w applyRound) preview() engine.Round {
+func (w *applyRound) preview() engine.Round {
 	left := remainingHosts(w.Snapshot)
 	for _, h := range left {
 		w.Steps = append(w.Steps, append(w.adapt(h), w.retirementStep(h))...)
@@ -26,7 +26,7 @@ func (w applyRound) preview() engine.Round {
 	return w.Round
 }
 
-func (w applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
+func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 	warn := func(applies bool, message string) {
 		if applies {
 			list = append(list, plan.Finding{Warning: true, Message: message})
@@ -36,7 +36,7 @@ func (w applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 		names := cluster.Names(lists.Filter(left, applies))
 		warn(len(names) > 0, fmt.Sprintf(format, words.Join(names, maxNames)))
 	}
-	drains := func(h v1alpha1.Host) bool { return w.step(w.executor(), drainName(h)).Name != "" }
+	drains := func(h v1alpha1.Host) bool { return plan.Find(w.Steps, h.Name, plan.DrainKey) != nil }
 	warn(!Committed(w.Snapshot), "a backup is taken, tested and downloaded first. After that, the adoption can no "+
 		"longer be aborted")
 	warnOn("hosts are taken over one at a time, and get Kubernetes "+w.bundle.Kubernetes+": %s",

@@ -1,6 +1,8 @@
 package adopt
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -18,32 +20,46 @@ type applyRound struct {
 	engine.Snapshot
 	engine.Round
 	bundle *bundle.Bundle
+	// absent collects an error for each required step that the round lacks.
+	absent []error
 }
 
-// step returns a step for editing. If the round lacks it, the result is empty and not part of the round;
-// checkSteps lists the steps that must exist.
-func (w applyRound) step(host, name string) *plan.Step {
-	for i := range w.Steps {
-		if s := &w.Steps[i]; s.Host == host && s.Name == name {
-			return s
-		}
+// step returns a required step for editing. If the round lacks it, the result is empty and err reports that.
+func (w *applyRound) step(target string, key plan.Key) *plan.Step { return w.stepIf(true, target, key) }
+
+// stepIf is like step, for a step that only some hosts have.
+func (w *applyRound) stepIf(required bool, target string, key plan.Key) *plan.Step {
+	if s := plan.Find(w.Steps, target, key); s != nil {
+		return s
+	}
+	if required {
+		w.absent = append(w.absent,
+			fmt.Errorf("internal error, please report it: %s cannot be taken over without the step %q", target, key))
 	}
 	return &plan.Step{}
 }
 
+// err returns an error if a required step was absent. An ordering or a quorum check would otherwise vanish silently.
+func (w *applyRound) err() error {
+	if len(w.blockers()) > 0 {
+		return nil // the findings explain why steps are missing
+	}
+	return cmp.Or(w.absent...)
+}
+
 // blockers returns the blocking findings. The user has seen the others in the preview.
-func (w applyRound) blockers() []plan.Finding {
+func (w *applyRound) blockers() []plan.Finding {
 	return lists.Filter(w.Findings, func(f plan.Finding) bool { return f.Blocks })
 }
 
-func (w applyRound) executor() string { return component.Executor(w.Cluster, w.Hosts) }
+func (w *applyRound) executor() string { return component.Executor(w.Cluster, w.Hosts) }
 
-func (w applyRound) api(from string) kubeapi.API {
+func (w *applyRound) api(from string) kubeapi.API {
 	return kubeapi.API{Servers: w.Cluster.APIServers(from)}
 }
 
 // objects returns the API objects of the cluster's components.
-func (w applyRound) objects() (refs []kube.Ref) {
+func (w *applyRound) objects() (refs []kube.Ref) {
 	for _, s := range w.Steps {
 		refs = append(refs, lists.Map(resourcesOf[kubeapi.Object](s), kubeapi.Object.Ref)...)
 	}
@@ -58,7 +74,7 @@ func newStep(host, name string, resources ...resource.Resource) plan.Step {
 func require(s *plan.Step, others ...plan.Step) {
 	s.Requires = slices.Clip(s.Requires)
 	for _, other := range others {
-		if other.Name != "" {
+		if other.StepID != (plan.StepID{}) {
 			s.Requires = append(s.Requires, plan.After(other.StepID))
 		}
 	}
