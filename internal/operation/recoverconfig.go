@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -176,6 +177,11 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		list = append(list, NamedFile{"monitoring.credentials.passwordFile", c.PasswordFile,
 			"the password that " + c.Username + " uses to read metrics"})
 	}
+	if c := spec.Endpoint.Keepalived.Statistics.Credentials; c.PasswordFile != "" {
+		list = append(list, NamedFile{"endpoint.keepalived.statistics.credentials.passwordFile", c.PasswordFile,
+			"the password of " + c.Username + " for the statistics page"})
+	}
+	list = append(list, authorityFiles(spec.Certificates.Authorities)...)
 	for prefix, pool := range spec.Scopes {
 		p := pool.Runtime.Proxy
 		if file := p.Credentials.PasswordFile; file != "" && !seen[file] {
@@ -259,6 +265,21 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 			NamedFile{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
 	}
 	return append(list, applicationFiles(spec)...)
+}
+
+// authorityFiles returns the certificates and keys of the CAs that the user supplies.
+func authorityFiles(all v1alpha1.Authorities) (list []NamedFile) {
+	add := func(name string, a v1alpha1.Authority) {
+		field := "certificates.authorities." + name
+		list = append(list,
+			NamedFile{field + ".certificate", a.Certificate, "control planes have a copy in " + credential.PKIDir},
+			NamedFile{field + ".key", a.Key, "the private key of your CA; remove the field if the cluster has that CA"})
+	}
+	add("kubernetes", all.Kubernetes)
+	add("etcd", all.Etcd)
+	add("frontProxy", all.FrontProxy)
+	add("kubelet", all.Kubelet)
+	return lists.Filter(list, func(f NamedFile) bool { return f.Path != "" })
 }
 
 // applicationFiles returns the local files and directories of manifests and charts.

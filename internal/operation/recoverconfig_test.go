@@ -1,11 +1,14 @@
 package operation
 
 import (
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 )
@@ -121,6 +124,38 @@ func TestWhoRemembersNoClusterFile(t *testing.T) {
 		err := checkStoredFile("c1", c.host, []byte(c.content), false)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("want %q: %v", c.want, err)
+		}
+	}
+}
+
+// fillStrings sets every string field below v to its own path, and returns the paths.
+func fillStrings(v reflect.Value, path string) (paths []string) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString(path)
+		return []string{path}
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		return fillStrings(v.Elem(), path)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		return fillStrings(v.Index(0), path)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if field := v.Type().Field(i); field.IsExported() {
+				paths = append(paths, fillStrings(v.Field(i), path+"."+field.Name)...)
+			}
+		}
+	}
+	return paths
+}
+
+func TestNamedFilesCoverAllPasswordsAndCertificates(t *testing.T) {
+	var spec v1alpha1.Cluster
+	namesFile := regexp.MustCompile(`(Files?|\.CA|\.Certificate|Authorities\.\w+\.Key)$`)
+	for _, field := range lists.Filter(fillStrings(reflect.ValueOf(&spec).Elem(), ""), namesFile.MatchString) {
+		if !slices.ContainsFunc(NamedFiles(&spec), func(f NamedFile) bool { return f.Path == field }) {
+			t.Errorf("NamedFiles omits %s", field)
 		}
 	}
 }
