@@ -123,6 +123,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	if d.keys.Compromised {
 		hurryRotation(r, v)
 	} else if a.restoring == nil && a.restored == nil {
+		v.Nodes = d.nodes
 		rollout.Pace(&r, v, a.leavesOut)
 	}
 	if a.Limit != nil {
@@ -179,7 +180,7 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	}
 	d, _ := last.Details.(details)
 	if err == nil && len(d.toInstall) > 0 { // the snapshot predates the manifests and charts
-		d.toInstall = observer{last, s}.checkPrerequisites(ctx)
+		d.toInstall, _ = observer{last, s}.checkPrerequisites(ctx)
 	}
 	return d.toInstall, s.FinalError(ctx, err)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // Open opens a session in which operations can run; see engine.Open.
@@ -35,6 +36,8 @@ type details struct {
 	// preflight holds the findings of the checks that precede a change. toInstall holds those of them that name a
 	// component, such as a network plugin, that the user still has to install.
 	preflight, toInstall []plan.Finding
+	// nodes is set if the user installs such a component. Without our own plugin, no step probes their readiness.
+	nodes []kubenode.NodeFound
 }
 
 // observer queries the hosts for the details of a snapshot.
@@ -74,7 +77,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	if d.preflight, err = o.endpointProblems(ctx); err != nil {
 		return nil, err
 	}
-	d.toInstall = o.checkPrerequisites(ctx)
+	d.toInstall, d.nodes = o.checkPrerequisites(ctx)
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
 		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx),

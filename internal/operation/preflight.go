@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 const (
@@ -70,15 +71,16 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 
 // checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
 // file leaves a component to the user.
-func (o observer) checkPrerequisites(ctx context.Context) []plan.Finding {
+// It also returns the Nodes, if it had to read them.
+func (o observer) checkPrerequisites(ctx context.Context) ([]plan.Finding, []kubenode.NodeFound) {
 	left := component.Prerequisites(o.Cluster)
 	if !left.Any() {
-		return nil
+		return nil, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	nodes, _ := o.session.Nodes(limited) // ignore the error: the plan's steps report an unreachable API
-	return preflight.ToInstall(o.Cluster, o.Hosts, left.Missing(nodes))
+	return preflight.ToInstall(o.Cluster, o.Hosts, left.Missing(nodes)), nodes
 }
 
 // checkEnvironment warns about the paths and name servers that Pods need.
