@@ -103,10 +103,7 @@ func (f *adoptFlags) preview(c *cobra.Command, args []string) error {
 	if w.Close(); err != nil {
 		return err
 	}
-	if f.output == "json" {
-		return printJSON(c, p)
-	}
-	return report.Plan(c.OutOrStdout(), p, f.full)
+	return printPlan(c, w.cluster.Name, p, f.output, f.full)
 }
 
 func (f *adoptFlags) takeOver(c *cobra.Command, w *clusterSession) (result string, err error) {

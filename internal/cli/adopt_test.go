@@ -38,3 +38,16 @@ func TestAdoptLeavesOtherHostsUnchanged(t *testing.T) {
 	expect("", 0, "Nothing to adopt", true)
 	expect(" --abort", exitFailed, "no adoption to abort", true)
 }
+
+func TestAdoptionPreviewHasTheJSONFieldsOfAPlan(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.editFile(t, "hosts:", "deletionProtection: true\nnetwork: {plugin: none}\nhosts:")
+	c.mustRun(t, "apply --yes")
+	resourcetest.WriteFile(t, c.env, facts.AdoptionFile, `{"stage":"finishing"}`)
+	out, code := c.run("adopt --dry-run -o json")
+	for _, field := range []string{`"counts":`, `"digest":`, `"warnings":`} {
+		if code != 0 || !strings.Contains(out, field) {
+			t.Fatalf("adopt exits with %d; want %s in:\n%s", code, field, out)
+		}
+	}
+}
