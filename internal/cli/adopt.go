@@ -29,7 +29,8 @@ type adoptFlags struct {
 }
 
 func newAdopt(deps dependencies) *cobra.Command {
-	f := &adoptFlags{clusterFlags: clusterFlags{deps: deps, fetchCharts: true}}
+	f := &adoptFlags{clusterFlags: clusterFlags{deps: deps, fetchCharts: true, changes: true, checksClusterName: true,
+		bundle: requiredBundle, inputs: cluster.Selection{Required: cluster.AllInputs}}}
 	c := &cobra.Command{
 		Use:   "adopt [FILE]",
 		Short: "Take over a running kubeadm cluster",
@@ -71,7 +72,7 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	}
 	doing, do := "adopt", f.takeOver
 	if f.abort { // needs neither a bundle nor secrets
-		doing, do, f.store, f.inputs = "abort the adoption of", f.undo, "", cluster.Selection{}
+		doing, do, f.bundle, f.inputs = "abort the adoption of", f.undo, noBundle, cluster.Selection{}
 	}
 	w, err := f.openFile(c, args, doing)
 	if err != nil {
@@ -82,12 +83,7 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	if err == nil && f.output == "json" {
 		w.event(event.Event{Kind: event.Note, Message: result})
 	}
-	w.end(err)
-	w.Close()
-	if err == nil && f.output == "text" {
-		fmt.Fprintln(c.OutOrStdout(), result)
-	}
-	return err
+	return f.finish(c, w, result, err)
 }
 
 func (f *adoptFlags) preview(c *cobra.Command, args []string) error {

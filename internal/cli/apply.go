@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -18,7 +19,8 @@ import (
 )
 
 func newApply(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, lockFirst: true}
+	f := &clusterFlags{deps: deps, lockFirst: true, changes: true, bundle: requiredBundle,
+		inputs: cluster.Selection{Required: cluster.AllInputs}}
 	var full bool
 	c := &cobra.Command{
 		Use:   "apply [FILE]",

@@ -213,3 +213,10 @@ func TestAgree(t *testing.T) {
 		})
 	}
 }
+
+func TestApplyRefusesAnEmptyStore(t *testing.T) {
+	c := newMemoryCluster(t)
+	if out, code := c.run("apply --yes --store="); code == 0 || !strings.Contains(out, "--store is empty") {
+		t.Errorf("apply exits with %d:\n%s", code, out)
+	}
+}

@@ -3,12 +3,14 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newCheck(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, bundleOptional: true}
+	f := &clusterFlags{deps: deps, bundle: optionalBundle,
+		inputs: cluster.Selection{Required: cluster.AllInputs}}
 	c := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Run preflight checks on the hosts",

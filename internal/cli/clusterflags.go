@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
-// clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
+// clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts. Each command sets
+// its options itself; registering a flag sets none.
 type clusterFlags struct {
 	deps dependencies
 
@@ -29,14 +30,15 @@ type clusterFlags struct {
 	// changes is true if the command changes hosts. Such a command takes locks, and its run is recorded.
 	changes bool
 	// checksClusterName refuses the command at once if a control-plane or etcd host belongs to a cluster of another
-	// name. Every command that changes hosts or obtains credentials sets it.
+	// name. Every command that changes hosts or obtains credentials sets it, except for those that apply, whose plan
+	// reports the other name.
 	checksClusterName bool
 	// skipsForeign lets a command that is needed in an emergency continue without such hosts, if others remain.
 	skipsForeign bool
 	// lockFirst takes the locks on the hosts right away, for commands that go straight to apply.
-	lockFirst      bool
-	bundleOptional bool // bundleOptional lets the command continue if no bundle is available.
-	// inputs selects the secrets and files to read. It is empty by default; add makes all of them required.
+	lockFirst bool
+	bundle    bundleNeed
+	// inputs selects the secrets and files to read.
 	inputs cluster.Selection
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error
@@ -52,13 +54,21 @@ type clusterFlags struct {
 	connectsLater bool
 }
 
+// bundleNeed states whether a command opens a bundle.
+type bundleNeed uint8
+
+const (
+	noBundle       bundleNeed = iota
+	optionalBundle            // the command continues if none is available
+	requiredBundle
+)
+
 // add registers the bundle, output and connection flags on a command. The shorthand argument is the short form of
 // --output.
 func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
 	c.Flags().StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
-	f.inputs.Required = cluster.AllInputs
 	f.addOutput(c, shorthand)
 	f.addHosts(c)
 }
@@ -68,8 +78,7 @@ func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
 	c.Flags().StringVarP(&f.output, "output", shorthand, "text", "output format: text or json")
 }
 
-// addHosts adds the flags for connecting to hosts. A command that calls only addHosts, and not clusterFlags.add, has no
-// --store flag and runs without a bundle.
+// addHosts adds the flags for connecting to hosts.
 func (f *clusterFlags) addHosts(c *cobra.Command) {
 	f.addAccept(c)
 	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
@@ -88,10 +97,8 @@ func (f *clusterFlags) addClusterName(c *cobra.Command) {
 		"cluster name, to confirm together with --yes if deletionProtection is on")
 }
 
-// addLockTimeout adds --lock-timeout and --allow-older-kubewright, and marks the command as one that changes hosts.
+// addLockTimeout adds --lock-timeout and --allow-older-kubewright.
 func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
-	f.changes = true
-	f.checksClusterName = !f.lockFirst // apply reports another name in its plan
 	c.Flags().DurationVar(&f.lockTimeout, "lock-timeout", 10*time.Minute,
 		"how long to wait for another run to finish; 0 waits forever")
 	c.Flags().BoolVar(&f.allowOlder, "allow-older-kubewright", false,

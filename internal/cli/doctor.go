@@ -9,7 +9,8 @@ import (
 )
 
 func newDoctor(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, bundleOptional: true}
+	f := &clusterFlags{deps: deps, bundle: optionalBundle,
+		inputs: cluster.Selection{Optional: cluster.AllInputs}}
 	c := &cobra.Command{
 		Use:   "doctor [FILE]",
 		Short: "Find out why a cluster is unhealthy",
@@ -58,6 +59,5 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{Optional: cluster.AllInputs}
 	return c
 }

@@ -29,7 +29,8 @@ func newEtcd(deps dependencies) *cobra.Command {
 }
 
 func newEtcdRecover(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, skipsForeign: true}
+	f := &clusterFlags{deps: deps, skipsForeign: true, changes: true, checksClusterName: true, bundle: requiredBundle,
+		inputs: cluster.Selection{Required: cluster.EtcdFiles}}
 	var consent nameConfirmation
 	var file, from string
 	var events bool
@@ -75,25 +76,20 @@ command again.`,
 						return report.RecoveryPreview(out, r)
 					})
 				})
-			w.end(err)
-			w.Close()
-			if err == nil && f.output == "text" {
-				next := "To rejoin the other members, run:"
-				if len(unreachable) > 0 {
-					next = "Reinstall " + strings.Join(unreachable, ", ") +
-						" or update the cluster file to remove them. Then, to rejoin the other members, run:"
-				}
-				apply := "kubewright apply" + fileArgument(file)
-				fmt.Fprintf(c.OutOrStdout(),
-					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
-						"%s\n\n  %s\n", of, from, ui.Seconds(time.Since(start)), next, apply)
-				fmt.Fprint(c.OutOrStdout(), report.AfterRecovery(events))
+			next := "To rejoin the other members, run:"
+			if len(unreachable) > 0 {
+				next = "Reinstall " + strings.Join(unreachable, ", ") +
+					" or update the cluster file to remove them. Then, to rejoin the other members, run:"
 			}
-			return err
+			apply := "kubewright apply" + fileArgument(file)
+			result := fmt.Sprintf(
+				"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
+					"%s\n\n  %s\n", of, from, ui.Seconds(time.Since(start)), next, apply)
+			result += report.AfterRecovery(events)
+			return f.finish(c, w, result, err)
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{Required: cluster.EtcdFiles}
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&from, "from", "", "host whose etcd data is kept")

@@ -29,6 +29,9 @@ type foundBundles struct {
 // session and its options.
 func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in input,
 	o *engine.Options) (*foundBundles, error) {
+	if f.store == "" {
+		return nil, cmdline.Usagef("--store is empty: expected the directory of the bundle store")
+	}
 	store, err := bundle.Open(f.store)
 	if err != nil {
 		return nil, err

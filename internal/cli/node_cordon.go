@@ -11,7 +11,7 @@ import (
 
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
 func newNodeCordon(deps dependencies, file *string, cordoned bool) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true}
 	name, is := "cordon", "cordoned"
 	c := &cobra.Command{
 		Short: "Mark a node unschedulable",
@@ -40,12 +40,8 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 			}
 			return nil
 		}))
-		w.end(err)
-		w.Close()
-		if err == nil && f.output == "text" {
-			fmt.Fprintf(c.OutOrStdout(), "%s is %s%s.\n", args[0], is, already)
-		}
-		return err
+		result := fmt.Sprintf("%s is %s%s.", args[0], is, already)
+		return f.finish(c, w, result, err)
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)

@@ -17,7 +17,7 @@ import (
 )
 
 func newNodeDrain(deps dependencies, file *string) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true}
 	var yes bool
 	var timeout time.Duration
 	c := &cobra.Command{
@@ -73,18 +73,12 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
 			})
 			err = unknownNode(err)
-			w.end(err)
-			w.Close()
-			switch {
-			case err != nil || f.output != "text":
-			case nothing:
-				fmt.Fprintf(c.OutOrStdout(), "%s is already cordoned and has no Pods to evict.\n", name)
-			default:
-				fmt.Fprintf(c.OutOrStdout(),
-					"Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s\n", name,
-					ui.Seconds(time.Since(start)), name)
+			result := fmt.Sprintf("Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s",
+				name, ui.Seconds(time.Since(start)), name)
+			if nothing {
+				result = name + " is already cordoned and has no Pods to evict."
 			}
-			return err
+			return f.finish(c, w, result, err)
 		},
 	}
 	f.addOutput(c, "o")

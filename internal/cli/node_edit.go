@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -27,7 +28,8 @@ type nodeEdit struct {
 }
 
 func newNodeEdit(deps dependencies, file *string) *nodeEdit {
-	return &nodeEdit{f: &clusterFlags{deps: deps, lockFirst: true}, file: file}
+	return &nodeEdit{f: &clusterFlags{deps: deps, lockFirst: true, changes: true, bundle: requiredBundle,
+		inputs: cluster.Selection{Required: cluster.AllInputs}}, file: file}
 }
 
 func (e *nodeEdit) add(c *cobra.Command) {

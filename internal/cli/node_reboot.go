@@ -31,7 +31,7 @@ type rebootFlags struct {
 }
 
 func newNodeReboot(deps dependencies, file *string) *cobra.Command {
-	f := &rebootFlags{clusterFlags: clusterFlags{deps: deps}}
+	f := &rebootFlags{clusterFlags: clusterFlags{deps: deps, changes: true, checksClusterName: true}}
 	c := &cobra.Command{
 		Use:   "reboot [NAME...]",
 		Short: "Drain and reboot hosts, one after another",
@@ -77,12 +77,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			}
 			defer w.Close()
 			result, err := do(c, w, args)
-			w.end(err)
-			w.Close()
-			if err == nil && f.output == "text" {
-				fmt.Fprintln(c.OutOrStdout(), result)
-			}
-			return err
+			return f.finish(c, w, result, err)
 		},
 	}
 	f.addOutput(c, "o")

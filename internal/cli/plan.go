@@ -9,12 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newPlan(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, fetchCharts: true}
+	f := &clusterFlags{deps: deps, fetchCharts: true, bundle: requiredBundle,
+		inputs: cluster.Selection{Required: cluster.AllInputs}}
 	var detailed, full bool
 	var out string
 	c := &cobra.Command{

@@ -20,7 +20,7 @@ import (
 )
 
 func newReset(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, changes: true, bundle: requiredBundle}
 	var all, forget, skipDrain bool
 	var file string
 	c := &cobra.Command{
@@ -81,21 +81,16 @@ resume.`,
 			default:
 				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output)
 			}
-			w.end(err)
-			w.Close()
-			if err == nil && f.output == "text" {
-				done := "reset"
-				if forget {
-					done = "forgotten"
-				}
-				fmt.Fprintf(c.OutOrStdout(), "%s %s in %s.\n", words.Count(len(names), "host"), done,
-					ui.Seconds(time.Since(start)))
+			done := "reset"
+			if forget {
+				done = "forgotten"
 			}
-			return err
+			result := fmt.Sprintf("%s %s in %s.\n", words.Count(len(names), "host"), done,
+				ui.Seconds(time.Since(start)))
+			return f.finish(c, w, result, err)
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{}
 	f.addLockTimeout(c)
 	f.addClusterName(c)
 	c.Flags().BoolVar(&forget, "forget", false,

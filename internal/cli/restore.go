@@ -24,7 +24,9 @@ import (
 )
 
 func newRestore(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps}
+	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true, bundle: requiredBundle,
+		inputs:      cluster.Selection{Required: cluster.ExternalEtcdKey, Optional: cluster.AllInputs},
+		checkInputs: component.CheckStaticPodFiles}
 	var consent nameConfirmation
 	var file, identity string
 	c := &cobra.Command{
@@ -79,23 +81,17 @@ restore, run the command again.`,
 				w.event(event.Event{Kind: event.Warning, Message: "files that contain the unavailable secrets were " +
 					"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
 			}
-			w.end(err)
-			w.Close()
-			if err == nil && f.output == "text" {
-				fmt.Fprintf(c.OutOrStdout(),
-					"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
-					w.cluster.Name, ui.Seconds(time.Since(start)))
-				if len(w.cluster.Manifests)+len(w.cluster.Charts) > 0 {
-					fmt.Fprintf(c.OutOrStdout(), "Manifests and charts are as they were in the backup. To bring them "+
-						"up to date, run: kubewright apply%s\n", fileArgument(file))
-				}
+			result := fmt.Sprintf(
+				"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
+				w.cluster.Name, ui.Seconds(time.Since(start)))
+			if len(w.cluster.Manifests)+len(w.cluster.Charts) > 0 {
+				result += fmt.Sprintf("Manifests and charts are as they were in the backup. To bring them "+
+					"up to date, run: kubewright apply%s\n", fileArgument(file))
 			}
-			return err
+			return f.finish(c, w, result, err)
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{Required: cluster.ExternalEtcdKey, Optional: cluster.AllInputs}
-	f.checkInputs = component.CheckStaticPodFiles
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	f.addAllow(c)

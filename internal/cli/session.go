@@ -10,6 +10,7 @@ import (
 	"os/user"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,7 +80,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		name = in.saved.File
 	}
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
-	if f.store != "" { // Only commands that compute a plan print warnings about the cluster file.
+	if f.bundle != noBundle { // Only commands that compute a plan print warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
 	}
 	if err != nil {
@@ -126,7 +127,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
 	}
 	var found *foundBundles
-	if f.store != "" {
+	if f.bundle != noBundle {
 		found, err = f.openBundles(ctx, w, in, &o)
 		if err := f.requireBundle(ctx, w, err); err != nil {
 			return nil, err
@@ -221,7 +222,7 @@ func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir 
 // requireBundle returns the error from looking for a bundle, unless the command can continue without one. In that case
 // it records the reason in the session.
 func (f *clusterFlags) requireBundle(ctx context.Context, w *clusterSession, err error) error {
-	if err == nil || !f.bundleOptional || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
+	if err == nil || f.bundle != optionalBundle || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
 		return err
 	}
 	w.noPlan = err.Error()
@@ -326,6 +327,16 @@ func (w *clusterSession) end(err error) {
 		v.Error = err.Error()
 	}
 	w.event(v)
+}
+
+// finish records the outcome of a run and closes the session. After a success, it prints the result as text.
+func (f *clusterFlags) finish(c *cobra.Command, w *clusterSession, result string, err error) error {
+	w.end(err)
+	w.Close()
+	if err == nil && f.output == "text" {
+		fmt.Fprintln(c.OutOrStdout(), strings.TrimSuffix(result, "\n"))
+	}
+	return err
 }
 
 // Close releases the session's resources in reverse order of acquisition. It can be called more than once.

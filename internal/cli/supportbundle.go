@@ -19,7 +19,8 @@ import (
 )
 
 func newSupportBundle(deps dependencies) *cobra.Command {
-	f := &clusterFlags{deps: deps, bundleOptional: true}
+	f := &clusterFlags{deps: deps, bundle: optionalBundle,
+		inputs: cluster.Selection{Optional: cluster.AllInputs}}
 	var out string
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",
@@ -77,7 +78,6 @@ runs the same disk and network tests as "kubewright check".`,
 		},
 	}
 	f.add(c, "o")
-	f.inputs = cluster.Selection{Optional: cluster.AllInputs}
 	c.Flags().StringVar(&out, "out", "", "file to write (default ./kubewright-CLUSTER-TIME.tar.gz)")
 	return c
 }
