@@ -17,7 +17,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Connect starts the agent on a host and returns the stream to it. It calls the progress function at each phase of
@@ -424,31 +423,4 @@ func (f *Fleet) Remove(name string) {
 	if m != nil && m.client != nil {
 		m.client.Close()
 	}
-}
-
-// CollectReports requests reports from hosts, within a time limit for each. It returns the results and the errors, both
-// by host.
-func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
-	all map[string]resource.Found, lost map[string]string,
-) {
-	all, lost = map[string]resource.Found{}, map[string]string{}
-	var mu sync.Mutex
-	_ = f.Each(ctx, func(name string) { // the caller checks its context
-		if len(reports[name]) == 0 {
-			return
-		}
-		limited, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		var found resource.Found
-		client, err := f.Connected(limited, name)
-		if err == nil {
-			found, err = client.Look(limited, reports[name])
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if all[name] = found; err != nil {
-			lost[name] = err.Error()
-		}
-	})
-	return all, lost
 }

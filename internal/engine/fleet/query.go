@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -46,4 +48,37 @@ func (f *Fleet) Login(ctx context.Context, host string) error {
 		return &agent.LostError{Host: host, Err: err}
 	}
 	return err
+}
+
+// Look requests reports from a host within a time limit. It does not reconnect.
+func (f *Fleet) Look(ctx context.Context, host string, limit time.Duration, reports ...resource.Report) (
+	resource.Found, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	client, err := f.Connected(ctx, host)
+	if err != nil {
+		return resource.Found{}, err
+	}
+	return client.Look(ctx, reports)
+}
+
+// CollectReports requests reports from hosts, within a time limit for each. It returns the results and the errors, both
+// by host.
+func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
+	all map[string]resource.Found, lost map[string]string,
+) {
+	all, lost = map[string]resource.Found{}, map[string]string{}
+	var mu sync.Mutex
+	_ = f.Each(ctx, func(name string) { // the caller checks its context
+		if len(reports[name]) == 0 {
+			return
+		}
+		found, err := f.Look(ctx, name, limit, reports[name]...)
+		mu.Lock()
+		defer mu.Unlock()
+		if all[name] = found; err != nil {
+			lost[name] = err.Error()
+		}
+	})
+	return all, lost
 }

@@ -1,12 +1,12 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
 	"path"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -65,15 +65,7 @@ type Checks struct {
 
 // Worst returns the check with the worst measurement.
 func Worst(list []Check) Check {
-	return slices.MaxFunc(list, func(a, b Check) int {
-		switch {
-		case a.Worse < b.Worse:
-			return -1
-		case a.Worse > b.Worse:
-			return 1
-		}
-		return 0
-	})
+	return slices.MaxFunc(list, func(a, b Check) int { return cmp.Compare(a.Worse, b.Worse) })
 }
 
 // surveyResult holds the data collected for preflight checks. A failed measurement has the zero value, and its error is
@@ -141,32 +133,19 @@ func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, n
 // survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
 func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string,
 	extra func(v1alpha1.Host) []resource.Report) (surveyResult, error) {
-	v := surveyResult{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
+	v := surveyResult{now: time.Now(), noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
 	v.cluster, v.all = inventory.WithInternalAddresses(s.Cluster(), v.hosts), all.Declared()
 	s.Fleet().Event(event.Event{Kind: event.Note,
 		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
-	var mu sync.Mutex
-	err := s.Fleet().Each(ctx, func(name string) {
-		h := v.cluster.Host(name)
-		if _, answered := v.hosts[name]; !answered || h == nil {
-			return
+	reports := map[string][]resource.Report{}
+	for _, h := range v.cluster.Hosts {
+		if _, answered := v.hosts[h.Name]; answered {
+			reports[h.Name] = append(extra(h), v.measurements(h)...)
 		}
-		limited, cancel := context.WithTimeout(ctx, surveyTime)
-		defer cancel()
-		client, err := s.Fleet().Connected(limited, h.Name)
-		var found resource.Found
-		if err == nil {
-			found, err = client.Look(limited, append(extra(*h), v.measurements(*h)...))
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		v.found[h.Name] = found
-		if err != nil {
-			v.lost[h.Name] = err.Error()
-		}
-	})
-	if err != nil || noPlan != "" {
+	}
+	v.found, v.lost = s.Fleet().CollectReports(ctx, reports, surveyTime)
+	if err := ctx.Err(); err != nil || noPlan != "" {
 		return v, err
 	}
 	// Compute the plan after the measurements, because both use the disk.

@@ -35,7 +35,7 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 	for i, h := range hosts {
 		if _, answered := reachable[h.Name]; answered {
 			probing.Go(func() {
-				found, err := runProbes(ctx, s, h.Name, probes)
+				found, err := s.Fleet().Look(ctx, h.Name, surveyTime, probes...)
 				results[i] = storeChecks(h.Name, probes, found, err)
 			})
 		}
@@ -46,16 +46,6 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 		checks.Ready = checks.Ready && result.Outcome != Fail && result.Outcome != NotChecked
 	}
 	return checks
-}
-
-func runProbes(ctx context.Context, s *engine.Session, host string, probes []resource.Report) (resource.Found, error) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTime)
-	defer cancel()
-	client, err := s.Fleet().Connected(ctx, host)
-	if err != nil {
-		return resource.Found{}, err
-	}
-	return client.Look(ctx, probes)
 }
 
 // storeChecks returns a check for each of a host's probes. lost is the error if the host did not return its results.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -45,27 +44,16 @@ type ListedCertificate struct {
 // Certificates lists the certificates on a host, or on all hosts if host is empty. It takes no locks and does not need
 // the API server.
 func Certificates(ctx context.Context, s *engine.Session, host string) (CertificateList, error) {
-	v := statusData{cluster: s.Cluster(), now: time.Now(), found: map[string]resource.Found{},
-		lost: map[string]string{}}
+	v := statusData{cluster: s.Cluster(), now: time.Now()}
 	v.hosts, v.missing = s.Facts()
-	var mu sync.Mutex
-	if err := s.Fleet().Each(ctx, func(name string) {
-		if _, answered := v.hosts[name]; !answered || host != "" && name != host {
-			return
+	reports := map[string][]resource.Report{}
+	for name := range v.hosts {
+		if host == "" || name == host {
+			reports[name] = []resource.Report{credential.CertificatesReport{}}
 		}
-		limited, cancel := context.WithTimeout(ctx, queryTime)
-		defer cancel()
-		var found resource.Found
-		client, err := s.Fleet().Connected(limited, name)
-		if err == nil {
-			found, err = client.Look(limited, []resource.Report{credential.CertificatesReport{}})
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if v.found[name] = found; err != nil {
-			v.lost[name] = err.Error()
-		}
-	}); err != nil {
+	}
+	v.found, v.lost = s.Fleet().CollectReports(ctx, reports, queryTime)
+	if err := ctx.Err(); err != nil {
 		return CertificateList{}, err
 	}
 	list := v.certificateList(host)

@@ -43,13 +43,7 @@ func (v *statusData) queryReports(ctx context.Context, s *engine.Session, report
 	if v.apiHost == "" || len(reports) == 0 {
 		return resource.Found{}
 	}
-	limited, cancel := context.WithTimeout(ctx, queryTime)
-	defer cancel()
-	client, err := s.Fleet().Connected(limited, v.apiHost)
-	var found resource.Found
-	if err == nil {
-		found, err = client.Look(limited, reports)
-	}
+	found, err := s.Fleet().Look(ctx, v.apiHost, queryTime, reports...)
 	if err != nil {
 		for _, r := range reports {
 			found.Add(r.ID(), nil, err)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -84,7 +83,8 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 		if _, answered := v.hosts[name]; !answered || h == nil {
 			return
 		}
-		found, unhealthy, err := queryHost(ctx, s, &v, *h)
+		reports, probes := v.all.Health(v.cluster, *h)
+		found, unhealthy, err := queryHost(ctx, s, name, reports, probes)
 		mu.Lock()
 		defer mu.Unlock()
 		v.found[name], v.unhealthy[name] = found, unhealthy
@@ -110,16 +110,15 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	return &v, err
 }
 
-// queryHost collects the health reports and probe results of the components on a host.
-func queryHost(ctx context.Context, s *engine.Session, v *statusData, h v1alpha1.Host) (found resource.Found,
-	unhealthy condition.Set, err error) {
+// queryHost collects reports and probe results from a host.
+func queryHost(ctx context.Context, s *engine.Session, host string, reports []resource.Report,
+	probes []resource.Probe) (found resource.Found, unhealthy condition.Set, err error) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
-	client, err := s.Fleet().Connected(limited, h.Name)
+	client, err := s.Fleet().Connected(limited, host)
 	if err != nil {
 		return found, nil, err
 	}
-	reports, probes := v.all.Health(v.cluster, h)
 	if found, err = client.Look(limited, reports); err != nil {
 		return found, nil, err
 	}
@@ -140,24 +139,16 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 			failed = append(failed, h.Name+": "+v.lost[h.Name])
 			continue
 		}
-		client, err := s.Fleet().Connected(limited, h.Name)
-		if err == nil {
-			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
-			var probes []resource.Probe
-			for _, r := range v.all.Rollouts(v.cluster, api) {
-				// a workload that waits for the user to install something is not healthy
-				r.After = kubenode.Prerequisites{}
-				probes = append(probes, r)
-			}
-			v.api, err = client.Look(limited, []resource.Report{kubenode.NodesReport{API: api},
-				kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)})
-			if err == nil {
-				var unhealthy error
-				if v.addons, unhealthy = client.Check(limited, probes); v.addons == nil && unhealthy != nil {
-					err = unhealthy
-				}
-			}
+		api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
+		var probes []resource.Probe
+		for _, r := range v.all.Rollouts(v.cluster, api) {
+			// a workload that waits for the user to install something is not healthy
+			r.After = kubenode.Prerequisites{}
+			probes = append(probes, r)
 		}
+		var err error
+		v.api, v.addons, err = queryHost(limited, s, h.Name, []resource.Report{kubenode.NodesReport{API: api},
+			kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)}, probes)
 		if err == nil {
 			v.apiHost = h.Name
 			return

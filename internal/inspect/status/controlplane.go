@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/extraargs"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
@@ -26,7 +27,7 @@ func (c *checker) addAPIFindings() {
 			}
 		}
 		planes := c.cluster.With(v1alpha1.ControlPlane)
-		unreachable := count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
+		unreachable := lists.Count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
 		noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
 		for _, h := range planes {
 			noAPI = noAPI.WithPeers(h.Name)

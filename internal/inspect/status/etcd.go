@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -235,7 +236,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 			}
 			// A member of the quorum has the most reliable etcd member list. A learner returns no list.
 			if s.Quorum != Healthy && !said.Learner {
-				s.Voters = len(said.Members) - count(said.Members, func(m etcd.Member) bool { return m.Learner })
+				s.Voters = len(said.Members) - lists.Count(said.Members, func(m etcd.Member) bool { return m.Learner })
 			}
 			if m.State == Healthy && !m.Learner {
 				s.Quorum = Healthy
@@ -320,7 +321,7 @@ func (e EtcdStatus) Text() string {
 		}
 		return known
 	}
-	unknown := count(e.Members, func(m MemberStatus) bool { return m.State == Unknown })
+	unknown := lists.Count(e.Members, func(m MemberStatus) bool { return m.State == Unknown })
 	known := fmt.Sprintf("%d of %d members are healthy", e.Healthy, e.Voters)
 	if unknown > 0 {
 		known += fmt.Sprintf(", %d unknown", unknown)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -294,7 +295,7 @@ func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
 
 // otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
 func (v *statusData) otherFamilyResolves(n NodeReachStatus) bool {
-	return count(n.Missed, func(m MissedTarget) bool { return m.Kind == DNSTarget }) < len(v.probedNameServers())
+	return lists.Count(n.Missed, func(m MissedTarget) bool { return m.Kind == DNSTarget }) < len(v.probedNameServers())
 }
 
 // hint returns the network plugin's advice for a Pod that a node cannot reach.

@@ -128,13 +128,3 @@ func (v *statusData) status() Status {
 	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
 	return s
 }
-
-func count[T any](list []T, is func(T) bool) int {
-	n := 0
-	for _, one := range list {
-		if is(one) {
-			n++
-		}
-	}
-	return n
-}
