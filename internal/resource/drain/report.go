@@ -7,12 +7,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
 // Report checks what would be lost by draining all nodes, and which webhooks the drains would interrupt. Its
@@ -41,27 +41,11 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found = append(append(found, immovable...), r.outageWarnings(ctx, c)...)
-	for _, kind := range []string{"ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"} {
-		list, err := c.List(ctx, kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")
-		if err != nil {
-			return nil, kubeapi.MarkTransient(fmt.Errorf("reading webhooks: %w", err))
-		}
-		for _, u := range list {
-			hooks, _, _ := unstructured.NestedSlice(u.Object, "webhooks")
-			for _, item := range hooks {
-				hook, _ := item.(map[string]any)
-				why, err := webhookRisk(ctx, c, hook)
-				if err != nil {
-					return nil, err
-				}
-				if why != "" {
-					found = append(found, fmt.Sprintf("webhook %v of %s %s %s", hook["name"], kind, u.GetName(), why))
-				}
-			}
-		}
+	webhooks, err := kubehealth.EvictionRisks(ctx, c)
+	if err != nil {
+		return nil, kubeapi.MarkTransient(err)
 	}
-	return found, nil
+	return append(found, slices.Concat(immovable, r.outageWarnings(ctx, c), webhooks)...), nil
 }
 
 // lostPods returns warnings about the Pods and data that are lost when nodes are drained.
@@ -89,52 +73,4 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 			"data in emptyDir volumes is lost when nodes are drained; affected Pods: "+words.Join(emptyDir, kubeapi.MaxNames))
 	}
 	return found, nil
-}
-
-// webhookRisk explains how an admission webhook could prevent evicted Pods from being replaced: it must admit new Pods,
-// but is unavailable while its only Pod is evicted. The result is empty for most webhooks.
-func webhookRisk(ctx context.Context, c *kube.Client, hook map[string]any) (string, error) {
-	namespace, _, _ := unstructured.NestedString(hook, "clientConfig", "service", "namespace")
-	name, there, _ := unstructured.NestedString(hook, "clientConfig", "service", "name")
-	if !there || hook["failurePolicy"] == "Ignore" || !interceptsPodCreation(hook) {
-		return "", nil
-	}
-	parts, err := c.List(ctx, kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: namespace},
-		"kubernetes.io/service-name="+name)
-	if err != nil {
-		return "", kubeapi.MarkTransient(fmt.Errorf("listing the endpoints of Service %s/%s: %w", namespace, name, err))
-	}
-	ready := map[string]bool{}
-	for _, s := range parts {
-		endpoints, _, _ := unstructured.NestedSlice(s.Object, "endpoints")
-		for _, item := range endpoints {
-			e, _ := item.(map[string]any)
-			if is, said, _ := unstructured.NestedBool(e, "conditions", "ready"); is || !said {
-				pod, _, _ := unstructured.NestedString(e, "targetRef", "name")
-				ready[pod] = true
-			}
-		}
-	}
-	service := namespace + "/" + name
-	switch len(ready) {
-	case 0:
-		return "must admit new Pods, but no Pod of its Service " + service + " is ready", nil
-	case 1:
-		return "must admit new Pods, but its Service " + service +
-			" has only one Pod; once that Pod is evicted, no new Pods can be created", nil
-	}
-	return "", nil
-}
-
-// interceptsPodCreation reports whether a webhook is called for new Pods.
-func interceptsPodCreation(hook map[string]any) bool {
-	rules, _, _ := unstructured.NestedSlice(hook, "rules")
-	return slices.ContainsFunc(rules, func(item any) bool {
-		rule, _ := item.(map[string]any)
-		has := func(field string, values ...string) bool {
-			list, _, _ := unstructured.NestedStringSlice(rule, field)
-			return slices.ContainsFunc(list, func(v string) bool { return slices.Contains(values, v) })
-		}
-		return has("apiGroups", "", "*") && has("operations", "CREATE", "*") && has("resources", "pods", "*", "*/*")
-	})
 }

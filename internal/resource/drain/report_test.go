@@ -13,18 +13,22 @@ func TestReportListsDrainObstacles(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	hook := func(name, service, policy, resources string) string {
 		return "{name: " + name + ", failurePolicy: " + policy + ", clientConfig: {service: {namespace: a, name: " +
-			service + "}}, rules: [{apiGroups: [''], operations: [CREATE], resources: [" + resources + "]}]}"
+			service + "}}, rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], " +
+			"resources: [" + resources + "]}]}"
 	}
 	a.Put(
 		"{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: hooks}, " +
 			"webhooks: [" + strings.Join([]string{
 			hook("one", "one", "Fail", "pods"), hook("two", "two", "Fail", "pods"), hook("none", "none", "Fail", "'*'"),
 			hook("ignored", "none", "Ignore", "pods"), hook("others", "none", "Fail", "secrets"),
+			hook("external", "external", "Fail", "pods"),
 		}, ", ") + "]}")
+	a.Put("{apiVersion: v1, kind: Service, metadata: {namespace: a, name: external}, spec: {type: ExternalName}}")
 	for service, endpoints := range map[string]string{
 		"one": "{targetRef: {name: p1}, conditions: {ready: true}}, {targetRef: {name: p2}, conditions: {ready: false}}",
 		"two": "{targetRef: {name: p3}}, {targetRef: {name: p4}, conditions: {ready: true}}",
 	} {
+		a.Put("{apiVersion: v1, kind: Service, metadata: {namespace: a, name: " + service + "}}")
 		a.Put("{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {namespace: a, name: " + service +
 			", labels: {kubernetes.io/service-name: " + service + "}}, endpoints: [" + endpoints + "]}")
 	}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
@@ -28,6 +29,8 @@ type backend struct {
 	problem string
 	// changed is the time of the last change of the endpoints, if it is known.
 	changed time.Time
+	// readyPods lists each Pod once, although a dual-stack Service has two endpoints for it.
+	readyPods []string
 }
 
 type endpointSlice struct {
@@ -36,6 +39,7 @@ type endpointSlice struct {
 		Conditions struct {
 			Ready *bool `json:"ready"` // nil means ready
 		} `json:"conditions"`
+		TargetRef corev1.ObjectReference `json:"targetRef"`
 	} `json:"endpoints"`
 }
 
@@ -81,7 +85,7 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 		}
 		for _, endpoint := range e.Endpoints {
 			if ready := endpoint.Conditions.Ready; ready == nil || *ready {
-				b.problem = ""
+				b.problem, b.readyPods = "", lists.AppendNew(b.readyPods, endpoint.TargetRef.Name)
 			}
 		}
 	})

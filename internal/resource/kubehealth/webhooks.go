@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -78,6 +79,33 @@ func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) (any, error
 		}
 		return list, err
 	})
+}
+
+// EvictionRisks describes the webhooks that could prevent evicted Pods from being replaced: they must admit new Pods,
+// and have at most one ready Pod. Selectors exempt no webhook, because a drain evicts Pods of any namespace.
+func EvictionRisks(ctx context.Context, c *kube.Client) (risks []string, err error) {
+	hooks, err := admissionWebhooks(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	hooks = lists.Filter(hooks, func(h admissionWebhook) bool {
+		return h.ClientConfig.Service != nil && h.failsClosed() && h.hasRuleFor(CreatePods)
+	})
+	services := lists.Map(hooks, func(h admissionWebhook) Service { return *h.ClientConfig.Service })
+	states, err := backends(ctx, c, services)
+	if err != nil {
+		return nil, err
+	}
+	for i, h := range hooks {
+		subject := fmt.Sprintf("webhook %s of %s %s must admit new Pods", h.Name, h.kind, h.configuration)
+		if b := states[services[i]]; b.problem != "" {
+			risks = append(risks, fmt.Sprintf("%s, but no Pod of its Service %s is ready", subject, services[i]))
+		} else if len(b.readyPods) == 1 {
+			risks = append(risks, fmt.Sprintf("%s, but its Service %s has only one Pod; once that Pod is evicted, "+
+				"no new Pods can be created", subject, services[i]))
+		}
+	}
+	return risks, nil
 }
 
 // builtInNamespaceLabels returns the labels of the namespaces in essentialRequests, by name.
