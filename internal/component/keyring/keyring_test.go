@@ -54,7 +54,7 @@ func ring(t *testing.T, at clustertest.Machines,
 		hosts[name] = clustertest.FactsWithKeys(held)
 	}
 	k := New(fetch)
-	keys, problems := k.observe(c, hosts)
+	keys, problems := current(k, c, hosts)
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}

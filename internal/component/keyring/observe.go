@@ -17,150 +17,175 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// Current returns the keys that the hosts have, or generated ones for a new cluster.
-func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
-	keys, findings := k.observe(c, hosts)
-	keys.Findings = findings
-	return keys
+// observation holds the intermediate results of Current.
+type observation struct {
+	cluster        *cluster.Cluster
+	hosts          map[string]facts.Host
+	keys           Keys
+	exists         bool     // whether a cluster exists
+	unreachable    int      // number of unreachable control planes
+	lacking        []string // paths of the files that no host has
+	needsBackupKey bool
 }
 
-// observe determines which keys the hosts have. For a new cluster it generates keys in memory, so a plan that is not
+// Current returns the keys that the hosts have. For a new cluster it generates keys in memory, so a plan that is not
 // applied leaves no keys behind.
-func (k *Keyring) observe(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []plan.Finding) {
+func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.at, k.digests, k.planes = map[string][]string{}, map[string]string{}, map[string]bool{}
-	keys := Keys{Certificates: map[string]string{}, Shared: map[string]string{}}
-	defer func() { k.caCertificates = maps.Clone(keys.Certificates) }()
-	var problems []plan.Finding
-	exists, unreachable := false, 0 // whether a cluster exists; number of unreachable control planes
+	o := &observation{cluster: c, hosts: hosts,
+		keys: Keys{Certificates: map[string]string{}, Shared: map[string]string{}}}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k.planes[h.Name] = true
 		if _, answered := hosts[h.Name]; !answered {
-			unreachable++
+			o.unreachable++
 		}
 	}
 	for _, f := range hosts {
-		exists = exists || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f)
+		o.exists = o.exists || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f)
 	}
-	if k.state = k.record.observe(c,
-		hosts); k.state.Serial == 0 && !exists && unreachable == 0 && k.backupFiles == nil {
-		problems = k.firstRecord(c)
+	k.observeRecord(o)
+	k.observeCAs(o)
+	k.observeSharedFiles(o)
+	o.lacking = k.fillFromBackup(o.lacking, o.keys)
+	o.keys.Findings = append(o.keys.Findings, k.generateMissing(o)...)
+	k.caCertificates = maps.Clone(o.keys.Certificates)
+	return o.keys
+}
+
+// observeRecord takes the keys that the key record lists, and starts the record of a new cluster.
+func (k *Keyring) observeRecord(o *observation) {
+	k.state = k.record.observe(o.cluster, o.hosts)
+	if k.state.Serial == 0 && !o.exists && o.unreachable == 0 && k.backupFiles == nil {
+		o.keys.Findings = k.firstRecord(o.cluster)
 	}
-	keys.State, keys.Encrypts = k.state, encrypts(c, hosts, k.state, k.backupFiles)
-	problems = append(problems, k.fillFromRecord(hosts, keys)...)
-	byContent := func(path string, found func(f facts.Host) string) (string, bool) {
-		all := map[string][]string{}
-		for _, name := range slices.Sorted(maps.Keys(hosts)) {
-			if content := found(hosts[name]); content != "" {
-				all[content] = append(all[content], name)
-			}
+	o.keys.State, o.keys.Encrypts = k.state, encrypts(o.cluster, o.hosts, k.state, k.backupFiles)
+	o.keys.Findings = append(o.keys.Findings, k.fillFromRecord(o.hosts, o.keys)...)
+}
+
+// agreedContent returns the content of a file, or "" if no host has it. If the hosts disagree, it adds a finding and
+// returns false.
+func (o *observation) agreedContent(path string, found func(f facts.Host) string) (string, bool) {
+	all := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(o.hosts)) {
+		if content := found(o.hosts[name]); content != "" {
+			all[content] = append(all[content], name)
 		}
-		if len(all) > 1 {
-			var sides []string
-			for _, content := range slices.SortedFunc(maps.Keys(all),
-				func(a, b string) int { return cmp.Compare(all[a][0], all[b][0]) }) {
-				sides = append(sides, strings.Join(all[content], ", "))
-			}
-			problems = append(problems,
-				plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("%s differs between hosts: %s", path,
-						strings.Join(sides, " versus ")),
-					Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
-						"everything that it signed, or reset the hosts that have it"})
-			return "", false
-		}
-		for content := range all {
-			return content, true
-		}
-		return "", true
 	}
-	var lacking []string
+	if len(all) > 1 {
+		var sides []string
+		for _, content := range slices.SortedFunc(maps.Keys(all),
+			func(a, b string) int { return cmp.Compare(all[a][0], all[b][0]) }) {
+			sides = append(sides, strings.Join(all[content], ", "))
+		}
+		o.keys.Findings = append(o.keys.Findings,
+			plan.Finding{Blocks: true,
+				Message: fmt.Sprintf("%s differs between hosts: %s", path,
+					strings.Join(sides, " versus ")),
+				Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
+					"everything that it signed, or reset the hosts that have it"})
+		return "", false
+	}
+	for content := range all {
+		return content, true
+	}
+	return "", true
+}
+
+// observeCAs finds the CAs that the record does not list, and the hosts that have their keys.
+func (k *Keyring) observeCAs(o *observation) {
 	for _, name := range pki.CAs() {
-		if keys.Certificates[name] != "" {
+		if o.keys.Certificates[name] != "" {
 			continue
 		}
-		content, agree := byContent(credential.CACertificatePath(name),
+		content, agree := o.agreedContent(credential.CACertificatePath(name),
 			func(f facts.Host) string { return f.Kubernetes.CAs[name].Certificate })
 		if !agree {
 			continue
 		}
-		trusted := inventory.CoreHostHasCA(c, hosts, name)
+		trusted := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
 		keyPath := credential.CAKeyPath(name)
 		hasKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
 		if content == "" || !trusted && hasKey {
-			lacking = append(lacking, credential.CACertificatePath(name))
+			o.lacking = append(o.lacking, credential.CACertificatePath(name))
 			continue
 		}
-		keys.Certificates[name] = content
+		o.keys.Certificates[name] = content
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
-			if hosts[h].Kubernetes.CAs[name].Key {
+			if o.hosts[h].Kubernetes.CAs[name].Key {
 				k.at[keyPath] = append(k.at[keyPath], h)
 			}
 		}
 		if len(k.at[keyPath]) == 0 && !hasKey {
-			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
+			o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: o.unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
 				Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 		}
 	}
-	needsBackupKey := false
+}
+
+// observeSharedFiles is like observeCAs, for the other files that control planes share.
+func (k *Keyring) observeSharedFiles(o *observation) {
 	for _, path := range credential.SharedFiles() {
-		if keys.Shared[path] != "" || path == credential.EncryptionConfig && !keys.Encrypts {
+		if o.keys.Shared[path] != "" || path == credential.EncryptionConfig && !o.keys.Encrypts {
 			continue
 		}
-		digest, agree := byContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })
+		digest, agree := o.agreedContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })
 		if !agree {
 			continue
 		}
-		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil && (exists || unreachable > 0) {
-			needsBackupKey = true // the cluster may predate the backup feature
+		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil &&
+			(o.exists || o.unreachable > 0) {
+			o.needsBackupKey = true // the cluster may predate the backup feature
 			continue
 		}
 		if digest == "" {
-			lacking = append(lacking, path)
+			o.lacking = append(o.lacking, path)
 			continue
 		}
-		keys.Shared[path], k.digests[path] = digest, digest
+		o.keys.Shared[path], k.digests[path] = digest, digest
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
-			if hosts[h].Kubernetes.Shared[path] == digest {
+			if o.hosts[h].Kubernetes.Shared[path] == digest {
 				k.at[path] = append(k.at[path], h)
 			}
 		}
 	}
-	lacking = k.fillFromBackup(lacking, keys)
+}
+
+// generateMissing generates the keys that neither a host nor the backup has, or returns why it must not.
+func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 	switch {
 	// generate the backup key only if no unreachable host could have one
-	case len(lacking) == 0 && needsBackupKey && unreachable == 0:
+	case len(o.lacking) == 0 && o.needsBackupKey && o.unreachable == 0:
 		digest, err := k.makeBackupKey()
 		if err != nil {
-			return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the backup key: " +
-				err.Error()})
+			return []plan.Finding{{Blocks: true, Message: "cannot generate the backup key: " +
+				err.Error()}}
 		}
-		keys.Shared[credential.BackupKey], k.digests[credential.BackupKey] = digest, digest
-		return keys, problems
-	case len(lacking) == 0:
-		return keys, problems
-	case exists || unreachable > 0:
-		problems = append(problems, plan.Finding{Blocks: true, Message: missingMessage(lacking, exists, unreachable),
-			Remedy: missingRemedy(unreachable)})
-		return keys, problems
+		o.keys.Shared[credential.BackupKey], k.digests[credential.BackupKey] = digest, digest
+		return nil
+	case len(o.lacking) == 0:
+		return nil
+	case o.exists || o.unreachable > 0:
+		return []plan.Finding{{Blocks: true, Message: missingMessage(o.lacking, o.exists, o.unreachable),
+			Remedy: missingRemedy(o.unreachable)}}
 	}
-	if err := k.makeFresh(c); err != nil {
-		return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the cluster's keys: " +
-			err.Error()})
+	if err := k.makeFresh(o.cluster); err != nil {
+		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " +
+			err.Error()}}
 	}
-	for _, path := range lacking {
+	for _, path := range o.lacking {
 		k.files[path] = k.fresh[path]
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {
-			keys.Certificates[name] = string(k.fresh[path])
+			o.keys.Certificates[name] = string(k.fresh[path])
 			k.files[credential.CAKeyPath(name)] = k.fresh[credential.CAKeyPath(name)]
 			continue
 		}
 		digest := resource.DigestOf(k.fresh[path])
-		keys.Shared[path], k.digests[path] = digest, digest
+		o.keys.Shared[path], k.digests[path] = digest, digest
 	}
-	return keys, problems
+	return nil
 }
 
 func missingMessage(lacking []string, exists bool, unreachable int) string {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
@@ -87,7 +88,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := clustertest.RingCluster(t, tt.more)
 			k := New(clustertest.Machines{}.Fetch)
-			got, problems := k.observe(c, tt.hosts)
+			got, problems := current(k, c, tt.hosts)
 			if len(got.Certificates) != tt.known || len(got.Shared) != tt.shared {
 				t.Errorf("%d CAs and %d files are known; want %d and %d", len(got.Certificates), len(got.Shared),
 					tt.known, tt.shared)
@@ -117,7 +118,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 					t.Errorf("problems are %q; want %q", w.are, w.want)
 				}
 			}
-			again, _ := k.observe(c, tt.hosts)
+			again, _ := current(k, c, tt.hosts)
 			if !maps.Equal(got.Certificates, again.Certificates) || !maps.Equal(got.Shared, again.Shared) {
 				t.Error("a second observation returns different keys")
 			}
@@ -129,7 +130,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	c := clustertest.RingCluster(t, "")
 	k := New(clustertest.Machines{}.Fetch)
-	keys, problems := k.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}})
+	keys, problems := current(k, c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}})
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
@@ -152,7 +153,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	}
 	// Now the first control plane has the keys, and the second needs them.
 	has := clustertest.FactsWithKeys(k.fresh)
-	if again, problems := k.observe(c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
+	if again, problems := current(k, c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
 		!maps.Equal(again.Shared, keys.Shared) || !maps.Equal(again.Certificates, keys.Certificates) {
 		t.Errorf("the keys changed once a host had them: %v", problems)
 	}
@@ -165,7 +166,7 @@ func TestKeysOfABackup(t *testing.T) {
 	worker := workerWith(keys)
 	k := New(clustertest.Machines{}.Fetch)
 	k.backupFiles = keys
-	got, problems := k.observe(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": formedHost(worker)})
+	got, problems := current(k, c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": formedHost(worker)})
 	if len(got.Certificates) != 3 || len(got.Shared) != 4 || len(problems) > 0 || k.fresh != nil {
 		t.Fatalf("%d CAs and %d files are known, new keys generated: %t; %v", len(got.Certificates), len(got.Shared),
 			k.fresh != nil, problems)
@@ -177,4 +178,9 @@ func TestKeysOfABackup(t *testing.T) {
 			t.Errorf("%s differs from the backup: %v", path, err)
 		}
 	}
+}
+
+func current(k *Keyring, c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []plan.Finding) {
+	keys := k.Current(c, hosts)
+	return keys, keys.Findings
 }
