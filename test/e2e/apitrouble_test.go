@@ -48,9 +48,7 @@ type apiTrouble struct {
 // TestAPITrouble adds API objects that get in Kubewright's way. Each is named before it does harm, and the cluster is
 // healthy again once the suggested fix is applied.
 func TestAPITrouble(t *testing.T) {
-	f := newFixture(t, "apitrouble")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "apitrouble", 2)
 	older, newer := minors(t, 1)
 	c := apiTrouble{o, o.fileOf(t, "m1", "m2") + "kubernetesVersion: " + older + "\n", newer}
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), c.file)

@@ -222,9 +222,7 @@ func (o operator) timeUntilAPIReady(t *testing.T, machines ...string) <-chan tim
 // then restores the cluster onto other machines from an S3 store. Before that, it takes, tests and opens backups and
 // recovers objects from one. Afterwards, one of the old control plane nodes returns.
 func TestBackups(t *testing.T) {
-	f := newFixture(t, "backups")
-	f.machines(t, "up", "--count", "8") // m1-m3 and later m6-m8: control plane; m4: worker; m5: store
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "backups", 8) // m1-m3 and later m6-m8: control plane; m4: worker; m5: store
 	key := filepath.Join(o.dir, "backup.key")
 	backupSection := o.must(t, "backup", "key", key) + o.s3(t, "m5")
 	o.checkStores(t, "m5", backupSection)

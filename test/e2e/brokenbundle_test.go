@@ -94,9 +94,7 @@ func brokenBundle(t *testing.T, of string) string {
 // control plane, the others keep serving, and no write is lost. Kubewright names the version to roll back to, and the
 // rollback works.
 func TestBrokenBundle(t *testing.T) {
-	f := newFixture(t, "broken")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "broken", 4)
 	good := versions(t)[0]
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+good+"\n"))
 	o.must(t, "apply", "--yes")

@@ -80,9 +80,7 @@ spec:
 
 // TestCalicoIsKept takes a cluster with Calico through a restore, a service account key rotation and a reset.
 func TestCalicoIsKept(t *testing.T) {
-	f := newFixture(t, "calicokept")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "calicokept", 2)
 	before := o.snapshot(t, "m2")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2")+"network: {plugin: calico}\n")
 	o.staged(t)

@@ -19,9 +19,7 @@ import (
 // missing and the plan must be empty.
 func TestChaos(t *testing.T) {
 	random := seeded(t)
-	f := newFixture(t, "chaos")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "chaos", 5)
 	o.must(t, "apply", "--yes")
 	o.ready(t)
 	writer := o.writes(t, "m5")

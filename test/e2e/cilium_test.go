@@ -221,9 +221,7 @@ func (c ciliumCluster) runPolicyCases(t *testing.T) {
 // TestVirtualCilium replaces kube-proxy with Cilium, which then attaches programs to the root cgroup. Its only node is
 // therefore a virtual machine; the control plane is a local machine without a Node.
 func TestVirtualCilium(t *testing.T) {
-	f := newFixture(t, "vmcilium")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "vmcilium", 1)
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
 	file := o.file(t, `- {name: vm, ssh: {user: root}, address: `+vm.address+`, roles: [worker]}

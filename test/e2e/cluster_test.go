@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,6 +29,14 @@ type operator struct {
 	bastion string
 	// program is the path of kubewright, or of a variant that only prepares hosts.
 	program string
+}
+
+// newHosts starts a set of machines, and returns it with an operator who has the default cluster file.
+func newHosts(t testing.TB, name string, count int) (fixture, operator) {
+	t.Helper()
+	f := newFixture(t, name)
+	f.machines(t, "up", "--count", strconv.Itoa(count))
+	return f, newOperator(t, f, "")
 }
 
 // newOperator writes a cluster file for all machines, the first three of which are control plane nodes. The text in

@@ -22,9 +22,7 @@ import (
 // TestControlLoops breaks Kubernetes through its API, mostly while all processes keep running. Each time, status must
 // name the cause, and its advice must lead back to a healthy cluster.
 func TestControlLoops(t *testing.T) {
-	f := newFixture(t, "loops")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "loops", 2)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
 	o.must(t, "apply", "--yes")
 	if s, printed := o.statusNow(t); !passesAllChecks(s) {

@@ -13,9 +13,7 @@ import (
 // TestFirstReference builds the cluster in docs/examples/large.yaml with one machine per host range: m1 is the control
 // plane node, m2 runs etcd, m3 runs the events etcd, and m4 is the worker.
 func TestFirstReference(t *testing.T) {
-	f := newFixture(t, "first")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "first", 4)
 	file := o.largeExample(t)
 	o.on(t, "m4", "mkdir -p /var/lib/containers/storage && echo mine >/var/lib/containers/storage/podman")
 	before := map[string][]string{"m2": o.snapshot(t, "m2"), "m4": o.snapshot(t, "m4")}

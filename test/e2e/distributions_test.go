@@ -165,9 +165,7 @@ func (o operator) heldByEach(t *testing.T) {
 // host images. It then applies the current bundle while a client writes through the virtual IP.
 func TestPackagesBecomeImages(t *testing.T) {
 	store, distro := copyOfStore(t), t.TempDir()
-	f := newFixture(t, "images")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "images", 4)
 	must(t, "cp", "-r", "../../distro/.", distro)
 	must(t, "sed", "-i", "/^hostImages:/,$d", filepath.Join(distro, "debian-12.yaml"))
 	must(t, kubewright, "bundle", "build", "--distro", distro, "--store", store)

@@ -18,9 +18,7 @@ import (
 // load balancers on the workers, and to a virtual IP on the control plane nodes. The test logs what the client
 // observed, and checks that no acknowledged write is lost.
 func TestEndpoint(t *testing.T) {
-	f := newFixture(t, "endpoint")
-	f.machines(t, "up", "--count", "6")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "endpoint", 6)
 	address := o.virtualIP(t)
 	cluster := func(balancers, endpoint string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3",

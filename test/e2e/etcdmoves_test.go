@@ -17,9 +17,7 @@ import (
 // plane nodes to dedicated hosts; loses two of three members permanently and recovers from the third; and moves the
 // members back. After each change the plan must be empty, and no acknowledged write may be missing.
 func TestEtcdMoves(t *testing.T) {
-	f := newFixture(t, "moves")
-	f.machines(t, "up", "--count", "6")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "moves", 6)
 	cluster := func(roles map[string]string, more string) {
 		t.Helper()
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, roles)+more)

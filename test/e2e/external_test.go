@@ -19,9 +19,7 @@ import (
 // cluster's data must be refused. Members fail, and are removed from and added to the endpoint list, while a client
 // writes.
 func TestExternal(t *testing.T) {
-	f := newFixture(t, "external")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "external", 4)
 	e := newUserEtcd(t, o, "m4")
 	cluster := func(lines string) {
 		t.Helper()

@@ -17,9 +17,7 @@ import (
 // TestFullEtcd fills the etcd database until it rejects writes, and frees it in three ways: with the exact commands in
 // docs/troubleshooting.md, with apply, and, when live data fills it, with a larger quota.
 func TestFullEtcd(t *testing.T) {
-	f := newFixture(t, "full")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "full", 3)
 	quota := func(size string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
 			o.fileWith(t, map[string]string{"control-plane, worker": "m1 m2 m3"})+

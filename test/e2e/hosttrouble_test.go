@@ -12,9 +12,7 @@ import (
 
 // TestHostTrouble gives a worker its own configuration that conflicts with the cluster's.
 func TestHostTrouble(t *testing.T) {
-	f := newFixture(t, "hosttrouble")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "hosttrouble", 2)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")

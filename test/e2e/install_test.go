@@ -42,9 +42,7 @@ func (o operator) oneNodeWorks(t *testing.T) {
 // createOneNode creates a cluster on a new machine with the given program, which runs outside the checkout.
 func createOneNode(t *testing.T, set, program string) operator {
 	t.Helper()
-	f := newFixture(t, set)
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, set, 1)
 	o.program = program
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.oneNodeFile(t))
 	o.must(t, "apply", "--yes")

@@ -11,9 +11,7 @@ import (
 
 // TestKeyTrouble changes and reboots a worker while the operator's key needs a touch, or leaves ssh-agent.
 func TestKeyTrouble(t *testing.T) {
-	f := newFixture(t, "keytrouble")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "keytrouble", 2)
 	file := o.fileOf(t, "m1", "m2")
 	o.writeFile(t, "cluster.yaml", file)
 	o.must(t, "apply", "--yes")

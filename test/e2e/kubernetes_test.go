@@ -92,9 +92,7 @@ func TestClusterAcrossPatches(t *testing.T) {
 }
 
 func runClusterLifecycle(t *testing.T, older, newer string) {
-	f := newFixture(t, "cluster")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "cluster", 5)
 	if err := os.Remove(filepath.Join(o.dir, "cluster.yaml")); err != nil {
 		t.Fatal(err)
 	}

@@ -11,9 +11,7 @@ import (
 // TestLostDataIsRewritten replaces a member whose data is lost, and lets its old Pod restart at the worst time: after
 // the member is removed and before its replacement starts. etcd then writes a new log with the removed member's ID.
 func TestLostDataIsRewritten(t *testing.T) {
-	f := newFixture(t, "lost-data")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "lost-data", 3)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1 m2 m3", ""))
 	o.must(t, "apply", "--yes")
 	cluster, before := o.member(t, "m3")

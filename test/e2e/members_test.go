@@ -44,9 +44,7 @@ import (
 // No acknowledged write may be missing, and the plan must be empty afterwards. Finally, a majority of the members is
 // lost permanently, and the cluster is recovered from the remaining member.
 func TestMembersComeAndGo(t *testing.T) {
-	f := newFixture(t, "members")
-	f.machines(t, "up", "--count", "6")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "members", 6)
 	flags := ""
 	cluster := func(planes, workers string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, planes, workers)+flags)

@@ -15,9 +15,7 @@ import (
 // leader's host loses power and is replaced. A client writes throughout. After each change the plan must be empty and
 // all nodes Ready, and no acknowledged write may be missing.
 func TestMembersKilled(t *testing.T) {
-	f := newFixture(t, "memberskilled")
-	f.machines(t, "up", "--count", "6")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "memberskilled", 6)
 	cluster := func(planes string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, planes, "m6"))
 	}

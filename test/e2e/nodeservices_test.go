@@ -21,9 +21,7 @@ site.test:53 {
 // TestNodeServices tests the DNS cache and monitoring in a cluster with a control plane node that runs the events etcd,
 // a worker, and a dedicated etcd host.
 func TestNodeServices(t *testing.T) {
-	f := newFixture(t, "nodeservices")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "nodeservices", 3)
 	before := o.snapshot(t, "m2")
 	o.write(t, filepath.Join(o.dir, "Corefile"), siteCorefile)
 	o.write(t, filepath.Join(o.dir, "metrics-password"), metricsPassword+"\n")

@@ -20,9 +20,7 @@ const (
 
 // TestNodeState damages the state that nodes keep on disk, and follows the advice of status to a healthy cluster.
 func TestNodeState(t *testing.T) {
-	f := newFixture(t, "state")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "state", 2)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
 	o.must(t, "apply", "--yes")
 	o.testserver(t, "m2")

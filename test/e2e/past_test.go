@@ -59,9 +59,7 @@ func (f fixture) succeedsSoon(t *testing.T, machine, command string) {
 // TestPastIsTold checks that the plan reports conflicts with software on a host that Kubewright must not remove, and
 // that the suggested fixes work.
 func TestPastIsTold(t *testing.T) {
-	f := newFixture(t, "told")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "told", 2)
 	file := o.fileOf(t, "m1", "m2")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.on(t, "m1", "systemd-run --unit=squatter --socket-property=ListenStream=6443 true")
@@ -142,9 +140,7 @@ systemctl enable --now past`
 // TestHostsWithAPast builds a cluster on hosts that were previously used for other purposes, makes further changes to
 // them, and resets them.
 func TestHostsWithAPast(t *testing.T) {
-	f := newFixture(t, "past")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "past", 3)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")+
 		"kubelet: {evictionHard: {memory.available: 50Mi}}\n")
 	site := o.address(t, "m1") // runs the site's DNS server

@@ -223,9 +223,7 @@ func TestPulledUpgrade(t *testing.T) {
 		}
 	}
 	t.Setenv("XDG_DATA_HOME", data)
-	f := newFixture(t, "pulledup")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "pulledup", 1)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
 		o.fileWith(t, map[string]string{"control-plane, worker": "m1"})+"kubernetesVersion: "+older+"\n")
 	o.staged(t)

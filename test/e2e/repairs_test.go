@@ -22,9 +22,7 @@ type damage struct {
 
 // TestRepairs breaks each kind of probe, follows the advice of status, and expects a healthy cluster.
 func TestRepairs(t *testing.T) {
-	f := newFixture(t, "repairs")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "repairs", 4)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1 m2 m3", "m4")+fmt.Sprintf(
 		"endpoint: {kind: keepalived, address: %s, local: true}\n", o.virtualIP(t))+
 		"addons: {metricsServer: {disabled: true}, nodeLocalDNS: {enabled: true}}\n")

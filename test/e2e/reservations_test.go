@@ -11,9 +11,7 @@ import (
 // uses containerd and no external load balancer. It starts with only Pods limited, then enforces the reservations and
 // lifts them again, without restarting any container.
 func TestFifthReference(t *testing.T) {
-	f := newFixture(t, "reserved")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "reserved", 2)
 	apply := func(enforced string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "reserved.yaml",
 			"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),

@@ -15,9 +15,7 @@ import (
 // TestCPUAndMemory checks the capacity hints of status, and changes the CPU manager and memory manager policies in a
 // running cluster.
 func TestCPUAndMemory(t *testing.T) {
-	f := newFixture(t, "managers")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "managers", 3)
 	kubelet := func(settings string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.fileOf(t, "m1", "m2 m3"),
 			"[control-plane]", "[control-plane, worker]", 1)+

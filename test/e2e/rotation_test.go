@@ -57,9 +57,7 @@ func (o operator) checkRotated(t *testing.T, generation int, but ...string) {
 // TestRotation rotates all keys at once under load, while a worker is off. The rotation must wait for clients that
 // would lose access, no client may see an error, and the old keys must grant no access afterwards.
 func TestRotation(t *testing.T) {
-	f := newFixture(t, "rotation")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "rotation", 5)
 	o.must(t, "apply", "--yes")
 	o.must(t, "node", "drain", "m5", "--yes")
 	l, c := o.loaded(t), o.cast(t)
@@ -129,9 +127,7 @@ func TestRotation(t *testing.T) {
 // recorded the next stage, and after one file of that stage is written. A control plane node loses power during the
 // rotation, and a worker is off throughout.
 func TestRotationKilled(t *testing.T) {
-	f := newFixture(t, "rotationkilled")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "rotationkilled", 5)
 	o.must(t, "apply", "--yes")
 	o.must(t, "node", "drain", "m5", "--yes")
 	stolen := o.stealKeys(t)
@@ -175,9 +171,7 @@ func TestRotationKilled(t *testing.T) {
 // TestRotationRestored takes a backup in each rotation stage, and restores each one after the old keys have been
 // retired.
 func TestRotationRestored(t *testing.T) {
-	f := newFixture(t, "rotationrestored")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "rotationrestored", 2)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
 	o.must(t, "apply", "--yes")
 	stolen := o.stealKeys(t)

@@ -22,9 +22,7 @@ const loginPassword = `hunter2 $a%b@c:/"#\d`
 // TestRuntime changes the container runtime and kubelet settings of a running cluster. m1 serves a registry and a
 // proxy. Names below .test are reachable only through that proxy.
 func TestRuntime(t *testing.T) {
-	f := newFixture(t, "runtime")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "runtime", 2)
 	m1 := o.address(t, "m1")
 	o.write(t, filepath.Join(o.dir, "password"), loginPassword)
 	file := o.fileOf(t, "m1", "m2") + strings.ReplaceAll(`registries:

@@ -27,9 +27,7 @@ spec:
 // first one worker, then all other hosts, with apply killed midway. The workload's image is in no registry. Finally,
 // one worker moves back to Docker and then to CRI-O.
 func TestRuntimeChange(t *testing.T) {
-	f := newFixture(t, "runtimechange")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "runtimechange", 5)
 	wants := func(all, m5 string) {
 		t.Helper()
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.file(t, "runtime: {name: "+all+"}\n"),

@@ -25,9 +25,7 @@ func (o operator) inSequence(t *testing.T, parts ...part) {
 
 // TestNodeTrouble breaks the nodes of a small cluster in ways that users commonly do.
 func TestNodeTrouble(t *testing.T) {
-	f := newFixture(t, "trouble")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "trouble", 3)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")

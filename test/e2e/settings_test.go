@@ -57,9 +57,7 @@ const hostSettings = `hostPreparation:
 // the audit log, host aliases, ulimits, CoreDNS replicas, and adding, changing and removing files that flags refer to.
 func TestSettings(t *testing.T) {
 	bench, page := buildKubeBench(t), readCISPage(t)
-	f := newFixture(t, "settings")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "settings", 2)
 	// keepalived validates its configuration before it starts, and has special rules for one without peers.
 	base := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2"}) +
 		fmt.Sprintf("endpoint: {kind: keepalived, address: %s}\n", o.virtualIP(t))

@@ -24,9 +24,7 @@ import (
 // TestSecondReference builds the cluster in docs/examples/standalone.yaml, without IPIP and IPVS, which the test
 // machines lack. It checks that API servers on hosts without Node objects can reach metrics-server and a webhook.
 func TestSecondReference(t *testing.T) {
-	f := newFixture(t, "standalone")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "standalone", 5)
 	file := o.example(t, "standalone.yaml",
 		"cp[1-3]", "m[1-3]", "192.0.2.[11-13]", o.addresses(t, "m1", "m3"),
 		"worker[1-2]", "m[4-5]", "192.0.2.[21-22]", o.addresses(t, "m4", "m5"), "192.0.2.100", o.virtualIP(t),
@@ -158,9 +156,7 @@ webhooks:
 // the main etcd and the events etcd, and a worker. It checks that the events etcd holds all events and nothing else,
 // and that the API keeps working when the events etcd is lost.
 func TestEtcdClusters(t *testing.T) {
-	f := newFixture(t, "etcd")
-	f.machines(t, "up", "--count", "6")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "etcd", 6)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2",
 		"etcd": "m3 m4 m5", "worker": "m6"})+"etcd: {events: {hosts: [m3, m4, m5]}}\n")
 	o.must(t, "apply", "--yes")
@@ -275,9 +271,7 @@ func (o operator) checkMemberLoss(t *testing.T, role, member string) {
 // TestFourthReference builds the cluster in docs/examples/routed.yaml, with one control plane node and two workers. A
 // fourth machine is the router.
 func TestFourthReference(t *testing.T) {
-	f := newFixture(t, "routed")
-	f.machines(t, "up", "--count", "4")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "routed", 4)
 	file := o.example(t, "routed.yaml", "cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
 		"worker[01-20]", "m[2-3]", "192.0.2.[21-40]", o.addresses(t, "m2", "m3"))
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)

@@ -20,9 +20,7 @@ import (
 
 // TestSingleSignOn adds the two files from docs/operate/access.md to a running cluster, using a test OIDC issuer.
 func TestSingleSignOn(t *testing.T) {
-	f := newFixture(t, "sso")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "sso", 1)
 	here := o.on(t, "m1", "echo ${SSH_CLIENT%% *}")
 	o.on(t, "m1", "echo "+here+" login.example.com >>/etc/hosts")
 	i := newIssuer(t, here)

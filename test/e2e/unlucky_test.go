@@ -18,9 +18,7 @@ const kills = 20
 // TestUnlucky kills kubewright repeatedly while it builds a cluster on five hosts, one of which is a worker that is
 // down. Its reports must be accurate, and the cluster must converge in the end.
 func TestUnlucky(t *testing.T) {
-	f := newFixture(t, "unlucky")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "unlucky", 5)
 	f.machines(t, "stop", "m5")
 
 	// The first kill comes once a worker trusts the CA, whose key must have been stored by then.
@@ -58,9 +56,7 @@ func TestUnlucky(t *testing.T) {
 // control plane host also loses power while its etcd member is created, and the other two must form the cluster without
 // it.
 func TestDisturbed(t *testing.T) {
-	f := newFixture(t, "disturbed")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "disturbed", 5)
 	o.disturbed(t, "m3", "etcd")
 	o.eventually(t, "the API without m3", kubectl+"get --raw /readyz", "ok")
 	f.machines(t, "start", "m3")

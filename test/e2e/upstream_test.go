@@ -42,9 +42,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	if cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) }); len(cases) == 0 {
 		t.Fatalf("-upstream-cases: no case matches %s", only)
 	}
-	f := newFixture(t, "upstream")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "upstream", 3)
 	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
 	testlog.Printf(t, "network: %s", *upstreamNetwork)
 	o.runUpstreamCases(t, cases, reasons, upstreamAtOnce, "-ginkgo.timeout=8m")

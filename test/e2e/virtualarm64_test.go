@@ -16,9 +16,7 @@ import (
 // TestArm64Boots builds the image of the emulated arm64 machine, and checks that the machine can serve as a host. It
 // needs no bundle, so it shows quickly whether TestArm64Worker can run here.
 func TestArm64Boots(t *testing.T) {
-	f := newFixture(t, "armboot")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "armboot", 1)
 	vm := o.startArm64(t, "")
 	vm.checkFacts(t, []fact{
 		{"architecture", "uname -m", "aarch64"},

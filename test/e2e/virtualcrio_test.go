@@ -10,9 +10,7 @@ import (
 // TestVirtualCRIO runs CRI-O on a worker that, unlike local machines, resembles a real server: it has cgroup v2,
 // AppArmor and CAP_SYS_RESOURCE, so it needs no runc wrapper.
 func TestVirtualCRIO(t *testing.T) {
-	f := newFixture(t, "vmcrio")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "vmcrio", 1)
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, ssh: {user: root}, address: `+vm.address+

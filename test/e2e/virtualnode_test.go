@@ -22,9 +22,7 @@ import (
 // clock, and cgroup v2 regardless of this computer. The control plane is a local machine, because emulation is slow. It
 // has no Node object, because it lacks IPVS.
 func TestVirtualNode(t *testing.T) {
-	f := newFixture(t, "node")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	f, o := newHosts(t, "node", 1)
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
 	// Override the kubelet settings on the control plane: with 2 CPUs the reservations would leave it none, and with
