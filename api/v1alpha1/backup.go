@@ -66,7 +66,7 @@ type S3Store struct {
 	// before it expires.
 	SessionToken *SessionToken `json:"sessionToken,omitempty"`
 	// InstanceRole uses the IAM role of the control plane nodes, from the EC2 instance metadata service, instead of
-	// credentials; false by default.
+	// credentials; false by default. It is experimental.
 	InstanceRole bool `json:"instanceRole,omitempty"`
 	// Proxy is the HTTP proxy for all requests to this store, from both the hosts and the workstation.
 	Proxy *S3Proxy `json:"proxy,omitempty"`

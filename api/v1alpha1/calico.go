@@ -21,7 +21,7 @@ type CalicoOptions struct {
 	// is none below 50 nodes, and otherwise 3 plus one for every 250 nodes.
 	Typha int `json:"typha,omitempty"`
 	// Manifest is the calico-typha.yaml of another Calico release, relative to the cluster file. Its CRDs, ClusterRoles
-	// and images replace the built-in ones, and nodes pull the images from their registries.
+	// and images replace the built-in ones, and nodes pull the images from their registries. It is experimental.
 	Manifest string `json:"manifest,omitempty"`
 }
 

@@ -18,7 +18,7 @@ type Cluster struct {
 	// Name of the cluster, a DNS label. It appears in kubeconfigs, certificates and confirmation prompts.
 	Name string `json:"name"`
 	// Include lists local YAML or JSON files with further fields, relative to this file. They are merged in order, and
-	// this file's own values take precedence.
+	// this file's own values take precedence. A single path needs no list.
 	Include []string `json:"include,omitempty"`
 	// DeletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's
 	// name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
@@ -159,7 +159,7 @@ type Host struct {
 	Pool string `json:"pool,omitempty"`
 	// Labels for the Node, for use in node selectors and affinity.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Taints for the Node. Control plane nodes without the worker role also get
+	// Taints for the Node, as objects or as key=value:NoSchedule. Control plane nodes without the worker role also get
 	// node-role.kubernetes.io/control-plane:NoSchedule.
 	Taints []Taint `json:"taints,omitempty"`
 	// Runtime overrides the container runtime of the host's pool or of the cluster.
@@ -250,12 +250,13 @@ type Registry struct {
 	// Host of the registry as it appears in image names, including any port, such as docker.io or
 	// registry.example:5000.
 	Host string `json:"host"`
-	// Mirrors are tried in order, before the registry itself. Each is a URL such as https://mirror.example[/path]; http
-	// is also allowed.
+	// Mirrors are tried in order, before the registry itself. Each is a URL such as https://mirror.example; http is
+	// also allowed. For a project, as in Harbor, append /v2/PROJECT. Any other path is put before /v2/.
 	Mirrors []string `json:"mirrors,omitempty"`
 	// CA is a file with CA certificates to trust for the registry and its mirrors, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
-	// Insecure skips TLS certificate verification; false by default. Prefer ca.
+	// Insecure skips TLS certificate verification; false by default. Prefer ca. For a registry without TLS, add
+	// http://HOST to mirrors.
 	Insecure bool `json:"insecure,omitempty"`
 	// Credentials are used for the image pulls of all Pods. If the registry denies access to an image, the Pod's
 	// imagePullSecrets are tried.

@@ -39,13 +39,18 @@ type document struct {
 	included         bool // the file is included by another
 	// parts lists the files whose merged tree is decoded. It is nil for a single file.
 	parts []Part
+	// commands has the commands that run on the workstation, by field.
+	commands map[string][]string
+	// placeholders has the NAME of the first ${NAME} in each inline value of a chart or patch, by field.
+	placeholders map[string]string
 	// chartValues converts the inline values of all charts and patches, which share its limits.
 	chartValues kubeyaml.Converter
 }
 
 func newDocument(file string) *document {
 	return &document{file: file, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{},
-		rejected: map[string]bool{}, faulty: map[string]bool{}}
+		rejected: map[string]bool{}, faulty: map[string]bool{}, commands: map[string][]string{},
+		placeholders: map[string]string{}}
 }
 
 // maxMerges limits the nesting of merge keys (<<), which can be recursive.
@@ -73,6 +78,13 @@ func (d *document) record(field, want, wrong string) {
 // warn records a warning about a field. Warnings do not make the file invalid.
 func (d *document) warn(field, want, wrong string) {
 	d.warnings = append(d.warnings, d.problem(field, want, wrong))
+}
+
+// warnAt is like warn, for a node whose position is not recorded.
+func (d *document) warnAt(n *yaml.Node, field, want, wrong string) {
+	p := d.problem(field, want, wrong)
+	p.Line, p.Column = n.Line, n.Column
+	d.warnings = append(d.warnings, p)
 }
 
 // problem returns a Problem located at the field or, if the field is not in the file, at its nearest ancestor that is.
@@ -114,6 +126,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		d.empty[field] = true
 		return // null is treated as unset
 	}
+	n = d.expandShorthand(n, field, v.Type())
 	switch v.Kind() {
 	case reflect.Pointer:
 		p := reflect.New(v.Type().Elem())
@@ -123,7 +136,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		d.decodeStruct(n, field, v)
 	case reflect.Slice:
 		if n.Kind != yaml.SequenceNode {
-			d.reject(field, "a list", "it is %s", kindOf(n))
+			d.reject(field, listHint(field), "it is %s", kindOf(n))
 			return
 		}
 		if len(n.Content) > maxItems {
@@ -133,6 +146,9 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, c := range n.Content {
 			d.decode(c, fmt.Sprintf("%s[%d]", field, i), v.Index(i))
+		}
+		if words, ok := v.Interface().([]string); ok && commandField().MatchString(field) {
+			d.commands[field] = words
 		}
 	case reflect.Map:
 		d.decodeMap(n, field, v)
@@ -219,7 +235,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-			d.reject(join(field, k.Value), fieldHint(k.Value, fields), "unknown field")
+			d.reject(join(field, k.Value), fieldHint(field, k.Value, fields), "unknown field")
 			continue
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
@@ -242,7 +258,7 @@ func fieldsOf(t reflect.Type) map[string]int {
 
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		d.reject(field, "a map", "it is %s", kindOf(n))
+		d.reject(field, mapHint(field), "it is %s", kindOf(n))
 		return
 	}
 	if isChartValues(field) || patchContent().MatchString(field) {

@@ -2,6 +2,8 @@ package v1alpha1
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -21,8 +23,55 @@ func (d *document) decodeChartValues(n *yaml.Node, field string) map[string]any 
 	if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
 		d.positions[field] = position{mistake.Line, 1}
 		d.reject(field, "", "%s", mistake.Message)
+	} else {
+		d.inspectValues(n, field, isMergePatch(field))
 	}
 	d.warnAboutInlinePasswords(field, value)
 	values, _ := value.(map[string]any)
 	return values
+}
+
+func isMergePatch(field string) bool {
+	return section(field) == "patches" && strings.HasSuffix(field, "].patch")
+}
+
+// placeholder matches a variable in a value without spaces. Other values are often scripts for a container.
+var placeholder = lazyRegexp(`^\S*?\$\{(\w+)\}\S*$`)
+
+// inspectValues records placeholders, and warns about keys without a value if null deletes. The conversion of n must
+// have succeeded, which limits its aliases.
+func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
+	switch n = kubeyaml.Dereference(n); n.Kind {
+	case yaml.SequenceNode:
+		for i, item := range n.Content {
+			d.inspectValues(item, fmt.Sprintf("%s[%d]", field, i), nullDeletes)
+		}
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			key, value, at := pair[0], pair[1], shorten(join(field, pair[0].Value))
+			if nullDeletes && value.Tag == "!!null" && value.Value == "" {
+				d.warnAt(key, at, "null if that is intended; otherwise remove the key",
+					"the key has no value, so the patch deletes this field")
+			}
+			d.inspectValues(value, at, nullDeletes)
+		}
+	default:
+		if m := placeholder().FindStringSubmatch(n.Value); m != nil {
+			d.positions[field], d.placeholders[field] = position{n.Line, n.Column}, m[1]
+		}
+	}
+}
+
+// warnAboutPlaceholders warns about ${NAME} if the workstation has that variable. Other names are probably meant for
+// the application, which expands them in its container.
+func (v *validation) warnAboutPlaceholders(w Workstation) {
+	if w == nil {
+		return
+	}
+	for field, name := range v.placeholders {
+		if _, set := w.LookupEnv(name); set {
+			v.warn(field, "the value itself, or a file that envsubst has written",
+				fmt.Sprintf("${%s} is passed on as written, because environment variables are not expanded", name))
+		}
+	}
 }

@@ -38,3 +38,33 @@ func (d *document) foreign(root *yaml.Node) bool {
 	}
 	return key != nil
 }
+
+const terraformOutput = `"terraform output -json NAME"`
+
+// hclStart matches the beginning of what Terraform prints without -json.
+var hclStart = lazyRegexp(`^\x{feff}?([\s{\[]|to[a-z]+\()*"?[\w-]+"? += `)
+
+// rejectWrongOutput reports whether a program wrote the file in a shape that is not a map of fields, and records that.
+func (d *document) rejectWrongOutput(root *yaml.Node) bool {
+	switch {
+	case root.Kind == yaml.SequenceNode:
+		d.reject("", `a map; put a list of hosts under the key "hosts"`, "the file is a list")
+	case root.Tag == "!!str" && strings.IndexAny(root.Value, "{[\"") == 0:
+		d.reject("", `a map; for a result of jsonencode or yamlencode, use "terraform output -raw NAME"`,
+			"the file is one quoted string")
+	case len(root.Content) > 1 && hasKey(root.Content[1], "sensitive") && hasKey(root.Content[1], "value"):
+		d.reject("", "one output, from "+terraformOutput, "the file has all of Terraform's outputs, with their types")
+	default:
+		return false
+	}
+	return true
+}
+
+func hasKey(n *yaml.Node, key string) bool {
+	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+		if n.Content[i].Value == key {
+			return true
+		}
+	}
+	return false
+}

@@ -16,10 +16,56 @@ func fold(name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "-", ""), "_", "")
 }
 
-// fieldHint returns the expected form for an unknown field. siblings are the fields of the object that contains it.
-func fieldHint(name string, siblings map[string]int) string {
+// listHint returns the expected form of a field that must be a list.
+func listHint(field string) string {
+	if commandField().MatchString(field) {
+		return wantCommand
+	}
+	return "a list"
+}
+
+// mapHint returns the expected form of a field that must be a map.
+func mapHint(field string) string {
+	if isMergePatch(field) {
+		return "a map; a list of operations belongs in jsonPatch"
+	}
+	return "a map"
+}
+
+// pathHint returns the probable reason why an included file was not found, as the end of a sentence.
+func pathHint(name string) string {
+	switch {
+	case strings.ContainsAny(name, "*?"):
+		return "; wildcards are not expanded, so list each file"
+	case strings.Contains(name, `\`):
+		return "; separate directories with /, not with a backslash"
+	case strings.Contains(name, "$"):
+		return "; variables are not expanded, but a path may start with ~/"
+	}
+	return ""
+}
+
+// syntaxHint returns the expected form for a message of the YAML library.
+func syntaxHint(message string) string {
+	switch {
+	case strings.Contains(message, "hexdecimal number"), strings.Contains(message, "unknown escape character"):
+		return "single quotes, because a backslash in double quotes starts an escape sequence"
+	case strings.Contains(message, "alphabetic or numeric character"):
+		return "quotes around a value that starts with * or &; paths cannot have wildcards"
+	}
+	return "YAML"
+}
+
+// fieldHint returns the expected form for an unknown field of an object. siblings are the object's valid fields.
+func fieldHint(object, name string, siblings map[string]int) string {
 	names := slices.Sorted(maps.Keys(siblings))
 	folded := fold(name)
+	switch {
+	case object == "versions" && folded == "kubernetes":
+		return "kubernetesVersion at the top level"
+	case parent(object) == "pools" && (folded == "hosts" || folded == "nodes"):
+		return "the pool's name in hosts[].pool"
+	}
 	equivalent := equivalentField(folded)
 	for _, sibling := range names {
 		if fold(sibling) == folded || strings.HasSuffix(equivalent, "."+sibling) && !strings.Contains(equivalent, " ") {

@@ -143,7 +143,7 @@ func (a *assembly) include(name string, chain []string) error {
 	}
 	content, err := a.readPart(name)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w%s", err, pathHint(name))
 	}
 	if a.size += len(content); a.size > MaxFileSize {
 		return fmt.Errorf("together, the files are larger than %d MiB, the limit for a cluster file", MaxFileSize>>20)

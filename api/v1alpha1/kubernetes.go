@@ -321,7 +321,7 @@ type Certificates struct {
 	// Algorithm for keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Use RSA only if a client or
 	// a policy requires it.
 	Algorithm string `json:"algorithm,omitempty"`
-	// Validity is the lifetime of certificates, such as 8760h (default), which is one year.
+	// Validity is the lifetime of certificates, such as 90d. The default is 8760h, which is one year.
 	Validity string `json:"validity,omitempty"`
 	// AuthorityValidity is the lifetime of CAs, such as 87600h (default), which is ten years.
 	AuthorityValidity string `json:"authorityValidity,omitempty"`

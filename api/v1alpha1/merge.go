@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,6 +36,7 @@ func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
 	case combined && earlier.Kind == yaml.SequenceNode && later.Kind == yaml.SequenceNode:
 		merged.Content = d.mergeEntries(earlier.Content, later.Content, field, key)
 	default:
+		d.warnAboutReplacedList(earlier, later, field)
 		return over
 	}
 	return &merged
@@ -82,4 +84,22 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 		}
 	}
 	return merged
+}
+
+// warnAboutReplacedList warns about packages or modules that look like additions, as they would be in a pool. A list
+// that is empty or repeats an earlier entry is taken as a deliberate replacement.
+func (d *document) warnAboutReplacedList(earlier, later *yaml.Node, field string) {
+	name := strings.TrimPrefix(field, parent(field)+".")
+	if section(withoutPool(field)) != "hostPreparation" || name != "packages" && name != "kernelModules" {
+		return
+	}
+	dropped := map[string]bool{}
+	for _, entry := range earlier.Content {
+		dropped[kubeyaml.Dereference(entry).Value] = true
+	}
+	repeats := func(entry *yaml.Node) bool { return dropped[kubeyaml.Dereference(entry).Value] }
+	if len(dropped) > 0 && len(later.Content) > 0 && !slices.ContainsFunc(later.Content, repeats) {
+		d.warnAt(later, parent(field), "a list that repeats the entries to keep", name+
+			" replaces the list of an included file, and drops "+strings.Join(slices.Sorted(maps.Keys(dropped)), ", "))
+	}
 }

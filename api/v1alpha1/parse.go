@@ -23,8 +23,8 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 	return ParseOn(nil, name, content)
 }
 
-// ParseOn is like ParseWithWarnings, but also warns about the files and environment variables that the cluster file
-// names and the workstation lacks. A nil workstation is not checked.
+// ParseOn is like ParseWithWarnings, but also warns about the files, programs and environment variables that the
+// cluster file names and the workstation lacks. A nil workstation is not checked.
 func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
 	d := decodeFile(name, content)
 	c, v := d.cluster, validation{document: d.document}
@@ -35,6 +35,8 @@ func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, e
 		if !d.stopped {
 			v.check(c)
 			v.warnAboutReferences(w)
+			v.warnAboutCommands(w)
+			v.warnAboutPlaceholders(w)
 		}
 	}
 	d.blame(typos(name, d.content))
@@ -49,6 +51,10 @@ func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, e
 
 // read parses the file into a YAML tree. On failure, it records a problem and returns nil.
 func (d *document) read(content []byte) *yaml.Node {
+	if text, _ := Text(content); hclStart().MatchString(text) {
+		d.reject("", "YAML or JSON; for Terraform, use "+terraformOutput, "the file has the form NAME = VALUE")
+		return nil
+	}
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	var n, more yaml.Node
 	err := decoder.Decode(&n)
@@ -58,7 +64,7 @@ func (d *document) read(content []byte) *yaml.Node {
 		}
 		return nil
 	}
-	if err == nil && d.foreign(n.Content[0]) {
+	if err == nil && (d.rejectWrongOutput(n.Content[0]) || d.foreign(n.Content[0])) {
 		return nil
 	}
 	if err == nil {
@@ -77,6 +83,6 @@ func (d *document) read(content []byte) *yaml.Node {
 		d.positions[""] = position{line, 1}
 	}
 	d.notYAML = true
-	d.reject("", "YAML", "invalid YAML: %s", wrong)
+	d.reject("", syntaxHint(wrong), "invalid YAML: %s", wrong)
 	return nil
 }

@@ -11,6 +11,7 @@ type Patch struct {
 	// Target names the object.
 	Target PatchTarget `json:"target"`
 	// Patch is a strategic merge patch, as for kubectl patch: containers are merged by name, and null removes a field.
+	// As in Kustomize, it can also be a string that holds either kind of patch.
 	Patch map[string]any `json:"patch,omitempty"`
 	// JSONPatch lists operations of RFC 6902 with op, path and value: add, remove, replace or test. Use it to append to
 	// a list such as args.

@@ -174,6 +174,11 @@ func (c *Cluster) clusterDNS() []string {
 	if len(c.Kubelet.ClusterDNS) > 0 {
 		return c.Kubelet.ClusterDNS
 	}
+	return c.coreDNSAddresses()
+}
+
+// coreDNSAddresses returns the addresses of the Service kube-dns.
+func (c *Cluster) coreDNSAddresses() []string {
 	var list []string
 	for _, r := range c.Network.ServiceRanges {
 		if p, err := netip.ParsePrefix(r); err == nil {

@@ -24,7 +24,8 @@ type Rollout struct {
 	// need the label topology.kubernetes.io/zone in this file.
 	OneZoneAtATime bool `json:"oneZoneAtATime,omitempty"`
 	// BeforeDrain is a program and its arguments. It runs on the workstation before a healthy host is drained or
-	// changed, with the host's name in KUBEWRIGHT_HOST. If it fails, the rollout stops.
+	// changed: in the cluster file's directory, without a shell, and with the host's name in KUBEWRIGHT_HOST. If it
+	// fails, the rollout stops.
 	BeforeDrain []string `json:"beforeDrain,omitempty"`
 	// AfterReady is like beforeDrain, but runs when the host is back in service. The next host waits for it.
 	AfterReady []string `json:"afterReady,omitempty"`
@@ -94,7 +95,7 @@ func (v *validation) checkRollouts(c *Cluster) {
 func (v *validation) checkRollout(field string, r Rollout) {
 	if n, _ := parseMaxUnavailable(r.MaxUnavailable); n == 0 && r.MaxUnavailable != "" {
 		v.wrongOrMissing(field+".maxUnavailable", r.MaxUnavailable,
-			fmt.Sprintf("a number from 1 to %d, or a percentage from 1%% to 100%%", maxUnavailableHosts))
+			fmt.Sprintf("a whole number from 1 to %d, or from 1%% to 100%% without a space", maxUnavailableHosts))
 	}
 	wait := func(name, value string, shortest time.Duration) {
 		if value != "" {

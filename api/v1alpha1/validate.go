@@ -77,6 +77,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkBooleans()
 	v.warnAboutPreparation(c.HostPreparation)
 	v.warnAboutMirrors(c)
+	v.warnAboutHostCounts(c)
 }
 
 // isSet reports whether the file sets a value for a field.

@@ -81,10 +81,7 @@ func (v *validation) checkApplication(e applicationEntry) {
 	}
 	v.matches(e.field+".namespace", e.namespace, dnsLabel, label)
 	if e.timeout != "" {
-		if t, err := time.ParseDuration(e.timeout); err != nil || t < time.Second || t > maxTimeout {
-			v.reject(e.field+".timeout", "a duration from 1s to "+shortDuration(maxTimeout)+", such as 10m",
-				"%q is invalid", e.timeout)
-		}
+		v.duration(e.field+".timeout", e.timeout, time.Second, maxTimeout)
 	}
 	v.checkCount(e.field+".images", len(e.images), maxImages)
 	for i, image := range e.images {

@@ -69,6 +69,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.warnAboutVersion(c.KubernetesVersion)
 	v.warnAboutNetwork(c)
 	v.warnAboutNodePorts(c)
+	v.warnAboutClusterDNS(c)
 	v.warnAboutKubelet(c.Kubelet)
 }
 
@@ -468,26 +469,4 @@ func (v *validation) quantity(field, value, want string) (resource.Quantity, boo
 	}
 	v.reject(field, want, "%q is invalid", value)
 	return resource.Quantity{}, false
-}
-
-// duration parses a duration between low and high. On failure, it records a problem and returns false.
-func (v *validation) duration(field, value string, low, high time.Duration) (time.Duration, bool) {
-	want := fmt.Sprintf("a duration from %s to %s", shortDuration(low), shortDuration(high))
-	t, err := time.ParseDuration(value)
-	if err != nil || t < low || t > high {
-		v.reject(field, want, "%q is invalid", value)
-		return 0, false
-	}
-	return t, true
-}
-
-// shortDuration formats a duration in whole hours, minutes or seconds, such as "8h".
-func shortDuration(d time.Duration) string {
-	if d%time.Hour == 0 {
-		return fmt.Sprintf("%dh", d/time.Hour)
-	}
-	if d < time.Minute {
-		return d.String()
-	}
-	return fmt.Sprintf("%dm", d/time.Minute)
 }

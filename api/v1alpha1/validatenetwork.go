@@ -77,7 +77,13 @@ func (v *validation) checkNetwork(c *Cluster) {
 }
 
 func (v *validation) checkPlugin(n Network, ipv6 bool) {
-	oneOf(v, "network.plugin", n.Plugin, Flannel, Calico, Routed, NoPlugin)
+	if n.Plugin == "cilium" || n.Plugin == "calico-operator" {
+		v.reject("network.plugin",
+			fmt.Sprintf(`none, and the entry of charts that "kubewright init --network %s" writes`, n.Plugin),
+			"%s is not built in", n.Plugin)
+	} else {
+		oneOf(v, "network.plugin", n.Plugin, Flannel, Calico, Routed, NoPlugin)
+	}
 	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.isSet("network.flannel") {
 		v.reject("network.flannel", "network.plugin flannel, or remove this section", "network.plugin is %s", n.Plugin)
 	}

@@ -176,3 +176,34 @@ func (v *validation) checkSeparate(field, dir string, others ...string) {
 		}
 	}
 }
+
+// warnAboutHostCounts warns about a pool without hosts, and about a maxUnavailable that probably lacks its percent
+// sign.
+func (v *validation) warnAboutHostCounts(c *Cluster) {
+	if len(v.problems) > 0 { // the hosts may be incomplete
+		return
+	}
+	check := func(field string, r Rollout, workers int) {
+		n, percent := parseMaxUnavailable(r.MaxUnavailable)
+		if v.isSet(field) && !percent && n > workers && workers > 2 {
+			v.warn(field, "a smaller number, or a percentage such as 25% or 100%",
+				fmt.Sprintf("%d is more than the %d workers, so all but the canary are changed at once", n, workers))
+		}
+	}
+	used, workersOf, workers := map[string]bool{}, map[string]int{}, 0
+	for _, h := range v.hosts {
+		used[h.Pool] = true
+		if slices.Equal(h.Roles, []Role{Worker}) {
+			workersOf[h.Pool]++
+			workers++
+		}
+	}
+	check("rollout.maxUnavailable", c.Rollout, workers)
+	for i, p := range c.Pools {
+		check(poolPrefix(i)+"rollout.maxUnavailable", p.Rollout, workersOf[p.Name])
+		// An included file may define pools for other clusters.
+		if field := poolPrefix(i) + "name"; !used[p.Name] && v.positions[field].line < linesPerPart {
+			v.warn(field, fmt.Sprintf(`"pool: %s" in an entry of hosts`, p.Name), "the pool has no hosts")
+		}
+	}
+}

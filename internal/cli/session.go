@@ -80,8 +80,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		name = in.saved.File
 	}
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
-	if f.bundle != noBundle { // Only commands that compute a plan print warnings about the cluster file.
+	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
+	} else if f.changes {
+		warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
 	}
 	if err != nil {
 		return nil, err

@@ -4,11 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/patch"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/kustomize"
@@ -24,8 +29,9 @@ func newValidate() *cobra.Command {
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
 		Long: `Validates the cluster file (default cluster.yaml) and reports the errors in it, each with its line,
-column, reason and expected value. It also warns about missing files, and about settings that have no effect or are
-probably mistakes. It reads the local files of manifests and charts, and reports the first error in each entry. It
+column, reason and expected value. It also warns about missing files and programs, and about settings that have no
+effect or are probably mistakes.
+It reads the local files of manifests and charts, and reports the first error in each entry. It
 connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
 
 It reads no password, decrypts nothing, and does not check the size or content of other files. "kubewright plan"
@@ -49,7 +55,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 			if err == nil {
 				var more []v1alpha1.Problem
 				more, err = checkApplications(in, spec)
-				warnings = append(warnings, more...)
+				warnings = slices.Concat(warnings, more, versionWarnings(in, spec))
 			}
 			var invalid v1alpha1.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
@@ -104,6 +110,34 @@ func checkApplications(in input, spec *v1alpha1.Cluster) (warnings []v1alpha1.Pr
 		err = v1alpha1.InvalidError{Problems: v1alpha1.Locate(in.name, in.content, r.Errors)}
 	}
 	return warnings, err
+}
+
+// versionWarnings warns about the entries of versions that fit no release that the cluster could use. A plan checks
+// them against the bundle instead.
+func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
+	chosen, minor := spec.Versions.ByComponent(), semver.MajorMinor(spec.KubernetesVersion)
+	if len(chosen) == 0 {
+		return nil
+	}
+	releases, _ := build.Releases(defaultDistro()) // the bundle commands report an error
+	releases = slices.DeleteFunc(releases, func(r build.Release) bool {
+		return minor != "" && semver.MajorMinor(r.Kubernetes) != minor
+	})
+	misfits := map[string]error{}
+	for name, version := range chosen {
+		if len(releases) > 0 && !slices.ContainsFunc(releases, func(r build.Release) bool {
+			return version == r.Components[name].Version || patch.IsNewer(version, r.Components[name].Version)
+		}) {
+			misfits["versions."+name] = fmt.Errorf("%s is not a newer patch of %s, which comes with Kubernetes %s",
+				version, releases[0].Components[name].Version, releases[0].Kubernetes)
+		}
+	}
+	return v1alpha1.Locate(in.name, in.content, misfits)
+}
+
+// isOutsideRollout reports whether a warning is about other settings than those of rollouts, which reboots also use.
+func isOutsideRollout(warning v1alpha1.Problem) bool {
+	return !strings.Contains(warning.Field, "rollout.")
 }
 
 // plannedField matches the paths of mirrors and package lists.

@@ -130,3 +130,21 @@ hostPreparation: {packages: [vim], packageManagers: {apt: {packages: [jq]}}, ker
 		t.Errorf("a plan shows %v", shown)
 	}
 }
+
+func TestValidateWarnsAboutProgramsAndVersions(t *testing.T) {
+	root := newRoot(dependencies{})
+	var out strings.Builder
+	root.SetOut(&out)
+	root.SetIn(strings.NewReader(exampleFile(t) + "versions: {containerd: v1.7.27, etcd: v3.7.999}\n" +
+		"rollout: {beforeDrain: [sh, -c, date], afterReady: [./missing.sh]}"))
+	root.SetArgs([]string{"validate", "-", "--output", "json"})
+	if err := root.Execute(); err != nil {
+		t.Fatal(err)
+	}
+	for field, want := range map[string]bool{"versions.containerd": true, "versions.etcd": false,
+		"rollout.afterReady": true, "rollout.beforeDrain": false} {
+		if strings.Contains(out.String(), field) != want {
+			t.Errorf("a warning about %s: want %t, got %s", field, want, &out)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,13 +23,24 @@ const (
 	maxCommandOutput = 16 * limited.MiB
 )
 
+// Command prepares a command from the cluster file in dir. Like other paths, the program's may start with ~/.
+func Command(ctx context.Context, command []string, dir string) *exec.Cmd {
+	program := command[0]
+	if strings.HasPrefix(program, "~/") {
+		program = Resolve(dir, program)
+	}
+	cmd := exec.CommandContext(ctx, program, command[1:]...)
+	cmd.Dir = dir
+	return cmd
+}
+
 // commandOutput runs a command from the cluster file in dir, and returns its output. Errors never include the output.
 func commandOutput(ctx context.Context, command []string, dir string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, fmt.Errorf("timed out after %s", commandTime))
 	defer cancel()
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd := Command(ctx, command, dir)
 	out := &limited.Buffer{Limit: maxCommandOutput}
-	cmd.Dir, cmd.Stdout = dir, out
+	cmd.Stdout = out
 	cmd.Stderr = os.Stderr          // the command may prompt the user
 	cmd.WaitDelay = 5 * time.Second // a child of the command may keep its output open
 	switch err := cmd.Run(); {

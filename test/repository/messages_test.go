@@ -24,7 +24,7 @@ var foreignTextReaders = map[string][]string{
 	"container runtimes": {"resource/container/corruption.go", "resource/kubehealth/starts.go"},
 	"Go libraries": {"base/kubeyaml/documents.go", "bundle/pull/signature/root.go", "bundle/push/failure.go",
 		"client/ssh/login.go", "client/ssh/trust.go", "cluster/kustomize/build.go", "config/importer/read.go",
-		"resource/credential/certificatesreport.go", "resource/helm/objects.go"},
+		"resource/credential/certificatesreport.go", "resource/helm/objects.go", "api/v1alpha1/hints.go"},
 	"compilers and shells": {"bundle/build/failure.go", "engine/agent/launch.go"},
 	"several":              {"cluster/condition/cause.go", "resource/relevantlines.go"},
 }

@@ -40,7 +40,7 @@ type Node struct {
 	Additional any              `json:"additionalProperties,omitempty"`
 	Defs       map[string]*Node `json:"$defs,omitempty"`
 
-	// alsoTypes lists the types that are accepted besides Type. YAML gives them to text without quotes.
+	// alsoTypes lists the types that are accepted besides Type: those of shorthands, and of text without quotes.
 	alsoTypes []string
 	order     []string // property names in declaration order, which editors follow
 }
@@ -414,6 +414,9 @@ func (g generator) define(name string) error {
 		return fmt.Errorf("there is no struct type %s", name)
 	}
 	n := &Node{Type: "object", Description: g.docs[name], Properties: map[string]*Node{}, Additional: false}
+	if name == "Taint" { // key=value:effect
+		n.alsoTypes = []string{"string"}
+	}
 	g.defs[name] = n
 	var wrong []error
 	for _, f := range spec.Type.(*ast.StructType).Fields.List {
@@ -443,6 +446,9 @@ func (g generator) define(name string) error {
 		if key == "value" || key == "passwordCommand" || key == "command" ||
 			key == "beforeDrain" || key == "afterReady" {
 			field.acceptBooleans()
+		}
+		if key == "include" || key == "patch" { // see expandShorthand
+			field.alsoTypes = []string{"string"}
 		}
 		field.Description = lowerFirst(commentText(f.Doc), f.Names[0].Name, key)
 		if field.Description == "" {

@@ -177,6 +177,10 @@ func TestSchemaValidates(t *testing.T) {
 	if err := validate([]byte(minimal)); err != nil {
 		t.Errorf("the schema rejects a minimal file: %v", err)
 	}
+	if err := validate([]byte(minimal + "include: a.yaml\npools: [{name: a, taints: ['a=b:NoSchedule']}]\n" +
+		"patches: [{target: {kind: a, name: b}, patch: 'a: b'}]")); err != nil {
+		t.Errorf("the schema rejects shorthands: %v", err)
+	}
 	for from, to := range map[string]string{"name: c\n": "", "[control-plane]": "[]",
 		"roles:": "taints: [{key: a, effect: Never}], roles:", "hosts: [": "hosts: []\nfiles: ["} {
 		if err := validate([]byte(strings.Replace(minimal, from, to, 1))); err == nil {

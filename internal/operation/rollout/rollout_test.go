@@ -83,3 +83,11 @@ func TestHookReportsItsFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestHookMayBeInTheHomeDirectory(t *testing.T) {
+	t.Setenv("HOME", "/bin")
+	turns := rollout.Turns{Cluster: clustertest.RingCluster(t, pools), Dir: t.TempDir()}
+	if err := turns.RunHook(t.Context(), "s1", plan.Hook{Command: []string{"~/sh"}, Timeout: time.Minute}); err != nil {
+		t.Error(err)
+	}
+}

@@ -184,7 +184,7 @@ hosts:
 #    distrust:
 #    # generation is the version of the key; 1 by default. Increase it and apply to rotate the key.
 #    generation:
-#  # validity is the lifetime of certificates, such as 8760h (default), which is one year.
+#  # validity is the lifetime of certificates, such as 90d. The default is 8760h, which is one year.
 #  validity: "8760h"
 
 ## charts lists Helm charts. A chart that is removed from this list is uninstalled.
@@ -378,7 +378,7 @@ hosts:
 #    # softOpenFiles is the soft limit on open files (nofile) for services, sessions and containers, from 1024 (default) to hostPreparation.openFiles. A higher value can break programs that use select(2).
 #    softOpenFiles:
 
-## include lists local YAML or JSON files with further fields, relative to this file. They are merged in order, and this file's own values take precedence.
+## include lists local YAML or JSON files with further fields, relative to this file. They are merged in order, and this file's own values take precedence. A single path needs no list.
 #include: []
 
 ## kubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short for {disabled: true}.
@@ -435,7 +435,7 @@ hosts:
 #    blockSizeIPv6:
 #    # encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. The cross-subnet modes encapsulate only traffic between subnets. With ipip, ipip-cross-subnet and none, nodes exchange routes over BGP.
 #    encapsulation: ""
-#    # manifest is the calico-typha.yaml of another Calico release, relative to the cluster file. Its CRDs, ClusterRoles and images replace the built-in ones, and nodes pull the images from their registries.
+#    # manifest is the calico-typha.yaml of another Calico release, relative to the cluster file. Its CRDs, ClusterRoles and images replace the built-in ones, and nodes pull the images from their registries. It is experimental.
 #    manifest: ""
 #    # typha is the number of Typha replicas, 1 to 20. Typha watches the API server on behalf of all nodes. The default is none below 50 nodes, and otherwise 3 plus one for every 250 nodes.
 #    typha:
@@ -506,7 +506,7 @@ hosts:
 #rollout:
 #  # afterReady is like beforeDrain, but runs when the host is back in service. The next host waits for it.
 #  afterReady: []
-#  # beforeDrain is a program and its arguments. It runs on the workstation before a healthy host is drained or changed, with the host's name in KUBEWRIGHT_HOST. If it fails, the rollout stops.
+#  # beforeDrain is a program and its arguments. It runs on the workstation before a healthy host is drained or changed: in the cluster file's directory, without a shell, and with the host's name in KUBEWRIGHT_HOST. If it fails, the rollout stops.
 #  beforeDrain: []
 #  # canaryPause is the time to wait after the first host of each pool or role, such as 5m; none by default.
 #  canaryPause: ""

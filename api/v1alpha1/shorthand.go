@@ -1,0 +1,77 @@
+package v1alpha1
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+)
+
+// expandShorthand converts the spellings that users know from other tools to the form that the type t has. It returns
+// other nodes unchanged, and never modifies n, because aliases may refer to it.
+func (d *document) expandShorthand(n *yaml.Node, field string, t reflect.Type) *yaml.Node {
+	switch {
+	case t == reflect.TypeFor[Patch]() && n.Kind == yaml.MappingNode:
+		return d.expandPatchText(n, field)
+	case n.Kind != yaml.ScalarNode || n.Tag != "!!str":
+	case field == "include":
+		return collectionAt(n, yaml.SequenceNode, n.Value)
+	case t == reflect.TypeFor[Taint]():
+		rest, effect, _ := strings.Cut(n.Value, ":")
+		key, value, _ := strings.Cut(rest, "=")
+		return collectionAt(n, yaml.MappingNode, "key", key, "value", value, "effect", effect)
+	case strings.Contains(n.Value, "d") && durationField().MatchString(withoutPool(field)):
+		return stringAt(n, daysToHours(n.Value))
+	}
+	return n
+}
+
+// stringAt returns a string node with the position of n.
+func stringAt(n *yaml.Node, value string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Line: n.Line, Column: n.Column}
+}
+
+// collectionAt returns a list or map of strings with the position of n.
+func collectionAt(n *yaml.Node, kind yaml.Kind, content ...string) *yaml.Node {
+	collection := &yaml.Node{Kind: kind, Line: n.Line, Column: n.Column}
+	for _, value := range content {
+		collection.Content = append(collection.Content, stringAt(n, value))
+	}
+	return collection
+}
+
+// expandPatchText parses "patch: |" in an entry of patches. As in Kustomize, a list in that text is a JSON patch.
+func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
+	expanded := *entry
+	expanded.Content = slices.Clone(entry.Content)
+	for pair := range slices.Chunk(expanded.Content, 2) {
+		key, text := pair[0], kubeyaml.Dereference(pair[1])
+		if key.Value != "patch" || text.Tag != "!!str" || !d.visit(text) {
+			continue
+		}
+		at, offset := join(field, key.Value), text.Line-2
+		if text.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
+			offset++ // the text starts below the key
+		}
+		pair[1] = collectionAt(text, yaml.MappingNode)
+		// The added line selects the YAML parser for JSON too, which keeps columns and the spelling of null.
+		documents, err := kubeyaml.Documents("#\n" + text.Value)
+		if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
+			d.positions[at] = position{offset + max(2, mistake.Line), 1}
+			d.reject(at, "", "%s", mistake.Message)
+		} else if len(documents) != 1 {
+			d.reject(at, "one patch in each entry", "the text has %d YAML documents", len(documents))
+		} else {
+			pair[1] = documents[0]
+			shiftLines(pair[1], offset)
+		}
+		if pair[1].Kind == yaml.SequenceNode {
+			pair[0] = stringAt(key, "jsonPatch")
+		}
+	}
+	return &expanded
+}

@@ -1,0 +1,57 @@
+package v1alpha1
+
+import (
+	"io/fs"
+	"path"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// shellWorkstation has a shell and some scripts.
+type shellWorkstation struct{}
+
+func (shellWorkstation) LookupEnv(name string) (string, bool) {
+	return "/sbin:/bin", name == "PATH" || name == "DOMAIN"
+}
+
+func (shellWorkstation) Stat(name string) (fs.FileInfo, error) {
+	files := fstest.MapFS{"bin/sh": {Mode: 0o755}, "a.sh": {Mode: 0o700}, "a b": {Mode: 0o700}, "plain": {}}
+	return files.Stat(path.Join(".", name))
+}
+
+func TestWarningsThatDependOnOtherFiles(t *testing.T) {
+	const workers = "- {name: 'w[1-4]', address: '198.18.0.[21-24]', roles: [worker]}\n"
+	hook := func(command string) string { return "rollout: {afterReady: [" + command + "]}" }
+	files := includable{"base": "hostPreparation: {packages: [open-iscsi]}\npools: [{name: unused}]"}
+	for _, c := range [][2]string{
+		{hook("./a b"), ""},
+		{hook("sh, -ec, 'echo $KUBEWRIGHT_HOST'"), ""},
+		{hook("sh, ./a.sh"), ""},
+		{hook("sh --password hunter2"), "one entry for each word"},
+		{hook("./b.sh"), `"./b.sh" does not exist`},
+		{hook("a.sh"), "not in PATH"},
+		{hook("./plain"), "not executable"},
+		{hook("./a.sh, ./b.sh"), "only the first script"},
+		{hook("./a.sh, '${KUBEWRIGHT_HOST}'"), "not expanded"},
+		{"  pool: a\npools: [{name: a, rollout: {beforeDrain: [x]}}]", "pools[0].rollout.beforeDrain"},
+		{"decryption: {command: [sops -d]}", "one entry for each word"},
+		{"registries: [{host: a.example, credentials: {username: u, passwordCommand: [hunter2]}}]", "not in PATH"},
+		{"charts: [{name: a, chart: a, values: {a: 'www.${DOMAIN}', b: '${POD_IP}', c: }}]", "values.a: ${DOMAIN}"},
+		{"include: base\nhostPreparation: {packages: [nfs-common]}", "f:9:29: hostPreparation: packages replaces"},
+		{"include: base\nhostPreparation: {packages: [nfs-common, open-iscsi]}", ""},
+		{workers + "rollout: {maxUnavailable: 25}", "more than the 4 workers"},
+		{workers + "rollout: {maxUnavailable: 25%}", ""},
+	} {
+		packed, err := Pack("f", []byte(small+c[0]), files.read)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, warnings, err := ParseOn(shellWorkstation{}, "f", packed)
+		got := InvalidError{warnings}.Error()
+		if err != nil || len(warnings) != min(1, len(c[1])) || !strings.Contains(got, c[1]) ||
+			strings.Contains(got, "hunter2") {
+			t.Errorf("%s: got %v and warnings %q, want %q", c[0], err, got, c[1])
+		}
+	}
+}
