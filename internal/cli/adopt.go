@@ -37,6 +37,8 @@ func newAdopt(deps dependencies) *cobra.Command {
 		Long: `Takes over a cluster that kubeadm created, with its keys and data. First write the cluster file (default
 cluster.yaml) with the import command and its flag --running.
 
+This command is experimental: it has run only on test clusters with Kubernetes 1.34 and flannel.
+
 adopt lists all obstacles, or else shows the plan and asks for the cluster name. It archives each host's
 configuration, and takes, tests and downloads a backup. Until then nothing restarts, and --abort undoes everything.
 

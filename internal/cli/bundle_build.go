@@ -78,7 +78,8 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	}
 	p := c.Flags()
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
-	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH, "platform of the nodes")
+	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
+		"platform of the nodes; arm64 is experimental")
 	p.StringVar(&o.Distro, "distro", defaultDistro(),
 		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
 	p.StringSliceVar(&o.With, "with", nil,

@@ -22,6 +22,8 @@ func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
 signatures, and reports what was verified for each part. It does not need Go or a compiler. An interrupted pull
 resumes.
 
+This command is experimental: it has never run against upstream's real servers. "bundle build" is tested.
+
 It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io and ghcr.io. Optional components also come
 from docker.io, quay.io and get.helm.sh. It honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 

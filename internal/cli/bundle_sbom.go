@@ -22,6 +22,8 @@ func newBundleSBOM(f *bundleFlags) *cobra.Command {
 		Long: `Prints a software bill of materials (SBOM) as CycloneDX 1.6 JSON. It lists the bundle's images, each Go
 binary with its modules, and the Debian packages. Without VERSION, it describes the newest bundle in the store.
 
+This command is experimental: it has not run with upstream's binaries.
+
 It omits C libraries that are linked into binaries, packages of other distributions in upstream's images, and
 collected charts and images.`,
 		Example: "  kubewright bundle sbom v1.37.3 > bundle.cdx.json",

@@ -30,6 +30,8 @@ func newBundleScan(shared *bundleFlags) *cobra.Command {
 each component's own code, counts those for its dependencies, and prints the "versions" lines for the cluster file
 that fix them. Without VERSION, it scans the newest bundle in the store. It does not contact the cluster.
 
+This command is experimental: it has not run with vuln.go.dev itself, or with upstream's binaries.
+
 A matching version does not prove that the vulnerable code can be reached. Operating system packages, C code and
 your own charts and images are not scanned, and new advisories can take days to reach the database.
 

@@ -109,8 +109,8 @@ Exit codes:
   2    invalid command line or file; nothing was changed
        (with "plan --detailed-exitcode": changes are pending)
   130  interrupted`,
-		Example: `  kubewright bundle pull
-  kubewright init admin@192.0.2.11 admin@192.0.2.12 admin@192.0.2.13
+		Example: `  kubewright init admin@192.0.2.11 admin@192.0.2.12 admin@192.0.2.13
+  kubewright bundle pull --file cluster.yaml
   kubewright check
   kubewright plan
   kubewright apply

@@ -43,7 +43,9 @@ For an inventory, the group_vars and host_vars directories next to it are also r
 does not list all hosts, so pass them with --control-plane and --worker.
 
 An existing file is never overwritten. Use - for standard input or standard output. Exits with 1 if the file was
-written but does not yet pass "kubewright validate".`,
+written but does not yet pass "kubewright validate".
+
+The JSON output has "content", "notes", "problems" and "keys"; with --running, "file", "content" and "findings".`,
 		Example: "  kubewright import cluster.yml\n" +
 			"  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
@@ -104,7 +106,8 @@ written but does not yet pass "kubewright validate".`,
 	f.StringSliceVar(&workers, "worker", nil,
 		"for kubeadm and k0s: worker hosts, in the same form as --control-plane")
 	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
-	f.StringVar(&live.host, "running", "", "control plane node of a running kubeadm cluster, as [USER@]ADDRESS[:PORT]")
+	f.StringVar(&live.host, "running", "",
+		"control plane node of a running kubeadm cluster, as [USER@]ADDRESS[:PORT] (experimental)")
 	f.StringVar(&live.key, "key", "",
 		"with --running: SSH private key file (default: from ~/.ssh/config and ssh-agent)")
 	live.connection.addHosts(c)
