@@ -90,12 +90,13 @@ func reference(t *testing.T, s explain.Schema) string {
 			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(defaultColumn(sub)),
 				plainMarkdown(sub.What))
 		}
-		same, shared := first[rows.String()]
+		fields := strings.ReplaceAll(rows.String(), "](#"+anchor(path), "") // without the links, which always differ
+		same, shared := first[fields]
 		if shared && same != path && strings.Count(same, ".") <= strings.Count(path, ".") {
 			fmt.Fprintf(&b, "Same fields as [%s](#%s).\n", same, anchor(same))
 			return
 		}
-		first[rows.String()] = path
+		first[fields] = path
 		b.WriteString("| Field | Type | Default | Description |\n| --- | --- | --- | --- |\n" + rows.String())
 		for _, sub := range deeper {
 			section(sub)

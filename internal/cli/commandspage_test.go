@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -133,5 +134,9 @@ func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
 	for line := range slices.Chunk(names, 3) {
 		fmt.Fprintf(&out, "  %s\n", strings.Join(line, "  "))
 	}
-	return out.String()
+	return commandLists.ReplaceAllString(out.String(), "")
 }
+
+// commandLists matches the lists of subcommands in a help text, which the page's table and headings repeat.
+var commandLists = regexp.MustCompile(`(?s)\n(Main commands:.*Additional|Available) Commands:\n(  [^\n]*\n)+|` +
+	`\nUse "[^"]*" for more about a command.\n`)

@@ -47,7 +47,7 @@ func pages(t *testing.T) []page {
 func allPages(t *testing.T) []page {
 	t.Helper()
 	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"),
-		readPage(t, repository+"/SECURITY.md"))
+		readPage(t, repository+"/UPDATING.md"), readPage(t, repository+"/SECURITY.md"))
 }
 
 func readPage(t *testing.T, file string) page {
