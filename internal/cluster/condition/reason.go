@@ -42,6 +42,7 @@ const (
 	ImageUnreadable   Reason = "ImageUnreadable"   // the runtime cannot inspect an image
 	ContainerFailed   Reason = "ContainerFailed"   // the runtime cannot create or start a container
 	PodsRejected      Reason = "PodsRejected"      // admission control rejects new Pods
+	NoReadyReplica    Reason = "NoReadyReplica"    // a workload has no ready Pod
 	PodCreationFailed Reason = "PodCreationFailed" // a controller's last attempt to create a Pod failed
 	NoExternalAddress Reason = "NoExternalAddress" // a LoadBalancer Service has no address
 	NotApplied        Reason = "NotApplied"        // a manifest or a chart is not applied yet

@@ -99,6 +99,7 @@ func (c *checker) addWorkloadFindings() {
 	for _, w := range c.blocked {
 		hooks := c.webhooksNamedIn(w.Failure)
 		switch {
+		case w.Unready:
 		case w.Failure == "":
 			ignored = append(ignored, w.Ref.String())
 		case len(hooks) == 0 || !isDead(hooks[0]):
@@ -120,4 +121,22 @@ func (c *checker) addWorkloadFindings() {
 			fmt.Sprintf("Remove that cause. The controller retries within 17 minutes, or at once after "+
 				"\"kubectl -n %s rollout restart %s %s\"", w.Ref.Namespace, strings.ToLower(w.Ref.Kind), w.Ref.Name))
 	})
+	c.addUnreadyFinding()
+}
+
+// addUnreadyFinding names the user's workloads that have no ready replica. It only warns, because the cause is usually
+// in the application.
+func (c *checker) addUnreadyFinding() {
+	var names []string
+	own := c.ownWorkloads()
+	for _, w := range c.blocked {
+		if w.Unready && !slices.Contains(own, w.Ref) {
+			names = append(names, w.Ref.String())
+		}
+	}
+	if len(names) > 0 {
+		c.warn(condition.NoReadyReplica, "",
+			words.Join(names, maxListed)+words.Plural(len(names), " has", " have")+" no ready replica",
+			`"kubectl -n NAMESPACE describe pods" shows why`)
+	}
 }

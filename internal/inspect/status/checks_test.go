@@ -121,6 +121,10 @@ func TestCheckFindings(t *testing.T) {
 			dead(w, kubehealth.RenewLeaderLeases).Selective = true
 			stale(w, 1)
 		}, false, []string{"may be blocked by " + named}},
+		{"workload without a ready replica", func(w *world) {
+			blocked(w, "")
+			w.checked.blocked[0].Unready = true
+		}, true, []string{"Deployment shop/web has no ready replica"}},
 		{"essential controller off", controllers("*,-endpointslice"), false,
 			[]string{"Services do not reach new Pods"}},
 		{"optional controller off", controllers("*,-tokencleaner,-endpointslice-mirroring-controller"), true, nil},

@@ -213,14 +213,17 @@ func TestWorkloads(t *testing.T) {
 		return kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: "ns", Name: name}
 	}
 	put("Deployment", "new", 0, "")
-	put("DaemonSet", "recovered", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 2")
+	put("DaemonSet", "recovered", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 2, numberReady: 1")
+	put("DaemonSet", "starting", 0, "desiredNumberScheduled: 2, currentNumberScheduled: 2")
 	putEvent(a, "recovered", "FailedCreate", time.Minute, time.Minute)
 	putEvent(a, "short", "FailedCreate", time.Minute, time.Minute)
 	want := []BlockedWorkload{
 		{put("Deployment", "failing", 0,
-			"conditions: [{type: ReplicaFailure, reason: FailedCreate, message: m}]"), "m"},
-		{put("Deployment", "ignored", time.Hour, ""), ""},
-		{put("DaemonSet", "short", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 1"), "failed"},
+			"conditions: [{type: ReplicaFailure, reason: FailedCreate, message: m}]"), "m", false},
+		{put("Deployment", "ignored", time.Hour, ""), "", false},
+		{put("DaemonSet", "down", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 2"), "", true},
+		{put("DaemonSet", "short", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 1, numberReady: 1"),
+			"failed", false},
 	}
 	equal(t, look[[]BlockedWorkload](t, a, env, WorkloadsReport{api}), want)
 }

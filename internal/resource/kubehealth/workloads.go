@@ -15,19 +15,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// WorkloadsReport finds Deployments, DaemonSets and StatefulSets whose Pods are not being created. Its result is a list
-// of BlockedWorkload. It does not list ReplicaSets, which are ten times as many: a Deployment repeats their failures.
+// WorkloadsReport finds Deployments, DaemonSets and StatefulSets whose Pods are not being created, or are all unready.
+// Its result is a list of BlockedWorkload. It does not list ReplicaSets, which are ten times as many: a Deployment
+// repeats their failures.
 type WorkloadsReport struct {
 	API kubeapi.API `json:"api"`
 }
 
-// BlockedWorkload describes a workload whose Pods are not being created.
+// BlockedWorkload describes a workload whose Pods are not being created, or are all unready.
 type BlockedWorkload struct {
 	Ref kube.Ref `json:"ref"`
 	// Failure quotes the controller's FailedCreate message. It is empty if no controller has ever processed the
 	// workload.
 	Failure string `json:"failure,omitempty"`
+	// Unready marks an entry that only reports that no replica is ready. The workload may have another entry.
+	Unready bool `json:"unready,omitempty"`
 }
+
+// maxUnready limits the entries for workloads without a ready replica.
+const maxUnready = 1000
 
 // reactionTime is the time within which a working controller, scheduler or kubelet reacts to a new object.
 const reactionTime = time.Minute
@@ -40,6 +46,8 @@ type workloadObject struct {
 	Status struct {
 		ObservedGeneration     int64              `json:"observedGeneration"`
 		Replicas               int32              `json:"replicas"`
+		ReadyReplicas          int32              `json:"readyReplicas"`
+		NumberReady            int32              `json:"numberReady"`
 		CurrentNumberScheduled int32              `json:"currentNumberScheduled"`
 		DesiredNumberScheduled int32              `json:"desiredNumberScheduled"`
 		Conditions             []metav1.Condition `json:"conditions"`
@@ -61,6 +69,12 @@ func (w *workloadObject) lacksPods() bool {
 	return w.Status.Replicas < w.Spec.Replicas || w.Status.CurrentNumberScheduled < w.Status.DesiredNumberScheduled
 }
 
+// isUnready reports whether a workload should have replicas, has had time to start, and has no ready one.
+func (w *workloadObject) isUnready(now time.Time) bool {
+	return w.Spec.Replicas+w.Status.DesiredNumberScheduled > 0 && w.Status.ReadyReplicas+w.Status.NumberReady == 0 &&
+		w.Metadata.DeletionTimestamp == nil && now.Sub(w.Metadata.CreationTimestamp.Time) > reactionTime
+}
+
 // ID is the same on every host.
 func (WorkloadsReport) ID() resource.ID {
 	return resource.ID{Kind: "blocked-workloads", Name: "cluster"}
@@ -71,6 +85,7 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
 		list, now := []BlockedWorkload{}, env.Kernel.Now()
 		var short []types.UID
+		unready := 0
 		refs := map[types.UID]kube.Ref{}
 		for _, kind := range []string{"Deployment", "DaemonSet", "StatefulSet"} {
 			all := kube.Ref{APIVersion: "apps/v1", Kind: kind}
@@ -78,10 +93,13 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 				m := w.Metadata
 				ref := kube.Ref{APIVersion: all.APIVersion, Kind: kind, Namespace: m.Namespace, Name: m.Name}
 				ignored := w.Status.ObservedGeneration == 0 && now.Sub(m.CreationTimestamp.Time) > reactionTime
+				if w.isUnready(now) && unready < maxUnready {
+					list, unready = append(list, BlockedWorkload{Ref: ref, Unready: true}), unready+1
+				}
 				switch failure := w.failure(); {
 				case m.DeletionTimestamp != nil:
 				case failure != "":
-					list = append(list, BlockedWorkload{ref, failure})
+					list = append(list, BlockedWorkload{Ref: ref, Failure: failure})
 				case kind != "Deployment" && w.lacksPods():
 					short, refs[m.UID] = append(short, m.UID), ref
 				case kind == "Deployment" && ignored:
@@ -97,10 +115,10 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		failures, err := readFailures(ctx, c, "FailedCreate")
 		for _, uid := range short {
 			if f, failed := failures[uid]; failed && now.Sub(f.last) <= maxRetryPause {
-				list = append(list, BlockedWorkload{refs[uid], f.message})
+				list = append(list, BlockedWorkload{Ref: refs[uid], Failure: f.message})
 			}
 		}
-		if len(list) > 0 && errors.Is(err, kube.ErrTruncated) { // the check fails either way
+		if len(list) > unready && errors.Is(err, kube.ErrTruncated) { // the check fails either way
 			return list, nil
 		}
 		return list, err
