@@ -371,6 +371,9 @@ tests:
   - name: TestBadChanges
     gate: true
     bundle: newest
+  - name: TestClusterProof
+    gate: true
+    bundle: newest
   - name: TestBadSettings
     bundle: newest
     realTimes: true

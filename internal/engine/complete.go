@@ -112,10 +112,13 @@ func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete
 		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
 }
 
-// verify calls Hooks.Verify, if it is set.
+// verify calls Hooks.Verify, if it is set, and then tests the cluster.
 func (x *execution) verify(ctx context.Context) (err error) {
 	if x.loop.Verify != nil {
 		err = x.loop.Verify(ctx, x.changed, x.latest.canRollBack)
+	}
+	if err == nil {
+		err = x.verifyCluster(ctx)
 	}
 	x.onlyUnhealthy = err != nil
 	return err
@@ -209,7 +212,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	if next.plan, err = plan.Make(in); err != nil {
 		return err
 	}
-	next.canRollBack = deferSuccess(next.plan) && c.Reversible
+	next.replacesHealthy = deferSuccess(next.plan)
+	next.canRollBack = next.replacesHealthy && c.Reversible
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
 	}

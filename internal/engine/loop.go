@@ -174,7 +174,11 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	o := x.loop.Steps
 	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
-		o.Prover, o.Turns = x.loop.Prover, x.loop.Turns
+		o.Prover, o.Turns, o.LeaseHolders = x.loop.Prover, x.loop.Turns, x.loop.LeaseHolders
+	}
+	if x.provesCluster() {
+		x.loop.Cluster.BeforeRound(ctx, x.clusterRound(), x.clusterChanges(p))
+		o.BeforeStep = x.loop.Cluster.BeforeStep
 	}
 	x.stale, x.ran = true, true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)

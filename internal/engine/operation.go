@@ -89,6 +89,10 @@ type Hooks struct {
 	Confirm func(*plan.Plan) error
 	// Prover tests hosts before and after they are changed, except in rounds that continue despite failures.
 	Prover run.Prover
+	// Cluster tests the cluster as a whole.
+	Cluster ClusterProver
+	// LeaseHolders implements run.Options.LeaseHolders.
+	LeaseHolders func(context.Context) []string
 	// Turns serves the rounds that have Pacing.
 	Turns run.Turns
 	// Verify is called when a complete round has no changes left, with the hosts that the operation changed. An error

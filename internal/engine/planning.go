@@ -21,6 +21,8 @@ type plannedRound struct {
 	plan *plan.Plan
 	// canRollBack is true if an earlier healthy state is on record and can be applied.
 	canRollBack bool
+	// replacesHealthy is true if the cluster file differs from the last healthy one.
+	replacesHealthy bool
 }
 
 // begin makes the first plan of an operation.

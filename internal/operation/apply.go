@@ -188,7 +188,7 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	prover := newProver(s)
-	return engine.Hooks{Confirm: ask, Prover: prover,
+	return engine.Hooks{Confirm: ask, Prover: prover, Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
 			if err := verifyHosts(prover)(ctx, changed, canRollBack); err != nil {

@@ -44,7 +44,10 @@ func (w *clusterModel) newProver() *proof.Prover {
 func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
 	prover := w.newProver()
 	switch op.(type) {
-	case Apply, adopt.Stage, Reboot:
+	case Apply:
+		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover),
+			Cluster: prover.Cluster()}
+	case adopt.Stage, Reboot:
 		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
 	case CancelReboot:
 		return engine.Hooks{Turns: modelTurns{prover, w}}
@@ -107,7 +110,7 @@ func (f modelFleet) Query(_ context.Context, host string, r resource.Report, res
 	return f.on(host, func(*machine) error {
 		server := apiServer
 		switch r.(type) {
-		case testpod.Image, testpod.Reach:
+		case testpod.Image, testpod.Reach, testpod.Connect, testpod.Pullable:
 			server = runtimeUnit
 		}
 		if !f.ready(host, server) {

@@ -41,7 +41,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		return nil, err
 	}
 	prover := newProver(s)
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover,
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover, LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err

@@ -19,6 +19,10 @@ type CRI interface {
 	Version(ctx context.Context, endpoint string) (string, error)
 	// Images returns the names of all tagged images.
 	Images(ctx context.Context) ([]string, error)
+	// ImageDigests returns the names that identify images by digest: "registry.example/app@sha256:…".
+	ImageDigests(ctx context.Context) ([]string, error)
+	// Pull pulls an image with the runtime's own credentials.
+	Pull(ctx context.Context, image string) error
 	// Pods returns the sandboxes, running or not, that have all the given labels.
 	Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error)
 	// Network returns the path of a Pod's network namespace. It is empty if the Pod uses the host network or its

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"time"
 
@@ -19,6 +20,7 @@ type Measure interface {
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path
 	Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []measure.Conflict
 	Reach(ctx context.Context, namespace string, targets []measure.Target) ([]measure.Reached, error)
+	ListenTCP(namespace string, at netip.AddrPort) (*net.TCPListener, error)
 	ListenUDP(at netip.AddrPort) error
 	SendUDP(text string, to []netip.AddrPort)
 	AwaitUDP(texts []string, limit time.Duration) (missing []string, err error)

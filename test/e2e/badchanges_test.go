@@ -65,7 +65,7 @@ func (o operator) startsPodsOnlyToProbe(t *testing.T) {
 		t.Errorf("installation, an apply without changes and status started %s test Pods", got)
 	}
 	testlog.Print(t, o.must(t, "status", "--probe"))
-	o.eventually(t, "the events of one test Pod on each node", kubectl+started, "5")
+	o.eventually(t, "the events of one test Pod on each node, and two for the Service", kubectl+started, "7")
 }
 
 // stopsAtOneHost applies a bad change twice, and then follows the advice to roll back.

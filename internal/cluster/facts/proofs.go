@@ -13,6 +13,8 @@ type Proofs struct {
 	Pending map[string]PendingProof `json:"pending,omitempty"`
 	// Turns holds the hosts for which a rollout has run beforeDrain, and has yet to pause or to run afterReady.
 	Turns map[string]OpenTurn `json:"turns,omitempty"`
+	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed and Failure.
+	Cluster *PendingProof `json:"cluster,omitempty"`
 }
 
 // OpenTurn describes a host's unfinished turn in a rollout. It is stored before the change starts.
@@ -29,6 +31,8 @@ type PendingProof struct {
 	Canary bool `json:"canary,omitempty"`
 	// Passed lists the checks that passed before the change.
 	Passed []ProofCheck `json:"passed,omitempty"`
+	// Images holds, by registry, an image that the host could pull before its registry settings changed.
+	Images map[string]string `json:"images,omitempty"`
 	// MaxPods is the number of Pods that the node accepted.
 	MaxPods int64 `json:"maxPods,omitempty"`
 	// Watched holds the UIDs of the Pods that were ready, in the boot with the ID BootID.

@@ -7,7 +7,9 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -133,4 +135,26 @@ func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 // token server.
 func basic(r cluster.Registry) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.Credentials.Username+":"+r.Password))
+}
+
+// AffectedRegistries returns the registries whose pulls may depend on the changed resources, given by their IDs. These
+// are the one that a path names, which may have left the cluster file, and all in the file, which may use it as a
+// mirror.
+func AffectedRegistries(c *cluster.Cluster, changed []string) (hosts []string) {
+	for _, id := range changed {
+		for _, path := range []string{registriesDir + "/", crioCAsDir + "/", dockerCAsDir + "/", crioRegistriesPath,
+			crioLoginsPath, facts.DockerConfig} {
+			rest, matches := strings.CutPrefix(id, files.File{Path: path}.ID().String())
+			if !matches {
+				continue
+			}
+			if host, _, named := strings.Cut(rest, "/"); named {
+				hosts = lists.AppendNew(hosts, host)
+			}
+			for _, r := range c.Registries {
+				hosts = lists.AppendNew(hosts, r.Host)
+			}
+		}
+	}
+	return hosts
 }

@@ -10,9 +10,14 @@ import (
 // and a leader that stops hands over to the longest-running member. In any other order, leadership would move ahead of
 // a rolling restart and change with every member.
 //
+// The hosts that hold the Leases of the controller manager and the scheduler go last among the others, for the same
+// reason: no Pod is created or scheduled until another replica has taken over.
+//
 // This order is only a preference. It is dropped if it would stall the run.
 type leader struct {
 	host string // the etcd leader's host; empty if no step restarts the leader
+	// leaseHolders lists the hosts that held a Lease when the run started.
+	leaseHolders []string
 	// peers holds, for each disruptive change, the steps that make it on the hosts of one disruption group.
 	peers map[groupChange][]*task
 	// first holds, for each disruptive change, the host on which it started first.
@@ -43,12 +48,32 @@ func newLeader(nodes []*task) leader {
 	return l
 }
 
-// waits reports whether a step on the etcd leader's host must wait until the same step has started on the other hosts
-// of its group.
+// ordersReplicas reports whether a change restarts a replicated service on several hosts.
+func (l *leader) ordersReplicas() bool {
+	for _, peers := range l.peers {
+		if len(peers) > 1 && len(peers[0].AllOutages()) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// rank returns the position of a step's host in the order of restarts.
+func (l *leader) rank(n *task) int {
+	switch {
+	case n.TargetHost() == l.host:
+		return 2
+	case slices.Contains(l.leaseHolders, n.TargetHost()):
+		return 1
+	}
+	return 0
+}
+
+// waits reports whether a step must wait until the same step has started on the hosts of its group with a lower rank.
 func (l *leader) waits(n *task) bool {
-	peers := l.peers[n.groupChange()]
-	return n.TargetHost() == l.host && !n.resumed() && slices.ContainsFunc(peers, func(other *task) bool {
-		return other.TargetHost() != l.host && other.state < running
+	rank := l.rank(n)
+	return rank > 0 && !n.resumed() && slices.ContainsFunc(l.peers[n.groupChange()], func(other *task) bool {
+		return l.rank(other) < rank && other.state < running
 	})
 }
 
@@ -63,8 +88,12 @@ func (l *leader) begin(n *task) {
 	}
 }
 
-// drop stops holding back the etcd leader's restart until last, and reports whether that order was in effect.
+// drop gives up the order of the Lease holders, or else that of the etcd leader. It reports whether one was in effect.
 func (l *leader) drop() bool {
+	if len(l.leaseHolders) > 0 {
+		l.leaseHolders = nil
+		return true
+	}
 	had := l.host != ""
 	l.host = ""
 	return had

@@ -1,6 +1,7 @@
 package run_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -66,6 +67,23 @@ func TestLeaderHoldsUpNothing(t *testing.T) {
 				Order: plan.Order{Requires: c.other}}, disrupts)
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 || l.order("etcd") != "cp1 cp2" {
 				t.Errorf("%s: %q, %v, %v", name, l.order("etcd"), r, err)
+			}
+		})
+	}
+}
+
+func TestLeaseHolderGoesLastUnlessEtcdLeadsElsewhere(t *testing.T) {
+	planes := []string{"cp1", "cp2", "cp3"}
+	for leads, want := range map[string]string{"": "cp2 cp3 cp1", "cp1": "cp2 cp3 cp1", "cp2": "cp3 cp1 cp2"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &lab{groups: []plan.Group{{Name: "planes", Members: planes, AtOnce: 1, MinHealthy: 2}}}
+			l.options.LeaseHolders = func(context.Context) []string { return planes[:1] }
+			for _, h := range planes {
+				l.step(plan.Step{StepID: id(h, "restart"), Disruption: plan.Disruption{Group: "planes",
+					Leads: h == leads, Outages: []plan.Outage{{Service: "API"}}}}, disrupts)
+			}
+			if r, err := l.run(t, t.Context()); err != nil || l.order("restart") != want {
+				t.Errorf("etcd leader %q: restart order = %q, want %q: %v, %v", leads, l.order("restart"), want, r, err)
 			}
 		})
 	}

@@ -214,7 +214,7 @@ func clusterHasOneCanary(_ *execution, n *task, g *group) string {
 
 func leaderGoesLast(e *execution, n *task, g *group) string {
 	if g.Name == n.Group && e.leader.waits(n) && n.beginsDisruption(g) && g.isHealthy(n.TargetHost()) {
-		return "the etcd leader is restarted last"
+		return "the etcd leader and the Lease holders are restarted last"
 	}
 	return ""
 }

@@ -41,6 +41,11 @@ type Options struct {
 	Prover Prover
 	// Turns, if not nil, makes the run follow the plan's Pacing.
 	Turns Turns
+	// BeforeStep, if not nil, is called when a step starts, possibly concurrently. An error fails the step.
+	BeforeStep func(context.Context, *plan.StepChange) error
+	// LeaseHolders, if not nil, returns the hosts of the leading controller manager and scheduler. It is called only if
+	// the plan restarts replicas on several hosts.
+	LeaseHolders func(context.Context) []string
 	// Events receives the run's events.
 	Events event.Sink
 	// Waits, if not nil, is called with the hosts that are waiting and what they wait for, whenever that may have
@@ -108,6 +113,9 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 		o.TransientFor = 10 * time.Minute
 	}
 	e := newExecution(p, o)
+	if o.LeaseHolders != nil && e.leader.ordersReplicas() {
+		e.leader.leaseHolders = o.LeaseHolders(ctx)
+	}
 	err := e.run(ctx)
 	e.result.Broken = map[string][]string{}
 	for name, g := range e.groups {

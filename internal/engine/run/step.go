@@ -25,6 +25,13 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the node outlives the step, and a run can have tens of thousands
 	start := time.Now()
+	if e.o.BeforeStep != nil {
+		if err := e.o.BeforeStep(e.connecting, n.change); e.connecting.Err() != nil {
+			return errInterrupted
+		} else if err != nil {
+			return err
+		}
+	}
 	pause, lost := shortestRetry, 0
 	var transient time.Time // time of the first of the current series of transient errors
 	for {

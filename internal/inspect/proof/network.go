@@ -33,7 +33,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 					v.Inconclusive, v.Message = true, v.Message+"; a NetworkPolicy in kube-system may forbid that"
 				}
 				if verdicts[i] = v; !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
-					resource.Sleep(ctx, 2*time.Second) != nil {
+					resource.Sleep(ctx, retryPause) != nil {
 					return
 				}
 			}

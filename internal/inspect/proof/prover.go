@@ -119,6 +119,7 @@ func (p *Prover) Before(ctx context.Context, host string, change run.Change) {
 	case s.changed.IsZero() && s.address != "":
 		p.renewWatch(ctx, host, &pending)
 	}
+	pending.Images = p.pullableImages(ctx, host, pending, change)
 	if ctx.Err() != nil {
 		return
 	}
@@ -211,6 +212,11 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 	o := p.await(ctx, s, &pending)
 	if !o.Failed() && o.result.passed(facts.CheckStart) {
 		o.Condition = p.reverted(ctx, host, slices.Concat(settings, s.settings))
+	}
+	if o.lost == nil && (!o.Failed() || o.Inconclusive) {
+		if failure := p.pullFailure(ctx, host, pending.Images); failure.Failed() {
+			o.Verdict = Verdict{Condition: failure}
+		}
 	}
 	pending.Tested = true
 	if ctx.Err() != nil {

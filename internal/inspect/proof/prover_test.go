@@ -29,17 +29,21 @@ import (
 
 // faults describes how the fake cluster responds. The zero value is a healthy cluster.
 type faults struct {
-	login, api error // login affects only w1
-	allLogins  error
-	start      condition.Reason
-	deadPorts  []uint16
-	policies   []string
-	fewerPods  int64
-	unready    bool
-	evicted    bool
-	reverts    bool
-	swapsRoles bool // c3 is still a worker, and w1 a control plane
-	rebooted   bool
+	login, api   error // login affects only w1
+	allLogins    error
+	start        condition.Reason
+	deadPorts    []uint16
+	policies     []string
+	fewerPods    int64
+	unready      bool
+	evicted      bool
+	reverts      bool
+	swapsRoles   bool // c3 is still a worker, and w1 a control plane
+	rebooted     bool
+	deploy       condition.Reason
+	connected    testpod.Connected
+	pull         error
+	badCorefiles []string // "" is the current one
 }
 
 type fakeFleet struct {
@@ -92,6 +96,23 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		if f.pods[r.Name] = true; f.start != "" {
 			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
 		}
+		if r.Trial != nil && slices.Contains(f.badCorefiles, r.Trial.Data["Corefile"]) {
+			result.(*testpod.Started).Failure = condition.New(condition.Crashed, "", "unknown directive")
+		}
+	case testpod.Deploy:
+		if f.pods[r.Name] = true; f.deploy != "" {
+			result.(*testpod.Started).Failure = condition.New(f.deploy, "", string(f.deploy))
+		}
+	case testpod.Connect:
+		*result.(*testpod.Connected) = f.connected
+	case testpod.Undeploy:
+		delete(f.pods, r.Name)
+	case testpod.Pullable:
+		if f.pull == nil {
+			*result.(*map[string]string) = map[string]string{r.Registries[0]: "image"}
+		}
+	case testpod.Pull:
+		return f.pull
 	case testpod.Delete:
 		delete(f.pods, r.Name)
 	case kubeapi.PodTargetsReport:
@@ -128,7 +149,7 @@ hosts:
 	}
 	c := &cluster.Cluster{Cluster: spec}
 	h := facts.Host{Identity: facts.Identity{Cluster: "id", ClusterName: "demo"}}
-	h.Kubernetes.Formed = true
+	h.Kubernetes.Formed, h.Kubernetes.API = true, true
 	h.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "omitted"}, {Name: "left", Left: true}}}
 	h.Kubernetes.Joined, h.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "digest"}
 	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
@@ -267,11 +288,12 @@ func TestRegressionEnds(t *testing.T) {
 func TestSurveyBlamesOnlyConclusiveFailures(t *testing.T) {
 	for start, want := range map[condition.Reason]string{
 		"":                 "1 of 4 nodes passed, 3 could not be tested",
-		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 wrong",
-		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 warning",
+		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 wrong;  wrong",
+		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 warning;  warning",
 	} {
 		f := newFleet(faults{start: start})
-		s := f.command(t, false).tester.Survey(t.Context(), []string{"w1"})
+		var s Survey
+		synctest.Test(t, func(t *testing.T) { s = f.command(t, false).tester.Survey(t.Context(), []string{"w1"}) })
 		got := s.Text()
 		for _, finding := range s.Findings {
 			got += "; " + finding.Host + " " + string(finding.Severity)

@@ -36,7 +36,8 @@ func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host s
 			newest = p
 		}
 	}
-	return facts.Proofs{Serial: newest.Serial, Pending: only(newest.Pending, keep), Turns: only(newest.Turns, keep)}
+	return facts.Proofs{Serial: newest.Serial, Pending: only(newest.Pending, keep), Turns: only(newest.Turns, keep),
+		Cluster: newest.Cluster}
 }
 
 func only[T any](byHost map[string]T, keep func(host string) bool) map[string]T {
@@ -68,7 +69,7 @@ func (r *record) current() facts.Proofs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return facts.Proofs{Serial: r.proofs.Serial, Pending: maps.Clone(r.proofs.Pending),
-		Turns: maps.Clone(r.proofs.Turns)}
+		Turns: maps.Clone(r.proofs.Turns), Cluster: r.proofs.Cluster}
 }
 
 // set stores a host's pending proof, or removes it if p is nil. It fails if no host took the record.

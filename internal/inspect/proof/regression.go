@@ -62,7 +62,7 @@ func changeOf(p facts.PendingProof) string {
 	return words.Plural(len(names), "the step ", "the steps ") + words.List(names, 5)
 }
 
-// Findings returns a finding for each host that failed its last test.
+// Findings returns a finding for each host that failed its last test, and for the cluster if it did.
 func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.Finding) {
 	pending := Stored(c, hosts).Pending
 	for _, host := range slices.Sorted(maps.Keys(pending)) {
@@ -73,5 +73,5 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 					`"kubewright recover-config --last-healthy" prints the file from before the change`})
 		}
 	}
-	return findings
+	return append(findings, clusterFindings(Stored(c, hosts).Cluster)...)
 }

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -16,13 +17,15 @@ const maxParallelTests = 16
 // Survey is the result of testing all nodes. Its JSON fields are stable.
 type Survey struct {
 	// Nodes counts the nodes in the cluster file. Those that neither passed nor failed could not be tested.
-	Nodes    int            `json:"nodes"`
-	Passed   int            `json:"passed"`
-	Failed   int            `json:"failed"`
+	Nodes  int `json:"nodes"`
+	Passed int `json:"passed"`
+	Failed int `json:"failed"`
+	// Cluster is the result for a new Deployment and Service: "passed", "failed" or "untested".
+	Cluster  string         `json:"cluster"`
 	Findings []plan.Finding `json:"-"`
 }
 
-// Survey tests the given nodes. A failure is an error, or a warning if it says nothing about the node.
+// Survey tests the given nodes, and then the cluster. A failure is an error, or a warning if it is inconclusive.
 func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	verdicts := make([]Verdict, len(nodes))
 	var tests errgroup.Group
@@ -49,7 +52,25 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
 		}
 	}
+	if s.Cluster = "untested"; len(nodes) > 0 {
+		s.addCluster(t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {}))
+	}
 	return s
+}
+
+func (s *Survey) addCluster(v Verdict) {
+	switch {
+	case !v.Failed():
+		s.Cluster = "passed"
+	case v.Inconclusive:
+		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, "",
+			v.Prefixed("a new Service could not be tested: "), "Remove that obstacle, then run the command again"))
+	default:
+		s.Cluster = "failed"
+		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, "",
+			v.Prefixed("new workloads do not work: "), `Run "kubewright doctor" to look for the cause. New workloads `+
+				"need the controller manager, the scheduler, the cluster DNS, and kube-proxy or a replacement"))
+	}
 }
 
 // Text returns a summary, such as "3 of 5 nodes passed, 1 could not be tested".

@@ -1,5 +1,6 @@
-// Package proof shows that a host works by using it: it logs in, and starts a Pod that must reach the cluster. Rollouts
-// compare the results before and after a change. The package knows no particular fault or setting.
+// Package proof shows that a host works by using it: it logs in, and starts a Pod that must reach the cluster. It tests
+// the whole cluster with a new Deployment and Service. Rollouts compare the results before and after a change. The
+// package knows no particular fault.
 package proof
 
 import (
@@ -39,6 +40,8 @@ const (
 	// queryTime limits a request to a host. podTime replaces it for starting a Pod.
 	queryTime = 20 * time.Second
 	podTime   = 45 * time.Second
+	// retryPause is the pause before a failed test is repeated.
+	retryPause = 2 * time.Second
 	// maxPeers is the number of Pods on other nodes that a test Pod tries to reach.
 	maxPeers = 4
 	// maxStopping is the number of deleted Pods that are remembered.
@@ -100,15 +103,8 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)
 		return
 	}
-	name := "kubewright-test-" + strings.ToLower(rand.Text()[:10])
-	var pod testpod.Started
-	// A kubelet that started the Pod also stops it. That takes seconds, for which the rollout need not wait.
-	defer func() { t.deletePod(ctx, node, name, pod.UID == "") }()
-	if err := t.queryAPI(ctx, node, podTime, &pod, func(api kubeapi.API) resource.Report {
-		return testpod.Start{API: api, Name: name, Node: node, Image: image}
-	}); err != nil {
-		pod.Failure = notChecked(err)
-	}
+	pod, stop := t.startPod(ctx, testpod.Start{Node: node, Image: image})
+	defer stop()
 	if r[facts.CheckStart] = pod.Failure; pod.Failure.Failed() {
 		return
 	}
@@ -116,6 +112,26 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 	if err := t.testNetwork(ctx, r, node, pod); err != nil {
 		r[facts.CheckService] = notChecked(err)
 	}
+}
+
+func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[:10]) }
+
+// startPod starts a Pod under a new name. The caller must call stop, even if the Pod failed.
+func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
+	start.Name = newName()
+	if err := t.queryAPI(ctx, start.Node, podTime, &pod, func(api kubeapi.API) resource.Report {
+		start.API = api
+		return start
+	}); err != nil {
+		pod.Failure = notChecked(err)
+	}
+	// A kubelet that started the Pod also stops it. That takes seconds, for which the rollout need not wait.
+	return pod, func() { t.deletePod(ctx, start.Node, start.Name, pod.UID == "") }
+}
+
+// hasClusterDNS reports whether Pods are meant to resolve the names of Services.
+func hasClusterDNS(c *cluster.Cluster) bool {
+	return !c.Addons.CoreDNS.Disabled || len(c.Cluster.Kubelet.ClusterDNS) > 0
 }
 
 // deletePod ignores errors, because the Pod then expires.
@@ -153,8 +169,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	}
 	c := t.cluster
 	targets := targetsOf(c, node, peers.Pods)
-	reach := testpod.Reach{UID: pod.UID, Resolve: !c.Addons.CoreDNS.Disabled || len(c.Cluster.Kubelet.ClusterDNS) > 0,
-		IPv6: c.ServiceAddress(1)[0].Is6()}
+	reach := testpod.Reach{UID: pod.UID, Resolve: hasClusterDNS(c), IPv6: c.ServiceAddress(1)[0].Is6()}
 	if len(peers.Pods) == 0 && !c.Addons.CoreDNS.Disabled { // after a drain, CoreDNS may be waiting for the uncordon
 		reach.Resolve = false
 		r[facts.CheckDNS] = condition.New(condition.DependencyMissing, "", "no CoreDNS Pod is ready")

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -51,13 +50,10 @@ func (v *statusData) leasesReport(api kubeapi.API) resource.Report {
 }
 
 func (v *statusData) election(component string, flags map[string]string, effect string) election {
-	name := flags["leader-elect-resource-name"]
-	e := election{component: component, effect: effect, Election: kubehealth.Election{
-		Namespace: cmp.Or(flags["leader-elect-resource-namespace"], "kube-system"), Name: cmp.Or(name, component),
-		Duration: defaultLeaseDuration, Wait: kubehealth.RenewalWait,
-	}}
+	e := election{component: component, effect: effect, Election: kubehealth.ElectionOf(component, flags)}
+	e.Duration, e.Wait = defaultLeaseDuration, kubehealth.RenewalWait
 	if flags["config"] != "" {
-		e.Duration, e.guessed = 0, name == ""
+		e.Duration, e.guessed = 0, flags["leader-elect-resource-name"] == ""
 	}
 	if d, err := time.ParseDuration(flags["leader-elect-lease-duration"]); err == nil {
 		e.Duration = d

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 )
 
-// Probe is like Collect, but then tests every reachable node with a Pod.
+// Probe is like Collect, but then tests every reachable node with a Pod, and the cluster with a new Service.
 func Probe(ctx context.Context, s *engine.Session) (Status, error) {
 	v, err := collect(ctx, s)
 	if err != nil {

@@ -140,7 +140,30 @@ func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 }
 
 // Images returns the names of all tagged images.
-func (l *Local) Images(ctx context.Context) (names []string, err error) {
+func (l *Local) Images(ctx context.Context) ([]string, error) {
+	return l.imageNames(ctx, (*cri.Image).GetRepoTags)
+}
+
+// ImageDigests returns the names that identify images by digest.
+func (l *Local) ImageDigests(ctx context.Context) ([]string, error) {
+	return l.imageNames(ctx, (*cri.Image).GetRepoDigests)
+}
+
+// Pull pulls an image with the runtime's own credentials.
+func (l *Local) Pull(ctx context.Context, image string) error {
+	endpoint := l.InUse()
+	c, err := l.Conn(endpoint)
+	if err != nil {
+		return err
+	}
+	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: image}}
+	if _, err := cri.NewImageServiceClient(c).PullImage(ctx, request); err != nil {
+		return CRIError{endpoint, err}
+	}
+	return nil
+}
+
+func (l *Local) imageNames(ctx context.Context, namesOf func(*cri.Image) []string) (names []string, err error) {
 	endpoint := l.InUse()
 	c, err := l.Conn(endpoint)
 	if err != nil {
@@ -151,7 +174,7 @@ func (l *Local) Images(ctx context.Context) (names []string, err error) {
 		return nil, CRIError{endpoint, err}
 	}
 	for _, image := range list.GetImages() {
-		names = append(names, image.GetRepoTags()...)
+		names = append(names, namesOf(image)...)
 	}
 	return names, nil
 }

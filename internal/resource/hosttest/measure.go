@@ -2,6 +2,8 @@ package hosttest
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -86,3 +88,7 @@ func (r measurements) ListenUDP(netip.AddrPort) error { return r.found().Err }
 func (measurements) SendUDP(string, []netip.AddrPort) {}
 
 func (r measurements) AwaitUDP([]string, time.Duration) ([]string, error) { return nil, r.found().Err }
+
+func (measurements) ListenTCP(string, netip.AddrPort) (*net.TCPListener, error) {
+	return nil, errors.ErrUnsupported
+}

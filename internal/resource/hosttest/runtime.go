@@ -66,6 +66,10 @@ func (r runtimes) Images(ctx context.Context) ([]string, error) {
 	return at.Images, nil
 }
 
+func (runtimes) ImageDigests(context.Context) ([]string, error) { return nil, nil }
+
+func (runtimes) Pull(context.Context, string) error { return errors.ErrUnsupported }
+
 func (r runtimes) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
 	at, err := r.at(ctx)
 	if err != nil {

@@ -67,6 +67,7 @@ var probeKinds = kindsOf[resource.Probe](
 
 var reportKinds = kindsOf[resource.Report](
 	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{},
+	testpod.Deploy{}, testpod.Connect{}, testpod.Undeploy{}, testpod.Pullable{}, testpod.Pull{},
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},

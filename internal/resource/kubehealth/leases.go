@@ -1,6 +1,7 @@
 package kubehealth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -31,6 +32,12 @@ type Election struct {
 	Duration time.Duration `json:"duration,omitempty"`
 	// Wait is how long to watch a Lease that appears stale, at most MaxLeaseWait.
 	Wait time.Duration `json:"wait,omitempty"`
+}
+
+// ElectionOf returns the election of a component with the given flags, without its durations.
+func ElectionOf(component string, flags map[string]string) Election {
+	return Election{Namespace: cmp.Or(flags["leader-elect-resource-namespace"], metav1.NamespaceSystem),
+		Name: cmp.Or(flags["leader-elect-resource-name"], component)}
 }
 
 const (

@@ -2,6 +2,8 @@ package measure
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"runtime"
 
@@ -33,4 +35,18 @@ func runInNamespace(namespace *os.File, do func() error) error {
 		done <- do()
 	}()
 	return <-done
+}
+
+// ListenTCP listens in the network namespace at the given path.
+func (Local) ListenTCP(namespace string, at netip.AddrPort) (l *net.TCPListener, err error) {
+	f, err := os.Open(namespace)
+	if err != nil {
+		return nil, fmt.Errorf("opening the network namespace: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	err = runInNamespace(f, func() (err error) {
+		l, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at))
+		return err
+	})
+	return l, err
 }

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
 const (
@@ -20,13 +21,30 @@ const (
 
 func podRef(name string) kube.Ref { return kube.PodRef(metav1.NamespaceSystem, name) }
 
-func ownerRef(name string) kube.Ref {
-	return kube.Ref{APIVersion: "batch/v1", Kind: "Job", Namespace: metav1.NamespaceSystem, Name: name}
+func ownerRef(name string) kube.Ref { return systemRef("batch/v1", "Job", name) }
+
+func deploymentRef(name string) kube.Ref { return systemRef("apps/v1", "Deployment", name) }
+
+func serviceRef(name string) kube.Ref { return systemRef("v1", "Service", name) }
+
+func systemRef(apiVersion, kind, name string) kube.Ref {
+	return kube.Ref{APIVersion: apiVersion, Kind: kind, Namespace: metav1.NamespaceSystem, Name: name}
 }
 
-// create creates the Pod. Pods have no time to live, so its owner is a Job that starts nothing and then expires. The
-// Job does not create the Pod itself, because the controller manager may just be electing a leader.
+// create creates the Pod directly, because the controller manager may just be electing a leader.
 func (s Start) create(ctx context.Context, c *kube.Client) error {
+	if s.Trial == nil {
+		return s.createExpiring(ctx, c, object(podRef(s.Name), s.podSpec()))
+	}
+	objects, err := s.trialObjects(ctx, c)
+	if err != nil {
+		return err
+	}
+	return s.createExpiring(ctx, c, objects...)
+}
+
+// createExpiring creates objects. They have no time to live, so their owner is a Job that starts nothing and expires.
+func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*unstructured.Unstructured) error {
 	owner := object(ownerRef(s.Name), map[string]any{"parallelism": int64(0), "completions": int64(1),
 		"activeDeadlineSeconds": lifetimeSeconds, "ttlSecondsAfterFinished": int64(0),
 		"template": map[string]any{"spec": s.podSpec()}})
@@ -34,11 +52,26 @@ func (s Start) create(ctx context.Context, c *kube.Client) error {
 	if err != nil {
 		return err
 	}
-	pod := object(podRef(s.Name), s.podSpec())
-	pod.SetOwnerReferences([]metav1.OwnerReference{
-		{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})
-	_, err = c.Apply(ctx, pod, false)
-	return err
+	for _, o := range objects {
+		o.SetOwnerReferences([]metav1.OwnerReference{
+			{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})
+		if _, err := c.Apply(ctx, o, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rejected returns the result of a report that could not create its objects, or the error if the API does not work.
+func rejected(subject string, err error) (any, error) {
+	rejection := kube.Rejection(err)
+	if rejection.Reason == condition.NotChecked {
+		if kube.IsTransient(err) {
+			return nil, err
+		}
+		rejection.Reason = condition.Denied
+	}
+	return Started{Failure: rejection.Prefixed("the API rejects " + subject + ": ")}, nil
 }
 
 // podSpec meets the restricted Pod Security Standard. It requests no resources and has no priority, so that it fits on

@@ -30,44 +30,51 @@ var errGone = errors.New("the test Pod has stopped")
 
 // Look probes all targets at the same time.
 func (r Reach) Look(ctx context.Context, env *resource.Env) (any, error) {
-	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.uid": r.UID})
+	network, queries, err := r.prepare(ctx, env, "kubernetes.default")
 	if err != nil {
 		return nil, err
+	}
+	return env.Measure.Reach(ctx, network, slices.Concat(r.Targets, queries))
+}
+
+// prepare returns the Pod's network namespace and, if Resolve is set, its DNS queries for a Service.
+func (r Reach) prepare(ctx context.Context, env *resource.Env, service string) (string, []measure.Target, error) {
+	network, process, err := findSandbox(ctx, env, r.UID)
+	if err != nil || !r.Resolve {
+		return network, nil, err
+	}
+	resolvConf, err := resource.ReadFile(env, process.Path("root/etc/resolv.conf"))
+	return network, lookups(string(resolvConf), service, r.IPv6), err
+}
+
+// findSandbox returns the network namespace of a running Pod, and one of its processes.
+func findSandbox(ctx context.Context, env *resource.Env, uid string) (string, resource.Process, error) {
+	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.uid": uid})
+	if err != nil {
+		return "", 0, err
 	}
 	for _, pod := range pods { // a sandbox that failed at first stays in the list
 		containers, err := env.CRI.Containers(ctx, pod.GetId())
 		if err != nil {
-			return nil, err
+			return "", 0, err
 		}
 		for _, c := range containers {
 			if process, running := resource.ContainerProcess(env, c.GetId()); running {
-				return r.probe(ctx, env, pod.GetId(), process)
+				network, err := env.CRI.Network(ctx, pod.GetId())
+				if network == "" {
+					err = cmp.Or(err, errGone)
+				}
+				return network, process, err
 			}
 		}
 	}
-	return nil, errGone
+	return "", 0, errGone
 }
 
-func (r Reach) probe(ctx context.Context, env *resource.Env, pod string, p resource.Process) (any, error) {
-	network, err := env.CRI.Network(ctx, pod)
-	if err != nil || network == "" {
-		return nil, cmp.Or(err, errGone)
-	}
-	targets := slices.Clip(r.Targets)
-	if r.Resolve {
-		resolvConf, err := resource.ReadFile(env, p.Path("root/etc/resolv.conf"))
-		if err != nil {
-			return nil, err
-		}
-		targets = append(targets, lookups(string(resolvConf), r.IPv6)...)
-	}
-	return env.Measure.Reach(ctx, network, targets)
-}
-
-// lookups returns the queries with which a Pod would resolve "kubernetes.default". They follow the Pod's resolv.conf
-// rather than the cluster file, so that they test what the kubelet really hands out.
-func lookups(resolvConf string, ipv6 bool) (queries []measure.Target) {
-	name := "kubernetes.default."
+// lookups returns the queries with which a Pod would resolve a Service, such as "kubernetes.default". They follow the
+// Pod's resolv.conf rather than the cluster file, so that they test what the kubelet really hands out.
+func lookups(resolvConf, service string, ipv6 bool) (queries []measure.Target) {
+	name := service + "."
 	for _, field := range strings.Fields(resolvConf) {
 		if strings.HasPrefix(field, "svc.") {
 			name += strings.TrimSuffix(field, ".") + "."

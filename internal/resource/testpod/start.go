@@ -33,6 +33,8 @@ type Start struct {
 	Name  string `json:"name"`
 	Node  string `json:"node"`
 	Image string `json:"image"`
+	// Trial, if not nil, describes the Pod to start instead of the default one.
+	Trial *Trial `json:"trial,omitempty"`
 }
 
 // Started describes a test Pod. The other fields are set only if Failure is not.
@@ -40,6 +42,8 @@ type Started struct {
 	Failure condition.Condition `json:"failure,omitzero"`
 	UID     string              `json:"uid,omitempty"`
 	Address netip.Addr          `json:"address,omitzero"`
+	// Service is the address of the Service that Deploy created. Address has the same IP family.
+	Service netip.Addr `json:"service,omitzero"`
 	// Log is the reason why the API server cannot read the Pod's log.
 	Log condition.Condition `json:"log,omitzero"`
 }
@@ -54,14 +58,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 	if err := s.create(ctx, c); err != nil {
-		rejection := kube.Rejection(err)
-		if rejection.Reason == condition.NotChecked {
-			if kube.IsTransient(err) {
-				return nil, err
-			}
-			rejection.Reason = condition.Denied
-		}
-		return Started{Failure: rejection.Prefixed("the API rejects a new Pod: ")}, nil
+		return rejected("a new Pod", err)
 	}
 	pod, failure, err := s.await(ctx, env, c)
 	if err != nil || failure.Failed() {
@@ -88,7 +85,7 @@ func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*c
 			return "", err
 		}
 		pod = current
-		if state := stateOf(pod); state.Is(condition.NotStarted, condition.Starting) {
+		if state := s.stateOf(pod); state.Is(condition.NotStarted, condition.Starting) {
 			return state.Message, nil
 		}
 		return "", nil
@@ -96,12 +93,21 @@ func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*c
 	if err != nil || pod == nil {
 		return nil, condition.New(condition.NotChecked, "", "the API did not return the test Pod in time"), err
 	}
-	state := stateOf(pod)
+	state := s.stateOf(pod)
 	if state.Failed() {
 		state = condition.New(state.Reason, "",
 			"a new Pod does not start: "+c.Explain(ctx, state.Message, env.Kernel.Now(), ref))
 	}
 	return pod, state, nil
+}
+
+// stateOf returns the reason why the Pod is not usable. A trial must also be ready.
+func (s Start) stateOf(pod *corev1.Pod) condition.Condition {
+	state := stateOf(pod)
+	if !state.Failed() && s.Trial != nil && !kube.IsPodReady(pod) {
+		return condition.New(condition.Starting, "", "it runs, but is not ready")
+	}
+	return state
 }
 
 // stateOf returns the reason why a test Pod does not run.

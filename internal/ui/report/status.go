@@ -50,7 +50,7 @@ func statusSummary(s status.Status) []string {
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
 			versionsText(s.Versions)))
 	if s.Probe != nil {
-		list = append(list, fmt.Sprintf("Test Pods: %s.", s.Probe.Text()))
+		list = append(list, fmt.Sprintf("Test Pods: %s. Test Service: %s.", s.Probe.Text(), s.Probe.Cluster))
 	}
 	if s.Ingress != nil {
 		list = append(list, fmt.Sprintf("Ingress: %s.", s.Ingress.Text()))

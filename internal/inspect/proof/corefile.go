@@ -1,0 +1,63 @@
+package proof
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/addon/dns"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// tryCorefile runs a changed Corefile in one Pod outside the Service. All replicas reload the ConfigMap, so a rolling
+// update protects none of them. A failure counts only if the current Corefile passes the same test, and the new one
+// then fails again. Policies, an outage, and a current Corefile that needs the repair therefore never block the change.
+func (c *ClusterProver) tryCorefile(ctx context.Context, step *plan.StepChange) error {
+	changed, port := dns.Trial(step)
+	if changed == nil {
+		return nil
+	}
+	current, t := *changed, c.tester
+	current.Data = nil
+	defer t.awaitDeletions(ctx)
+	v := t.onAnySite(ctx, 0, func(s site) Verdict {
+		if v := t.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
+			return v
+		}
+		if v := t.testNameServer(ctx, s, &current, port); v.Failed() {
+			return inconclusive(v.Prefixed("even with the current one, "))
+		}
+		return t.testNameServer(ctx, s, changed, port)
+	})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case v.Inconclusive:
+		c.warn("the new Corefile cannot be tested: " + v.Message)
+	case v.Failed():
+		return c.regression("the new Corefile for ConfigMap kube-system/coredns fails in a test Pod: " + v.Message)
+	}
+	return nil
+}
+
+// testNameServer starts a CoreDNS Pod, and queries it for the API's Service.
+func (t *Tester) testNameServer(ctx context.Context, s site, trial *testpod.Trial, port uint16) Verdict {
+	pod, stop := t.startPod(ctx, testpod.Start{Node: s.node, Image: s.image, Trial: trial})
+	defer stop()
+	r := Result{facts.CheckStart: pod.Failure}
+	if pod.Failure.Failed() {
+		return r.Verdict()
+	}
+	lookup := measure.Target{At: netip.AddrPortFrom(pod.Address, port), IPv6: t.cluster.ServiceAddress(1)[0].Is6(),
+		Name: "kubernetes.default.svc." + t.cluster.Network.DNSDomain + "."}
+	var reached []measure.Reached
+	reach := testpod.Reach{UID: pod.UID, Targets: []measure.Target{lookup}}
+	if err := t.query(ctx, s.node, queryTime, reach, &reached); err != nil { // CoreDNS exits when it detects a loop
+		return Verdict{Condition: condition.New(condition.LookupFailed, "", err.Error())}
+	}
+	r.addReached(nil, reached)
+	return r.Verdict()
+}

@@ -1,0 +1,32 @@
+package proof
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+)
+
+// LeaseHolders implements run.Options.LeaseHolders. It returns no host if the API does not respond promptly.
+func (p *Prover) LeaseHolders(ctx context.Context) (hosts []string) {
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	t := p.tester
+	var leases []kubehealth.Lease
+	_ = t.queryAPI(ctx, "", queryTime, &leases, func(api kubeapi.API) resource.Report {
+		return kubehealth.LeasesReport{API: api, Elections: []kubehealth.Election{
+			kubehealth.ElectionOf("kube-controller-manager", t.cluster.ControllerManager.ExtraArgs),
+			kubehealth.ElectionOf("kube-scheduler", t.cluster.Scheduler.ExtraArgs)}}
+	})
+	for _, h := range t.cluster.With(v1alpha1.ControlPlane) {
+		holds := func(l kubehealth.Lease) bool { return strings.HasPrefix(l.Holder, t.hosts[h.Name].Hostname+"_") }
+		if slices.ContainsFunc(leases, holds) {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	return hosts
+}

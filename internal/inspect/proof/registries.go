@@ -1,0 +1,66 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// pullTime limits a pull after a change. A runtime waits 30 seconds for a dead mirror before it tries the next one.
+const pullTime = 2 * time.Minute
+
+// pullableImages returns the images of a pending proof, and one for each further registry that a change affects. It
+// adds none for a host that has failed, so that undoing the change meets no new condition.
+func (p *Prover) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
+	change run.Change) map[string]string {
+	registries := lists.Filter(runtime.AffectedRegistries(p.tester.cluster, change.Resources),
+		func(registry string) bool { return pending.Images[registry] == "" })
+	if len(registries) == 0 || pending.Failure.Failed() {
+		return pending.Images
+	}
+	var images map[string]string
+	if p.tester.query(ctx, host, queryTime, testpod.Pullable{Registries: registries}, &images) != nil || images == nil {
+		return pending.Images
+	}
+	maps.Copy(images, pending.Images)
+	return images
+}
+
+// pullFailure returns a failure if a host can no longer pull one of the images. It only warns about a registry that was
+// removed from the cluster file.
+func (p *Prover) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
+	start := time.Now()
+	for _, registry := range slices.Sorted(maps.Keys(images)) {
+		listed := slices.ContainsFunc(p.tester.cluster.Registries,
+			func(r cluster.Registry) bool { return r.Host == registry })
+		pull := testpod.Pull{Image: images[registry]}
+		err := p.tester.query(ctx, host, pullTime, pull, new(bool))
+		for err != nil && listed && time.Since(start) < timing.Patience && resource.Sleep(ctx, retryPause) == nil {
+			err = p.tester.query(ctx, host, pullTime, pull, new(bool))
+		}
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		message := fmt.Sprintf("%s can no longer pull images from %s: %s", host, registry,
+			kube.OneLineOf(err.Error(), 1000))
+		if listed {
+			return condition.New(condition.ImagePullFailed, "", message)
+		}
+		p.events(event.Event{Kind: event.Warning, Host: host, Message: "without its entry in registries, " + message})
+	}
+	return condition.Condition{}
+}

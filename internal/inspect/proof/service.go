@@ -1,0 +1,134 @@
+package proof
+
+import (
+	"context"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// maxSites limits the nodes that one test of the cluster considers.
+const maxSites = 6
+
+// site is a Ready node on which the cluster can be tested.
+type site struct {
+	node, image string
+	maxPods     int64
+}
+
+// siteNames returns a sample of the reachable nodes, spread over the cluster file so that it covers several pools.
+func (t *Tester) siteNames() (names []string) {
+	nodes := lists.Filter(t.cluster.Nodes(), func(h v1alpha1.Host) bool { return t.hosts[h.Name].Kubernetes.Joined })
+	count := min(len(nodes), maxSites)
+	for i := range count {
+		names = append(names, nodes[i*len(nodes)/count].Name)
+	}
+	return names
+}
+
+// onAnySite runs a test on one node after another until its verdict is conclusive. Each attempt starts at another node,
+// so that one broken node does not decide about the cluster.
+func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Verdict) Verdict {
+	v := inconclusive(condition.New(condition.NotChecked, "", "no node is reachable"))
+	names := t.siteNames()
+	for i := 0; i < len(names) && v.Inconclusive && ctx.Err() == nil; i++ {
+		s, r := site{node: names[(attempt+i)%len(names)]}, Result{}
+		s.maxPods = t.testNode(ctx, r, s.node, facts.PendingProof{}).MaxPods
+		if unfit := r.Verdict(); unfit.Inconclusive {
+			return unfit // the API is down
+		} else if unfit.Failed() {
+			v = inconclusive(unfit.Prefixed(s.node + ": "))
+		} else if err := t.query(ctx, s.node, queryTime, testpod.Image{}, &s.image); err != nil {
+			v = inconclusive(notChecked(err))
+		} else if v = test(s); v.Inconclusive && !v.Is(condition.NodeFull, condition.NotChecked) {
+			break // policies apply on all nodes
+		}
+	}
+	return v
+}
+
+func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, Inconclusive: true} }
+
+// awaitService tests the cluster until the expected checks pass, or until its patience ends. It makes a second attempt
+// in any case, and no third if a policy or a full cluster prevents the test.
+func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, patience time.Duration,
+	waiting func(Verdict)) Verdict {
+	for attempt, start := 0, time.Now(); ; attempt++ {
+		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
+			return judge(t.testService(ctx, s), expectation{checks: expected})
+		})
+		mayRecover := !v.Inconclusive || v.Is(condition.NotChecked, condition.NotReady)
+		if !v.Failed() || attempt > 0 && (!mayRecover || time.Since(start) >= patience) {
+			return v
+		}
+		if attempt == 0 {
+			waiting(v)
+		}
+		if resource.Sleep(ctx, retryPause) != nil {
+			return v
+		}
+	}
+}
+
+// testService creates a Deployment and a Service, and uses them from a second Pod. Existing Services prove little,
+// because their rules and DNS records outlive the components that maintain them.
+func (t *Tester) testService(ctx context.Context, s site) Result {
+	name := newName()
+	defer func() {
+		// After an error, the objects expire.
+		_ = t.queryAPI(context.WithoutCancel(ctx), "", queryTime, new(bool), func(api kubeapi.API) resource.Report {
+			return testpod.Undeploy{API: api, Name: name}
+		})
+		t.awaitDeletions(ctx)
+	}()
+	var server testpod.Started
+	if err := t.queryAPI(ctx, "", 2*podTime, &server, func(api kubeapi.API) resource.Report {
+		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods}
+	}); err != nil {
+		server.Failure = notChecked(err)
+	}
+	if server.Failure.Failed() {
+		return Result{facts.CheckStart: server.Failure}
+	}
+	client, stop := t.startPod(ctx, testpod.Start{Node: s.node, Image: s.image})
+	defer stop()
+	if client.Failure.Failed() {
+		return Result{facts.CheckStart: client.Failure}
+	}
+	connect := testpod.Connect{Name: name, Server: server, Client: client.UID, Resolve: hasClusterDNS(t.cluster)}
+	var got testpod.Connected
+	if err := t.query(ctx, s.node, podTime, connect, &got); err != nil {
+		return Result{facts.CheckStart: notChecked(err)}
+	}
+	filtered := got.Direct != "" && t.mayFilter(ctx)
+	outcome := func(reason condition.Reason, action, why string) condition.Condition {
+		if why == "" {
+			return condition.Condition{}
+		}
+		if filtered {
+			reason, why = condition.Denied, why+"; a network policy may forbid that"
+		}
+		return condition.Newf(reason, "", "a Pod on %s cannot %s a new Service: %s", s.node, action, why)
+	}
+	r := Result{facts.CheckStart: {}, facts.CheckService: outcome(condition.ServicesUnreachable, "reach", got.Service)}
+	if connect.Resolve {
+		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", got.Lookup)
+	}
+	return r
+}
+
+// mayFilter reports whether a NetworkPolicy, or a network plugin's own kind of policy, may isolate the test Pods.
+func (t *Tester) mayFilter(ctx context.Context) bool {
+	var peers kubeapi.PodTargets
+	err := t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report {
+		return kubeapi.PodTargetsReport{API: api}
+	})
+	n := t.cluster.Network
+	return err != nil || restrictsTestPods(peers) || n.UsesCalico() || n.Plugin == v1alpha1.NoPlugin
+}

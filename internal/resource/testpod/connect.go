@@ -1,0 +1,106 @@
+package testpod
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/measure"
+)
+
+// connectTime is how long a new Service may take to reach kube-proxy and the name servers.
+const connectTime = 12 * time.Second
+
+// Connect uses the Service of Deploy from another test Pod on the same node. Its result is a Connected. The pause image
+// serves nothing, so the agent listens in the network namespace of the Deployment's Pod.
+type Connect struct {
+	Name   string  `json:"name"`
+	Server Started `json:"server"`
+	// Client is the UID of the Pod that connects.
+	Client string `json:"client"`
+	// Resolve selects a lookup of the Service's name.
+	Resolve bool `json:"resolve,omitempty"`
+}
+
+// Connected holds the reasons why parts of Connect failed. Those of the others are empty.
+type Connected struct {
+	Service string `json:"service,omitempty"`
+	Lookup  string `json:"lookup,omitempty"`
+	// Direct is the result of a connection that bypasses the Service. It is made only after a failure.
+	Direct string `json:"direct,omitempty"`
+}
+
+// ID is named after the Service.
+func (c Connect) ID() resource.ID { return resource.ID{Kind: "test-connect", Name: c.Name} }
+
+// Look repeats the test until it passes, for at most connectTime.
+func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
+	server, _, err := findSandbox(ctx, env, c.Server.UID)
+	if err != nil {
+		return nil, err
+	}
+	reach := Reach{UID: c.Client, Resolve: c.Resolve, IPv6: c.Server.Service.Is6()}
+	client, queries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
+	if err != nil {
+		return nil, err
+	}
+	pod, service := netip.AddrPortFrom(c.Server.Address, port), netip.AddrPortFrom(c.Server.Service, port)
+	listener, err := env.Measure.ListenTCP(server, pod)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = listener.Close() }()
+	var result Connected
+	// An attempt uses the outer context, so that the time limit does not discard its result.
+	why, err := resource.Poll(ctx, env, pollEvery, connectTime, func(context.Context) (string, error) {
+		reached, err := env.Measure.Reach(ctx, client, append([]measure.Target{{At: service}}, queries...))
+		if err != nil {
+			return "", err
+		}
+		if result.Service = connectionFailure(reached[0], listener); c.Resolve {
+			result.Lookup = lookupFailure(reached[1:])
+		}
+		return cmp.Or(result.Service, result.Lookup), nil
+	})
+	if why == "" {
+		return result, err
+	}
+	reached, err := env.Measure.Reach(ctx, client, []measure.Target{{At: pod}})
+	if err == nil {
+		result.Direct = connectionFailure(reached[0], listener)
+	}
+	return result, err
+}
+
+// connectionFailure returns why a connection did not arrive at the listener. A target also counts as reached if it
+// refuses the connection, or if a stale rule leads to another server.
+func connectionFailure(r measure.Reached, listener *net.TCPListener) string {
+	if r.Obstacle != "" {
+		return r.Why
+	}
+	_ = listener.SetDeadline(time.Now().Add(time.Second)) // fails only if the listener is closed
+	conn, err := listener.Accept()
+	if err != nil {
+		return "the connection is refused, or does not arrive at the Pod"
+	}
+	_ = conn.Close()
+	return ""
+}
+
+// lookupFailure returns why no name server returned an address.
+func lookupFailure(answers []measure.Reached) string {
+	why := "the Pod gets no name server"
+	for _, a := range slices.Backward(answers) {
+		if a.Obstacle == "" {
+			return ""
+		}
+		why = a.At.Addr().String() + ": " + a.Why
+	}
+	return why
+}

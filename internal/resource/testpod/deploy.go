@@ -1,0 +1,206 @@
+package testpod
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+const (
+	// instanceLabel holds the name of the test Deployment that a Pod belongs to.
+	instanceLabel = "kubewright.dev/test"
+	// port is the port of the test Service and its Pod.
+	port = 8080
+	// pruneTime limits the wait for the Pods of deleted DaemonSets. It exceeds the default grace period.
+	pruneTime = 35 * time.Second
+)
+
+// Deploy creates a Deployment and a Service, and waits until the Pod runs. Its result is a Started. Unlike Start, it
+// needs the controllers and the scheduler.
+type Deploy struct {
+	API kubeapi.API `json:"api"`
+	// Name must be unique, so that no cache or stale rule can serve the test.
+	Name  string `json:"name"`
+	Node  string `json:"node"`
+	Image string `json:"image"`
+	// MaxPods is the number of Pods that the node accepts.
+	MaxPods int64 `json:"maxPods"`
+}
+
+// ID is named after the Deployment.
+func (d Deploy) ID() resource.ID { return resource.ID{Kind: "test-deploy", Name: d.Name} }
+
+// Look returns an error only if the API does not work.
+func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := d.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	pods, err := d.awaitPruned(ctx, env, c)
+	if err != nil {
+		return nil, err
+	}
+	if int64(pods) >= d.MaxPods { // the scheduler might preempt a Pod
+		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
+	}
+	if err := d.create(ctx, c); err != nil {
+		return rejected("a new Deployment or Service", err)
+	}
+	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
+	subject := deploymentRef(d.Name)
+	_, err = resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
+		now, ref, err := d.observe(ctx, c)
+		if err != nil {
+			return "", err
+		}
+		started, subject = now, ref
+		if now.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
+			return now.Failure.Message, nil
+		}
+		return "", nil
+	})
+	if f := started.Failure; f.Failed() && err == nil {
+		started.Failure = condition.New(f.Reason, "",
+			"a new Deployment does not start: "+c.Explain(ctx, f.Message, env.Kernel.Now(), subject))
+	}
+	return started, err
+}
+
+// awaitPruned waits until the node runs no Pod of a deleted DaemonSet, and returns the number of its Pods. A kube-proxy
+// that is about to stop would still make the new Service work.
+func (d Deploy) awaitPruned(ctx context.Context, env *resource.Env, c *kube.Client) (count int, err error) {
+	_, err = resource.Poll(ctx, env, time.Second, pruneTime, func(ctx context.Context) (string, error) {
+		pods, err := c.PodsOn(ctx, d.Node)
+		if err != nil {
+			return "", err
+		}
+		pods = slices.DeleteFunc(pods, kube.IsTerminated)
+		count = len(pods)
+		for _, pod := range pods {
+			if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "DaemonSet" {
+				ref := kube.Ref{APIVersion: owner.APIVersion, Kind: owner.Kind, Namespace: pod.Namespace,
+					Name: owner.Name}
+				if _, err := c.GetMetadata(ctx, ref); kube.IsNotFound(err) {
+					return "Pod " + kube.NameOf(pod) + " is terminating", nil
+				}
+			}
+		}
+		return "", nil
+	})
+	return count, err
+}
+
+// create selects the node as a DaemonSet does, so that the scheduler binds the Pod even if the node is cordoned.
+func (d Deploy) create(ctx context.Context, c *kube.Client) error {
+	type fields = map[string]any
+	s := Start{Name: d.Name, Node: d.Node, Image: d.Image}
+	spec, labels := s.podSpec(), fields{Label: "true", instanceLabel: d.Name}
+	delete(spec, "nodeName")
+	delete(spec, "restartPolicy")
+	onNode := fields{"matchFields": []any{fields{"key": "metadata.name", "operator": "In", "values": []any{d.Node}}}}
+	spec["affinity"] = fields{"nodeAffinity": fields{
+		"requiredDuringSchedulingIgnoredDuringExecution": fields{"nodeSelectorTerms": []any{onNode}}}}
+	return s.createExpiring(ctx, c,
+		object(serviceRef(d.Name), fields{"selector": labels, "ports": []any{fields{"port": int64(port)}}}),
+		object(deploymentRef(d.Name), fields{"selector": fields{"matchLabels": labels},
+			"template": fields{"metadata": fields{"labels": labels}, "spec": spec}}))
+}
+
+// observe returns the state of the Deployment, and the object whose events explain a failure.
+func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject kube.Ref, err error) {
+	pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+d.Name, kube.Current)
+	if err != nil {
+		return s, subject, err
+	}
+	if len(pods) == 0 {
+		s.Failure, err = d.creationFailure(ctx, c)
+		return s, deploymentRef(d.Name), err
+	}
+	pod := pods[0]
+	if s.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod)); s.Failure.Failed() {
+		return s, podRef(pod.Name), nil
+	}
+	service, err := kube.Read[corev1.Service](ctx, c, serviceRef(d.Name))
+	if err != nil {
+		return s, subject, err
+	}
+	s.UID = string(pod.UID)
+	s.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
+	for _, ip := range pod.Status.PodIPs {
+		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == s.Service.Is6() {
+			s.Address = a
+		}
+	}
+	if !s.Address.IsValid() {
+		s.Failure = condition.New(condition.Starting, "", "its Pod has no address in the Service's IP family")
+	}
+	return s, podRef(pod.Name), err
+}
+
+// creationFailure returns the reason why the Deployment has no Pod.
+func (d Deploy) creationFailure(ctx context.Context, c *kube.Client) (condition.Condition, error) {
+	deployment, err := kube.Read[struct {
+		Status struct {
+			Conditions []metav1.Condition `json:"conditions"`
+		} `json:"status"`
+	}](ctx, c, deploymentRef(d.Name))
+	if err != nil {
+		return condition.Condition{}, err
+	}
+	for _, s := range deployment.Status.Conditions {
+		if s.Reason == "FailedCreate" || s.Reason == "ReplicaSetCreateError" {
+			return condition.New(condition.Denied, "", kube.OneLine(s.Message)), nil
+		}
+	}
+	return condition.New(condition.NotProcessed, "", "the controller manager creates no Pod for it"), nil
+}
+
+func schedulingFailure(pod *corev1.Pod) condition.Condition {
+	switch c := kube.PodCondition(pod, corev1.PodScheduled); {
+	case pod.Spec.NodeName != "":
+		return condition.Condition{}
+	case c.Reason == corev1.PodReasonUnschedulable, c.Reason == corev1.PodReasonSchedulingGated:
+		return condition.New(condition.NodeFull, "", kube.OneLine(c.Message))
+	}
+	return condition.New(condition.NotProcessed, "", "the scheduler does not bind its Pod")
+}
+
+// Undeploy deletes the objects of Deploy, and waits briefly until the Pod is gone. Its result is true.
+type Undeploy struct {
+	API  kubeapi.API `json:"api"`
+	Name string      `json:"name"`
+}
+
+// ID is named after the Deployment.
+func (u Undeploy) ID() resource.ID { return resource.ID{Kind: "test-undeploy", Name: u.Name} }
+
+// Look deletes the owner last, so that a failure leaves the other objects to expire.
+func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := u.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	for _, ref := range []kube.Ref{deploymentRef(u.Name), serviceRef(u.Name), ownerRef(u.Name)} {
+		if err := c.Delete(ctx, ref); err != nil {
+			return nil, err
+		}
+	}
+	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
+		pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+u.Name, kube.Current)
+		if len(pods) == 0 {
+			return "", err
+		}
+		return "the test Pod is terminating", err
+	})
+	return true, err
+}

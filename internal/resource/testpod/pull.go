@@ -1,0 +1,79 @@
+package testpod
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// maxRepositories limits the repositories that are tried for one registry. Some need a Pod's imagePullSecrets.
+	maxRepositories = 8
+	// searchTime limits the search for images that can be pulled.
+	searchTime = 15 * time.Second
+)
+
+// Pullable finds, for each registry, an image that the host has and can pull again. Its result maps registries to
+// images. They are pulled by digest, which downloads no layer and moves no tag.
+type Pullable struct {
+	Registries []string `json:"registries"`
+}
+
+// ID is the same on every host.
+func (Pullable) ID() resource.ID { return resource.ID{Kind: "test-pullable", Name: "images"} }
+
+// Look queries all registries at the same time.
+func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	images, err := env.CRI.ImageDigests(ctx)
+	pullable := map[string]string{}
+	var mu sync.Mutex
+	var pulls sync.WaitGroup
+	for _, registry := range p.Registries {
+		pulls.Go(func() {
+			for _, image := range samplesOf(registry, images) {
+				if env.CRI.Pull(ctx, image) == nil {
+					mu.Lock()
+					pullable[registry] = image
+					mu.Unlock()
+					return
+				}
+			}
+		})
+	}
+	pulls.Wait()
+	return pullable, err
+}
+
+// samplesOf returns images from different repositories of a registry.
+func samplesOf(registry string, images []string) (samples []string) {
+	sampled := map[string]bool{}
+	for _, image := range images {
+		repository, _, _ := strings.Cut(image, "@")
+		host, _, hasPath := strings.Cut(repository, "/")
+		if !hasPath || !strings.ContainsAny(host, ".:") && host != "localhost" { // Docker omits its default registry
+			host = "docker.io"
+		}
+		if host == registry && !sampled[repository] && len(samples) < maxRepositories {
+			sampled[repository], samples = true, append(samples, image)
+		}
+	}
+	return samples
+}
+
+// Pull pulls an image that Pullable found. Its result is true.
+type Pull struct {
+	Image string `json:"image"`
+}
+
+// ID is named after the image.
+func (p Pull) ID() resource.ID { return resource.ID{Kind: "test-pull", Name: p.Image} }
+
+// Look returns the runtime's error.
+func (p Pull) Look(ctx context.Context, env *resource.Env) (any, error) {
+	return true, env.CRI.Pull(ctx, p.Image)
+}

@@ -1,0 +1,64 @@
+package testpod
+
+import (
+	"context"
+	"maps"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
+)
+
+// Trial describes a copy of a workload's Pod with its own copy of a ConfigMap. The copy lacks the workload's labels, so
+// no Service sends it requests.
+type Trial struct {
+	Spec corev1.PodSpec `json:"spec"`
+	// Container names the container that must run.
+	Container string `json:"container"`
+	// ConfigMap names a ConfigMap in kube-system that the Pod mounts. Data replaces those of its keys that it has.
+	ConfigMap string            `json:"configMap"`
+	Data      map[string]string `json:"data,omitempty"`
+}
+
+// trialObjects returns the ConfigMap and the Pod of a trial.
+func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructured.Unstructured, error) {
+	live, err := c.ConfigMap(ctx, metav1.NamespaceSystem, s.Trial.ConfigMap)
+	if err != nil {
+		return nil, err
+	}
+	data := map[string]string{}
+	maps.Copy(data, live.Data)
+	maps.Copy(data, s.Trial.Data)
+	config := object(systemRef("v1", "ConfigMap", s.Name), nil)
+	delete(config.Object, "spec")
+	if err := unstructured.SetNestedStringMap(config.Object, data, "data"); err != nil {
+		return nil, err
+	}
+	spec, err := runtime.DefaultUnstructuredConverter.ToUnstructured(s.trialSpec())
+	return []*unstructured.Unstructured{config, object(podRef(s.Name), spec)}, err
+}
+
+// trialSpec returns the spec of a Pod that, like the default one, fits on a busy node and displaces no other Pod.
+func (s Start) trialSpec() *corev1.PodSpec {
+	spec := s.Trial.Spec.DeepCopy()
+	spec.NodeName, spec.NodeSelector, spec.Affinity, spec.TopologySpreadConstraints = s.Node, nil, nil, nil
+	spec.PriorityClassName, spec.Tolerations = "", []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	spec.RestartPolicy, spec.TerminationGracePeriodSeconds = corev1.RestartPolicyNever, new(int64(1))
+	for i := range spec.Containers {
+		c := &spec.Containers[i]
+		c.Resources = corev1.ResourceRequirements{}
+		c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
+		if c.Name == s.Trial.Container {
+			c.Name = containerName
+		}
+	}
+	for _, v := range spec.Volumes {
+		if v.ConfigMap != nil && v.ConfigMap.Name == s.Trial.ConfigMap {
+			v.ConfigMap.Name = s.Name
+		}
+	}
+	return spec
+}
