@@ -59,7 +59,7 @@ With --output json, it prints one object (with --watch, one per line) with these
   checks (name, state, why)
   ingress (addresses, hostPorts)
   applications (kind, name, phase, why)
-  probe (nodes, passed, failed; only with --probe)
+  probe (nodes, passed, failed, cluster; only with --probe)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
@@ -103,7 +103,7 @@ more.`,
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().BoolVar(&probe, "probe", false, "test every node with a short-lived Pod")
+	c.Flags().BoolVar(&probe, "probe", false, "test every node with a Pod, and a new Service")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
 	c.Flags().DurationVar(&interval, "interval", defaultInterval,
 		"pause between updates with --watch; at least 1s")

@@ -10,9 +10,7 @@ import (
 
 // TestClusterProof applies changes that leave all Pods ready, and break only new lookups, Services or image pulls.
 func TestClusterProof(t *testing.T) {
-	f := newFixture(t, "proof")
-	f.machines(t, "up", "--count", "1")
-	o := newOperator(t, f, "")
+	_, o := newHosts(t, "proof", 1)
 	registry := o.address(t, "m1") + ":5000"
 	o.writeFile(t, "password", loginPassword)
 	base := o.fileWith(t, map[string]string{"control-plane, worker": "m1"})
