@@ -58,9 +58,8 @@ func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingPro
 			}
 			return o
 		case !o.Failed():
-			// Kubelets notice failing Pods and a shortage of resources only at their next periodic check.
-			wait = min(max(o.probeTime, timing.Hold), 3*timing.Hold) - time.Since(cmp.Or(s.changed, p.started))
-			if wait <= 0 || !pending.Canary || !o.result.passed(facts.CheckReadyPods) {
+			if wait = time.Until(p.watchUntil(s, start, o.probeTime, pending.Canary)); wait <= 0 ||
+				!o.result.passed(facts.CheckReadyPods) {
 				return o
 			}
 		case !announced:
@@ -74,6 +73,20 @@ func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingPro
 			return o
 		}
 	}
+}
+
+// watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
+// the canary a shortage of resources, only at their next periodic check.
+func (p *Prover) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
+	began, ended := s.changed, testBegan
+	if began.IsZero() { // an earlier command made the change
+		began, ended = p.started, p.started
+	}
+	until := ended.Add(min(probeTime, 3*timing.Hold))
+	if held := began.Add(timing.Hold); canary && held.After(until) {
+		return held
+	}
+	return until
 }
 
 // patience returns how long a failure may last before it counts.
