@@ -28,6 +28,8 @@ type Context struct {
 	Hosts map[string]facts.Host
 	// Leaving lists the hosts that were removed from the cluster file, in the order in which they leave the cluster.
 	Leaving []facts.Leaver
+	// Untainted holds the nodes that are about to get a NoExecute taint.
+	Untainted map[string]bool
 	// All lists all components. Components that install packages, open ports or import images use it to learn what the
 	// other components need.
 	All List

@@ -78,7 +78,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		var more []plan.Step
 		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
 			External: d.external, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
-			Stored: v.Stored, FirstStep: inventory.IdentityStep})
+			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep})
 		steps = append(steps, more...)
 	}
 	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption

@@ -2,11 +2,13 @@ package operation
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -38,6 +40,8 @@ type details struct {
 	preflight, toInstall []plan.Finding
 	// nodes is set if the user installs such a component. Without our own plugin, no step probes their readiness.
 	nodes []kubenode.NodeFound
+	// untainted holds the nodes that lack a NoExecute taint of the cluster file.
+	untainted map[string]bool
 }
 
 // observer queries the hosts for the details of a snapshot.
@@ -85,7 +89,33 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	}
 	if a.Components != nil && a.restoring == nil && a.restored == nil {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
+		d.untainted = o.untaintedNodes(ctx)
 	}
 	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
 	return d, nil
+}
+
+// untaintedNodes returns the nodes that lack a NoExecute taint of the cluster file. It makes no request if the file has
+// none. If the request fails, it returns all that should have one, because their drains check again.
+func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
+	wanted, untainted := map[string][]kubenode.Taint{}, map[string]bool{}
+	for _, h := range o.Cluster.Nodes() {
+		if taints := node.EvictingTaints(h); len(taints) > 0 && o.Hosts[h.Name].Kubernetes.Joined {
+			wanted[h.Name] = taints
+		}
+	}
+	host, api, err := readyAPI(o.Snapshot)
+	if err != nil || len(wanted) == 0 { // without the API, this round changes no Node
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, previewTime)
+	defer cancel()
+	var names []string
+	if o.session.Fleet().Query(ctx, host, kubenode.UntaintedReport{API: api, Taints: wanted}, &names) != nil {
+		names = slices.Collect(maps.Keys(wanted))
+	}
+	for _, name := range names {
+		untainted[name] = true
+	}
+	return untainted
 }

@@ -54,7 +54,7 @@ func (h modelHost) Check(_ context.Context, probes []resource.Probe) (condition.
 }
 
 func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) error {
-	return h.act(s.StepID, func(a *action) error {
+	err := h.act(s.StepID, func(a *action) error {
 		for _, r := range s.Resources {
 			o, differs := h.w.observeResource(h.name, r)
 			switch unit, _ := r.(systemd.Unit); {
@@ -71,6 +71,12 @@ func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress))
 		}
 		return nil
 	})
+	for _, r := range s.Resources {
+		if d, is := r.(drain.Drain); is && !d.CordonOnly && err == nil && h.w.pods != nil {
+			return h.w.evict(d)
+		}
+	}
+	return err
 }
 
 func (h modelHost) Remove(_ context.Context, ids []resource.ID, _ func(agent.Progress)) error {
@@ -123,6 +129,7 @@ type action struct {
 func (h modelHost) act(step plan.StepID, do func(*action) error) error {
 	w := h.w
 	w.mu.Lock()
+	w.advancePods()
 	a := &action{clusterModel: w, step: step, m: w.machines[h.name], changed: map[resource.ID]bool{}}
 	err := errors.New("injected failure")
 	if !w.hasFault(stepFails, step.Host, step.Name) {

@@ -52,6 +52,14 @@ type clusterModel struct {
 	reachedByRecovery map[string]facts.Host
 	forcedAt          time.Duration
 
+	// pods is nil unless the test has deployed applications.
+	pods *podModel
+	// slowProbe, if it names a node, confines the user's DaemonSet to it, with a probe that takes 25 seconds to fail.
+	slowProbe struct {
+		node   string
+		passed time.Time
+	}
+
 	// allow holds the --allow flags of the next command, and hooksRun the hooks that have run.
 	allow    condition.Allowed
 	hooksRun []string

@@ -237,7 +237,7 @@ func (o *operator) goBack() {
 	}
 	o.converge(errors.Join(o.apply(), o.cancelReboot()))
 	o.setting = bad
-	if left := o.storedProofs(); len(o.harmed())+len(left.Pending)+len(left.Turns) > 0 {
+	if left := o.storedProofs(); len(o.harmed())+len(left.Pending)+len(left.Turns)+len(left.Evictions) > 0 {
 		o.violation("the original file leaves the setting on %v, and the record %+v", o.harmed(), left)
 	}
 }

@@ -126,7 +126,7 @@ func (f modelFleet) Query(_ context.Context, host string, r resource.Report, res
 		case testpod.Reach:
 			*result.(*[]measure.Reached) = make([]measure.Reached, len(r.Targets)+1) // and the name server
 		}
-		return nil
+		return f.queryPods(r, result)
 	})
 }
 
@@ -140,8 +140,17 @@ func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {
 	if !w.nodeReady(r.Name) {
 		s.NotReady = condition.New(condition.NotReady, "", "the node is not Ready")
 	}
+	broken := w.has(r.Name, breaksApplication)
+	if probe := &w.slowProbe; probe.node == r.Name {
+		if s.ProbeTime = 33 * time.Second; !broken {
+			probe.passed = time.Now()
+		}
+		broken = time.Since(probe.passed) >= 25*time.Second
+	} else if probe.node != "" {
+		return s
+	}
 	switch uid := fmt.Sprint("app-", m.deletedPods); {
-	case !w.has(r.Name, breaksApplication):
+	case !broken:
 		s.Stable = []string{uid}
 	case slices.Contains(r.Watched, uid), slices.Contains(r.Controllers, "app"):
 		s.Unready = []testpod.UnreadyPod{

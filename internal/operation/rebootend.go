@@ -117,7 +117,8 @@ func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan
 	return s.FinalError(ctx, err)
 }
 
-// forgetCanceled drops the pending tests of the hosts that only a reboot has changed.
+// forgetCanceled drops the pending tests of the hosts that only a reboot has changed, and what its drains left.
 func forgetCanceled(ctx context.Context, prover *proof.Prover) {
 	prover.ForgetUntested(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
+	prover.ForgetDrains(ctx)
 }

@@ -43,5 +43,9 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
 				Together: r.Hosts, Unreachable: unreachableHosts(v)}}})
 	}
+	// Concurrent drains could each evict one of a workload's last two replicas.
+	for i := 1; i < len(round.Steps); i++ {
+		round.Steps[i].Requires = []plan.Prerequisite{plan.After(round.Steps[i-1].StepID)}
+	}
 	return round, err
 }

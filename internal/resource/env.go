@@ -53,6 +53,8 @@ type Env struct {
 	Interrupted <-chan struct{}
 	// Progress receives progress messages from operations that take longer than a second. It may be nil.
 	Progress func(message string)
+	// Warn receives warnings, which unlike progress messages are never dropped. It may be nil.
+	Warn func(message string)
 }
 
 // Attributes are the permissions and ownership of a file.
@@ -315,5 +317,12 @@ type SecretUser interface {
 func (e *Env) ReportProgress(message string) {
 	if e.Progress != nil {
 		e.Progress(message)
+	}
+}
+
+// ReportWarning calls Warn, if it is set.
+func (e *Env) ReportWarning(message string) {
+	if e.Warn != nil {
+		e.Warn(message)
 	}
 }

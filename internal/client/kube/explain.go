@@ -167,8 +167,8 @@ func (s *subject) explains(reason string) bool {
 		return false
 	case "BackOff", "FailedScheduling": // a Pod's status shows these for as long as they apply
 		return false
-	case "FailedCreate": // likewise, except for a DaemonSet, which has no conditions
-		return s.Status.Current < s.Status.Desired
+	case "FailedCreate": // likewise, except for DaemonSets and StatefulSets, which have no conditions
+		return s.Status.Current < s.Status.Desired || s.ref.Kind == "StatefulSet"
 	}
 	return true
 }

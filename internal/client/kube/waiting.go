@@ -3,6 +3,7 @@ package kube
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -39,4 +40,18 @@ func FirstWaiting(p *corev1.Pod) condition.Condition {
 		}
 	}
 	return condition.Condition{}
+}
+
+// crashLoopTime is how long a container must run until the kubelet forgets its crashes.
+const crashLoopTime = 10 * time.Minute
+
+// IsStable reports whether a Pod is ready, is meant to keep running, and is not just between two crashes. Static Pods
+// are left to the probes of their steps.
+func IsStable(pod *corev1.Pod, now time.Time) bool {
+	_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
+	return IsPodReady(pod) && !static && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways &&
+		!slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+			last := s.LastTerminationState.Terminated
+			return last != nil && now.Sub(last.FinishedAt.Time) < crashLoopTime
+		})
 }

@@ -1,6 +1,10 @@
 package facts
 
-import "github.com/kubewright/kubewright/internal/cluster/condition"
+import (
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+)
 
 // ProofsFile holds the JSON form of Proofs on control plane and etcd hosts. It is not kept on the changed host itself,
 // because a bad change can lock Kubewright out of that host.
@@ -11,10 +15,41 @@ type Proofs struct {
 	// Serial grows with each write. An empty list is kept, so that it outranks the copy on a host that missed a write.
 	Serial  int                     `json:"serial"`
 	Pending map[string]PendingProof `json:"pending,omitempty"`
+	// Evictions holds the nodes that were drained, and whose workloads are not known to be back.
+	Evictions map[string]Evictions `json:"evictions,omitempty"`
 	// Turns holds the hosts for which a rollout has run beforeDrain, and has yet to pause or to run afterReady.
 	Turns map[string]OpenTurn `json:"turns,omitempty"`
 	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed and Failure.
 	Cluster *PendingProof `json:"cluster,omitempty"`
+}
+
+// Evictions describes the workloads that a drain disturbs. It is stored before the first eviction.
+type Evictions struct {
+	Workloads []Evicted `json:"workloads"`
+	// Timeout limits the wait for them after the uncordon.
+	Timeout time.Duration `json:"timeout"`
+	// Failure is the regression, once one was found. Tested is true if the running command has found it.
+	Failure string `json:"failure,omitempty"`
+	Tested  bool   `json:"-"`
+}
+
+// Evicted describes the direct controller of evicted Pods, as it was before the drain.
+type Evicted struct {
+	// Workload is the name that users know. The ReplicaSets of a Deployment share it: "Deployment shop/web".
+	Workload   string `json:"workload"`
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Namespace  string `json:"namespace"`
+	Name       string `json:"name"`
+	UID        string `json:"uid"`
+	// Revision is the revision in which a StatefulSet created Pods.
+	Revision string `json:"revision,omitempty"`
+	// Ready is the number of stable replicas. It is 0 if the drain evicts none of them.
+	Ready int `json:"ready"`
+	// Replicated is true if the workload had several ready replicas.
+	Replicated bool `json:"replicated,omitempty"`
+	// Unstable holds the UIDs of the Pods that were unready or crashing already.
+	Unstable []string `json:"unstable,omitempty"`
 }
 
 // OpenTurn describes a host's unfinished turn in a rollout. It is stored before the change starts.

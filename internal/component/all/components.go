@@ -21,6 +21,8 @@ type Input struct {
 	Cluster *cluster.Cluster
 	// Stored holds the settings that the cluster remembers from earlier applies.
 	Stored cluster.Stored
+	// Untainted holds the nodes that are about to get a NoExecute taint.
+	Untainted map[string]bool
 	// Hosts holds the facts of the reachable hosts, by name.
 	Hosts map[string]facts.Host
 	// Leaving lists the hosts that were removed from the cluster file, sorted by name.
@@ -68,7 +70,7 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
 		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), NextBundle: bundle.NewSet(now.NextBundle, w.Bundles...),
 		PreviousBundle: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
-		Running: inventory.Bootstrapped(w.Hosts), Stored: w.Stored, Urgent: w.Keys.Urgent,
+		Running: inventory.Bootstrapped(w.Hosts), Stored: w.Stored, Urgent: w.Keys.Urgent, Untainted: w.Untainted,
 
 		Executor: component.Executor(w.Cluster, w.Hosts),
 	}

@@ -1,24 +1,24 @@
 package node
 
 import (
+	"fmt"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // drainStep returns the step that drains a node before a change of minor version, container runtime or kubelet
 // checkpoint. Nothing else restarts during the drain, because without the controller manager or kube-proxy, Services
 // would keep sending requests to evicted Pods. The node counts as disrupted until it is back with its new kubelet.
-func drainStep(in component.Context, h v1alpha1.Host, unreachable []string) plan.Step {
-	s := plan.NodeStep(in.Executor, plan.DrainKey, h.Name)
-	s.Group, s.Until = cluster.GroupOf(h), plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}
-	s.Resources = []resource.Resource{drain.Drain{API: in.API, Node: h.Name, Returns: true, Unreachable: unreachable,
-		Timeout: in.Cluster.DrainTimeout(h)}}
-	s.Needs = append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name))
+func drainStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
+	s := evictionStep(in, h, d)
 	s.Provides = []plan.Goal{component.Drained(h.Name)}
 	if transition.Outdated(in, h) {
 		s.Needs = append(s.Needs, component.APIVersionsKnown)
@@ -27,4 +27,50 @@ func drainStep(in component.Context, h v1alpha1.Host, unreachable []string) plan
 		s.Needs = append(s.Needs, component.CheckpointsProven)
 	}
 	return s
+}
+
+// taintStep returns the step that evicts the Pods which do not tolerate a node's new taints. It waits for the nodes
+// that join, which may be meant for them.
+func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
+	d.TaintOnly = true
+	s := evictionStep(in, h, d)
+	joined := plan.Prerequisite{Name: "the new nodes", Ended: true}
+	for _, other := range in.Cluster.Hosts {
+		if f, answered := in.Hosts[other.Name]; answered && !f.Kubernetes.Joined && in.Cluster.IsNode(other) {
+			joined.Of = append(joined.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})
+		}
+	}
+	if s.Needs = append(s.Needs, component.Kubelet(h.Name)); len(joined.Of) > 0 {
+		s.Requires = []plan.Prerequisite{joined}
+	}
+	return s
+}
+
+func evictionStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
+	d.Timeout = in.Cluster.DrainTimeout(h)
+	s := plan.NodeStep(in.Executor, plan.DrainKey, h.Name)
+	s.Group, s.Until = cluster.GroupOf(h), plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}
+	s.Resources = []resource.Resource{d}
+	s.Needs = append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name))
+	return s
+}
+
+// EvictingTaints returns the NoExecute taints of a host.
+func EvictingTaints(h v1alpha1.Host) []kubenode.Taint {
+	return lists.Filter(taints(h), func(t kubenode.Taint) bool { return t.Effect == string(v1alpha1.NoExecute) })
+}
+
+// taintingDrains returns, for each node that gets NoExecute taints, a drain with them and with the nodes that share
+// them.
+func taintingDrains(in component.Context) map[string]drain.Drain {
+	hosts := lists.Filter(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return in.Untainted[h.Name] })
+	together, drains := map[string][]string{}, map[string]drain.Drain{}
+	for _, h := range hosts {
+		key := fmt.Sprint(EvictingTaints(h))
+		together[key] = append(together[key], h.Name)
+	}
+	for _, h := range hosts {
+		drains[h.Name] = drain.Drain{Taints: EvictingTaints(h), Together: together[fmt.Sprint(EvictingTaints(h))]}
+	}
+	return drains
 }

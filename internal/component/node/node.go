@@ -40,7 +40,7 @@ func Component() component.Component {
 // Steps returns the steps for each reachable node.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
-	unreachable := in.Unreachable()
+	unreachable, tainting := in.Unreachable(), taintingDrains(in)
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
@@ -52,17 +52,24 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
+		d, tainted := tainting[h.Name]
+		d.API, d.Node, d.Returns, d.Unreachable = in.API, h.Name, true, unreachable
 		if transition.Drains(in, h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
 			if transition.DropsCheckpointsLast(in, h) {
 				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 			}
-			steps = append(steps, drainStep(in, h, unreachable))
+			steps = append(steps, drainStep(in, h, d))
+		} else if tainted {
+			steps = append(steps, taintStep(in, h, d))
 		}
 		s := plan.NodeStep(in.Executor, Key, h.Name)
 		s.Resources, s.Needs = []resource.Resource{node}, []plan.Goal{component.Kubelet(h.Name), component.Access}
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
+		}
+		if tainted {
+			s.Requires = []plan.Prerequisite{plan.After(steps[len(steps)-1].StepID)}
 		}
 		s.Uncordons = true
 		if becomesNode(in, h) {
@@ -73,7 +80,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
 		}
 		// A provider may select nodes by their labels. A drain waits for the providers anyway.
-		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) {
+		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) && !tainted {
 			joined := in.Hosts[h.Name].Kubernetes.Joined
 			steps = append(steps, in.CheckAfterProviders(s, "readiness of", joined)...)
 		} else {

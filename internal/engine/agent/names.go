@@ -13,5 +13,6 @@ type (
 const (
 	Begin = protocol.Begin
 	At    = protocol.At
+	Warn  = protocol.Warn
 	End   = protocol.End
 )

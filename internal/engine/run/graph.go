@@ -46,6 +46,8 @@ type task struct {
 	affects []*task
 	// uncordons reports whether the step ends the disruption that a drain started.
 	uncordons bool
+	// eviction is not nil if the step evicts Pods.
+	eviction *eviction
 	// admitted reports whether the step passed the check that it leaves enough healthy replicas of each service.
 	admitted bool
 	// reportedByPlan is true if the step failed because the plan already reports its host as unreachable or blocked.
@@ -73,12 +75,14 @@ type task struct {
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
-		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd)}
+		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd),
+		drains: drainQueue{ends: make(chan checkEnd)}}
 	e.addSteps(p)
 	e.linkSteps()
 	e.addGroups(p)
 	for _, n := range e.order {
 		e.addDisruption(n)
+		e.addEviction(n)
 		if n.state == waiting && n.Scope() != plan.ClusterScope {
 			n.target.steps = append(n.target.steps, n)
 			n.target.sick = n.target.sick || !n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0

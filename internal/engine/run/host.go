@@ -12,6 +12,8 @@ type hostState struct {
 	name string
 	// steps lists the steps that have work on the host or its Node.
 	steps []*task
+	// drain is the step that evicts the host's Pods, if any.
+	drain *task
 	// pace holds the host's rollout settings, if paced is true.
 	pace  plan.Pace
 	paced bool
@@ -115,6 +117,9 @@ func (h *hostState) suspect() bool { return h.sick || h.proof.regressed }
 // isBusy reports whether a host in its turn is still being changed or tested.
 func (h *hostState) isBusy() bool {
 	if p := h.proof; p != nil && (p.due || p.cancel != nil) {
+		return true
+	}
+	if h.drain != nil && h.drain.eviction.checking {
 		return true
 	}
 	return slices.ContainsFunc(h.steps, func(n *task) bool {

@@ -15,6 +15,7 @@ import (
 
 // Prover shows that a host still works after a change. Its methods are called concurrently.
 type Prover interface {
+	Drains
 	// Covers reports whether changes to a host need a proof.
 	Covers(host string) bool
 	// Planned receives each plan that describes whole hosts, before it runs.

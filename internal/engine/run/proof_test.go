@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -32,6 +33,14 @@ type prover struct {
 }
 
 func (*prover) Covers(string) bool { return true }
+
+func (*prover) QueueDrains(context.Context, []string) {}
+
+func (*prover) CheckDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
+
+func (*prover) BeforeDrain(_ context.Context, d drain.Drain) drain.Drain { return d }
+
+func (*prover) AfterDrain(context.Context, string) error { return nil }
 
 func (*prover) Planned(*plan.Plan) {}
 

@@ -31,6 +31,7 @@ func startRules() []rule {
 		// Drains
 		earlierDrainsGoFirst,
 		drainCanEnd,
+		workloadsAllowDrain,
 		// The user's rollout settings
 		beforeTurn(earlierTurnsHaveEnded),
 		beforeTurn(turnsStayWithinLimits),
@@ -246,6 +247,20 @@ func drainCanEnd(_ *execution, n *task) string {
 				return why.Error()
 			}
 		}
+	}
+	return ""
+}
+
+// workloadsAllowDrain enforces the result of Drains.CheckDrain: drains never cover all replicas of a workload together,
+// and none starts after one has broken a workload.
+func workloadsAllowDrain(e *execution, n *task) string {
+	finished := func(node string) bool { return !e.hosts[node].drain.isDraining() }
+	switch v := n.eviction; {
+	case v == nil, n.resumed():
+	case v.hold.Why != "" && !slices.ContainsFunc(v.hold.While, finished):
+		return v.hold.Why
+	case e.drains.busy:
+		return "the workloads of a node are being checked"
 	}
 	return ""
 }

@@ -21,6 +21,7 @@ type execution struct {
 	leader leader
 	gate   gate
 	pacer  pacer
+	drains drainQueue
 	rules  []rule
 	ready  []*task
 	result Result
@@ -86,7 +87,7 @@ func (e *execution) run(ctx context.Context) error {
 				if n == nil {
 					break
 				}
-				if e.start(ctx, n) {
+				if e.startDrainCheck(n) || e.start(ctx, n) {
 					active++
 				}
 			}
@@ -113,6 +114,10 @@ func (e *execution) run(ctx context.Context) error {
 			active--
 			e.endProof(end)
 			changed = true
+		case end := <-e.drains.ends:
+			active--
+			e.endDrainCheck(end)
+			changed = true
 		case end := <-e.turnEnds:
 			active--
 			e.endTurn(end)
@@ -133,6 +138,7 @@ func (e *execution) run(ctx context.Context) error {
 			changed = true
 		}
 	}
+	e.clearDrainQueue(ctx)
 	if e.o.Waits != nil {
 		e.o.Waits(nil)
 	}
@@ -288,7 +294,7 @@ func (e *execution) end(end stepUpdate) {
 
 func (e *execution) fail(n *task, err error) {
 	e.unready(n)
-	n.state, n.err = failed, err
+	n.state, n.err, e.drains.checked = failed, err, nil
 	e.releaseHeldSlots(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})
 	if errors.Is(err, ErrUnknown) {

@@ -23,7 +23,7 @@ const (
 func (e *execution) step(ctx context.Context, n *task) error {
 	defer e.gate.leave(n)
 	n.applied = map[resource.ID]bool{}
-	defer func() { n.applied = nil }() // the node outlives the step, and a run can have tens of thousands
+	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
 	start := time.Now()
 	if e.o.BeforeStep != nil {
 		if err := e.o.BeforeStep(e.connecting, n.change); e.connecting.Err() != nil {
@@ -98,6 +98,7 @@ func (e *execution) attempt(ctx context.Context, n *task) error {
 	if err := e.admit(ctx, n, n.change.ExpectedOutages()); err != nil {
 		return err
 	}
+	step := e.prepared(n)
 	e.mu.Lock()
 	e.connected[n.Host] = h
 	e.mu.Unlock()
@@ -124,12 +125,15 @@ func (e *execution) attempt(ctx context.Context, n *task) error {
 	case reboots:
 		h, err = e.reboot(ctx, h, n, reboot)
 	default:
-		err = h.Apply(ctx, n.change.Planned(), progress)
+		err = h.Apply(ctx, step, progress)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = e.waitHealthy(ctx, h, n)
 	}
-	return e.waitHealthy(ctx, h, n)
+	if err == nil && n.uncordons {
+		err = e.awaitEvicted(n.target)
+	}
+	return err
 }
 
 // progress returns a callback that turns an agent's progress reports for a step into events.
@@ -147,6 +151,8 @@ func (e *execution) progress(n *task) func(agent.Progress) {
 				return
 			}
 			v.Kind = event.ResourceProgress
+		case agent.Warn:
+			v = event.Event{Kind: event.Warning, Host: n.TargetHost(), Message: p.Message}
 		case agent.End:
 			if !p.Changed {
 				return // the resource was already up to date

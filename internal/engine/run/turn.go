@@ -14,12 +14,14 @@ import (
 
 // A host is changed in this order, which the functions of this file follow:
 //
-//  1. start: once the rules allow its first step, the host takes a slot in its groups.
+//  1. start: once the rules allow its first step, the host takes a slot in its groups. A drain must first
+//     pass startDrainCheck.
 //  2. beginTurn: beforeDrain runs, and the turn is stored.
 //  3. Prover.Before stores what works on the host.
 //  4. The host's steps run: the drain, if any, and the changes. settleSlots keeps their slots.
 //  5. startProofs: when no step changes the host, Prover.After tests it. The changes release their slots.
-//  6. The uncordon, an ordinary step, follows the test. The drain releases its slot.
+//  6. The uncordon, an ordinary step, follows the test. It lasts until the evicted workloads are back (awaitEvicted),
+//     and then the drain releases its slot.
 //  7. finishTurn: a canary pauses, afterReady runs, and the stored turn is removed.
 //
 // Stages 2 and 7 need rollout settings. A host whose next step must wait for other hosts ends its turn, and takes
@@ -114,7 +116,7 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 		e.setTurn(h, t)
 		e.goroutines.Go(func() {
 			defer close(begun)
-			err = e.beginTurn(h, canary)
+			err = e.beginTurn(h, t.recorded, canary)
 		})
 	}
 	h.turn.changes, h.turn.canary = append(h.turn.changes, change), h.turn.canary || canary
@@ -123,9 +125,9 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 }
 
 // beginTurn runs beforeDrain, and then records the turn. A run that is killed in between repeats the command.
-func (e *execution) beginTurn(h *hostState, canary bool) error {
+func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 	err := e.runHook(h.name, h.pace.BeforeDrain)
-	if err == nil && h.turn.recorded {
+	if err == nil && recorded {
 		err = e.o.Turns.RecordTurn(e.connecting, h.name, &facts.OpenTurn{Canary: canary})
 	}
 	switch {
@@ -191,6 +193,9 @@ func (e *execution) startTurnEnds() (started int) {
 
 // finishTurn pauses before afterReady, so that the command can check for alerts that fired meanwhile.
 func (e *execution) finishTurn(h *hostState, pauses bool) error {
+	if err := e.awaitEvicted(h); err != nil { // an earlier run may have ended after the uncordon
+		return err
+	}
 	if pauses {
 		e.event(event.Event{Kind: event.Note, Host: h.name,
 			Message: fmt.Sprintf("pausing for %s after the canary (rollout.canaryPause)", h.pace.Pause)})

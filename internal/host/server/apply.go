@@ -127,22 +127,25 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
 	forwarded := make(chan struct{})
 	// Progress messages are dropped if necessary, so that a resource never waits for the client.
-	messages := make(chan string, 1)
+	messages := make(chan *protocol.Progress, 1)
 	go func() {
 		defer close(forwarded)
 		for m := range messages {
-			_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.At, Message: m})
+			_ = s.SendMsg(m)
 		}
 	}()
 	env.Progress = func(message string) {
 		select {
-		case messages <- message:
+		case messages <- &protocol.Progress{Resource: id, Phase: protocol.At, Message: message}:
 		default:
 		}
 	}
+	env.Warn = func(message string) {
+		messages <- &protocol.Progress{Resource: id, Phase: protocol.Warn, Message: message}
+	}
 	_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.Begin})
 	return func() {
-		env.Progress = nil
+		env.Progress, env.Warn = nil, nil
 		close(messages)
 		<-forwarded
 	}

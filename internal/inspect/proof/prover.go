@@ -2,7 +2,6 @@ package proof
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -39,6 +38,8 @@ type Prover struct {
 	allow   condition.Allowed
 	started time.Time
 	hosts   map[string]*subject
+	// abandoned holds the UIDs of the evicted workloads that the user knows to be late.
+	abandoned sync.Map
 }
 
 // subject is a host that belonged to the running cluster when the command started.
@@ -252,8 +253,7 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 		return false, failure
 	}
 	if failure != nil {
-		p.events(event.Event{Kind: event.Warning, Host: host,
-			Message: "continuing although on " + host + ", " + failure.summary()})
+		p.warn(host, "continuing although on %s, %s", host, failure.summary())
 	}
 	p.store(ctx, host, s.unverified)
 	s.settings = nil
@@ -277,6 +277,10 @@ func (p *Prover) Settle(ctx context.Context) []run.Failure {
 		})
 	}
 	tests.Wait()
+	for _, host := range slices.Sorted(maps.Keys(p.record.current().Evictions)) {
+		failures = append(failures,
+			run.Failure{Step: plan.StepID{Host: host, Name: run.ProofStep}, Err: p.AfterDrain(ctx, host)})
+	}
 	p.tester.awaitDeletions(ctx)
 	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
 }
@@ -294,15 +298,13 @@ func (p *Prover) ForgetUntested(ctx context.Context, steps ...plan.Key) {
 // store only warns of a failure, because a full disk must not prevent repairs.
 func (p *Prover) store(ctx context.Context, host string, pending *facts.PendingProof) {
 	if err := p.record.set(ctx, host, pending); err != nil {
-		p.events(event.Event{Kind: event.Warning, Host: host,
-			Message: fmt.Sprintf("a later run will not know whether %s passed its test: %v", host, err)})
+		p.warn(host, "a later run will not know whether %s passed its test: %v", host, err)
 	}
 }
 
 func (p *Prover) warnUnproven(s *subject, v Verdict) {
 	if !slices.Contains(s.warned, v.Check) {
 		s.warned = append(s.warned, v.Check)
-		p.events(event.Event{Kind: event.Warning, Host: s.name,
-			Message: "the change to " + s.name + " cannot be fully tested: " + v.Message})
+		p.warn(s.name, "the change to %s cannot be fully tested: %s", s.name, v.Message)
 	}
 }

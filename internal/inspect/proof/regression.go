@@ -73,5 +73,13 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 					`"kubewright recover-config --last-healthy" prints the file from before the change`})
 		}
 	}
+	evictions := Stored(c, hosts).Evictions
+	for _, host := range slices.Sorted(maps.Keys(evictions)) {
+		if failure := evictions[host].Failure; failure != "" {
+			findings = append(findings, plan.Finding{Host: host, Warning: true, Reason: condition.Regression,
+				Message: "a rollout stopped at this host: after its drain, " + failure,
+				Remedy:  `Repair the workload; "kubewright apply" then checks it again`})
+		}
+	}
 	return append(findings, clusterFindings(Stored(c, hosts).Cluster)...)
 }

@@ -96,6 +96,9 @@ func otherChanges(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 	for _, s := range steps {
 		for _, d := range resourcesOf[drain.Drain](s) {
 			why = "the kubelet of " + d.Node + " changes its minor version, or its CPU or memory manager policy"
+			if d.TaintOnly {
+				why = d.Node + " gets a NoExecute taint"
+			}
 		}
 		for _, record := range resourcesOf[credential.KeyRecord](s) {
 			if len(record.Moves) > 0 {

@@ -15,22 +15,25 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
-// them on other nodes. DaemonSet Pods, static Pods and terminated Pods stay. Drain marks its cordon with
-// LeavingAnnotation, so that the Node resource can uncordon the node if it stays in the cluster. An existing cordon is
-// left unchanged.
+// them on other nodes. A replicated workload keeps a ready Pod for as long as replicas.Keeper says. DaemonSet Pods,
+// static Pods and terminated Pods stay. Drain marks its cordon with LeavingAnnotation, so that the Node resource can
+// uncordon the node if it stays in the cluster. An existing cordon is left unchanged.
 type Drain struct {
 	kubeapi.API `json:"api"`
 	Node        string `json:"node"`
-	// Timeout is the time allowed for evicting all Pods. The default is 10 minutes.
+	// Timeout is the time allowed for evicting all Pods, and separately for replacing last replicas. The default is 10
+	// minutes.
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// Dead is set if the host is unreachable. If its kubelet is unresponsive too, Drain does not wait for the Pods,
 	// because their termination would never be confirmed.
@@ -41,10 +44,18 @@ type Drain struct {
 	Reboot bool `json:"reboot,omitempty"`
 	// CordonOnly skips the evictions.
 	CordonOnly bool `json:"cordonOnly,omitempty"`
-	// Together lists all nodes that leave the cluster in this run, if Node is one of them. Unreachable lists the hosts
-	// that Kubewright cannot reach. The plan expects neither to take Pods.
+	// Together lists all nodes that leave the cluster or get the same Taints in this run, if Node is one of them.
+	// Unreachable lists the hosts that Kubewright cannot reach. The plan expects neither to take Pods.
 	Together    []string `json:"together,omitempty"`
 	Unreachable []string `json:"unreachable,omitempty"`
+	// Taints lists NoExecute taints, which are set once the Pods have left. Kubernetes would delete them all at once,
+	// whatever their budgets. If TaintOnly is set, the Pods that tolerate the taints stay.
+	Taints    []kubenode.Taint `json:"taints,omitempty"`
+	TaintOnly bool             `json:"taintOnly,omitempty"`
+	// A rollout sets the remaining fields when the drain starts. Evicted describes the node's workloads before the
+	// first attempt. If Accepted is true, a workload that cannot move is only a warning.
+	Evicted  []facts.Evicted `json:"evicted,omitempty"`
+	Accepted bool            `json:"accepted,omitempty"`
 }
 
 // DefaultTimeout is the default timeout of a drain.
@@ -53,14 +64,21 @@ const DefaultTimeout = 10 * time.Minute
 // ID is named after the node.
 func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node} }
 
-func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DefaultTimeout) }
+// Limit returns Timeout or its default.
+func (d Drain) Limit() time.Duration { return cmp.Or(d.Timeout, DefaultTimeout) }
 
 // evicts reports whether a Pod must leave the node. A node that returns to service keeps critical Pods that
 // tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
 // the approver on a single control plane node.
 func (d Drain) evicts(pod *corev1.Pod) bool {
 	comesBack := d.Returns && strings.HasPrefix(pod.Spec.PriorityClassName, "system-") && ignoresCordons(pod)
-	return !comesBack && !staysOnNode(pod)
+	return !comesBack && !staysOnNode(pod) && (!d.TaintOnly || d.repels(pod))
+}
+
+// repels reports whether the new taints would evict a Pod, at once or later.
+func (d Drain) repels(pod *corev1.Pod) bool {
+	lasting := lists.Filter(pod.Spec.Tolerations, func(t corev1.Toleration) bool { return t.TolerationSeconds == nil })
+	return !kube.IsTerminated(pod) && !capacity.Tolerates(lasting, lists.Map(d.Taints, kubenode.Taint.Core))
 }
 
 // podsToEvict returns the Pods that must leave the node, sorted by name.
@@ -84,6 +102,11 @@ type Details struct {
 	ForecastError string            `json:"forecastError,omitempty"`
 	// Staying names the workloads that have Pods on a node that is only cordoned.
 	Staying []string `json:"staying,omitempty"`
+	// Interrupted names the workloads whose only ready replica is evicted.
+	Interrupted []string `json:"interrupted,omitempty"`
+	// Untainted is true if the node lacks one of Drain.Taints. Repelled names the workloads that do not tolerate them.
+	Untainted bool     `json:"untainted,omitempty"`
+	Repelled  []string `json:"repelled,omitempty"`
 }
 
 // PodToEvict is a Pod that must leave a drained node.
@@ -110,7 +133,8 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if d.Dead && unresponsiveReason(node) != "" {
+	untainted := kubenode.LacksTaints(node, d.Taints)
+	if d.Dead && unresponsiveReason(node) != "" || d.TaintOnly && !untainted {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	pods, err := c.PodsOn(ctx, d.Node)
@@ -121,12 +145,13 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		details := Details{Cordoned: node.Spec.Unschedulable, Staying: workloadsOf(d.podsToEvict(pods))}
 		return resource.Observed{State: resource.Present}.WithDetails(details), nil
 	}
-	budgets, err := allBudgets(ctx, c)
+	type budgetsKey struct{}
+	budgets, err := resource.Memoize(env.Memo, budgetsKey{}, func() ([]budget, error) { return allBudgets(ctx, c) })
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
-		Budgets: map[string]string{}}
+		Budgets: map[string]string{}, Untainted: untainted, Repelled: workloadsOf(lists.Filter(pods, d.repels))}
 	for _, pod := range d.podsToEvict(pods) {
 		blocking := blockingBudgets(pod, budgets)
 		if len(blocking) == 1 {
@@ -149,6 +174,8 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if env.Memo != nil && len(details.Pods) > 0 { // only a plan needs the forecast, which reads the whole cluster
 		if details.Outages, err = d.forecast(ctx, env.Memo, c); err != nil {
 			details.ForecastError = err.Error()
+		} else if all, err := d.cluster(ctx, env.Memo, c); err == nil {
+			details.Interrupted = workloadsOf(lists.Filter(d.podsToEvict(pods), all.IsOnlyReplica))
 		}
 	}
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
@@ -167,6 +194,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			changes[0].Why = "not drained; the outage affects " + words.Join(details.Staying, maxLeft)
 		}
 	}
+	changes = append(changes, details.workloadChanges()...)
 	var stranded []string
 	for _, outage := range details.Outages {
 		stranded = append(stranded, outage.Pods...)
@@ -211,13 +239,24 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	}
 	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
 		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +
-			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.timeout()), Disturbs: true})
+			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.Limit()), Disturbs: true})
 	}
 	for _, pod := range several {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",
 			New: "cannot be evicted until it has only one", Disturbs: true})
 	}
 	return changes
+}
+
+// workloadChanges names the workloads that the drain interrupts, or keeps off the node for good.
+func (d Details) workloadChanges() []resource.Change {
+	taint := resource.Change{What: "NoExecute taint", Old: "absent", New: "set after the drain", Disturbs: true}
+	if len(d.Repelled) > 0 {
+		taint.Why = "not tolerated by " + words.Join(d.Repelled, maxLeft)
+	}
+	return slices.Concat(resource.ChangeIf(d.Untainted, taint),
+		resource.ChangeIf(len(d.Interrupted) > 0, resource.Change{What: "workloads with one ready replica",
+			Old: words.Join(d.Interrupted, maxLeft), New: "interrupted until a new Pod is ready", Disturbs: true}))
 }
 
 // describeMove describes what happens to the Pods for which no outage is predicted.
@@ -250,6 +289,12 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
+	if err := d.predictRoom(ctx, c); err != nil {
+		return err
+	}
+	if err := kubenode.SetQueued(ctx, c, node, false); err != nil {
+		return err
+	}
 	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil || d.CordonOnly {
 		return err
 	}
@@ -263,14 +308,27 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	for _, pod := range resource.DetailsOf[Details](before).Pods {
 		e.tied[pod.Name] = len(pod.Volumes) > 0
 	}
-	return e.wait(ctx, env)
+	if err := e.wait(ctx, env); err != nil || d.Returns && len(d.Taints) == 0 {
+		return err
+	}
+	if err := e.awaitReplacements(ctx, env); err != nil {
+		return err
+	}
+	// A replacement that tolerates the cordon may have come to the same node.
+	if err := e.wait(ctx, env); err != nil || len(d.Taints) == 0 {
+		return err
+	}
+	if c, node, err = kubenode.Read(ctx, env, d.API, d.Node); err != nil || node == nil {
+		return err
+	}
+	return kubenode.Patch(ctx, c, node, func(n *corev1.Node) map[string]any { return kubenode.AddTaints(n, d.Taints) })
 }
 
 // waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may
 // not be the leader yet: there is no leader for 15 s after the leader restarts, and evicted Pods would remain endpoints
 // of their Services.
 func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error {
-	limit := min(d.timeout(), kubenode.RegisterTime)
+	limit := min(d.Limit(), kubenode.RegisterTime)
 	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, limit, func(ctx context.Context) (string, error) {
 		_, node, err := kubenode.Read(ctx, env, d.API, d.Node)
 		if err != nil || node == nil || kubenode.HasTaint(node, corev1.TaintNodeUnschedulable) {

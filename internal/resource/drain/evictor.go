@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
 const (
@@ -47,6 +48,14 @@ type evictor struct {
 	patient bool
 	// down is true if no kubelet or controller will confirm the termination of the remaining Pods.
 	down bool
+
+	keeper *replicas.Keeper
+	// held explains why each of some Pods is not evicted yet. heldAt is when that was last the case.
+	held   map[types.UID]string
+	heldAt time.Time
+	// wasFull is true if a replacement was unschedulable at the time roomChecked.
+	wasFull     bool
+	roomChecked time.Time
 }
 
 // evictionAttempt is the time and result of the last attempt to evict a Pod.
@@ -58,10 +67,23 @@ type evictionAttempt struct {
 // remainingPod is a Pod that is still on the node.
 type remainingPod struct{ name, why, remedy string }
 
-// wait evicts Pods until none remains that must leave the node.
+// wait evicts Pods until none remains that must leave the node. The timeout starts again when the keeper lets one go.
 func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
-	why, err := resource.Poll(ctx, env, drainPollInterval, e.timeout(), func(ctx context.Context) (string, error) {
+	for limit := e.Limit(); limit > 0; limit = e.Limit() - time.Since(e.heldAt) {
+		if why, err := e.evictFor(ctx, env, limit); err != nil || why == "" {
+			return err
+		}
+	}
+	return e.timeoutError()
+}
+
+// evictFor has the results of resource.Poll.
+func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
+	return resource.Poll(ctx, env, drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		err := e.poll(ctx, env)
+		if stuck, is := errors.AsType[*replicas.StuckError](err); is {
+			return "", e.stuckError(stuck)
+		}
 		switch {
 		case err == nil && len(e.remaining) == 0:
 			return "", nil
@@ -74,10 +96,6 @@ func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
 		}
 		return e.String(), nil
 	})
-	if err == nil && why != "" {
-		return e.timeoutError()
-	}
-	return err
 }
 
 // poll lists the Pods that remain on the node and evicts those that are due.
@@ -99,6 +117,9 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		return nil
 	}
 	pods, budgets, err := e.pods(ctx, c)
+	if err == nil {
+		err = e.holdBack(ctx, env, c, pods, budgets)
+	}
 	if err != nil {
 		return err
 	}
@@ -118,6 +139,8 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		l := remainingPod{name: kube.NameOf(pod)}
 		if pod.DeletionTimestamp != nil {
 			l.why, l.remedy = ExplainTerminating(pod, unreachable, env.Kernel.Now())
+		} else if e.held[pod.UID] != "" {
+			l.why = e.held[pod.UID]
 		} else if last, before := e.attempts[pod.UID]; before {
 			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
 			if e.tied[l.name] && kube.BudgetCause(last.refused) != "" {
@@ -190,7 +213,7 @@ func (e *evictor) evictDue(
 	for _, pod := range pods {
 		last, before := e.attempts[pod.UID]
 		switch {
-		case pod.DeletionTimestamp != nil:
+		case pod.DeletionTimestamp != nil, e.held[pod.UID] != "":
 		case !before, time.Since(last.at) >= EvictRetryInterval, kube.BudgetCause(last.refused) != "" &&
 			len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
@@ -277,10 +300,10 @@ func (e *evictor) timeoutError() error {
 	again := fmt.Sprintf(
 		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
 	if len(e.remaining) == 0 { // the Pods were never listed
-		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.timeout(), e.Node,
+		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.Limit(), e.Node,
 			e.pollErr, again)
 	}
-	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.remaining),
+	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.Limit(), len(e.remaining),
 		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
 	for i, l := range e.remaining {

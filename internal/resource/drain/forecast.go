@@ -26,12 +26,7 @@ const (
 
 // forecast returns the workloads whose Pods no other node can run. The drains of one plan share their reads.
 func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client) ([]capacity.Outage, error) {
-	type key struct {
-		returns bool
-		nodes   string // empty for the cluster itself
-	}
-	all, err := resource.Memoize(memo, key{returns: d.Returns},
-		func() (*capacity.Cluster, error) { return d.readCluster(ctx, c) })
+	all, err := d.cluster(ctx, memo, c)
 	if err != nil {
 		return nil, err
 	}
@@ -39,9 +34,20 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 	if len(nodes) == 0 {
 		nodes = []string{d.Node}
 	}
-	outages, err := resource.Memoize(memo, key{d.Returns, strings.Join(nodes, " ")},
+	type key struct {
+		of    *capacity.Cluster
+		nodes string
+	}
+	outages, err := resource.Memoize(memo, key{all, strings.Join(nodes, " ")},
 		func() (map[string][]capacity.Outage, error) { return all.Drain(nodes, d.Unreachable), ctx.Err() })
 	return outages[d.Node], err
+}
+
+// cluster reads the cluster once for all drains that evict the same Pods.
+func (d Drain) cluster(ctx context.Context, memo *resource.Memo, c *kube.Client) (*capacity.Cluster, error) {
+	type key string
+	return resource.Memoize(memo, key(fmt.Sprint(d.Returns, d.TaintOnly, d.Taints)),
+		func() (*capacity.Cluster, error) { return d.readCluster(ctx, c) })
 }
 
 // readCluster reads all nodes, volumes and Pods.

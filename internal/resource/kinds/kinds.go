@@ -76,6 +76,7 @@ var reportKinds = kindsOf[resource.Report](
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
+	drain.ResidentsReport{}, drain.RecoveryReport{}, kubenode.UntaintedReport{}, kubenode.Queue{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
 	podnetwork.FlannelRoutesReport{}, kubenode.PathsReport{}, kubehealth.KubeletsReport{},

@@ -86,6 +86,8 @@ type nodeDetails struct {
 	// Leaving is set if the node has LeavingAnnotation.
 	Leaving  bool `json:"leaving,omitempty"`
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Queued is set if the node has QueuedTaint.
+	Queued bool `json:"queued,omitempty"`
 }
 
 // Observe records nodeDetails. A missing node is Absent.
@@ -102,6 +104,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
 		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
 		Replaced: live.Annotations[replacedAnnotation], Leaving: IsLeaving(live), Cordoned: live.Spec.Unschedulable,
+		Queued: HasTaint(live, QueuedTaint),
 	}
 	for _, key := range union(n.labelNames(), d.SetLabels) {
 		if value, ok := live.Labels[key]; ok {
@@ -191,6 +194,10 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	}
 	if n.Replaces != "" && d.Replaced != n.Replaces {
 		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
+	}
+	if d.Queued {
+		changes = append(changes, resource.Change{What: "taint " + QueuedTaint, Old: "present", New: "absent",
+			Why: "an unfinished rollout left it"})
 	}
 	switch {
 	case d.Leaving && d.Cordoned:
@@ -305,11 +312,10 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	}
 	taints := slices.DeleteFunc(slices.Clone(live.Spec.Taints), func(t corev1.Taint) bool {
 		name := taintName(t)
-		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name)
+		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name) ||
+			t.Key == QueuedTaint
 	})
-	for _, t := range n.Taints {
-		taints = append(taints, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
-	}
+	taints = append(taints, lists.Map(n.Taints, Taint.Core)...)
 	annotations := map[string]any{labelsAnnotation: nil, taintsAnnotation: nil}
 	if len(n.Labels) > 0 {
 		annotations[labelsAnnotation] = strings.Join(n.labelNames(), ",")

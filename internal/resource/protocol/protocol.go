@@ -109,6 +109,7 @@ type Phase string
 const (
 	Begin Phase = "begin"
 	At    Phase = "at"
+	Warn  Phase = "warn"
 	End   Phase = "end"
 )
 

@@ -51,9 +51,6 @@ type UnreadyPod struct {
 	Why        condition.Condition `json:"why"`
 }
 
-// crashLoopTime is how long a container must run until the kubelet forgets its crashes.
-const crashLoopTime = 10 * time.Minute
-
 // ID is named after the node.
 func (n Node) ID() resource.ID { return resource.ID{Kind: "test-pod-node", Name: n.Name} }
 
@@ -75,7 +72,7 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 	for _, pod := range pods {
 		switch uid := string(pod.UID); {
 		case pod.DeletionTimestamp != nil:
-		case isStable(pod, now):
+		case kube.IsStable(pod, now):
 			state.Stable, state.ProbeTime = append(state.Stable, uid), max(state.ProbeTime, probeTime(pod))
 		case !kube.IsPodReady(pod) && n.watches(pod):
 			unready := unreadyPod(pod)
@@ -133,17 +130,6 @@ func nodeState(node *corev1.Node) NodeState {
 		}
 	}
 	return s
-}
-
-// isStable reports whether a Pod is ready, is meant to keep running, and is not just between two crashes. Static Pods
-// are left to the probes of their steps.
-func isStable(pod *corev1.Pod, now time.Time) bool {
-	_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
-	return kube.IsPodReady(pod) && !static && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways &&
-		!slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
-			last := s.LastTerminationState.Terminated
-			return last != nil && now.Sub(last.FinishedAt.Time) < crashLoopTime
-		})
 }
 
 func probeTime(pod *corev1.Pod) (longest time.Duration) {

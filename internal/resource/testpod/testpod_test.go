@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
@@ -42,7 +43,7 @@ func TestJobsAndCrashLoopsAreNotExpectedToStayReady(t *testing.T) {
 	}{{"Always", "11:00", true}, {"Always", "11:58", false}, {"Never", "11:00", false}} {
 		pod := parsePod(t, fmt.Sprintf(`{spec: {restartPolicy: %s}, status: {conditions: [{type: Ready, status: "True"}],
 containerStatuses: [{lastState: {terminated: {finishedAt: "2026-01-01T%s:00Z"}}}]}}`, c.policy, c.crashed))
-		if got := isStable(pod, now); got != c.want {
+		if got := kube.IsStable(pod, now); got != c.want {
 			t.Errorf("%+v: stable is %t", c, got)
 		}
 	}

@@ -106,8 +106,11 @@ func (p Pod) mayRunOn(node *corev1.Node) bool {
 	return p.tolerates(node.Spec.Taints) && p.selects(node)
 }
 
-func (p Pod) tolerates(taints []corev1.Taint) bool {
-	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, taints, p.tolerations,
+func (p Pod) tolerates(taints []corev1.Taint) bool { return Tolerates(p.tolerations, taints) }
+
+// Tolerates reports whether a Pod with the tolerations may be scheduled on a node with the taints.
+func Tolerates(tolerations []corev1.Toleration, taints []corev1.Taint) bool {
+	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, taints, tolerations,
 		func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }, true)
 	return !repelled
 }

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
+
+	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
 // Cluster predicts whether evicted Pods can run elsewhere. Add its nodes and volumes before its Pods. It does not model
@@ -22,8 +24,8 @@ type Cluster struct {
 	volumes map[string]*corev1.NodeSelector
 	// pods holds all Pods, and repelling those with an anti-affinity.
 	pods, repelling []*resident
-	// replicas counts Pods by workload.
-	replicas map[string]int
+	// replicas counts Pods by workload, and ready those that are ready.
+	replicas, ready map[string]int
 }
 
 // host is a node with its Pods.
@@ -44,7 +46,8 @@ type resident struct {
 
 // NewCluster returns an empty cluster.
 func NewCluster() *Cluster {
-	return &Cluster{byName: map[string]*host{}, volumes: map[string]*corev1.NodeSelector{}, replicas: map[string]int{}}
+	return &Cluster{byName: map[string]*host{}, volumes: map[string]*corev1.NodeSelector{}, replicas: map[string]int{},
+		ready: map[string]int{}}
 }
 
 // AddNode adds a node, and takes ownership of it.
@@ -81,6 +84,16 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 		c.repelling = append(c.repelling, p)
 	}
 	c.replicas[p.workload]++
+	if kube.IsPodReady(pod) {
+		c.ready[p.workload]++
+	}
+}
+
+// IsOnlyReplica reports whether a Pod is the only ready one of a workload that is meant to keep running.
+func (c *Cluster) IsOnlyReplica(pod *corev1.Pod) bool {
+	name := Workload(pod)
+	return name != "" && c.ready[name] == 1 && kube.IsPodReady(pod) && pod.DeletionTimestamp == nil &&
+		pod.Spec.RestartPolicy == corev1.RestartPolicyAlways
 }
 
 // Workload names the workload of a Pod, such as "Deployment shop/web". It returns "" if the Pod has no controller.

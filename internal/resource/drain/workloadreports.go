@@ -1,0 +1,66 @@
+package drain
+
+import (
+	"context"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
+)
+
+// ResidentsReport lists the workloads whose Pods a drain would evict. Its result is a list of replicas.Resident.
+type ResidentsReport struct {
+	Drain Drain `json:"drain"`
+}
+
+// ID is named after the node.
+func (r ResidentsReport) ID() resource.ID {
+	return resource.ID{Kind: "resident-workloads", Name: r.Drain.Node}
+}
+
+// Look queries the API.
+func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := r.Drain.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	pods, err := c.PodsOn(ctx, r.Drain.Node)
+	if err != nil {
+		return nil, err
+	}
+	now := env.Kernel.Now()
+	return replicas.Survey(r.Drain.podsToEvict(pods), replicas.NewReader(ctx, c, now), now)
+}
+
+// RecoveryReport reads how far the workloads that were evicted from a node are back. Its result is a RecoveryFound.
+type RecoveryReport struct {
+	API     kubeapi.API     `json:"api"`
+	Node    string          `json:"node"`
+	Evicted []facts.Evicted `json:"evicted"`
+}
+
+// RecoveryFound is the result of a RecoveryReport.
+type RecoveryFound struct {
+	// Closed is true if the node is cordoned or gone. Drained is true if Kubewright is still to uncordon it.
+	Closed  bool `json:"closed,omitempty"`
+	Drained bool `json:"drained,omitempty"`
+	// Workloads has an entry for each evicted workload, in the same order.
+	Workloads []replicas.Recovery `json:"workloads"`
+}
+
+// ID is named after the node.
+func (r RecoveryReport) ID() resource.ID { return resource.ID{Kind: "evicted-workloads", Name: r.Node} }
+
+// Look queries the API.
+func (r RecoveryReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, node, err := kubenode.Read(ctx, env, r.API, r.Node)
+	if err != nil {
+		return nil, err
+	}
+	found, now := RecoveryFound{Closed: node == nil || node.Spec.Unschedulable}, env.Kernel.Now()
+	found.Drained = node != nil && found.Closed && (kubenode.IsLeaving(node) || isRebooting(node))
+	found.Workloads, err = replicas.Recoveries(r.Evicted, replicas.NewReader(ctx, c, now), now)
+	return found, err
+}

@@ -1,0 +1,93 @@
+package drain_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+const webSet = "{apiVersion: apps/v1, kind: ReplicaSet, metadata: {namespace: default, name: x, uid: x}, " +
+	"spec: {replicas: 2, selector: {matchLabels: {app: web}}}, status: {replicas: 2}}"
+
+func replica(name, node string) string {
+	return strings.Replace(testPod(name, "ReplicaSet", ", labels: {app: web}", ", restartPolicy: Always"),
+		"m1", node, 1)
+}
+
+func TestDrainKeepsTheLastReplica(t *testing.T) {
+	for _, replaced := range []bool{true, false} {
+		a, env, api := kubeapitest.Start(t)
+		for _, object := range []string{readyNode, webSet, replica("a", "m1"), replica("b", "m1")} {
+			a.Put(object)
+		}
+		a.SetFailure(func(r *http.Request) *kubetest.Failure {
+			if strings.HasSuffix(r.URL.Path, "/replicasets") || r.URL.Path == "/api/v1/pods" &&
+				!strings.Contains(r.URL.RawQuery, "spec.nodeName") {
+				t.Errorf("the drain reads other workloads: %s", r.URL)
+			}
+			return nil
+		})
+		var progress, warnings string
+		env.Warn = func(m string) { warnings += m }
+		env.Progress = func(m string) {
+			if progress += m; replaced {
+				a.Put(replica("c", "m2"))
+				a.Put(replica("d", "m2"))
+			}
+		}
+		err := resource.Ensure(t.Context(), env, drain.Drain{API: api, Node: "m1", Timeout: 3 * time.Second})
+		if err != nil || !strings.Contains(progress, "1 Pod is left on m1: default/a: is the last ready replica") ||
+			strings.Contains(warnings, "ReplicaSet default/x is interrupted") == replaced {
+			t.Errorf("replaced %t: %v\nprogress: %s\nwarnings: %s", replaced, err, progress, warnings)
+		}
+	}
+}
+
+func TestPlanNamesWorkloadsWithOneReplica(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	a.Put(readyNode)
+	for i, name := range []string{"a", "b"} {
+		a.Put(replica(name, "m1"))
+		env.Memo = &resource.Memo{}
+		d := drain.Drain{API: api, Node: "m1"}
+		o, err := d.Observe(t.Context(), env)
+		got := resourcetest.FormatChanges(d.Diff(o))
+		if err != nil || strings.Contains(got, "one ready replica: ReplicaSet default/x → interrupted") != (i == 0) {
+			t.Errorf("with %d replicas: %v\n%s", i+1, err, got)
+		}
+	}
+}
+
+func TestTaintFollowsTheDrainOfPodsThatItRepels(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	a.Put(readyNode)
+	a.Put(testPod("stays", "", "", ", tolerations: [{key: gpu, operator: Exists}]"))
+	a.Put(testPod("later", "", "", ", tolerations: [{key: gpu, operator: Exists, tolerationSeconds: 5}]"))
+	d := drain.Drain{API: api, Node: "m1", TaintOnly: true, Taints: []kubenode.Taint{{Key: "gpu", Effect: "NoExecute"}}}
+	if err := resource.Ensure(t.Context(), env, d); err != nil {
+		t.Fatal(err)
+	}
+	if a.Object(podRef("stays")) == nil || a.Object(podRef("later")) != nil {
+		t.Error("the wrong Pod was evicted")
+	}
+	// After a kill, the former cluster file removes both kinds of taint.
+	if _, err := (kubenode.Queue{API: api, Nodes: []string{"m1"}}).Look(t.Context(), env); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []int{2, 0} {
+		if _, node, err := kubenode.Read(t.Context(), env, api, "m1"); err != nil || len(node.Spec.Taints) != want {
+			t.Errorf("want %d taints: %v, %v", want, node, err)
+		}
+		if err := resource.Ensure(t.Context(), env, kubenode.Node{API: api, Name: "m1"}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package replicas
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// maxListed is the number of ready replicas beyond which only a workload's pending Pods are read. Below it, Pods are
+// counted, because a controller's status lags behind evictions.
+const maxListed = 500
+
+// controller holds the fields that ReplicaSets and StatefulSets share.
+type controller struct {
+	Metadata metav1.ObjectMeta `json:"metadata"`
+	Spec     struct {
+		Replicas int                  `json:"replicas"`
+		Selector metav1.LabelSelector `json:"selector"`
+	} `json:"spec"`
+	Status struct {
+		Replicas       int    `json:"replicas"`
+		ReadyReplicas  int    `json:"readyReplicas"`
+		UpdateRevision string `json:"updateRevision"`
+	} `json:"status"`
+}
+
+// NewReader returns a reader for one decision. It makes requests only in the namespaces of the given workloads.
+func NewReader(ctx context.Context, c *kube.Client, now time.Time) Reader {
+	namespaces := &resource.Memo{}
+	return func(e facts.Evicted) (w Workload, err error) {
+		if e.APIVersion == "apps/v1" {
+			w, err = readBuiltIn(ctx, c, e, now)
+		} else { // the selector is unknown
+			w = Workload{Custom: true, Desired: math.MaxInt, Total: math.MaxInt}
+			w.Pods, err = resource.Memoize(namespaces, e.Namespace,
+				func() ([]*corev1.Pod, error) { return c.Pods(ctx, e.Namespace, "", kube.Current) })
+		}
+		if err != nil {
+			return w, fmt.Errorf("reading %s: %w", e.Workload, err)
+		}
+		w.Pods = lists.Filter(w.Pods,
+			func(p *corev1.Pod) bool { return capacity.Workload(p) == e.Workload && !kube.IsTerminated(p) })
+		return w, nil
+	}
+}
+
+func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.Time) (w Workload, err error) {
+	ref := kube.Ref{APIVersion: e.APIVersion, Kind: e.Kind, Namespace: e.Namespace, Name: e.Name}
+	o, err := kube.Read[controller](ctx, c, ref)
+	switch {
+	case kube.IsNotFound(err), err == nil && (string(o.Metadata.UID) != e.UID || o.Metadata.DeletionTimestamp != nil):
+		return w, nil
+	case err != nil:
+		return w, err
+	}
+	total, _ := strconv.Atoi(o.Metadata.Annotations["deployment.kubernetes.io/desired-replicas"])
+	w = Workload{Revision: o.Status.UpdateRevision, Desired: o.Spec.Replicas, Total: cmp.Or(total, o.Spec.Replicas)}
+	if o.Status.Replicas < o.Spec.Replicas {
+		if quotes := c.Quotes(ctx, now, ref); quotes.Has("FailedCreate") {
+			w.Rejected = quotes.AppendTo("new Pods are rejected")
+		}
+	}
+	delete(o.Spec.Selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey)
+	selector, err := metav1.LabelSelectorAsSelector(&o.Spec.Selector)
+	if err != nil {
+		return w, err
+	}
+	q := kube.Query{Labels: selector.String()}
+	if o.Status.ReadyReplicas > maxListed {
+		w.Unlisted, q.Fields = o.Status.ReadyReplicas, "status.phase=Pending"
+	}
+	err = kube.Visit(ctx, c, kube.PodRef(e.Namespace, ""), q, func(p *corev1.Pod) { w.Pods = append(w.Pods, p) })
+	return w, err
+}
