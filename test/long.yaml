@@ -76,7 +76,7 @@ tests:
       make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestWrongClusterFiles -mistakes=30" &&
       make test PACKAGES=./internal/component/all FLAGS="-v -count=1 -run TestUpgradeOfFleets -upgrades=200"
   - name: sequences
-    run: go test -v -count=1 -timeout 60m -run TestCommandSequences ./internal/operation -sequences=200
+    run: go test -v -count=1 -timeout 60m -run 'TestCommandSequences|InUse' ./internal/operation -sequences=200
   - name: simulation
     run: >-
       go test -v -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
@@ -270,6 +270,9 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestDrainsKeepWorkloads
+    gate: true
+    bundle: newest
   - name: TestFleet
     bundle: newest
     needs: [opentofu]

@@ -335,7 +335,7 @@ func (f fixture) reaches(t *testing.T, machine, address string) bool {
 	return f.try(t, machine, "ping -c 1 -W 1 "+address).ExitCode == 0
 }
 
-func (f fixture) address(t *testing.T, machine string) string {
+func (f fixture) address(t testing.TB, machine string) string {
 	t.Helper()
 	list, err := f.List()
 	if err != nil {

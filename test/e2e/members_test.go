@@ -302,13 +302,13 @@ func (o operator) member(t *testing.T, machine string) (cluster, id string) {
 }
 
 // fileOf returns a cluster file with the given control plane nodes and workers.
-func (o operator) fileOf(t *testing.T, planes, workers string) string {
+func (o operator) fileOf(t testing.TB, planes, workers string) string {
 	t.Helper()
 	return o.fileWith(t, map[string]string{"control-plane": planes, "worker": workers})
 }
 
 // fileWith returns a cluster file with the given machines by role.
-func (o operator) fileWith(t *testing.T, roles map[string]string) string {
+func (o operator) fileWith(t testing.TB, roles map[string]string) string {
 	t.Helper()
 	var b strings.Builder
 	b.WriteString(fileHeader)

@@ -42,6 +42,7 @@ func TestMinorUpgrade(t *testing.T) {
 		t.Errorf("plan --to %s says:\n%s", newer, said)
 	}
 	l := o.loaded(t)
+	shop := o.putInUse(t, "m5", "m4", "127.0.0.1:6443")
 
 	o.setVersion(t, older, newer+"\nupgrade: {soak: 1h}")
 	o.staged(t)
@@ -62,6 +63,8 @@ func TestMinorUpgrade(t *testing.T) {
 	o.setVersion(t, older, newer)
 	o.staged(t)
 	l.unnoticed(t, "to "+newer)
+	shop.requireReady(t, 1)
+	o.closeShop(t)
 	o.upgradedTo(t, newer)
 	o.ready(t)
 	o.planEmpty(t)

@@ -76,6 +76,7 @@ func (o operator) rebootUnderLoad(t *testing.T) {
 	o.eventuallyOn(t, "m1", "the Service to have both endpoints",
 		kubectl+"get endpointslices -l kubernetes.io/service-name=served -o jsonpath='{..conditions.ready}'",
 		"true true")
+	shop := o.putInUse(t, "m5", "m6", o.virtualIP(t)+":6443")
 	l := &load{o, o.writesTo(t, "m6", o.virtualIP(t)+":6443"),
 		queriesServiceAt(t, func() string { return entry.Load().(string) }), time.Now()}
 
@@ -113,6 +114,8 @@ func (o operator) rebootUnderLoad(t *testing.T) {
 		t.Fatalf("the resumed command exits with %d:\n%s", code, &s.stderr)
 	}
 	o.checkRebootEnded(t)
+	shop.requireReady(t, 1)
+	o.closeShop(t)
 
 	// Connections through the virtual IP break when it moves, so failed API requests are only logged.
 	testlog.Printf(t, "API: %s; Service: %s", l.api.end(), l.service.end())
