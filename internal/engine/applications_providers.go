@@ -76,8 +76,9 @@ func (r *applicationRun) failedByProviders() map[plan.StepID]error {
 	return failed
 }
 
-// verifyBeforeDrains tests the cluster if a provider has changed and nodes are about to be drained. A provider can be
-// ready although the Pods that replace the evicted ones would not work.
+// verifyBeforeDrains tests the hosts if a provider has changed and nodes are about to be drained. A provider can be
+// ready although the Pods that replace the evicted ones would not work. ClusterProver.BeforeStep tests the
+// cluster.
 func (r *applicationRun) verifyBeforeDrains(ctx context.Context) error {
 	if len(r.changedProviders()) == 0 || !r.x.mayPostpone() || len(r.failedByProviders()) > 0 ||
 		!slices.ContainsFunc(r.x.latest.plan.Graph, plan.Step.Drains) {
@@ -86,7 +87,7 @@ func (r *applicationRun) verifyBeforeDrains(ctx context.Context) error {
 	if err := r.x.convergeBefore(ctx, plan.Step.Drains); err != nil {
 		return err
 	}
-	if err := r.x.verify(ctx); err != nil {
+	if err := r.x.verifyHosts(ctx); err != nil {
 		return fmt.Errorf("apply stopped before it drained nodes: %w", err)
 	}
 	return nil

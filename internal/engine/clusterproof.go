@@ -52,6 +52,7 @@ func (x *execution) verifyCluster(ctx context.Context) error {
 		return nil
 	}
 	err := x.loop.Cluster.After(ctx, x.clusterRound())
+	x.onlyUnhealthy = err != nil
 	if err == nil || errors.Is(err, ErrInterrupted) {
 		return err
 	}

@@ -55,6 +55,10 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 			}
 			x.last = new(*p)
 			p.Steps = withoutSuccess(slices.Clone(p.Steps))
+		} else if n := p.Counts(); n.Hosts+n.Unknown+n.Blocked == 0 && !p.Blocked() { // only missing hosts remain
+			if err := x.verifyCluster(ctx); err != nil {
+				return true, err
+			}
 		}
 		if countWork(p) == 0 {
 			return true, x.nothingLeft()
@@ -112,13 +116,18 @@ func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete
 		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
 }
 
-// verify calls Hooks.Verify, if it is set, and then tests the cluster.
-func (x *execution) verify(ctx context.Context) (err error) {
+// verify tests the hosts, and then the cluster.
+func (x *execution) verify(ctx context.Context) error {
+	if err := x.verifyHosts(ctx); err != nil {
+		return err
+	}
+	return x.verifyCluster(ctx)
+}
+
+// verifyHosts calls Hooks.Verify, if it is set.
+func (x *execution) verifyHosts(ctx context.Context) (err error) {
 	if x.loop.Verify != nil {
 		err = x.loop.Verify(ctx, x.changed, x.latest.canRollBack)
-	}
-	if err == nil {
-		err = x.verifyCluster(ctx)
 	}
 	x.onlyUnhealthy = err != nil
 	return err

@@ -291,3 +291,24 @@ func TestNextOperationLearnsWhichStepsFailed(t *testing.T) {
 		}
 	})
 }
+
+// countingProver counts the final tests of the cluster.
+type countingProver struct{ tests int }
+
+func (*countingProver) BeforeRound(context.Context, engine.ClusterRound, []plan.StepChange) {}
+
+func (*countingProver) BeforeStep(context.Context, *plan.StepChange) error { return nil }
+
+func (c *countingProver) After(context.Context, engine.ClusterRound) error {
+	c.tests++
+	return nil
+}
+
+func TestClusterIsTestedAlthoughAHostIsMissing(t *testing.T) {
+	prover := &countingProver{}
+	_, err := engine.Loop{Target: &loopTarget{unobservable: errors.New("down")}, Events: func(event.Event) {},
+		Hooks: engine.Hooks{Cluster: prover}}.Run(t.Context(), scripted(completeRound(loopSteps("a"))))
+	if err == nil || prover.tests != 1 {
+		t.Errorf("got the error %v after %d tests, want an error after one", err, prover.tests)
+	}
+}
