@@ -141,7 +141,8 @@ func checkRestorable(s *engine.Session) error {
 // checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped.
 func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
 	var hosts, sources []string
-	for host, p := range proof.Stored(v.Cluster, v.Hosts).Pending {
+	stored := proof.Stored(v.Cluster, v.Hosts)
+	for host, p := range stored.Pending {
 		if (p.Canary || p.Failure.Failed()) && len(proof.ConfiguringSteps(p)) > 0 && !r.Allow.AcceptsRegression(host) {
 			hosts = append(hosts, host)
 			for _, f := range v.Cluster.Files {
@@ -151,7 +152,11 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 			}
 		}
 	}
-	if len(hosts) == 0 {
+	slices.Sort(hosts)
+	where, flags := words.Join(hosts, 5), strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
+	if c := stored.Cluster; c != nil && c.Failure.Failed() && !r.Allow.Has(condition.Regression) {
+		where, flags = "the test of the cluster", condition.Regression.Flag()
+	} else if len(hosts) == 0 {
 		return nil
 	}
 	advice := `Restore with the file from "kubewright recover-config --last-healthy". If your file is not the cause`
@@ -162,10 +167,8 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 		slices.Sort(sources) // the history does not have their former content
 		advice = "The change came from " + words.Join(sources, 5) + ". Once you have undone it there"
 	}
-	slices.Sort(hosts)
 	return fmt.Errorf("nothing was changed, because a rollout stopped at %s, and a restore applies the cluster file "+
-		"to all hosts without testing them. %s, pass %s", words.Join(hosts, 5), advice,
-		strings.Join(lists.Map(hosts, condition.RegressionFlag), " "))
+		"to all hosts without testing them. %s, pass %s", where, advice, flags)
 }
 
 // checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file

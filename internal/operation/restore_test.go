@@ -83,3 +83,19 @@ func TestRestoreDoesNotSpreadAHeldChange(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreRefusesAFileThatFailedTheClusterTest(t *testing.T) {
+	failed := &facts.PendingProof{Failure: condition.New(condition.LookupFailed, "", "no address")}
+	v := engine.Snapshot{Cluster: clustertest.RingCluster(t, ""),
+		Hosts: map[string]facts.Host{"cp1": {Proofs: facts.Proofs{Serial: 1, Cluster: failed}}}}
+	for _, file := range []string{"bad", "healthy", "accepted"} {
+		r := Restore{Apply: Apply{File: []byte(file)}}
+		if file == "accepted" {
+			r.Allow.Reasons = []condition.Reason{condition.Regression}
+		}
+		err := r.checkHeldChange(v, func() (StoredConfig, error) { return StoredConfig{File: []byte("healthy")}, nil })
+		if strings.HasSuffix(fmt.Sprint(err), "--allow Regression") != (file == "bad") {
+			t.Errorf("%s: got %v", file, err)
+		}
+	}
+}
