@@ -58,14 +58,17 @@ func TestBadChanges(t *testing.T) {
 }
 
 func (o operator) startsPodsOnlyToProbe(t *testing.T) {
-	const started = "-n kube-system get events --field-selector reason=Started | grep -c kubewright-test-; true"
+	const started = "-n kube-system get events --field-selector reason=Started | grep -cE kubewright-test-"
 	o.must(t, "apply", "--yes")
 	o.statusRecovers(t)
-	if got := o.kube(t, started); got != "0" {
+	if got := o.kube(t, started+"; true"); got != "0" {
 		t.Errorf("installation, an apply without changes and status started %s test Pods", got)
 	}
 	testlog.Print(t, o.must(t, "status", "--probe"))
-	o.eventually(t, "the events of one test Pod on each node, and two for the Service", kubectl+started, "7")
+	count := func(pattern string) string { return "$(" + kubectl + started + "'" + pattern + "')" }
+	o.eventually(t, "the events of one test Pod on each node", `echo "[`+count("[a-z0-9]+ ")+`]"`, "[5]")
+	// The Pods of the cluster's test have a suffix. That test may be repeated.
+	o.eventually(t, "the events of the Service's test Pods", "test "+count("[a-z0-9]+-")+" -ge 2 && echo yes", "yes")
 }
 
 // stopsAtOneHost applies a bad change twice, and then follows the advice to roll back.

@@ -38,13 +38,15 @@ type ClusterProver struct {
 	round  engine.ClusterRound
 	// changed is true if this command has changed the cluster since its last test.
 	changed bool
+	// inherited is true if a test was already pending when this command began.
+	inherited bool
 	// drainTest is a lock that holds the result of the test before drains, or nil until that test has run.
 	drainTest chan *error
 }
 
 // Cluster returns a prover for the cluster as a whole.
 func (p *Prover) Cluster() *ClusterProver {
-	c := &ClusterProver{prover: p, drainTest: make(chan *error, 1)}
+	c := &ClusterProver{prover: p, inherited: p.record.current().Cluster != nil, drainTest: make(chan *error, 1)}
 	c.drainTest <- nil
 	return c
 }
@@ -59,6 +61,10 @@ func (c *ClusterProver) affectsCluster(s plan.StepChange) bool {
 	}
 	return len(c.prover.hosts) > 0 && s.Leaves == "" && (s.Application != "" || s.Scope() == plan.ClusterScope)
 }
+
+// rollsBack reports whether this command may be undoing an earlier one. The last healthy file alone does not show that,
+// because an upgrade with --kubernetes leaves the file unchanged.
+func (c *ClusterProver) rollsBack() bool { return c.inherited && c.round.LastHealthy }
 
 func (c *ClusterProver) observe(r engine.ClusterRound) {
 	c.round, c.tester = r, NewTester(c.prover.tester.fleet, r.Cluster, r.Hosts)
@@ -86,18 +92,28 @@ func (c *ClusterProver) BeforeRound(ctx context.Context, r engine.ClusterRound, 
 	}
 }
 
-// baseline returns the checks that pass before a change, and warns of the rest.
+// baseline returns the checks that pass before a change, and warns of the rest. After a failure it tries a second
+// node, because the fault may be local to the first.
 func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck) {
 	if len(engine.ReadyControlPlanes(c.round.Cluster, c.round.Hosts)) == 0 {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
+	var best Verdict
 	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
-		r := c.tester.testService(limited, s)
-		passed = r.Passed()
-		return r.Verdict()
+		r, first := c.tester.testService(limited, s), !best.Failed() || best.Inconclusive
+		if n := len(r.Passed()); n > len(passed) || first && n == len(passed) {
+			passed, best = r.Passed(), r.Verdict()
+		}
+		if v := r.Verdict(); !first || !v.Failed() || v.Inconclusive {
+			return v
+		}
+		return inconclusive(condition.New(condition.NotChecked, "", best.Message)) // selects the next node
 	})
+	if best.Failed() {
+		v = best
+	}
 	if v.Failed() && ctx.Err() == nil {
 		c.warn("the change to the cluster cannot be fully tested: even before it, " + v.Message)
 	}
@@ -105,12 +121,12 @@ func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck
 }
 
 // BeforeStep implements engine.ClusterProver. It tries a changed Corefile, and tests the cluster before the first
-// drain. The last healthy file may need its drains to repair the cluster, so they never wait.
+// drain. A rollback may need its drains to repair the cluster, so they never wait.
 func (c *ClusterProver) BeforeStep(ctx context.Context, s *plan.StepChange) error {
 	if s.Name == dns.Step && c.affectsCluster(*s) {
 		return c.tryCorefile(ctx, s)
 	}
-	if !s.Drains() || c.round.LastHealthy {
+	if !s.Drains() || c.rollsBack() {
 		return nil
 	}
 	result := <-c.drainTest
@@ -151,7 +167,7 @@ func (c *ClusterProver) test(ctx context.Context) error {
 		return nil
 	case !v.Inconclusive:
 		pending.Failure = v.Condition
-	case !pending.Failure.Failed() || c.round.LastHealthy: // otherwise nothing suggests that the fault has ended
+	case !pending.Failure.Failed() || c.rollsBack(): // otherwise nothing suggests that the fault has ended
 		c.warn("the change to the cluster cannot be fully tested: " + v.Message)
 		return nil
 	}

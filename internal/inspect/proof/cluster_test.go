@@ -5,9 +5,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
@@ -16,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
@@ -60,12 +63,15 @@ func TestOnlyARegressionFailsTheCluster(t *testing.T) {
 		"controllers":          {after: faults{deploy: condition.NotProcessed}, failure: "NotProcessed"},
 		"broken before":        {before: noProxy, after: noProxy, warning: "even before it"},
 		"another fault before": {before: noDNS, after: noProxy, failure: "cannot reach", warning: "resolve"},
-		"API down before":      {before: faults{api: errors.New("down")}, after: noProxy, warning: "unavailable"},
-		"full":                 {after: faults{deploy: condition.NodeFull}, warning: "NodeFull"},
-		"admission":            {after: faults{deploy: condition.Denied}, warning: "Denied"},
-		"network policy":       {after: faults{connected: isolated, policies: policy}, warning: "network policy"},
-		"harmless policy":      {after: faults{connected: noProxy.connected, policies: policy}, failure: "reach"},
-		"Pod network":          {after: faults{connected: isolated}, failure: "cannot reach"},
+		"sick first node":      {before: faults{sickNode: "c1"}, after: noProxy, failure: "cannot reach"},
+		"sick second node": {before: faults{sickNode: "c2", connected: noDNS.connected}, after: noProxy,
+			failure: "cannot reach", warning: "resolve"},
+		"API down before": {before: faults{api: errors.New("down")}, after: noProxy, warning: "unavailable"},
+		"full":            {after: faults{deploy: condition.NodeFull}, warning: "NodeFull"},
+		"admission":       {after: faults{deploy: condition.Denied}, warning: "Denied"},
+		"network policy":  {after: faults{connected: isolated, policies: policy}, warning: "network policy"},
+		"harmless policy": {after: faults{connected: noProxy.connected, policies: policy}, failure: "reach"},
+		"Pod network":     {after: faults{connected: isolated}, failure: "cannot reach"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(c.before)
@@ -84,7 +90,7 @@ func TestOtherChangesDoNotTestTheCluster(t *testing.T) {
 
 func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 	broken, full := faults{deploy: condition.NotProcessed}, faults{deploy: condition.NodeFull}
-	drain := &plan.StepChange{Step: plan.Step{Disruption: plan.Disruption{Until: plan.StepID{Name: "node"}}}}
+	step := &plan.StepChange{Step: plan.Step{Disruption: plan.Disruption{Until: plan.StepID{Name: "node"}}}}
 	for name, c := range map[string]struct {
 		then                              faults
 		accept, lastHealthy, drains, ends bool
@@ -105,7 +111,7 @@ func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 			}
 			f.faults = c.then
 			p := f.beginRound(t, c.accept, c.lastHealthy, controlplane.Step)
-			if err := p.BeforeStep(t.Context(), drain); (err == nil) != c.drains {
+			if err := p.BeforeStep(t.Context(), step); (err == nil) != c.drains {
 				t.Errorf("%s: before a drain: %v", name, err)
 			}
 			err, next := p.After(t.Context(), p.round), f.command(t, false).tester
@@ -125,14 +131,26 @@ func TestCorefileFailsOnlyIfTheCurrentOneWorks(t *testing.T) {
 	for name, c := range map[string]struct {
 		faults
 		failure, warning string
+		outage, limit    time.Duration
 	}{
-		"repair":    {faults: faults{badCorefiles: []string{""}}},
-		"bad":       {faults: faults{badCorefiles: []string{"new"}}, failure: "unknown directive"},
-		"both fail": {faults: faults{deadPorts: []uint16{53}}, warning: "even with the current one"},
-		"denied":    {faults: faults{start: condition.Denied}, warning: "Denied"},
+		"repair": {faults: faults{badCorefiles: []string{""}}},
+		"bad":    {faults: faults{badCorefiles: []string{"new"}}, failure: "unknown directive"},
+		"both fail": {faults: faults{deadPorts: []uint16{53}}, warning: "even with the current one",
+			limit: timing.Recovery},
+		"sick node": {faults: faults{badCorefiles: []string{"new"}, sickNode: "c1"}, failure: "unknown directive",
+			limit: retryPause},
+		"API restart": {faults: faults{badCorefiles: []string{"new"}}, failure: "unknown directive",
+			outage: timing.Recovery / 2, limit: timing.Recovery},
+		"denied": {faults: faults{start: condition.Denied}, warning: "Denied"},
 	} {
-		f := newFleet(c.faults)
-		f.expect(t, name, f.beginRound(t, false, false).BeforeStep(t.Context(), step), c.failure, c.warning)
+		synctest.Test(t, func(t *testing.T) {
+			f, start := newFleet(c.faults), time.Now()
+			f.apiBackAt = start.Add(c.outage)
+			f.expect(t, name, f.beginRound(t, false, false).BeforeStep(t.Context(), step), c.failure, c.warning)
+			if took := time.Since(start); took > c.limit {
+				t.Errorf("%s: took %s, want at most %s", name, took, c.limit)
+			}
+		})
 	}
 }
 
@@ -140,12 +158,14 @@ func TestImagesMustStillResolve(t *testing.T) {
 	const entry = "file /etc/containerd/certs.d/r.test/hosts.toml"
 	denied := errors.New("401")
 	for name, c := range map[string]struct {
-		changed          string
+		changed, runtime string
 		before, after    error
 		failure, warning string
 	}{
 		"harmless":      {changed: entry},
 		"containerd":    {changed: entry, after: denied, failure: "pull images from r.test: 401"},
+		"same runtime":  {changed: entry, runtime: v1alpha1.Containerd, after: denied, failure: "r.test"},
+		"new runtime":   {changed: entry, runtime: v1alpha1.CRIO, after: denied},
 		"CRI-O":         {changed: "file /etc/crio/auth.json", after: denied, failure: "r.test"},
 		"broken before": {changed: entry, before: denied, after: denied},
 		"other change":  {changed: "file /etc/hosts", after: denied},
@@ -156,6 +176,9 @@ func TestImagesMustStillResolve(t *testing.T) {
 			command := func() *Prover {
 				p := f.command(t, false)
 				p.tester.cluster.Registries = []cluster.Registry{{Registry: v1alpha1.Registry{Host: "r.test"}}}
+				h := p.tester.hosts["w1"]
+				h.Kubernetes.Runtime = c.runtime
+				p.tester.hosts["w1"] = h
 				return p
 			}
 			command().Before(t.Context(), "w1", run.Change{Step: "runtime", Resources: []string{c.changed}})
@@ -164,4 +187,20 @@ func TestImagesMustStillResolve(t *testing.T) {
 			f.expect(t, name, err, c.failure, c.warning)
 		})
 	}
+}
+
+func TestFailedUpgradeWithAnUnchangedFileHoldsDrains(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		p := f.beginRound(t, false, true, controlplane.Step)
+		f.deploy = condition.NotProcessed
+		step := &plan.StepChange{Step: plan.Step{Disruption: plan.Disruption{Until: plan.StepID{Name: "node"}}}}
+		f.expect(t, "upgrade", p.BeforeStep(t.Context(), step), "NotProcessed", "")
+		for _, c := range []struct{ reboot, accept, held bool }{{true, false, true}, {true, true, false}, {}} {
+			hold := f.command(t, c.accept).CheckDrain(t.Context(), drain.Drain{Node: "w1", Reboot: c.reboot}, nil)
+			if strings.Contains(hold.Why, "--allow Regression") != c.held {
+				t.Errorf("%+v: got %+v", c, hold)
+			}
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
@@ -23,7 +24,11 @@ func (c *ClusterProver) tryCorefile(ctx context.Context, step *plan.StepChange) 
 	current, t := *changed, c.tester
 	current.Data = nil
 	defer t.awaitDeletions(ctx)
-	v := t.onAnySite(ctx, 0, func(s site) Verdict {
+	patience := timing.Recovery
+	if c.rollsBack() {
+		patience = 0
+	}
+	v := t.awaitConclusive(ctx, patience, func(s site) Verdict {
 		if v := t.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
 			return v
 		}

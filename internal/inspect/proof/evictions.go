@@ -42,6 +42,13 @@ func (p *Prover) QueueDrains(ctx context.Context, nodes []string) {
 
 // CheckDrain implements run.Drains.
 func (p *Prover) CheckDrain(ctx context.Context, d drain.Drain, draining []string) run.Hold {
+	// Existing Services may work only until their Pods move. In an apply, ClusterProver.BeforeStep decides.
+	if c := p.record.current().Cluster; d.Reboot && c != nil && c.Failure.Failed() &&
+		!p.allow.Has(condition.Regression) {
+		return run.Hold{Why: fmt.Sprintf("the cluster failed its test: after %s, %s\n    Correct the cluster file and "+
+			`run "kubewright apply". To reboot anyway, add %s`, changeOf(*c), c.Failure.Message,
+			condition.Regression.Flag())}
+	}
 	// The drain of a host that failed may undo the cause, and removals only warn.
 	if stored := p.record.current(); d.Returns && stored.Evictions[d.Node].Failure == "" &&
 		!stored.Pending[d.Node].Failure.Failed() {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -43,6 +44,8 @@ type faults struct {
 	deploy       condition.Reason
 	connected    testpod.Connected
 	pull         error
+	sickNode     string // starts no Pods
+	apiBackAt    time.Time
 	badCorefiles []string // "" is the current one
 }
 
@@ -74,6 +77,9 @@ func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte)
 }
 
 func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result any) error {
+	if time.Now().Before(f.apiBackAt) {
+		return errors.New("restarting")
+	}
 	switch r := r.(type) {
 	case testpod.Node:
 		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.3", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
@@ -98,6 +104,9 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		}
 		if r.Trial != nil && slices.Contains(f.badCorefiles, r.Trial.Data["Corefile"]) {
 			result.(*testpod.Started).Failure = condition.New(condition.Crashed, "", "unknown directive")
+		}
+		if r.Node == f.sickNode {
+			result.(*testpod.Started).Failure = condition.New(condition.ImagePullFailed, "", "no image")
 		}
 	case testpod.Deploy:
 		if f.pods[r.Name] = true; f.deploy != "" {

@@ -27,6 +27,10 @@ const pullTime = 2 * time.Minute
 // adds none for a host that has failed, so that undoing the change meets no new condition.
 func (p *Prover) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {
+	desired := facts.RuntimeNamed(p.tester.cluster.RuntimeOf(*p.tester.cluster.Host(host)).Name).Name
+	if current := p.tester.hosts[host].Kubernetes.Runtime; current != "" && current != desired {
+		return nil // pulls are not comparable between runtimes: Docker gets its credentials from the kubelet
+	}
 	registries := lists.Filter(runtime.AffectedRegistries(p.tester.cluster, change.Resources),
 		func(registry string) bool { return pending.Images[registry] == "" })
 	if len(registries) == 0 || pending.Failure.Failed() {

@@ -53,6 +53,18 @@ func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Ver
 	return v
 }
 
+// awaitConclusive repeats an inconclusive test on other nodes, at least once, because the API or a kubelet may be
+// restarting. It gives up at once if a policy or a full cluster prevents the test.
+func (t *Tester) awaitConclusive(ctx context.Context, patience time.Duration, test func(site) Verdict) Verdict {
+	for attempt, start := 0, time.Now(); ; attempt++ {
+		v := t.onAnySite(ctx, attempt, test)
+		if !v.Inconclusive || v.Is(condition.Denied, condition.PolicyBroken, condition.OverQuota, condition.NodeFull) ||
+			attempt > 0 && time.Since(start) >= patience || resource.Sleep(ctx, retryPause) != nil {
+			return v
+		}
+	}
+}
+
 func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, Inconclusive: true} }
 
 // awaitService tests the cluster until the expected checks pass, or until its patience ends. It makes a second attempt
@@ -96,7 +108,7 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	if server.Failure.Failed() {
 		return Result{facts.CheckStart: server.Failure}
 	}
-	client, stop := t.startPod(ctx, testpod.Start{Node: s.node, Image: s.image})
+	client, stop := t.startPod(ctx, testpod.Start{Name: name + "-client", Node: s.node, Image: s.image})
 	defer stop()
 	if client.Failure.Failed() {
 		return Result{facts.CheckStart: client.Failure}

@@ -4,6 +4,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -116,9 +117,9 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 
 func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[:10]) }
 
-// startPod starts a Pod under a new name. The caller must call stop, even if the Pod failed.
+// startPod starts a Pod, by default under a new name. The caller must call stop, even if the Pod failed.
 func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
-	start.Name = newName()
+	start.Name = cmp.Or(start.Name, newName())
 	if err := t.queryAPI(ctx, start.Node, podTime, &pod, func(api kubeapi.API) resource.Report {
 		start.API = api
 		return start
