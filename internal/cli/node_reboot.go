@@ -52,7 +52,8 @@ not reboot the host itself.
 
 The workstation itself, and hosts that are the SSH jump host of other hosts, are refused.`,
 		Example: "  kubewright node reboot worker07\n  kubewright node reboot --needed\n" +
-			"  kubewright node reboot --all --run 'apt-get update && apt-get -y -o Dpkg::Options::=--force-confold upgrade'\n" +
+			"  kubewright node reboot --all --run \\\n" +
+			"    'apt-get update && apt-get -y -o Dpkg::Options::=--force-confold upgrade'\n" +
 			"  kubewright node reboot --cancel",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.validate(args, c.Flags().Changed("run")); err != nil {
