@@ -42,7 +42,7 @@ func FirstWaiting(p *corev1.Pod) condition.Condition {
 	return condition.Condition{}
 }
 
-// crashLoopTime is how long a container must run until the kubelet forgets its crashes.
+// The kubelet resets the crash backoff of a container that has run for crashLoopTime.
 const crashLoopTime = 10 * time.Minute
 
 // IsStable reports whether a Pod is ready, is meant to keep running, and is not just between two crashes. Static Pods

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// trialTime is how long a Pod without a readiness probe must run before it counts. Such a Pod is ready for a
+	// A Pod without a readiness probe counts as serving only after trialTime. Such a Pod is ready for a
 	// moment even if it crashes at once.
 	trialTime = 5 * time.Second
 	// maxUnstable is the number of unstable Pods beyond which a workload is not awaited.

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/measure"
 )
 
-// connectTime is how long a new Service may take to reach kube-proxy and the name servers.
+// connectTime limits the wait for kube-proxy and the name servers to learn of a new Service.
 const connectTime = 12 * time.Second
 
 // Connect uses the Service of Deploy from another test Pod on the same node. Its result is a Connected. The pause image

@@ -185,12 +185,12 @@ func TestWarningsAtTheEnd(t *testing.T) {
 
 // A problem that no step can fix is reported even if there is nothing to do.
 func TestEmptyPlanShowsWarnings(t *testing.T) {
-	problem := plan.Finding{Message: "nobody answers at your load balancer", Remedy: "See that it runs", Warning: true}
+	problem := plan.Finding{Message: "the load balancer does not respond", Remedy: "Start it", Warning: true}
 	p, err := plan.Make(plan.Input{Hosts: []string{"m1"}, Problems: []plan.Finding{problem}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "\nWarnings\n  nobody answers at your load balancer. See that it runs\n1 host: nothing to do.\n"
+	const want = "\nWarnings\n  the load balancer does not respond. Start it\n1 host: nothing to do.\n"
 	if got := planText(t, p, planOptions{}); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
