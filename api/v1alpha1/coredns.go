@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -24,9 +25,40 @@ const (
 	maxZones, maxExtraBytes = 50, 16 << 10
 )
 
+// DNSServiceAddresses returns the address of the Service kube-dns in each Service CIDR. As with kubeadm, it is the
+// tenth, unless the CIDR contains addons.coreDNS.serviceAddress.
+func (c *Cluster) DNSServiceAddresses() (list []netip.Addr) {
+	chosen, _ := netip.ParseAddr(c.Addons.CoreDNS.ServiceAddress) // no CIDR contains the zero value
+	for _, r := range c.Network.ServiceRanges {
+		if p, err := netip.ParsePrefix(r); p.Contains(chosen) {
+			list = append(list, chosen)
+		} else if err == nil {
+			a := p.Masked().Addr()
+			for range 10 {
+				a = a.Next()
+			}
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+func (v *validation) checkDNSServiceAddress(field, text string, serviceRanges []string) {
+	a, _ := netip.ParseAddr(text)
+	assignable := func(r string) bool {
+		p, _ := netip.ParsePrefix(r)
+		return p.Contains(a) && p.Contains(a.Prev().Prev()) && p.Contains(a.Next())
+	}
+	if text != "" && !v.faulty["network.serviceRanges"] && !slices.ContainsFunc(serviceRanges, assignable) {
+		v.reject(field, "an address in "+strings.Join(serviceRanges, " or ")+", other than the first two and the last",
+			"%q cannot be assigned to the Service", text)
+	}
+}
+
 func (v *validation) checkCoreDNS(c *Cluster) {
 	const field = "addons.coreDNS"
 	dns := c.Addons.CoreDNS
+	v.checkDNSServiceAddress(field+".serviceAddress", dns.ServiceAddress, c.Network.ServiceRanges)
 	if dns.Corefile != "" && len(dns.Upstream) > 0 {
 		v.reject(field+".upstream", "either corefile or upstream, not both",
 			"a custom Corefile sets its own upstream servers")

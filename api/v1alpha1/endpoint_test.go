@@ -77,10 +77,10 @@ func TestEndpoint(t *testing.T) {
 			"69: endpoint.keepalived.role: no host has the role loadbalancer"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: worker}}": {line +
 			`69: endpoint.keepalived.role: "worker" is invalid; expected loadbalancer or control-plane`},
-		"{kind: keepalived, address: 10.0.0.10, keepalived: {routerID: 256, interval: 1s, balancerPort: 6443}}": {
+		"{kind: keepalived, address: 10.0.0.10, keepalived: {routerID: 256, interval: 2s, balancerPort: 6443}}": {
 			line + "73: endpoint.keepalived.routerID: 256 is invalid; expected 1 to 255",
 			line +
-				`88: endpoint.keepalived.interval: "1s" is invalid; expected a multiple of 10ms, from 100ms to 990ms`,
+				`88: endpoint.keepalived.interval: "2s" is invalid; expected a multiple of 10ms, from 100ms to 1s`,
 			line + "106: endpoint.keepalived.balancerPort: port 6443 is used by API servers"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {interval: 333ms, priorities: {cp1: 255, w1: 10}}}": {
 			line + `73: endpoint.keepalived.interval: "333ms" is invalid`,

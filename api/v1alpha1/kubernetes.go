@@ -51,7 +51,10 @@ type Keepalived struct {
 	// RouterID is the virtual router ID (VRID), 1 to 255, which must be unique in the subnet. The default is the last
 	// byte of the virtual IP.
 	RouterID int `json:"routerID,omitempty"`
-	// Interval between VRRP advertisements, 100ms to 990ms; 300ms by default. Failover takes at most four intervals.
+	// Interface is the network interface that gets the virtual IP, such as eth1. By default, it is the one with the
+	// host's internal address, which always carries the advertisements.
+	Interface string `json:"interface,omitempty"`
+	// Interval between VRRP advertisements, 100ms to 1s; 300ms by default. Failover takes at most four intervals.
 	Interval string `json:"interval,omitempty"`
 	// Priorities maps host names to VRRP priorities, 1 to 254. When no host holds the VIP, the healthy host with the
 	// highest priority takes it. The default is 100 for the first host in the file, and one less for each following
@@ -175,6 +178,9 @@ type EtcdOptions struct {
 	ClientPort int `json:"clientPort,omitempty"`
 	// PeerPort is the port for connections between members; 2380 by default. It cannot be changed later.
 	PeerPort int `json:"peerPort,omitempty"`
+	// MetricsAddress is 0.0.0.0 or "::" to serve metrics to the network without authentication, on port 2381 (2384 for
+	// events).
+	MetricsAddress string `json:"metricsAddress,omitempty"`
 	// ExtraArgs are etcd flags, without leading dashes. They override Kubewright's defaults, but flags that other
 	// components depend on are rejected. Values for feature-gates are added to Kubewright's list.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
@@ -281,6 +287,8 @@ type KubeProxy struct {
 	// is older than 5.13, and keeps that mode. With nftables, NodePorts are reachable only on a node's internal
 	// addresses, unless config sets nodePortAddresses.
 	Mode string `json:"mode,omitempty"`
+	// MetricsAddress is 0.0.0.0 or "::" to serve metrics to the network without authentication, on port 10249.
+	MetricsAddress string `json:"metricsAddress,omitempty"`
 	// Config holds KubeProxyConfiguration fields (kubeproxy.config.k8s.io/v1alpha1), which override Kubewright's
 	// defaults field by field.
 	Config map[string]any `json:"config,omitempty"`
@@ -290,8 +298,8 @@ type KubeProxy struct {
 type Kubelet struct {
 	// MaxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
 	MaxPods int `json:"maxPods,omitempty"`
-	// ClusterDNS lists the addresses of the DNS servers that Pods use. The default is the tenth address of each Service
-	// CIDR.
+	// ClusterDNS lists the addresses of the DNS servers that Pods use. The default is the address of CoreDNS in each
+	// Service CIDR.
 	ClusterDNS []string `json:"clusterDNS,omitempty"`
 	// SystemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage:
 	// 1Gi}; none by default.
@@ -310,6 +318,9 @@ type Kubelet struct {
 	// RootDir is a dedicated directory for Pod volumes, plugins and the kubelet's state; /var/lib/kubelet by default.
 	// It cannot be changed on a host that has joined.
 	RootDir string `json:"rootDir,omitempty"`
+	// ExtraArgs are kubelet flags, without leading dashes, for settings that config lacks. Flags that Kubewright
+	// manages are rejected.
+	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
 	// Config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults.
 	// Nested objects are merged.
 	Config map[string]any `json:"config,omitempty"`
@@ -378,6 +389,9 @@ type Addons struct {
 type CoreDNS struct {
 	// Disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 	Disabled bool `json:"disabled,omitempty"`
+	// ServiceAddress is the cluster IP of the Service kube-dns. It replaces the tenth address of the Service CIDR that
+	// contains it. It cannot be changed later.
+	ServiceAddress string `json:"serviceAddress,omitempty"`
 	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. With nodesPerReplica, it is the
 	// minimum.
 	Replicas int `json:"replicas,omitempty"`

@@ -1,5 +1,10 @@
 package v1alpha1
 
+import (
+	"cmp"
+	"net"
+)
+
 // Monitoring lets Prometheus scrape metrics that are otherwise available only on loopback.
 type Monitoring struct {
 	// Credentials that Prometheus uses on port 10271 of each host (basic authentication over plain HTTP). They give
@@ -36,5 +41,21 @@ func (v *validation) checkMonitored(field string, args map[string]string) {
 	}
 	if _, given := args[paths]; given {
 		v.reject(join(field, paths), "either this flag or monitoring, not both", "monitoring sets this flag")
+	}
+}
+
+// MetricsBindAddress returns the address and port of kube-proxy's metrics. Without MetricsAddress, that is the default
+// of an IPv4 cluster.
+func (k KubeProxy) MetricsBindAddress() string {
+	return net.JoinHostPort(cmp.Or(k.MetricsAddress, "127.0.0.1"), "10249")
+}
+
+// checkMetricsAddress accepts only wildcard addresses. They fit every host, and both include the loopback addresses of
+// both IP families, which probes and monitoring use.
+func (v *validation) checkMetricsAddress(field, address string) {
+	oneOf(v, field, address, "0.0.0.0", "::")
+	if address != "" && !v.hasProblem(field) {
+		v.warn(field, "a trusted network, or monitoring instead",
+			"every client that reaches the hosts, including Pods, can read these metrics without authentication")
 	}
 }

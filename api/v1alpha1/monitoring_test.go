@@ -19,6 +19,10 @@ func TestMonitoring(t *testing.T) {
 		{"monitoring: {credentials: {username: prometheus}}", "one of passwordFile"},
 		{"monitoring: {credentials: {passwordFile: p}}", "credentials.username"},
 		{"monitoring: {credentials: {username: 'a:b', passwordFile: p}}", "a name such as prometheus"},
+		{on + "etcd: {metricsAddress: '::'}", "<nil>"},
+		{"etcd: {metricsAddress: 10.0.0.11}", "expected 0.0.0.0 or ::"},
+		{"etcd: {metricsAddress: 0.0.0.0, external: {endpoints: ['https://e:1']}}", "does not apply to an external"},
+		{"kubeProxy: {metricsAddress: 0.0.0.0, config: {metricsBindAddress: '127.0.0.1:10249'}}", "is managed"},
 		{"kubeProxy: {config: {metricsBindAddress: 0.0.0.0}}", "monitoring instead"},
 	} {
 		if _, err := Parse("cluster.yaml", []byte(small+c[0])); !strings.Contains(fmt.Sprint(err), c[1]) {

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 const pkiDir = "/etc/kubernetes/pki/"
@@ -169,27 +170,12 @@ func (c *Cluster) ownKubeletFields() map[string]any {
 	return fields
 }
 
-// clusterDNS returns kubelet.clusterDNS, or its default: the tenth address of each Service CIDR.
+// clusterDNS returns kubelet.clusterDNS, or its default: the addresses of CoreDNS.
 func (c *Cluster) clusterDNS() []string {
 	if len(c.Kubelet.ClusterDNS) > 0 {
 		return c.Kubelet.ClusterDNS
 	}
-	return c.coreDNSAddresses()
-}
-
-// coreDNSAddresses returns the addresses of the Service kube-dns.
-func (c *Cluster) coreDNSAddresses() []string {
-	var list []string
-	for _, r := range c.Network.ServiceRanges {
-		if p, err := netip.ParsePrefix(r); err == nil {
-			a := p.Masked().Addr()
-			for range 10 {
-				a = a.Next()
-			}
-			list = append(list, a.String())
-		}
-	}
-	return list
+	return words.Strings(c.DNSServiceAddresses())
 }
 
 func (c *Cluster) ownKubeProxyFields() map[string]any {
@@ -197,6 +183,6 @@ func (c *Cluster) ownKubeProxyFields() map[string]any {
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": c.KubeProxy.Mode, "clusterCIDR": strings.Join(c.Network.PodRanges, ","),
 		"clientConnection.kubeconfig": "/var/lib/kube-proxy/kubeconfig.conf",
-		"healthzBindAddress":          "0.0.0.0:10256", "metricsBindAddress": "127.0.0.1:10249",
+		"healthzBindAddress":          "0.0.0.0:10256", "metricsBindAddress": c.KubeProxy.MetricsBindAddress(),
 	}
 }

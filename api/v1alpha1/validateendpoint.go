@@ -57,7 +57,7 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 		return // the kind is invalid, which is reported elsewhere
 	}
 	if k := e.Keepalived; k.Role != "" || k.RouterID != 0 || k.Interval != "" || len(k.Priorities) > 0 || k.Preempt ||
-		k.BalancerPort != 0 || k.Statistics.isSet() {
+		k.Interface != "" || k.BalancerPort != 0 || k.Statistics.isSet() {
 		v.reject("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
 			e.Kind)
 	}
@@ -71,6 +71,8 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 	}
 }
 
+var interfaceName = lazyRegexp(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$`)
+
 // checkKeepalived checks the options of a virtual IP.
 func (v *validation) checkKeepalived(c *Cluster) {
 	const field = "endpoint.keepalived"
@@ -79,6 +81,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		v.reject("endpoint.port", "apiServer.port instead", "the virtual IP always uses the API server port")
 	}
 	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
+	v.matches(field+".interface", k.Interface, interfaceName, "the name of a network interface, such as eth1")
 	vrrpHosts := map[string]bool{}
 	others := "" // field of a loadbalancer host that k.Role does not select
 	for i, h := range v.hosts {
@@ -97,9 +100,9 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		v.reject(others, "endpoint.keepalived.role: loadbalancer, or another role",
 			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
 	}
-	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > 990*time.Millisecond ||
+	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > time.Second ||
 		t%(10*time.Millisecond) != 0 {
-		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 990ms", "%q is invalid", k.Interval)
+		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 1s", "%q is invalid", k.Interval)
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.Priorities)) {
 		at := join(field+".priorities", name)

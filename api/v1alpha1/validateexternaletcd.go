@@ -48,7 +48,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		}
 	}
 	for _, name := range []string{"quota", "compactionRetention", "compactionMode", "dataDir", "clientPort", "peerPort",
-		"extraArgs"} {
+		"metricsAddress", "extraArgs"} {
 		if v.isSet("etcd." + name) {
 			v.reject("etcd."+name, "either this field or etcd.external, not both",
 				"this field does not apply to an external etcd")

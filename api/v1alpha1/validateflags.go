@@ -43,13 +43,13 @@ var (
 		{"registerWithTaints", "hosts[].taints", ""},
 		{"registerNode", "", "node registration is determined by the host's roles"},
 		{"podCIDR", "network.podRanges", ""},
-		{"staticPodPath", "", "the control plane runs from kubeadm's static Pod directory"},
-		{"staticPodURL*", "", "the control plane runs from kubeadm's static Pod directory"},
+		{"staticPodPath", "", extraargs.StaticPodPath},
+		{"staticPodURL*", "", extraargs.StaticPodPath},
 		{"authentication.x509", "", extraargs.FixedPaths},
-		{"authentication.anonymous", "", "any client with access to the kubelet can run commands on the node"},
+		{"authentication.anonymous", "", extraargs.KubeletAccess},
 		{"authentication.webhook.enabled", "", "Pods that monitor nodes authenticate with tokens"},
-		{"authorization.mode", "", "any client with access to the kubelet can run commands on the node"},
-		{"cgroupDriver", "", "it must match the container runtime's cgroup driver"},
+		{"authorization.mode", "", extraargs.KubeletAccess},
+		{"cgroupDriver", "", extraargs.CgroupDriver},
 		{"containerRuntimeEndpoint", "runtime.name", ""},
 		{"imageServiceEndpoint", "runtime.name", ""},
 		{"rotateCertificates", "", "certificates must be renewed before they expire"},
@@ -70,7 +70,7 @@ var (
 		{"hostnameOverride", "", extraargs.PerHost},
 		{"clientConnection.kubeconfig", "", extraargs.OwnCredentials},
 		{"healthzBindAddress", "", extraargs.FixedAddress},
-		{"metricsBindAddress", "monitoring", ""},
+		{"metricsBindAddress", "kubeProxy.metricsAddress or monitoring", ""},
 	}
 )
 
@@ -90,6 +90,18 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 			if consequence := extraargs.Lookup(name).Off[strings.TrimSpace(entry)]; consequence != "" {
 				v.warn(at, "", fmt.Sprintf("with %s, %s", strings.TrimSpace(entry), consequence))
 			}
+		}
+	}
+}
+
+// checkKubeletArgs also rejects the values that systemd would split or unquote when it expands the kubelet's flags.
+func (v *validation) checkKubeletArgs(args map[string]string) {
+	const field = "kubelet.extraArgs"
+	v.checkArgs(field, args, extraargs.Kubelet)
+	special := func(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(` "'\`, r) }
+	for _, name := range slices.Sorted(maps.Keys(args)) {
+		if at := join(field, name); !v.hasProblem(at) && strings.ContainsFunc(args[name], special) {
+			v.reject(at, "a value without spaces, quotes or backslashes", "systemd would not pass the value unchanged")
 		}
 	}
 }

@@ -65,6 +65,8 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkNodeLocalDNS(c)
 	v.checkOptionalAddons(c)
 	v.checkMonitoring(c)
+	v.checkMetricsAddress("etcd.metricsAddress", c.Etcd.MetricsAddress)
+	v.checkMetricsAddress("kubeProxy.metricsAddress", c.KubeProxy.MetricsAddress)
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
 	v.warnAboutVersion(c.KubernetesVersion)
 	v.warnAboutNetwork(c)
@@ -298,6 +300,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 	v.checkReserved("kubelet.kubeReserved", k.KubeReserved)
 	v.checkEnforced(k)
 	v.checkKubeletRoot(c)
+	v.checkKubeletArgs(k.ExtraArgs)
 	for _, signal := range slices.Sorted(maps.Keys(k.EvictionHard)) {
 		at := join("kubelet.evictionHard", signal)
 		oneOf(v, at, signal, evictionSignals...)

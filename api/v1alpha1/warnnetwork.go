@@ -111,14 +111,14 @@ func parsePortRange(value string) (first, last int, valid bool) {
 // warnAboutClusterDNS warns if Pods do not query CoreDNS. A link-local address is a cache, which forwards to it.
 func (v *validation) warnAboutClusterDNS(c *Cluster) {
 	const field = "kubelet.clusterDNS"
-	own := c.coreDNSAddresses()
+	own := c.DNSServiceAddresses()
 	reachesCoreDNS := func(text string) bool {
 		a, _ := netip.ParseAddr(text)
-		return a.IsLinkLocalUnicast() || slices.Contains(own, a.String())
+		return a.IsLinkLocalUnicast() || slices.Contains(own, a)
 	}
 	if len(own) > 0 && !c.Addons.CoreDNS.Disabled && !v.faulty[field] &&
 		!slices.ContainsFunc(c.clusterDNS(), reachesCoreDNS) {
-		v.warn(field, "no value, unless a DNS Service of your own has that address", fmt.Sprintf(
+		v.warn(field, "addons.coreDNS.serviceAddress instead, unless that DNS Service is your own", fmt.Sprintf(
 			"Pods would query %s, but CoreDNS keeps the address %s", c.clusterDNS()[0], own[0]))
 	}
 }

@@ -96,7 +96,7 @@ func (c *Cluster) EndpointAddress() string {
 func (c *Cluster) EndpointURL() string { return "https://" + c.EndpointAddress() }
 
 // ServiceAddress returns the address at offset n in each Service CIDR. As with kubeadm, offset 1 is the kubernetes
-// Service and offset 10 is the cluster DNS. Validation of the cluster file guarantees that these addresses exist.
+// Service. Validation of the cluster file guarantees that these addresses exist.
 func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 	var list []netip.Addr
 	for _, r := range c.Network.ServiceRanges {
@@ -119,7 +119,7 @@ func (c *Cluster) ClusterDNS() []string {
 	if own := c.Cluster.Kubelet.ClusterDNS; len(own) > 0 { // pools cannot override it
 		return own
 	}
-	return words.Strings(c.ServiceAddress(10))
+	return words.Strings(c.DNSServiceAddresses())
 }
 
 // Prefixes parses CIDRs, and skips invalid ones.

@@ -29,6 +29,11 @@ func LocalTCP(number int, process string) Port {
 	return Port{Protocol: "tcp", Number: number, Process: process}
 }
 
+// Metrics returns a TCP port that is open in the firewall only if the cluster file sets its metricsAddress.
+func Metrics(number int, process, address string) Port {
+	return Port{Protocol: "tcp", Number: number, Process: process, Open: address != ""}
+}
+
 // String formats the port as firewalls do: "6443/tcp", "2379-2380/tcp", "vrrp".
 func (p Port) String() string {
 	switch {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/node"
@@ -14,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
@@ -90,6 +92,9 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	if a.Components != nil && a.restoring == nil && a.restored == nil {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
 		d.untainted = o.untaintedNodes(ctx)
+		if !confirmed {
+			d.preflight = append(d.preflight, o.movedDNSService(ctx)...)
+		}
 	}
 	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
 	return d, nil
@@ -118,4 +123,17 @@ func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
 		untainted[name] = true
 	}
 	return untainted
+}
+
+// movedDNSService returns a blocking finding if the cluster file would change the address of the cluster DNS. A failed
+// request blocks nothing, because the apply may be what repairs the API or creates the Service.
+func (o observer) movedDNSService(ctx context.Context) []plan.Finding {
+	ctx, cancel := context.WithTimeout(ctx, previewTime)
+	defer cancel()
+	var current []string
+	host, api, err := readyAPI(o.Snapshot)
+	if err != nil || o.session.Fleet().Query(ctx, host, kubeapi.DNSServiceReport{API: api}, &current) != nil {
+		return nil
+	}
+	return dns.GuardAddress(o.Cluster, current)
 }

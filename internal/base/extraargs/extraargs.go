@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Programs is a set of programs that run in static Pods.
+// Programs is a set of programs.
 type Programs uint8
 
 // The programs that have extraArgs.
@@ -17,6 +17,7 @@ const (
 	APIServer
 	ControllerManager
 	Scheduler
+	Kubelet
 )
 
 // Flag describes how a user-supplied flag is handled.
@@ -43,7 +44,8 @@ type Flag struct {
 
 // Refused returns the flags that users cannot set for a program.
 func Refused(program Programs) []Flag {
-	return slices.DeleteFunc(slices.Clone(table), func(f Flag) bool { return f.RefusedFor&program == 0 })
+	all := slices.Concat(table, kubeletFlags())
+	return slices.DeleteFunc(all, func(f Flag) bool { return f.RefusedFor&program == 0 })
 }
 
 // Lookup returns the handling of an accepted flag. It returns the zero Flag if the user's value only overrides

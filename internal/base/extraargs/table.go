@@ -6,6 +6,9 @@ const (
 	FixedAddress   = "other components depend on this address and port"
 	PerHost        = "the value differs for each host"
 	OwnCredentials = "the component uses the API credentials that Kubewright generates"
+	StaticPodPath  = "the control plane runs from kubeadm's static Pod directory"
+	KubeletAccess  = "any client with access to the kubelet can run commands on the node"
+	CgroupDriver   = "it must match the container runtime's cgroup driver"
 )
 
 const managers = ControllerManager | Scheduler
@@ -25,7 +28,7 @@ var table = []Flag{
 	{Name: "listen-client-urls", RefusedFor: Etcd, Why: FixedAddress},
 	{Name: "listen-client-http-urls", RefusedFor: Etcd, Why: FixedAddress},
 	{Name: "listen-peer-urls", RefusedFor: Etcd, Why: FixedAddress},
-	{Name: "listen-metrics-urls", RefusedFor: Etcd, Instead: "monitoring"},
+	{Name: "listen-metrics-urls", RefusedFor: Etcd, Instead: "etcd.metricsAddress or monitoring"},
 	{Name: "advertise-client-urls", RefusedFor: Etcd, Why: FixedAddress},
 	{Name: "discovery*", RefusedFor: Etcd, Why: "the members are defined by the cluster's hosts"},
 	{Name: "force-new-cluster", RefusedFor: Etcd, Why: "it would create a second, single-member cluster"},

@@ -28,6 +28,8 @@ func TestPortsPage(t *testing.T) {
 		"network: {plugin: calico, calico: {encapsulation: ipip}}",
 		"- {name: e1, address: 10.0.0.31, roles: [etcd]}\netcd: {events: {hosts: [e1]}}\n" +
 			"controlPlane: {standalone: true}",
+		"- {name: e1, address: 10.0.0.31, roles: [etcd]}\netcd: {events: {hosts: [e1]}, metricsAddress: 0.0.0.0}\n" +
+			"kubeProxy: {metricsAddress: 0.0.0.0}",
 		"- {name: r1, address: 10.0.0.41, roles: [registry]}\nregistry: {users: [" + credentials + "]}\n" +
 			"endpoint: {kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {credentials: " +
 			credentials + "}}}",

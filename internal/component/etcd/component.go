@@ -45,7 +45,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	var list []component.Port
 	for _, e := range clustersOn(in.Cluster, h) {
 		list = append(list, memberPorts(e.ClientPort, e.PeerPort, "etcd")...)
-		list = append(list, component.LocalTCP(e.MetricsPort, "etcd"))
+		list = append(list, component.Metrics(e.MetricsPort, "etcd", in.Cluster.Etcd.MetricsAddress))
 	}
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		is := in.Hosts[h.Name].Kubernetes.EtcdOf(name)

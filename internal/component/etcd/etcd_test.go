@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -153,5 +155,18 @@ func TestOnlyTheLeadersStepIsMarked(t *testing.T) {
 	}
 	if want := map[string]bool{"cp1": false, "cp2": true, "cp3": false}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestMetricsAddress(t *testing.T) {
+	c := load(t, three, "etcd: {metricsAddress: '::', events: {hosts: [cp1]}}")
+	for _, e := range c.EtcdClusters() {
+		got, err := flags(c, e, c.Hosts[0], facts.Etcd{}, "")
+		if err != nil || got["listen-metrics-urls"] != fmt.Sprint("http://[::]:", e.MetricsPort) {
+			t.Errorf("got %v, %v", got, err)
+		}
+		if !slices.Contains(ports(component.Context{Cluster: c}, c.Hosts[0]), component.TCP(e.MetricsPort, "etcd")) {
+			t.Errorf("port %d is closed", e.MetricsPort)
+		}
 	}
 }

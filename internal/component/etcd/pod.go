@@ -3,6 +3,7 @@ package etcd
 import (
 	"fmt"
 	"maps"
+	"net"
 	"strconv"
 	"strings"
 
@@ -90,6 +91,9 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 		return nil, err
 	}
 	maps.Copy(flags, own)
+	if a := c.Etcd.MetricsAddress; a != "" {
+		flags["listen-metrics-urls"] = "http://" + net.JoinHostPort(a, strconv.Itoa(e.MetricsPort))
+	}
 	if e.Events() {
 		// gives different IDs from a main etcd with the same founding members
 		flags["initial-cluster-token"] = e.Name

@@ -18,6 +18,7 @@ import (
 // changed the hostname at boot, the node would be lost because its credentials are for the old name.
 func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 	flags := map[string]string{"hostname-override": h.Name}
+	maps.Copy(flags, c.KubeletOf(h).ExtraArgs)
 	if len(h.InternalAddresses) > 0 {
 		flags["node-ip"] = strings.Join(h.InternalAddresses, ",")
 	}

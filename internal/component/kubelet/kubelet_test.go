@@ -273,3 +273,15 @@ func TestPlansShowPrivateFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestPoolsExtendExtraArgs(t *testing.T) {
+	c := load(t, hosts+"- {name: w2, address: 10.0.0.22, roles: [worker], pool: a}\n", `
+controlPlane: {standalone: true}
+kubelet: {extraArgs: {v: 2, vmodule: a=1}}
+pools: [{name: a, kubelet: {extraArgs: {v: 4}}}]`)
+	for i, want := range map[int]string{0: "2", 1: "2", 3: "4"} {
+		if got := environment(c, c.Hosts[i]); !strings.Contains(got, " --v="+want+" --vmodule=a=1") {
+			t.Errorf("%s: got %s", c.Hosts[i].Name, got)
+		}
+	}
+}

@@ -39,7 +39,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	}
 	var list []component.Port
 	if !in.Cluster.KubeProxy.Disabled {
-		list = append(list, component.LocalTCP(10249, "kube-proxy"), component.TCP(10256, "kube-proxy"))
+		list = append(list, component.Metrics(10249, "kube-proxy", in.Cluster.KubeProxy.MetricsAddress),
+			component.TCP(10256, "kube-proxy"))
 	}
 	nodePorts := cmp.Or(in.Cluster.Cluster.APIServer.ExtraArgs["service-node-port-range"], "30000-32767")
 	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start with an invalid range

@@ -24,6 +24,9 @@ func configuration(in component.Context) (string, error) {
 		"clusterCIDR":      strings.Join(in.Cluster.Network.PodRanges, ","),
 		"mode":             in.Cluster.ProxyMode(),
 	}
+	if k := in.Cluster.KubeProxy; k.MetricsAddress != "" {
+		config["metricsBindAddress"] = k.MetricsBindAddress()
+	}
 	if anySharedKernel(in) {
 		// A host that shares its kernel cannot set conntrack limits and timeouts, and kube-proxy would fail to start.
 		// All nodes use one configuration, so these settings are left unchanged on every node.

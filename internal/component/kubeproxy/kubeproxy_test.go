@@ -2,6 +2,7 @@ package kubeproxy
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -112,5 +113,15 @@ func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 	}
 	if daemonSet(input(t, "- {name: w3, address: 10.0.0.23, roles: [worker]}\n", server)) != before {
 		t.Error("Pods restart when a host is added")
+	}
+}
+
+func TestMetricsAddress(t *testing.T) {
+	in := input(t, "kubeProxy: {metricsAddress: 0.0.0.0}", facts.Host{})
+	if got, err := configuration(in); err != nil || !strings.Contains(got, "metricsBindAddress: 0.0.0.0:10249\n") {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if !slices.Contains(ports(in, in.Cluster.Hosts[0]), component.TCP(10249, "kube-proxy")) {
+		t.Error("the port is closed")
 	}
 }

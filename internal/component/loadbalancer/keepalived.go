@@ -155,7 +155,7 @@ func address(c *cluster.Cluster, device string, known bool) string {
 	a := virtualIP(c)
 	text := netip.PrefixFrom(a, a.BitLen()).String()
 	if known {
-		text += " dev " + device
+		text += " dev " + cmp.Or(c.Endpoint.Keepalived.Interface, device)
 	}
 	return text
 }
@@ -267,9 +267,7 @@ func problems(in component.Context) []plan.Finding {
 		}
 		own := addressOf(in.Cluster, h)
 		device, network, known := f.InterfaceOf(own)
-		if network.Bits() == 128 { // DHCPv6 assigns addresses without the prefix length of their link
-			network = netip.PrefixFrom(own, 64)
-		}
+		chosen := in.Cluster.Endpoint.Keepalived.Interface
 		switch {
 		case found && has.Bits() < a.BitLen():
 			blocks(h.Name, another,
@@ -280,12 +278,33 @@ func problems(in component.Context) []plan.Finding {
 			blocks(h.Name, "Add such an address to internalAddresses, or choose a virtual IP in the other IP family",
 				"the host has no internal address in the IP family of the virtual IP %s", a)
 		case !known: // host preparation reports an unassigned internal address
-		case !network.Masked().Contains(a):
+		case chosen != "":
+			if !isOnLink(f, chosen, a) {
+				blocks(h.Name, "Correct endpoint.keepalived.interface; \"ip address\" lists the host's interfaces",
+					"the host cannot hold the virtual IP %s: it has no interface %s in that subnet", a, chosen)
+			}
+		case !subnet(network).Contains(a):
 			blocks(h.Name,
-				"Choose a virtual IP in that subnet, or hosts in the virtual IP's subnet (endpoint.keepalived.role)",
+				"Choose a virtual IP in that subnet, or set endpoint.keepalived.interface or endpoint.keepalived.role",
 				"the host cannot hold the virtual IP %s: the address is outside its subnet %s on %s",
-				a, network.Masked(), device)
+				a, subnet(network), device)
 		}
 	}
 	return list
+}
+
+// subnet returns the subnet of an interface's address. DHCPv6 assigns addresses without their link's prefix length.
+func subnet(p netip.Prefix) netip.Prefix {
+	if p.Bits() == 128 {
+		p = netip.PrefixFrom(p.Addr(), 64)
+	}
+	return p.Masked()
+}
+
+// isOnLink reports whether the named interface has another address in the subnet of a.
+func isOnLink(f facts.Host, device string, a netip.Addr) bool {
+	neighbor := func(p netip.Prefix) bool { return p.Addr() != a && subnet(p).Contains(a) }
+	return slices.ContainsFunc(f.Interfaces, func(i facts.Interface) bool {
+		return i.Name == device && slices.ContainsFunc(i.Addresses, neighbor)
+	})
 }

@@ -319,3 +319,20 @@ func TestCheckEvery(t *testing.T) {
 		}
 	}
 }
+
+func TestVirtualIPOnAnotherInterface(t *testing.T) {
+	f := withAddresses("10.0.0.11/24")
+	f.Interfaces = append(f.Interfaces, facts.Interface{Name: "eth1",
+		Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.1.11/24")}})
+	for name, refusals := range map[string]int{"eth0": 1, "eth1": 0, "eth2": 1} {
+		c := load(t, hosts+"endpoint: {kind: keepalived, address: 10.0.1.10, keepalived: {interface: "+name+"}}")
+		got := problems(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f}})
+		if len(got) != refusals {
+			t.Errorf("%s: got %v", name, got)
+		}
+		text := keepalivedConfig(c, c.Hosts[0], f, program{}) + addressService(c, c.Hosts[0], f, program{})
+		if !strings.Contains(text, "interface eth0\n") || strings.Count(text, "10.0.1.10/32 dev "+name) != 2 {
+			t.Errorf("%s: got %s", name, text)
+		}
+	}
+}

@@ -81,6 +81,9 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 		s.alphaAPIs(f.APIServer.ExtraArgs["runtime-config"])
 	}
 	for prefix, p := range f.Scopes {
+		if prefix == "" || !maps.Equal(p.Kubelet.ExtraArgs, f.Kubelet.ExtraArgs) {
+			s.flags("kubernetes", "kubelet", prefix+"kubelet.extraArgs", p.Kubelet.ExtraArgs)
+		}
 		if prefix == "" || !reflect.DeepEqual(p.Kubelet.Config, f.Kubelet.Config) {
 			s.config("kubelet", prefix+"kubelet.config", "KubeletConfiguration", p.Kubelet.Config)
 		}
@@ -125,11 +128,12 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		return
 	}
 	who := program + " " + version
+	emulates := s.emulated && of == "kubernetes" && program != "kubelet"
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := field + "." + name
 		flag, found := known.Flags[program][name]
 		switch {
-		case s.emulated && of == "kubernetes": // skip the check: the newer Kubernetes binary reads the flags
+		case emulates: // skip the check: the newer Kubernetes binary reads the flags
 		case !found && known.Partial:
 			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who,
 				name)
@@ -150,7 +154,7 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 			}
 			gate = strings.TrimPrefix(gate, "kube:")
 			s.gate(known, who, at, gate, on)
-			if s.emulated && of == "kubernetes" && on && known.Gates[gate].Stage == "ALPHA" {
+			if emulates && on && known.Gates[gate].Stage == "ALPHA" {
 				s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
 					"feature stores during the upgrade may not survive a rollback", gate, version)
 			}

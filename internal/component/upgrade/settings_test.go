@@ -86,6 +86,9 @@ etcd: {extraArgs: {experimental-initial-corrupt-check: "true"}}
 			"apiServer.extraArgs.cloud-provider in the cluster file: kube-apiserver v1.37.1 has no flag --cloud",
 			"kube-controller-manager v1.37.1 has no flag --event-ttl", "kube-scheduler v1.37.1 has no flag --nosuch",
 		}},
+		{name: "a removed kubelet flag", blocks: true,
+			file: "kubelet: {extraArgs: {v: 2}}\npools: [{name: a, kubelet: {extraArgs: {containerd: a}}}]\n",
+			want: []string{"pools[0].kubelet.extraArgs.containerd in the cluster file: kubelet v1.37.1 has no flag"}},
 		{name: "a hidden flag", file: "apiServer: {extraArgs: {default-watch-cache-size: \"50\"}}\n",
 			want: []string{"--default-watch-cache-size of kube-apiserver v1.37.1 is deprecated"}},
 		{name: "unknown gates", blocks: true, file: `

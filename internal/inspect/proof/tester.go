@@ -253,7 +253,7 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 	// After a restart of the only API server, kube-proxy can lack the first Service's endpoint for minutes.
 	if !c.Addons.CoreDNS.Disabled {
 		targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable,
-			"Service kube-system/kube-dns", netip.AddrPortFrom(c.ServiceAddress(10)[0], 9153)})
+			"Service kube-system/kube-dns", netip.AddrPortFrom(c.DNSServiceAddresses()[0], 9153)})
 	}
 	return targets
 }

@@ -73,6 +73,7 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},
 	kernel.ReachReport{}, kernel.ListenUDPReport{}, kernel.SendUDPReport{}, kernel.AwaitUDPReport{},
 	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
+	kubeapi.DNSServiceReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},

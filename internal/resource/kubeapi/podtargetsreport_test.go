@@ -49,3 +49,16 @@ func TestPodTargetsReport(t *testing.T) {
 		t.Errorf("with a policy in kube-system: got %+v, %v; want %+v", got, err, want)
 	}
 }
+
+func TestDNSServiceReport(t *testing.T) {
+	a, env, api := kubeapitest.Start(t)
+	r := kubeapi.DNSServiceReport{API: api}
+	if got, err := r.Look(t.Context(), env); err == nil {
+		t.Errorf("without the Service: got %v", got)
+	}
+	a.Put(`{apiVersion: v1, kind: Service, metadata: {namespace: kube-system, name: kube-dns},
+		spec: {clusterIPs: [10.96.0.2]}}`)
+	if got, err := r.Look(t.Context(), env); err != nil || !reflect.DeepEqual(got, []string{"10.96.0.2"}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

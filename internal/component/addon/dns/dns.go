@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -24,10 +25,6 @@ const (
 
 //go:embed coredns.yaml
 var manifest string
-
-// serviceAddress is the index of the cluster DNS address in each Service CIDR. It matches kubeadm (GetDNSIP in
-// cmd/kubeadm/app/constants).
-const serviceAddress = 10
 
 // Steps returns the step that deploys CoreDNS, and any findings about its configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
@@ -51,7 +48,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"image": image.Name, "corefile": corefile, "annotations": annotations(in),
 		"replicas": replicas(in.Cluster.Addons.CoreDNS, len(in.Cluster.Nodes())),
 	}
-	addService(values, in.Cluster.ServiceAddress(serviceAddress))
+	addService(values, in.Cluster.DNSServiceAddresses())
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
@@ -100,4 +97,23 @@ func addService(values map[string]any, addresses []netip.Addr) {
 		}
 	}
 	values["addresses"], values["families"], values["policy"] = addresses, families, "RequireDualStack"
+}
+
+// GuardAddress blocks a cluster file that would change the current cluster IPs of the DNS Service. The API server would
+// reject only the Service, while the kubelets would point new Pods at an address where nothing answers.
+func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
+	// With only kubelet.clusterDNS, the kubelets do not follow the Service, whose address may come from a patch.
+	if dns := c.Addons.CoreDNS; dns.Disabled || dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0 {
+		return nil
+	}
+	for _, want := range c.DNSServiceAddresses() {
+		if has := cluster.AddressInFamily(current, want); has.IsValid() && has != want {
+			return []plan.Finding{{Blocks: true,
+				Message: fmt.Sprintf("the address of the Service kube-system/kube-dns cannot change from %s to %s: "+
+					"a cluster IP is immutable, and running Pods keep it as their name server", has, want),
+				Remedy: fmt.Sprintf("Set addons.coreDNS.serviceAddress to %s. To move the Service despite a DNS "+
+					"outage, delete it with kubectl, apply, and re-create all Pods", has)}}
+		}
+	}
+	return nil
 }

@@ -1,6 +1,8 @@
 package dns
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -142,5 +144,34 @@ func TestIPv6PodsNeedAnIPv6Upstream(t *testing.T) {
 		if _, got := corefile(in); (len(got) > 0) != c.warns {
 			t.Errorf("%+v: got findings %v", c, got)
 		}
+	}
+}
+
+func TestTheServiceKeepsItsAddress(t *testing.T) {
+	const second = "addons: {coreDNS: {serviceAddress: 10.96.0.2}}\n"
+	const dual = "network: {podRanges: [10.244.0.0/16, 'fd00:1::/56'], serviceRanges: [10.96.0.0/16, 'fd01::/112']}\n"
+	for _, c := range []struct{ file, current, want string }{
+		{second, "", ""},
+		{second, "10.96.0.10", "from 10.96.0.10 to 10.96.0.2"},
+		{"", "10.96.0.2", "from 10.96.0.2 to 10.96.0.10"},
+		{dual, "10.96.0.10", ""},
+		{dual + second, "10.96.0.2 fd01::a", ""},
+		{dual + "addons: {coreDNS: {serviceAddress: 'fd01::2'}}", "10.96.0.10 fd01::a", "from fd01::a to fd01::2"},
+		{"addons: {coreDNS: {disabled: true}}", "10.96.0.2", ""},
+		{"kubelet: {clusterDNS: [10.96.0.2]}", "10.96.0.2", ""},
+	} {
+		got := GuardAddress(input(t, c.file, nil).Cluster, strings.Fields(c.current))
+		if (got == nil) != (c.want == "") ||
+			got != nil && !(got[0].Blocks && strings.Contains(got[0].Message, c.want)) {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+	in := input(t, dual+second, nil)
+	steps, _ := Steps(in)
+	if !strings.Contains(fmt.Sprintf("%s", steps[0].Resources), `"clusterIPs":["10.96.0.2","fd01::a"]`) {
+		t.Error("the Service lacks the chosen address")
+	}
+	if got := strings.Join(in.Cluster.ClusterDNS(), " "); got != "10.96.0.2 fd01::a" {
+		t.Errorf("Pods query %s", got)
 	}
 }

@@ -30,6 +30,8 @@ hosts:
 #    nodesPerReplica:
 #    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. With nodesPerReplica, it is the minimum.
 #    replicas: 2
+#    # serviceAddress is the cluster IP of the Service kube-dns. It replaces the tenth address of the Service CIDR that contains it. It cannot be changed later.
+#    serviceAddress: ""
 #    # upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's /etc/resolv.conf.
 #    upstream: []
 #    # zones lists the domains that have their own name servers or records.
@@ -234,7 +236,9 @@ hosts:
 #  keepalived:
 #    # balancerPort is the load balancer's port on control plane nodes, where the API port is already in use; 16443 by default. Traffic to the VIP on the API port is redirected to it.
 #    balancerPort:
-#    # interval between VRRP advertisements, 100ms to 990ms; 300ms by default. Failover takes at most four intervals.
+#    # interface is the network interface that gets the virtual IP, such as eth1. By default, it is the one with the host's internal address, which always carries the advertisements.
+#    interface: ""
+#    # interval between VRRP advertisements, 100ms to 1s; 300ms by default. Failover takes at most four intervals.
 #    interval: ""
 #    # preempt lets a recovered host with a higher priority take the VIP back, which breaks open connections; false by default.
 #    preempt: false
@@ -301,6 +305,8 @@ hosts:
 #    prefix: ""
 #  # extraArgs are etcd flags, without leading dashes. They override Kubewright's defaults, but flags that other components depend on are rejected. Values for feature-gates are added to Kubewright's list.
 #  extraArgs: {}
+#  # metricsAddress is 0.0.0.0 or "::" to serve metrics to the network without authentication, on port 2381 (2384 for events).
+#  metricsAddress: ""
 #  # peerPort is the port for connections between members; 2380 by default. It cannot be changed later.
 #  peerPort: 2380
 #  # quota is the database size at which etcd rejects writes, 128Mi to 16Gi; 8Gi by default. etcd recommends at most 8Gi.
@@ -387,12 +393,14 @@ hosts:
 #  config: {}
 #  # disabled omits kube-proxy, for a network plugin that replaces it; false by default.
 #  disabled: false
+#  # metricsAddress is 0.0.0.0 or "::" to serve metrics to the network without authentication, on port 10249.
+#  metricsAddress: ""
 #  # mode is nftables, iptables or ipvs. If it is unset, a new cluster uses nftables, or iptables if any node's kernel is older than 5.13, and keeps that mode. With nftables, NodePorts are reachable only on a node's internal addresses, unless config sets nodePortAddresses.
 #  mode: ""
 
 ## kubelet sets Pods per node, reserved resources, eviction and other kubelet settings, for all hosts.
 #kubelet:
-#  # clusterDNS lists the addresses of the DNS servers that Pods use. The default is the tenth address of each Service CIDR.
+#  # clusterDNS lists the addresses of the DNS servers that Pods use. The default is the address of CoreDNS in each Service CIDR.
 #  clusterDNS: []
 #  # config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults. Nested objects are merged.
 #  config: {}
@@ -400,6 +408,8 @@ hosts:
 #  enforceNodeAllocatable: []
 #  # evictionHard sets the hard eviction thresholds by signal, such as {memory.available: 500Mi, nodefs.available: 10%}. If it is unset, the kubelet's defaults apply.
 #  evictionHard: {}
+#  # extraArgs are kubelet flags, without leading dashes, for settings that config lacks. Flags that Kubewright manages are rejected.
+#  extraArgs: {}
 #  # kubeReserved reserves resources for the kubelet and the container runtime, in the same format as systemReserved; none by default.
 #  kubeReserved: {}
 #  # maxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
