@@ -36,7 +36,7 @@ func TestClusterFilePage(t *testing.T) {
 	}
 	want := head + generated +
 		", this page is generated from the schema: go test ./internal/cli -run TestClusterFilePage -update -->\n\n" +
-		reference(t, s)
+		effectsReference() + reference(t, s)
 	if *update {
 		if err := os.WriteFile(clusterFilePage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -47,6 +47,18 @@ func TestClusterFilePage(t *testing.T) {
 		t.Errorf("%s does not match the schema; regenerate it with go test ./internal/cli -update:\n%s", clusterFilePage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
 	}
+}
+
+// effectsReference renders the effects of changes as Markdown.
+func effectsReference() string {
+	text := "## Effects of changes\n\nFields inherit from their section. Unlisted ones can restart components; " +
+		"`kubewright explain FIELD` shows all effects.\n\n| A change | Fields |\n| --- | --- |\n"
+	for _, rule := range explain.EffectRules() {
+		if rule.Effect != explain.Restart {
+			text += "| " + rule.Text + " | " + strings.Join(rule.Fields, ", ") + " |\n"
+		}
+	}
+	return text + "\n"
 }
 
 // reference renders all fields as Markdown, with one table for the top level and one for each nested object. Objects of

@@ -38,6 +38,7 @@ func TestExplain(t *testing.T) {
 		{"kubeProxy", []string{"disabled: boolean; default: false\n",
 			"mode: string (nftables, iptables, ipvs)\n"}},
 		{"network.podRanges", []string{"list of strings; default: [10.244.0.0/16]\n", "IP family. The first"}},
+		{"pools.kubelet.rootDir", []string{"\n  A change is refused.\n"}},
 		{"kubelet.config", []string{"kubelet.config: free-form object\n"}},
 		{"hostPreparation.packages", []string{"list of strings\n", "xfsprogs"}},
 	} {

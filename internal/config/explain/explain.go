@@ -31,6 +31,8 @@ type Field struct {
 	Said    any     `json:"said,omitempty"`
 	What    string  `json:"what"`
 	Fields  []Field `json:"fields,omitempty"` // nested fields, or the fields of each list item
+	// Effects lists what a change does to a running cluster. It is empty for a section.
+	Effects []Effect `json:"effects,omitempty"`
 }
 
 // Schema is the schema of cluster files.
@@ -109,6 +111,9 @@ func (s Schema) explain(path string, n *schema.Node, required bool) Field {
 func (s Schema) brief(path string, n *schema.Node, required bool) Field {
 	f := Field{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
 		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
+	if len(s.objectNode(n).Properties) == 0 {
+		f.Effects = effectsOf(EffectRules(), path)
+	}
 	if n.Const != "" {
 		f.Values = []string{n.Const}
 	} else if len(s.objectNode(n).Properties) == 0 {

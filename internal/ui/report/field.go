@@ -15,7 +15,7 @@ func Field(w io.Writer, f explain.Field, file string) error {
 	if f.Field != "" {
 		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, file))
 	}
-	for _, line := range wrapWords(f.What, 78) {
+	for _, line := range append(wrapWords(f.What, 78), wrapWords(f.EffectText(), 78)...) {
 		b.WriteString("  " + line + "\n")
 	}
 	if len(f.Fields) > 0 {
@@ -23,7 +23,7 @@ func Field(w io.Writer, f explain.Field, file string) error {
 	}
 	for _, sub := range f.Fields {
 		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], fieldSummary(sub, file))
-		for _, line := range wrapWords(sub.What, 78) {
+		for _, line := range append(wrapWords(sub.What, 78), wrapWords(sub.EffectText(), 78)...) {
 			b.WriteString("  " + line + "\n")
 		}
 	}
