@@ -35,7 +35,7 @@ func newNodeReboot(deps dependencies, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reboot [NAME...]",
 		Short: "Drain and reboot hosts, one after another",
-		Long: `Reboots the named hosts, the hosts whose OS updates need it (--needed), or all hosts (--all).
+		Long: `Reboots the named hosts, the hosts whose OS updates or settings need it (--needed), or all hosts (--all).
 Each host is drained, runs the command from --run, hands over etcd's leadership and the virtual IP, and reboots. It
 is uncordoned when it is healthy again, unless you had cordoned it.
 
@@ -86,7 +86,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 	f.addLockTimeout(c)
 	f.addAllowFor(c, condition.Regression)
 	c.Flags().BoolVar(&f.all, "all", false, "reboot all hosts")
-	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose installed OS updates require it")
+	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose OS updates or settings require it")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "give up an unfinished reboot, and uncordon its nodes")
 	c.Flags().StringVar(&f.command, "run", "", "shell command to run on each host before its reboot; at most 64 KiB")
 	c.Flags().DurationVar(&f.timeout, "timeout", operation.RebootTime,

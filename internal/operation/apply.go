@@ -115,6 +115,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
 	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts))
+	r.Findings = append(r.Findings, preflight.PendingSettings(c, v.Hosts)...)
 	for _, f := range r.Findings {
 		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())

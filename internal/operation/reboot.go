@@ -102,7 +102,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		case r.Scope == facts.RebootNeeded && !answered:
 			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
-		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed:
+		case r.Scope == facts.RebootNeeded && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
 		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
 			return nil, nil, fmt.Errorf("%s is not part of the cluster yet. Run \"kubewright apply\" first", h.Name)
 		case answered && f.Identity.Cluster == "":

@@ -238,6 +238,9 @@ type Kernel interface {
 	Unmount(path string) error
 	// Links returns the names of the network interfaces.
 	Links() ([]string, error)
+	// LinkMTU returns the MTU of a network interface, or 0 if the interface does not exist.
+	LinkMTU(name string) (int, error)
+	SetLinkMTU(name string, mtu int) error
 	// RemoveLink deletes a virtual network interface. It does nothing if the interface does not exist.
 	RemoveLink(name string) error
 	// Addresses returns an interface's addresses with their prefix lengths, except link-local addresses. It returns

@@ -81,6 +81,9 @@ const (
 	NodeUninitialized Reason = "NodeUninitialized" // the cloud controller manager has not initialized a node
 	NodeUnlisted      Reason = "NodeUnlisted"      // the cluster file has no host with the node's name
 	NotInstalled      Reason = "NotInstalled"      // the user has yet to install a network plugin or cloud controller
+	NeedsNewNode      Reason = "NeedsNewNode"      // a setting needs a new Node object
+	NeedsNewPods      Reason = "NeedsNewPods"      // Pods have a setting's old value
+	NeedsReboot       Reason = "NeedsReboot"       // a setting needs a reboot
 	RebootUnfinished  Reason = "RebootUnfinished"  // a rolling reboot has not finished
 	TooFewWorkers     Reason = "TooFewWorkers"     // Pods are pending for lack of CPU or memory
 	WorkerIdle        Reason = "WorkerIdle"        // the cluster could do without a worker

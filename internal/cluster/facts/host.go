@@ -77,6 +77,8 @@ type Host struct {
 	NameServers []string `json:"nameServers,omitempty"`
 	// DNS is the resolver configuration that Pods would inherit.
 	DNS DNS `json:"dns,omitzero"`
+	// PodNetwork is set on a node that has joined.
+	PodNetwork PodNetwork `json:"podNetwork,omitzero"`
 	// DNSCache lists the host's addresses for the node-local DNS cache.
 	DNSCache []DNSCacheAddress `json:"dnsCache,omitempty"`
 	// WritesHosts is the setting that makes cloud-init rewrite /etc/hosts at each boot, for example

@@ -47,9 +47,8 @@ func calicoGuard(in component.Context) []plan.Finding {
 		}
 		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
 			return []plan.Finding{{Warning: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
-				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s. "+
-				"Afterwards, reboot the nodes one at a time to clear old routes", had.Tunnel, kind,
-				pluginOf(in.Cluster).hint)}}
+				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s",
+				had.Tunnel, kind, pluginOf(in.Cluster).hint)}}
 		}
 	case n.Policy && had == nil:
 		return []plan.Finding{{Warning: true,

@@ -146,7 +146,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
 			Provides: []plan.Goal{component.Networked}},
 	})
-	problems = append(calicoGuard(in), checkIPSets(in)...)
+	problems = slices.Concat(calicoGuard(in), checkIPSets(in), interruptions(in))
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
 		return steps, problems
 	}
@@ -180,7 +180,7 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
 	}
 	if p.files != nil {
-		s.Resources = p.files(in, h)
+		s.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
 	}
 	if !in.Cluster.Network.UsesCalico() {
 		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})

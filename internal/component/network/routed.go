@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -20,7 +21,7 @@ import (
 // Files, unit and nftables table of the routed plugin, in which external routers carry Pod traffic and nodes masquerade
 // traffic that leaves the cluster.
 const (
-	routedConflist  = "10-routed.conflist"
+	routedConflist  = facts.RoutedConflist
 	masqueradePath  = "/etc/kubewright/pod-network.nft"
 	masqueradeUnit  = "kubewright-pod-network.service"
 	masqueradeTable = "kubewright_pods"

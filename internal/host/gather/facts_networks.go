@@ -33,6 +33,9 @@ func (g *gatherer) network(f *facts.Host) {
 	f.Networks = networks(links, all, routes)
 	g.ipv6(f, links, all, routes)
 	f.NoDefaultRoute = withoutDefaultRoute(routes)
+	if f.Kubernetes.Joined {
+		f.PodNetwork = g.podNetwork(f.Kubernetes, links, routes)
+	}
 }
 
 // networkd is the unit that configures the network on Ubuntu servers and many cloud images.

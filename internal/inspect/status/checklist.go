@@ -37,6 +37,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addAuditFindings},
 		{evaluate: c.addPrerequisiteFindings},
 		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},
 		{evaluate: c.addNodeFindings},
 		{evaluate: c.addEndpointFindings},
 		{evaluate: c.addSchedulableFinding},

@@ -29,6 +29,7 @@ type attachment struct {
 	Sandbox      string          `json:"containerId"`
 	Config       []byte          `json:"config"`
 	Interface    string          `json:"ifName"`
+	CNIArgs      [][2]string     `json:"cniArgs"`
 	Network      string          `json:"networkName"`
 	Namespace    string          `json:"netns"`
 	Result       json.RawMessage `json:"result"`

@@ -71,6 +71,11 @@ func (k kernel) Links() ([]string, error) {
 	return slices.Clone(k.m.links), nil
 }
 
+// LinkMTU returns 0, because simulated interfaces have no MTU.
+func (kernel) LinkMTU(string) (int, error) { return 0, nil }
+
+func (k kernel) SetLinkMTU(name string, mtu int) error { return k.m.before("set MTU %s %d", name, mtu) }
+
 func (k kernel) RemoveLink(name string) error {
 	if err := k.m.before("remove link %s", name); err != nil {
 		return err

@@ -44,6 +44,27 @@ func (Local) Links() ([]string, error) {
 	return lists.Map(links, func(l netlink.Link) string { return l.Attrs().Name }), nil
 }
 
+// LinkMTU returns the MTU of a network interface, or 0 if the interface does not exist.
+func (Local) LinkMTU(name string) (int, error) {
+	l, err := netlink.LinkByName(name)
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("reading the MTU of %s: %w", name, err)
+	}
+	return l.Attrs().MTU, nil
+}
+
+// SetLinkMTU sets the MTU of a network interface.
+func (Local) SetLinkMTU(name string, mtu int) error {
+	l, err := netlink.LinkByName(name)
+	if err != nil {
+		return err
+	}
+	return netlink.LinkSetMTU(l, mtu)
+}
+
 // RemoveLink deletes a network interface. It fails for physical interfaces.
 func (Local) RemoveLink(name string) error {
 	l, err := netlink.LinkByName(name)

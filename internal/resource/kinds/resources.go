@@ -97,7 +97,7 @@ var resourceKinds, resourceTraits = register(
 			checkpoint.Readable{},
 			credential.KubeletJoined{},
 			kubenode.Registered{}, podnetwork.FlannelSubnet{}, podnetwork.PodAddresses{}, podnetwork.AddressLeases{},
-			podnetwork.FlannelAddress{}, podnetwork.FlannelRoutes{},
+			podnetwork.FlannelAddress{}, podnetwork.FlannelRoutes{}, kernel.LinkMTU{},
 			keyrotation.PodTokens{},
 			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
 			etcdmember.BackupTaken{},

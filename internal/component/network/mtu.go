@@ -1,0 +1,54 @@
+package network
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+// tunnelMTUs returns a resource for each of flannel's tunnels that has the wrong MTU. flanneld sets the MTU only when
+// it creates the interface (ensureLink in pkg/backend/vxlan), whereas Calico's Felix corrects its own tunnels.
+func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
+	if !usesFlannelTunnel(c) || patchesFlannel(c) {
+		return nil
+	}
+	p := flannel(c)
+	for _, t := range f.PodNetwork.Tunnels {
+		limit := t.ParentMTU - p.overhead4 // the kernel accepts no more
+		if t.Name == p.vxlan6 {
+			limit = t.ParentMTU - p.overhead6
+		}
+		if want := min(cmp.Or(c.Network.MTU, limit), limit); want > 0 && want != t.MTU {
+			list = append(list, kernel.LinkMTU{Link: t.Name, MTU: want})
+		}
+	}
+	return list
+}
+
+func usesFlannelTunnel(c *cluster.Cluster) bool {
+	return c.Network.Plugin == v1alpha1.Flannel && c.Network.Flannel.Backend == v1alpha1.VXLAN
+}
+
+// patchesFlannel reports whether a patch may override the settings of flannel that the network section implies.
+func patchesFlannel(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(c.Patches, func(p v1alpha1.Patch) bool { return p.Target.Name == "kube-flannel-cfg" })
+}
+
+// newPodMTU returns the MTU that a new Pod gets on a node, or 0 if it is unknown.
+func newPodMTU(in component.Context, h v1alpha1.Host) int {
+	switch n := in.Cluster.Network; {
+	case n.Plugin == v1alpha1.NoPlugin:
+		return 0
+	case n.Plugin == v1alpha1.Calico:
+		return cmp.Or(n.MTU, in.Hosts[h.Name].PodNetwork.CalicoMTU)
+	case patchesFlannel(in.Cluster):
+		return n.MTU
+	}
+	return podMTU(in, h)
+}

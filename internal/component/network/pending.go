@@ -1,0 +1,116 @@
+package network
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// Pending returns the network settings that an apply alone does not put into effect on a host. It reads only the
+// Cluster and Hosts of the context.
+func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
+	c, state := in.Cluster, in.Hosts[h.Name].PodNetwork
+	list := leftovers(c, state)
+	mtu, dnsField, servers := newPodMTU(in, h), "kubelet.clusterDNS", c.ClusterDNS()
+	if cache := c.DNSCacheAddress(); cache.IsValid() {
+		servers = []string{cache.String()}
+	}
+	if c.DNSCacheAddress().IsValid() || len(in.Hosts[h.Name].DNSCache) > 0 {
+		dnsField = "addons.nodeLocalDNS"
+	}
+	for _, pods := range state.Pods {
+		if mtu > 0 && pods.MTU != mtu {
+			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
+				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, mtu)})
+		}
+		if pods.NameServer != "" && !slices.Contains(servers, pods.NameServer) {
+			list = append(list, component.Pending{Field: dnsField, Needs: condition.NeedsNewPods, Pods: pods,
+				State: "Pods keep the name server " + pods.NameServer})
+		}
+	}
+	if c.Network.Plugin != v1alpha1.Flannel && c.Network.Plugin != v1alpha1.Routed {
+		return list
+	}
+	for _, r := range state.Ranges {
+		field, mask := "network.nodeMask", c.Network.NodeMask
+		if r.Addr().Is6() {
+			field, mask = "network.nodeMaskIPv6", c.Network.NodeMaskIPv6
+		}
+		if r.Bits() != mask {
+			list = append(list, component.Pending{Field: field, Needs: condition.NeedsNewNode,
+				State: fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)})
+		}
+	}
+	return list
+}
+
+// leftovers returns the settings whose previous values have left interfaces, routes or rules on a node. Each condition
+// must be false after a reboot, or "node reboot --needed" would select the node forever.
+func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pending) {
+	has := func(parts ...facts.NetworkPart) bool {
+		return slices.ContainsFunc(parts, func(p facts.NetworkPart) bool { return slices.Contains(state.Parts, p) })
+	}
+	n, mode := c.Network, c.KubeProxy.Mode
+	if mode == "" && has(facts.ProxyNFTables) { // the default mode differs between clusters
+		mode = v1alpha1.NFTables
+	}
+	isFlannel, isCalico := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c), n.Plugin == v1alpha1.Calico
+	for _, rule := range []struct {
+		field, state string
+		applies      bool
+	}{
+		{"network.plugin", "flannel's routes and rules remain", (isCalico || n.Plugin == v1alpha1.Routed) &&
+			(len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables))},
+		{"network.flannel.backend", "flannel's tunnel remains",
+			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
+		{"network.masquerade", "flannel's masquerading rules remain",
+			isFlannel && !*n.Masquerade && has(facts.FlannelMasquerades)},
+		{"network.policy", "the bridge " + bridge + " remains", n.Policy && has(facts.PodBridge)},
+		// Newer releases of Felix also create routes without VXLAN.
+		{"network.calico.encapsulation", "the routes for VXLAN remain",
+			speaksBGP(n) && n.Calico.Manifest == "" && has(facts.CalicoVXLANRoutes)},
+		{"network.calico.encapsulation", "the routes from BGP remain",
+			isCalico && !speaksBGP(n) && has(facts.CalicoBGPRoutes)},
+		// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
+		{"kubeProxy.mode", "rules of the previous mode remain",
+			mode == v1alpha1.NFTables && isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables) ||
+				mode == v1alpha1.IPVS && has(facts.ProxyIPTables) || mode == v1alpha1.IPTables && has(facts.ProxyIPVS)},
+		{"kubeProxy.disabled", "kube-proxy's rules remain", c.KubeProxy.Disabled && !has(facts.ProxyPod) &&
+			has(facts.ProxyNFTables, facts.ProxyIPTables, facts.ProxyIPVS)},
+	} {
+		if rule.applies {
+			list = append(list, component.Pending{Field: rule.field, Needs: condition.NeedsReboot, State: rule.state})
+		}
+	}
+	return list
+}
+
+// interruptions warns about changes of flannel and kube-proxy that interrupt traffic while their Pods are replaced.
+func interruptions(in component.Context) (list []plan.Finding) {
+	c := in.Cluster
+	warn := func(field, effect string) {
+		f := plan.Finding{Warning: true, Subject: field, Message: field + " changes: " + effect}
+		if !slices.Contains(list, f) {
+			list = append(list, f)
+		}
+	}
+	for _, h := range c.Nodes() {
+		state := in.Hosts[h.Name].PodNetwork
+		if usesFlannelTunnel(c) && !patchesFlannel(c) &&
+			slices.ContainsFunc(state.Tunnels, func(t facts.Tunnel) bool { return t.Port != c.Network.Flannel.Port }) {
+			warn("network.flannel.port", "Pods cannot reach other nodes until flannel has restarted on all nodes")
+		}
+		nftables := slices.Contains(state.Parts, facts.ProxyNFTables)
+		other := slices.Contains(state.Parts, facts.ProxyIPTables) || slices.Contains(state.Parts, facts.ProxyIPVS)
+		if !c.KubeProxy.Disabled && nftables != other && nftables != (c.ProxyMode() == v1alpha1.NFTables) {
+			warn("kubeProxy.mode", "new connections to Services fail on each node while kube-proxy replaces its rules")
+		}
+	}
+	return list
+}

@@ -1,0 +1,146 @@
+package gather
+
+import (
+	"cmp"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/container"
+)
+
+// nodeRange matches a node's Pod CIDR in flannel's subnet file and in the routed plugin's configuration.
+var nodeRange = regexp.MustCompile(`(?:_SUBNET=|"subnet":")([0-9a-f.:]+/\d+)`)
+
+// podNetwork returns the state of a node's Pod network. Every plan needs it, so it starts no program, and queries
+// neither the runtime nor the API.
+func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes []netlink.Route) facts.PodNetwork {
+	n := facts.PodNetwork{Pods: g.podGroups(k, links), Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
+	n.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
+	configuration := cmp.Or(g.settings(facts.CNIDir+"/"+facts.RoutedConflist), g.settings(facts.FlannelSubnetFile))
+	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) {
+		if r, err := netip.ParsePrefix(match[1]); err == nil {
+			n.Ranges = append(n.Ranges, r.Masked())
+		}
+	}
+	mtus := map[int]int{}
+	for _, l := range links {
+		mtus[l.Attrs().Index] = l.Attrs().MTU
+	}
+	for _, l := range links {
+		switch name := l.Attrs().Name; name {
+		case "flannel.1", "flannel-v6.1":
+			if v, ok := l.(*netlink.Vxlan); ok {
+				n.Tunnels = append(n.Tunnels,
+					facts.Tunnel{Name: name, Port: v.Port, MTU: v.MTU, ParentMTU: mtus[v.VtepDevIndex]})
+			}
+		case "kube-ipvs0":
+			n.Parts = append(n.Parts, facts.ProxyIPVS)
+		case "cni0": // a secondary network may use this name, too
+			if slices.ContainsFunc(routes, func(r netlink.Route) bool {
+				return r.LinkIndex == l.Attrs().Index && slices.Contains(n.Ranges, prefixOf(r.Dst))
+			}) {
+				n.Parts = append(n.Parts, facts.PodBridge)
+			}
+		}
+	}
+	dir := path.Join(cmp.Or(k.KubeletRoot, "/var/lib/kubelet"), "pods")
+	pods, _ := g.env.Files.List(dir) // missing until the kubelet has started
+	isProxy := func(uid string) bool { return g.exists(path.Join(dir, uid, "containers/kube-proxy")) }
+	if slices.ContainsFunc(pods, isProxy) {
+		n.Parts = append(n.Parts, facts.ProxyPod)
+	}
+	return n
+}
+
+// podGroups groups the Pods behind the veth interfaces by their settings.
+func (g *gatherer) podGroups(k facts.Kubernetes, links []netlink.Link) (groups []facts.PodGroup) {
+	pods := container.PodsByLink(g.env)
+	for _, l := range links {
+		pod, found := pods[l.Attrs().Name]
+		if !found || l.Type() != "veth" {
+			continue
+		}
+		mtu, server := l.Attrs().MTU, g.olderNameServer(sandboxResolvConf(k, pod.Sandbox))
+		i := slices.IndexFunc(groups, func(p facts.PodGroup) bool { return p.MTU == mtu && p.NameServer == server })
+		if i < 0 {
+			i, groups = len(groups), append(groups, facts.PodGroup{MTU: mtu, NameServer: server})
+		}
+		if groups[i].Count++; groups[i].Count <= facts.MaxNamedPods {
+			groups[i].Names = append(groups[i].Names, pod.Name)
+		}
+	}
+	return groups
+}
+
+// olderNameServer returns the value of facts.PodGroup.NameServer for a Pod's resolv.conf.
+func (g *gatherer) olderNameServer(resolvConf string) string {
+	pod, podErr := g.env.Files.Stat(resolvConf)
+	kubelet, err := g.env.Files.Stat("/var/lib/kubelet/config.yaml")
+	if podErr != nil || err != nil || !pod.ModTime.Before(kubelet.ModTime) {
+		return ""
+	}
+	dns := parseResolvConf(g.settings(resolvConf))
+	if len(dns.Servers) == 0 || len(dns.Search) == 0 || !strings.Contains(dns.Search[0], ".svc.") {
+		return ""
+	}
+	return dns.Servers[0]
+}
+
+// calicoRoutes returns the kinds of routes that lead into Calico's IP pools.
+func calicoRoutes(record *facts.Calico, routes []netlink.Route) (parts []facts.NetworkPart) {
+	if record == nil {
+		return nil
+	}
+	kinds := map[netlink.RouteProtocol]facts.NetworkPart{
+		unix.RTPROT_BIRD: facts.CalicoBGPRoutes, felixProtocol: facts.CalicoVXLANRoutes}
+	for cidr := range record.BlockSizes {
+		pool, _ := netip.ParsePrefix(cidr) // an invalid prefix contains nothing
+		for _, r := range routes {
+			if part, known := kinds[r.Protocol]; known && pool.Contains(prefixOf(r.Dst).Addr()) {
+				parts = append(parts, part)
+			}
+		}
+	}
+	slices.Sort(parts)
+	return slices.Compact(parts)
+}
+
+// ruleParts returns the sets of packet rules that are loaded. It looks up one typical chain of each set, because a
+// list of all chains grows with the number of Services.
+func ruleParts() (parts []facts.NetworkPart) {
+	for _, c := range []struct {
+		part                  facts.NetworkPart
+		table4, table6, chain string
+	}{
+		{facts.FlannelNFTables, "flannel-ipv4", "flannel-ipv6", "forward"},
+		{facts.FlannelIPTables, "filter", "filter", "FLANNEL-FWD"},
+		{facts.FlannelMasquerades, "flannel-ipv4", "flannel-ipv6", "postrtg"},
+		{facts.FlannelMasquerades, "nat", "nat", "FLANNEL-POSTRTG"},
+		{facts.ProxyNFTables, "kube-proxy", "kube-proxy", "services"},
+		{facts.ProxyIPTables, "filter", "filter", "KUBE-EXTERNAL-SERVICES"},
+	} {
+		if hasChain(unix.NFPROTO_IPV4, c.table4, c.chain) || hasChain(unix.NFPROTO_IPV6, c.table6, c.chain) {
+			parts = append(parts, c.part)
+		}
+	}
+	return parts
+}
+
+// hasChain reports whether an nftables chain is known to exist.
+func hasChain(family uint8, table, chain string) bool {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETCHAIN, 0)
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: family})
+	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_TABLE, nl.ZeroTerminated(table)))
+	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_NAME, nl.ZeroTerminated(chain)))
+	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	return err == nil
+}
