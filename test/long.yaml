@@ -309,6 +309,9 @@ tests:
   - name: TestPolicy
     bundle: calico
     realTimes: true
+  - name: TestSettingsTakeEffect
+    bundle: calico
+    realTimes: true
   - name: TestOwnPlugin
     bundle: calico
   - name: TestCilium
