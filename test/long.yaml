@@ -380,6 +380,8 @@ tests:
   - name: TestClusterProof
     gate: true
     bundle: newest
+  - name: TestRollback
+    bundle: newest
   - name: TestBadSettings
     bundle: newest
     realTimes: true

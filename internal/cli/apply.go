@@ -8,12 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -43,6 +45,9 @@ exits with 1.
 With --limit, apply changes only the selected hosts, and lists what is left. It removes nothing, and skips add-ons,
 manifests and charts.
 
+With --rollback-on-failure, apply runs "kubewright rollback" if the first changed host or the cluster fails its test,
+and exits with 1. It refuses beforehand a change that it could not roll back.
+
 Some plans are refused, because they lose data or may break a host. If the refusal mentions --allow REASON, that flag
 overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster name (in scripts, pass
 --yes and --cluster NAME). --force overrides all such refusals at once.
@@ -69,12 +74,10 @@ resume.`,
 			if err != nil {
 				return err
 			}
-			if f.allow.All || len(f.allow.Reasons) > 0 || f.consent.name != "" {
-				err = f.consent.check(c, f.output)
-			} else if !f.consent.yes && in.saved == nil {
-				err = requireInteractive(c, f.output)
+			if f.rollbackOnFailure && (f.limit != nil || in.saved != nil && in.saved.Limit != nil) {
+				return cmdline.Usagef("--rollback-on-failure cannot be combined with --limit")
 			}
-			if err != nil {
+			if err := f.checkConsent(c, in); err != nil {
 				return err
 			}
 			return apply(c, f, in, full)
@@ -85,6 +88,8 @@ resume.`,
 		"do not ask for confirmation; with --allow or --force, also requires --cluster")
 	f.addAllow(c)
 	f.addLimit(c)
+	c.Flags().BoolVar(&f.rollbackOnFailure, "rollback-on-failure", false,
+		"return to the last healthy cluster file if the change fails its test")
 	c.Flags().StringVar(&f.consent.name, "cluster", "",
 		"cluster name, to confirm together with --yes; for --allow, --force and deletionProtection")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
@@ -92,19 +97,38 @@ resume.`,
 	return c
 }
 
+// checkConsent returns a usage error if an apply could not get its confirmation.
+func (f *clusterFlags) checkConsent(c *cobra.Command, in input) error {
+	if f.allow.All || len(f.allow.Reasons) > 0 || f.consent.name != "" {
+		return f.consent.check(c, f.output)
+	}
+	if !f.consent.yes && in.saved == nil {
+		return requireInteractive(c, f.output)
+	}
+	return nil
+}
+
 // apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
 func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	start := time.Now()
 	f.fetchCharts = true
-	w, err := f.open(c, in, "apply")
+	doing := "apply"
+	if f.rollback != nil {
+		doing = "roll back"
+	}
+	w, err := f.open(c, in, doing)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
+	w.apply.Rollback = f.rollback != nil && f.rollback.Healthy
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
 		if err := checkSaved(p, in.saved); err != nil {
+			return err
+		}
+		if err := f.checkRollback(c.Context(), w, p); err != nil {
 			return err
 		}
 		if f.output == "json" {
@@ -117,21 +141,21 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		}
 		return confirmPlan(c, p, f.consent, in.saved != nil, w.cluster.Name)
 	})
-	var ingress *status.IngressStatus
-	if err == nil {
-		ingress = status.Ingress(c.Context(), w.Session)
+	if err != nil {
+		return f.failApply(c, w, in, full, err)
 	}
+	ingress := status.Ingress(c.Context(), w.Session)
 	if ingress != nil && f.output == "json" {
 		w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
 	}
-	if err == nil && f.output == "json" {
+	if f.output == "json" {
 		for _, next := range toInstall {
 			w.event(event.Event{Kind: event.Note, Message: next.String()})
 		}
 	}
-	w.end(err)
+	w.end(nil)
 	w.Close()
-	if err == nil && f.output == "text" && !nothing {
+	if f.output == "text" && !nothing {
 		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. For timings, run: kubewright runs show %s\n",
 			ui.Seconds(time.Since(start)), w.runID)
 		// The components that the user must still install are printed last, to be seen. An empty plan has already
@@ -143,39 +167,63 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	if ingress != nil && f.output == "text" {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
 	}
-	file := in.name
-	if in.saved != nil {
-		file = in.saved.File
-	}
-	return withTroubleshootingHints(c.Context(), f.output, file, err)
+	return nil
 }
 
-// withTroubleshootingHints adds suggested commands to the error of a failed apply: doctor to find the cause, and
-// recover-config to roll back. It adds nothing to JSON output or after an interrupt.
+// failApply ends a failed apply. It rolls the change back if that was requested, or else adds advice to the error.
+func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, full bool, err error) error {
+	ctx := c.Context()
+	automatic := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, w.Session, err)
+	var r *operation.Rollback
+	var obstacle error
+	if automatic || f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err) {
+		r, obstacle = possibleRollback(ctx, w)
+	}
+	w.end(err)
+	w.Close()
+	if automatic && obstacle == nil {
+		return rollBackFailure(c, *f, in, r, full, err)
+	}
+	switch err = withTroubleshootingHints(ctx, f.output, in.file(), err); {
+	case automatic:
+		return failedError{fmt.Errorf("%w\nNothing was rolled back: %w", err, obstacle)}
+	case r == nil || obstacle != nil:
+		return err
+	}
+	arguments := repeatedFile(in.file())
+	if c.Flags().Changed("store") {
+		arguments += " --store " + f.store
+	}
+	return fmt.Errorf("%w\nTo return to %s, run \"kubewright rollback%s\"", err, r, arguments)
+}
+
+// rollbackMayHelp reports whether a step or a test failed, and an earlier healthy file is stored.
+func rollbackMayHelp(err error) bool {
+	left, incomplete := errors.AsType[*engine.IncompleteError](err)
+	pods, network := errors.AsType[*status.PodNetworkError](err)
+	return incomplete && left.CanRollBack && len(left.Result.Failed) > 0 || network && pods.CanRollBack
+}
+
+// withTroubleshootingHints suggests doctor after a failed apply. It adds nothing to JSON output or after an interrupt.
 func withTroubleshootingHints(ctx context.Context, output, file string, err error) error {
 	left, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
-	pods, network := errors.AsType[*status.PodNetworkError](err)
+	_, network := errors.AsType[*status.PodNetworkError](err)
 	if output != "text" || ctx.Err() != nil || !incomplete && !unreachable && !network {
 		return err
 	}
 	if incomplete && onlyBlocked(left) {
 		return err
 	}
-	switch file {
-	case clusterFile:
-		file = ""
-	case "-": // standard input cannot be read again
-		file = " FILE"
-	default:
-		file = " " + file
+	return fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, repeatedFile(file))
+}
+
+// repeatedFile is like fileArgument, for a file that may be standard input, which cannot be read again.
+func repeatedFile(file string) string {
+	if file == "-" {
+		return " FILE"
 	}
-	err = fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, file)
-	if incomplete && left.CanRollBack && len(left.Result.Failed) > 0 || network && pods.CanRollBack {
-		err = fmt.Errorf("%w\nTo roll back, apply the last healthy cluster file: "+
-			"\"kubewright recover-config --last-healthy%s\" prints it", err, file)
-	}
-	return err
+	return fileArgument(file)
 }
 
 // onlyBlocked reports whether a run stopped only because its plan was blocked. The plan then already states the cause

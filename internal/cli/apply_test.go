@@ -119,15 +119,12 @@ func TestWayBack(t *testing.T) {
 		{engine.IncompleteError{CanRollBack: true}, false},
 	} {
 		c.of.Plan = &plan.Plan{}
-		got := withTroubleshootingHints(t.Context(), "text", "prod.yaml", &c.of)
-		if strings.Contains(got.Error(), "\"kubewright recover-config --last-healthy prod.yaml\" prints") != c.says {
+		if got := rollbackMayHelp(&c.of); got != c.says {
 			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
-	got := withTroubleshootingHints(t.Context(), "text", "prod.yaml",
-		&status.PodNetworkError{Why: "no", CanRollBack: true})
-	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
-		t.Errorf("no rollback hint for a broken Pod network: %v", got)
+	if !rollbackMayHelp(&status.PodNetworkError{Why: "no", CanRollBack: true}) {
+		t.Error("no rollback hint for a broken Pod network")
 	}
 }
 

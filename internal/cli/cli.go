@@ -130,7 +130,8 @@ Exit codes:
 	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
 		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(deps),
 		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
-		newHistory(deps), newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
+		newHistory(deps), newRollback(deps),
+		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
 		newAdopt(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -40,6 +41,11 @@ type clusterFlags struct {
 	bundle    bundleNeed
 	// inputs selects the secrets and files to read.
 	inputs cluster.Selection
+	// readsNoFiles skips even the files that every other command reads.
+	readsNoFiles bool
+	// rollback is set if an apply returns to an earlier file.
+	rollback          *operation.Rollback
+	rollbackOnFailure bool
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error
 	// fetchCharts downloads the remote charts that the store lacks.

@@ -18,8 +18,8 @@ func commandHint(parent, typed string) string {
 			"init\" creates the cluster file."
 	case "diff", "preview", "dry-run":
 		return `"kubewright plan" shows what apply would change.`
-	case "rollback", "undo", "revert":
-		return `"kubewright recover-config --last-healthy" gets an earlier cluster file to apply.`
+	case "undo", "revert":
+		return `"kubewright rollback" returns to the last healthy cluster file.`
 	case "ssh", "shell":
 		return `"kubewright exec" runs a command on hosts.`
 	case "preflight":

@@ -27,6 +27,14 @@ type input struct {
 	saved        *plan.Saved
 }
 
+// file returns the name of the cluster file, also for a saved plan.
+func (in input) file() string {
+	if in.saved != nil {
+		return in.saved.File
+	}
+	return in.name
+}
+
 // readInput reads the cluster file named on the command line, or cluster.yaml. If the plans argument is true, the file
 // may also be a saved plan.
 func readInput(c *cobra.Command, args []string, plans bool) (input, error) {

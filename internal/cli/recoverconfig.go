@@ -38,8 +38,8 @@ Other files that the cluster file names are not recovered, such as keys, registr
 files. Each missing file is listed, along with any place on the hosts that has its content. Paths are relative to
 the cluster file.
 
-With --last-healthy, it prints the cluster file from the last run that left the cluster healthy. Use it to undo a
-bad setting. With --revision, it prints the file of a revision that "kubewright history" lists. For both, the hosts
+With --last-healthy, it prints the cluster file from the last run that left the cluster healthy.
+With --revision, it prints the file of a revision that "kubewright history" lists. For both, the hosts
 are read from the local cluster file (default cluster.yaml), unless you pass --from. To write the result to a new
 file, pass --out.`,
 		Example: `  kubewright recover-config --from admin@192.0.2.11

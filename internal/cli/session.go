@@ -40,6 +40,8 @@ import (
 type clusterSession struct {
 	*engine.Session
 	cluster *cluster.Cluster
+	// spec is the parsed file, with the hosts that a limited session omits.
+	spec *v1alpha1.Cluster
 	// apply is the operation that makes the cluster match the file.
 	apply operation.Apply
 	// bundle is the reference bundle (see bundle.Set), or nil if the command needs no bundle.
@@ -75,10 +77,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	ctx := c.Context()
-	name := in.name
-	if in.saved != nil {
-		name = in.saved.File
-	}
+	name := in.file()
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
 	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
@@ -89,7 +88,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
-	begun := &clusterSession{consent: f.consent}
+	begun := &clusterSession{consent: f.consent, spec: spec}
 	w = begun
 	defer func() {
 		if err != nil {
@@ -205,6 +204,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 
 // load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
 func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
+	if f.readsNoFiles {
+		return &cluster.Cluster{Cluster: spec}, nil
+	}
 	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
 	if err == nil && f.checkInputs != nil {

@@ -172,6 +172,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	}
 	x.loop.Target.Authorize(lists.Map(p.Steps, func(c plan.StepChange) plan.Step { return c.Step }))
 	o := x.loop.Steps
+	o.Rollback = x.loop.Rollback
 	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
 		o.Prover, o.Turns, o.LeaseHolders = x.loop.Prover, x.loop.Turns, x.loop.LeaseHolders

@@ -68,6 +68,8 @@ type Complete struct {
 	Restored history.Backup
 	// Versions holds the component versions to record in the history.
 	Versions history.Versions
+	// Inputs is recorded in the revision if the cluster ends healthy. It may be nil.
+	Inputs *history.Inputs
 	// Reversible is true if applying what plan.SuccessPhase recorded earlier rolls the change back.
 	Reversible bool
 	// OnlyKeys restricts the round to plan.KeysPhase.
@@ -89,6 +91,8 @@ type Hooks struct {
 	Confirm func(*plan.Plan) error
 	// Prover tests hosts before and after they are changed, except in rounds that continue despite failures.
 	Prover run.Prover
+	// Rollback sets run.Options.Rollback.
+	Rollback bool
 	// Cluster tests the cluster as a whole.
 	Cluster ClusterProver
 	// LeaseHolders implements run.Options.LeaseHolders.

@@ -105,7 +105,7 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 		}
 	}
 	if c != nil && c.Limit == nil && (err == nil || x.recordedSuccess) {
-		log = log.WithVersions(c.Versions.After)
+		log = log.WithVersions(c.Versions.After).WithInputs(c.File, c.Inputs)
 	}
 	r.Store.Update(log)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)

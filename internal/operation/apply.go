@@ -43,6 +43,10 @@ type Apply struct {
 	Dir string
 	// Limit, if not nil, names the only hosts to change. Nothing is removed then.
 	Limit []string
+	// Rollback is true if File is the last healthy one, and earlier failures must not hold the run up.
+	Rollback bool
+
+	inputs *history.Inputs
 
 	// A restore sets clusterID and backup, and restoring until the API servers run again, then restored.
 	clusterID string
@@ -97,7 +101,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps),
-		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Restored: a.backup}
+		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Inputs: a.inputs, Restored: a.backup}
 	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
 	var ofVersions []plan.Finding
 	whole.Versions, ofVersions = a.checkVersions(v)
@@ -175,6 +179,7 @@ func coveredHosts(v engine.Snapshot, steps []plan.Step) []string {
 // confirm the first plan. It returns the components, such as a network plugin, that the user still has to install.
 func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]plan.Finding, error) {
 	var last engine.Snapshot
+	a.inputs = a.readInputs(s.Cluster())
 	err := s.Lock(ctx)
 	if err == nil {
 		last, err = s.Run(ctx, a, a.hooks(s, ask))
@@ -189,7 +194,8 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	prover := newProver(s)
-	return engine.Hooks{Confirm: ask, Prover: prover, Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
+	return engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.Rollback,
+		Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
 			if err := verifyHosts(prover)(ctx, changed, canRollBack); err != nil {
@@ -200,6 +206,13 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 			}
 			return a.verifyProvidedNetwork(ctx, s, changed, canRollBack)
 		}}
+}
+
+func (a Apply) hostProver(p *proof.Prover) run.Prover {
+	if a.Rollback {
+		return p.ForRollback()
+	}
+	return p
 }
 
 // newProver returns a prover for a session that holds the locks and has changed nothing yet.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -88,6 +89,8 @@ type operator struct {
 	accepted []string
 	// oldRecords is true once ageRecords has had an effect.
 	oldRecords bool
+	// rollsBack is true if goBack uses rollback instead of apply.
+	rollsBack bool
 }
 
 // operate runs commands on a healthy cluster, and then requires that the original file repairs it.
@@ -220,13 +223,30 @@ func (o *operator) checkHarm() {
 	}
 }
 
-// goBack applies the original file. Only a lockout may need more than that.
+// rollback returns to the file that is being edited, which must not be refused.
+func (o *operator) rollback(from *v1alpha1.Cluster) error {
+	a := o.applyOperation()
+	a.File, a.Rollback = []byte(o.file), true
+	o.gather()
+	if refused := append(irreversible(o.input.Cluster.Cluster, from), losses(o.planOf(a))...); len(refused) > 0 {
+		o.violation("the rollback is refused: %q", refused)
+	}
+	return o.do("rollback", func() error { return o.lockAndRun(a) })
+}
+
+// goBack returns to the original file. Only a lockout may need more than that.
 func (o *operator) goBack() {
-	bad, harmed := o.setting, o.harmed()
+	bad, harmed, from := o.setting, o.harmed(), o.input.Cluster.Cluster
+	back := func() error {
+		if o.rollsBack {
+			return o.rollback(from)
+		}
+		return o.apply()
+	}
 	o.faults, o.allow = nil, condition.Allowed{}
 	o.edit("", "")
 	if bad == locksOut && len(harmed) > 0 {
-		err := o.apply()
+		err := back()
 		named := func(host string) bool { return strings.Contains(fmt.Sprint(err), host+": ") }
 		if !errors.Is(err, errLocksLost) && !slices.ContainsFunc(harmed, named) {
 			o.violation("apply names no lockout from %v: %v", harmed, err)
@@ -235,7 +255,7 @@ func (o *operator) goBack() {
 			o.machines[host].files[hostsDeny], o.machines[host].gone = "", false
 		}
 	}
-	o.converge(errors.Join(o.apply(), o.cancelReboot()))
+	o.converge(errors.Join(back(), o.cancelReboot()))
 	o.setting = bad
 	if left := o.storedProofs(); len(o.harmed())+len(left.Pending)+len(left.Turns)+len(left.Evictions) > 0 {
 		o.violation("the original file leaves the setting on %v, and the record %+v", o.harmed(), left)

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -27,7 +28,7 @@ import (
 type modelFleet struct{ *clusterModel }
 
 // slowProver makes a test take time. Requests cannot: the prover holds a mutex, which would stop synctest's clock.
-type slowProver struct{ *proof.Prover }
+type slowProver struct{ run.Prover }
 
 func (p slowProver) After(ctx context.Context, host string, settings ...resource.Resource) (bool, error) {
 	if err := resource.Sleep(ctx, 2*time.Second); err != nil {
@@ -43,10 +44,10 @@ func (w *clusterModel) newProver() *proof.Prover {
 // hooks returns the hooks that the command of an operation sets.
 func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
 	prover := w.newProver()
-	switch op.(type) {
+	switch op := op.(type) {
 	case Apply:
-		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover),
-			Cluster: prover.Cluster()}
+		return engine.Hooks{Prover: slowProver{op.hostProver(prover)}, Turns: modelTurns{prover, w},
+			Rollback: op.Rollback, Verify: verifyHosts(prover), Cluster: prover.Cluster()}
 	case adopt.Stage, Reboot:
 		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
 	case CancelReboot:

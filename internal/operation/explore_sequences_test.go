@@ -23,7 +23,8 @@ var sequenceSeeds = flag.Int("sequences", 20, "number of seeds that TestCommandS
 //   - A bad setting reaches one host, apart from those whose regression was accepted.
 //   - That host stays on record, also in a record of an earlier release, and the file is not stored as healthy.
 //   - Hooks come in pairs, and the hosts between them respect the limit of their pool.
-//   - The original file repairs the cluster, or names the host that it is locked out of.
+//   - The original file repairs the cluster, or names the host that it is locked out of. So does a rollback,
+//     which loses no host, key, data or quorum.
 func TestCommandSequences(t *testing.T) {
 	for _, shape := range []fleetShape{{1, 0, ""}, {1, 0, wholeCluster}, {3, 2, ""}, {3, 2, mixedPool},
 		{3, 2, wholeCluster}, {3, 42, ""}, {3, 42, wholeCluster}} {
@@ -41,7 +42,10 @@ func TestCommandSequences(t *testing.T) {
 				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 					defer clear(s.builds) // few rounds recur, and they are large
 					random := rand.New(rand.NewPCG(hash(name), uint64(seed)))
-					shape.operate(t, s, func(o *operator) { o.improvise(random) })
+					shape.operate(t, s, func(o *operator) {
+						o.rollsBack = seed%2 == 0
+						o.improvise(random)
+					})
 				})
 			}
 		})

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 // deploy starts applications on some nodes, and waits until they have settled.
@@ -120,6 +122,17 @@ func TestKnownWorkloads(t *testing.T) {
 			}
 			a.imageOn = ""
 			o.succeeds(o.reboot("w1", "w2"))
+		},
+		"a rollback drains despite a lost workload, and then fails": func(o *operator) {
+			a := onW1(o, 1)
+			o.failsWith(o.reboot("w1"), "ImagePullBackOff")
+			o.gather()
+			back := o.newProver().ForRollback()
+			if hold := back.CheckDrain(o.t.Context(), drain.Drain{Node: "w2", Returns: true}, nil); hold.Why != "" {
+				o.violation("the drain is held: %s", hold.Why)
+			}
+			o.failsWith(o.rollback(o.input.Cluster.Cluster), "ImagePullBackOff")
+			a.imageOn, o.rollsBack = "", true
 		},
 		"only the Pods of the first node move twice": func(o *operator) {
 			a := &modelApp{name: "web", replicas: 30, start: 5 * time.Second}

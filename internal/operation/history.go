@@ -55,7 +55,7 @@ func (h History) List() (list []ListedRevision) {
 		if same == 0 {
 			first[r.File] = r.Number
 		}
-		r.File = ""
+		r.File, r.Inputs = "", nil
 		list = append(list, ListedRevision{r, same})
 	}
 	return list
@@ -101,10 +101,13 @@ func (h History) Compare(ctx context.Context, number, against int) (Comparison, 
 	if err != nil {
 		return Comparison{}, err
 	}
-	masked := func(c StoredConfig) string {
-		text, _ := v1alpha1.Text(c.File)
-		return resource.Mask(text)
-	}
 	return Comparison{Revision: number, Against: against, Equal: slices.Equal(old.File, updated.File),
-		Lines: resource.DiffLines(masked(old), masked(updated))}, nil
+		Lines: MaskedDiff(old.File, updated.File)}, nil
+}
+
+// MaskedDiff returns a unified diff of two cluster files, in which secrets are masked.
+func MaskedDiff(old, updated []byte) []string {
+	before, _ := v1alpha1.Text(old)
+	after, _ := v1alpha1.Text(updated)
+	return resource.DiffLines(resource.Mask(before), resource.Mask(after))
 }

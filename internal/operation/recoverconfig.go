@@ -35,11 +35,11 @@ type StoredConfig struct {
 }
 
 // LastHealthy returns the cluster file of the last run that left the cluster healthy. It takes the newest copy on the
-// session's hosts, because a control plane that was unreachable during that run has an older one.
+// control planes, because one that was unreachable during that run has an older one.
 func LastHealthy(ctx context.Context, s *engine.Session) (StoredConfig, error) {
 	var newest StoredConfig
 	var why []error
-	for _, h := range s.Cluster().Hosts {
+	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
 		r, err := ReadStoredConfig(ctx, s, h.Name, true)
 		if err != nil {
 			why = append(why, err)

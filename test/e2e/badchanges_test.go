@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
@@ -17,6 +18,8 @@ type badChange struct {
 	step, cause string
 	// console, if not empty, is a command that the host needs before it can be rolled back.
 	console string
+	// automatic first tries the change with --rollback-on-failure.
+	automatic bool
 }
 
 const testObjects = "-n kube-system get pods,jobs -l kubewright.dev/test-pod -o name"
@@ -40,7 +43,17 @@ func TestBadChanges(t *testing.T) {
 			received: "grep -x 0 /proc/sys/net/ipv4/ip_forward || grep -r 'ip_forward *= *0' /etc/sysctl.d",
 			step:     "host preparation", cause: "net.ipv4.ip_forward has changed back"})},
 		{"name server", stops(badChange{setting: "kubelet: {clusterDNS: [10.96.0.99]}", step: "kubelet",
-			received: "grep -F 10.96.0.99 /var/lib/kubelet/config.yaml", cause: "cannot resolve kubernetes.default"})},
+			received: "grep -F 10.96.0.99 /var/lib/kubelet/config.yaml", cause: "cannot resolve kubernetes.default",
+			automatic: true})},
+		{"name server of a worker", func(t *testing.T) {
+			pooled := strings.ReplaceAll(good, "[worker]", "[worker], pool: apps") + "pools:\n- name: apps\n"
+			o.writeFile(t, "cluster.yaml", pooled)
+			o.must(t, "apply", "--yes")
+			o.stopsAtOneHost(t, pooled, badChange{setting: "  kubelet: {clusterDNS: [10.96.0.99]}", step: "kubelet",
+				received: "grep -F 10.96.0.99 /var/lib/kubelet/config.yaml", cause: "cannot resolve"})
+			o.writeFile(t, "cluster.yaml", good)
+			o.must(t, "apply", "--yes")
+		}},
 		{"lockout", stops(badChange{setting: "files: [{source: hosts.deny, path: /etc/hosts.deny, roles: [worker]}]",
 			received: "grep '^sshd: ALL' /etc/hosts.deny", step: "host preparation", cause: "new SSH login fails",
 			console: ": >/etc/hosts.deny"})},
@@ -80,6 +93,12 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 		t.Fatalf("%v have the change already", hosts)
 	}
 	o.writeFile(t, "cluster.yaml", good+c.setting+"\n")
+	if c.automatic {
+		r := o.run(t, "apply", "--yes", "--rollback-on-failure")
+		if hosts := changed(); r.code != 1 || len(hosts) > 0 || !mentionsAll(r, c.cause, "was rolled back to") {
+			t.Errorf("apply exits with %d, and the change is on %v:\n%s%s", r.code, hosts, r.stdout, r.stderr)
+		}
+	}
 	for _, attempt := range []string{"first", "second"} {
 		r := o.run(t, "apply", "--yes")
 		testlog.Print(t, r.stderr)
@@ -89,7 +108,7 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 			break
 		}
 		mentions(t, r.stderr, hosts[0]+": test after the change", `"`+c.step+`"`, c.cause,
-			"kubewright recover-config --last-healthy")
+			"kubewright rollback")
 	}
 	if r := o.run(t, "status"); r.code != 1 || !mentionsAll(r, "a rollout stopped") {
 		t.Errorf("status exits with %d:\n%s", r.code, r.stdout)
@@ -102,8 +121,11 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 	if healthy := o.must(t, "recover-config", "--last-healthy"); healthy != good {
 		t.Errorf("the last healthy file is:\n%s", healthy)
 	}
+	start := time.Now()
+	o.must(t, "rollback", "--yes")
+	testlog.Printf(t, "from the command to health: %.0f s", time.Since(start).Seconds())
 	o.writeFile(t, "cluster.yaml", good)
-	o.must(t, "apply", "--yes")
+	o.statusRecovers(t)
 	if hosts, objects := changed(), o.kube(t, testObjects); len(hosts) > 0 || objects != "" {
 		t.Errorf("after the rollback, the change is on %v, and these test objects remain: %s", hosts, objects)
 	}

@@ -71,7 +71,7 @@ func TestBadSettings(t *testing.T) {
 			r := o.run(t, "apply", "--yes")
 			if r.code != 1 || !strings.Contains(r.lastError(), bad.program) ||
 				!strings.Contains(r.lastError(), bad.says) ||
-				!strings.Contains(r.lastError(), "recover-config --last-healthy") {
+				!strings.Contains(r.lastError(), "kubewright rollback") {
 				t.Errorf("apply exits with %d and says:\n%s", r.code, r.lastError())
 			}
 			testlog.Printf(t, "%s", r.lastError())

@@ -108,7 +108,7 @@ func TestBrokenBundle(t *testing.T) {
 		if r.code == 0 || !strings.Contains(said, "kube-apiserver") {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
-		mentions(t, said, "To roll back, set kubernetesVersion: "+good, "recover-config --last-healthy")
+		mentions(t, said, "To roll back, set kubernetesVersion: "+good, "kubewright rollback")
 		images := o.kube(t,
 			"get pods -n kube-system -l component=kube-apiserver -o jsonpath={.items[*].spec.containers[0].image}")
 		if n := strings.Count(images, good); n < 2 {

@@ -85,6 +85,9 @@ func (o operator) runHistoryCommands(t *testing.T, original string) {
 	}
 	o.prints(t, fmt.Sprintf("equals revision %d and undoes revision %d", before, before+1), "apply", back, "--yes")
 	o.prints(t, "same as", "history")
+	for _, revision := range []int{before + 1, before} {
+		o.prints(t, "Done", "rollback", back, "--revision", fmt.Sprint(revision), "--yes")
+	}
 }
 
 // runAuthorize installs a key on a machine by password.

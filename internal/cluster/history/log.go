@@ -38,6 +38,8 @@ type Revision struct {
 	Result Result `json:"result"`
 	// File is the FileName of the cluster file. Do not show it to users: it would allow guessing masked values.
 	File string `json:"file,omitempty"`
+	// Inputs is set once the revision has left the cluster healthy. Like File, it is not shown to users.
+	Inputs *Inputs `json:"inputs,omitempty"`
 }
 
 // Log is the history of a cluster. The zero value is an empty history. Methods never modify their receiver.

@@ -2,6 +2,7 @@ package clusterfile
 
 import (
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,23 +11,44 @@ import (
 )
 
 // CommandFields returns the paths of the fields that are set to a command which runs on the workstation.
-func CommandFields(spec *v1alpha1.Cluster) []string { return commandFields("", reflect.ValueOf(spec)) }
+func CommandFields(spec *v1alpha1.Cluster) (paths []string) {
+	visitSources("", reflect.ValueOf(spec), func(path string, v reflect.Value) {
+		if v.Kind() == reflect.Slice {
+			paths = append(paths, path)
+		}
+	})
+	return paths
+}
 
-func commandFields(path string, v reflect.Value) (paths []string) {
+// CommandsAndVariables maps each command and environment variable that a file uses on the workstation to a field that
+// has it.
+func CommandsAndVariables(spec *v1alpha1.Cluster) map[string]string {
+	fields := map[string]string{}
+	visitSources("", reflect.ValueOf(spec), func(path string, v reflect.Value) {
+		fields[fmt.Sprintf("%s %q", filepath.Ext(path), v)] = path
+	})
+	return fields
+}
+
+// visitSources visits the fields that are set to a command or to the name of an environment variable.
+func visitSources(path string, v reflect.Value, visit func(path string, v reflect.Value)) {
+	name := path[strings.LastIndex(path, ".")+1:]
 	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		if v.Len() > 0 && (name == "env" || name == "passwordEnv") {
+			visit(path[1:], v)
+		}
 	case reflect.Slice:
-		name := path[strings.LastIndex(path, ".")+1:]
 		if v.Len() > 0 && slices.Contains([]string{"command", "passwordCommand", "beforeDrain", "afterReady"}, name) {
-			return []string{strings.TrimPrefix(path, ".")}
+			visit(path[1:], v)
 		}
 		for i := range v.Len() {
-			paths = append(paths, commandFields(fmt.Sprintf("%s[%d]", path, i), v.Index(i))...)
+			visitSources(fmt.Sprintf("%s[%d]", path, i), v.Index(i), visit)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
-			paths = append(paths, commandFields(path+"."+name, v.Field(i))...)
+			visitSources(path+"."+name, v.Field(i), visit)
 		}
 	}
-	return paths
 }

@@ -129,7 +129,7 @@ func (e *execution) repairsDespiteStop(n *task, c need) bool {
 	healthy := 0
 	for _, other := range c.of {
 		unchanged := other.state == waiting || other.state == ready || other.state == skipped ||
-			errors.Is(other.err, errNotBegun)
+			errors.Is(other.err, ErrNotBegun)
 		if other.state == done || other.Group != "" && unchanged && !other.down() {
 			healthy++
 		}

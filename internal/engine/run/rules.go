@@ -93,6 +93,9 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 	limit := len(e.untested) + 1
 	for _, h := range e.untested {
 		p := h.proof
+		if e.o.Rollback && p.failed && p.regressed {
+			continue
+		}
 		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
 		mutual := inherited && !h.suspect() && p.awaitsRemedies() // the two hosts would wait for each other
 		if p != own && holds && !mutual && slices.Contains(p.steps, n.Key()) {
@@ -110,13 +113,13 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 
 // failuresStopDisruptions enforces Group.StopAfter. A host in another group counts only if it was healthy before it was
 // disrupted: among thousands of workers, some are always broken for unrelated reasons.
-func failuresStopDisruptions(_ *execution, n *task, g *group) string {
+func failuresStopDisruptions(e *execution, n *task, g *group) string {
 	if !n.beginsDisruption(g) {
 		return ""
 	}
 	broken := slices.Collect(maps.Keys(g.failed))
 	for other, of := range g.trials.broken[n.Key()] {
-		if of == g || of.failed[other] {
+		if of == g && !e.o.Rollback || of.failed[other] {
 			broken = append(broken, other)
 		}
 	}

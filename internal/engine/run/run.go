@@ -64,6 +64,9 @@ type Options struct {
 	HealthyFor time.Duration
 	// Broken lists, by disruption group, the hosts that failed in an earlier run. It comes from Result.Broken.
 	Broken map[string][]string
+	// Rollback is true if the plan returns to the last healthy state. Hosts that an earlier command broke still go
+	// first, but do not stop the others if they stay broken.
+	Rollback bool
 	// Attempts is the maximum number of consecutive attempts at a step that lose the connection without making
 	// progress. The default is 5.
 	Attempts int

@@ -41,8 +41,8 @@ type Turns interface {
 // TurnStep names the end of a host's turn in events and failures.
 const TurnStep = "wait after the change"
 
-// errNotBegun marks the error of a step whose host could not begin its turn.
-var errNotBegun = errors.New("the step did not start")
+// ErrNotBegun marks the error of a step whose host could not begin its turn.
+var ErrNotBegun = errors.New("the step did not start")
 
 type turnState int
 
@@ -134,7 +134,7 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 	case e.connecting.Err() != nil:
 		return errInterrupted
 	case err != nil: // not wrapped, because a lost connection in it concerns another host
-		return fmt.Errorf("%w: %s", errNotBegun, err.Error())
+		return fmt.Errorf("%w: %s", ErrNotBegun, err.Error())
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 func (e *execution) settleSlots(n *task, err error) {
 	switch {
 	case e.endChange(n, err): // kept until the test
-	case errors.Is(err, errNotBegun):
+	case errors.Is(err, ErrNotBegun):
 		n.target.turn.state = turnFailed
 		e.countTurns()
 		n.returnSlots()

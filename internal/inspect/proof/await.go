@@ -94,6 +94,8 @@ func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration 
 	switch {
 	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
 		return 0 // the host has had its time
+	case s.skipsPods && o.Check == facts.CheckReadyPods:
+		return 0
 	case o.Inconclusive:
 		return timing.Patience
 	case o.Reason == condition.NotStarted, o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods:

@@ -178,7 +178,7 @@ func (c *ClusterProver) test(ctx context.Context) error {
 // patience returns how long a failure may last before it counts.
 func (c *ClusterProver) patience(pending facts.PendingProof) time.Duration {
 	switch {
-	case pending.Failure.Failed() && !c.changed:
+	case pending.Failure.Failed() && !c.changed && !c.prover.rollback:
 		return 0 // the cluster has had its time
 	case slices.Contains(pending.Steps, controlplane.Step), slices.Contains(pending.Steps, etcd.Step):
 		return resyncTime
@@ -214,6 +214,5 @@ func clusterFindings(p *facts.PendingProof) []plan.Finding {
 	}
 	return []plan.Finding{{Warning: true, Reason: condition.Regression,
 		Message: "the cluster failed its test: after " + changeOf(*p) + ", " + p.Failure.Message,
-		Remedy: `Correct the cluster file; "kubewright apply" then tests the cluster again. ` +
-			`"kubewright recover-config --last-healthy" prints the file from before the change`}}
+		Remedy:  `Correct the cluster file; "kubewright apply" then tests the cluster again`}}
 }

@@ -61,6 +61,11 @@ func (p *Prover) CheckDrain(ctx context.Context, d drain.Drain, draining []strin
 			}
 		}
 	}
+	return p.checkConcurrent(ctx, d, draining)
+}
+
+// checkConcurrent holds a drain back while others evict the rest of one of its workloads.
+func (p *Prover) checkConcurrent(ctx context.Context, d drain.Drain, draining []string) run.Hold {
 	if len(draining) == 0 {
 		return run.Hold{}
 	}
@@ -122,6 +127,7 @@ func (p *Prover) AfterDrain(ctx context.Context, host string) error {
 	if !exists {
 		return nil
 	}
+	stored.Tested = stored.Tested && !p.rollback
 	missing, drained, err := p.awaitWorkloads(ctx, host, stored)
 	if ctx.Err() != nil || drained {
 		return ctx.Err()

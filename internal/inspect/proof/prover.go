@@ -40,6 +40,8 @@ type Prover struct {
 	hosts   map[string]*subject
 	// abandoned holds the UIDs of the evicted workloads that the user knows to be late.
 	abandoned sync.Map
+	// rollback is true if the command returns to the last healthy file, so known failures get time to end.
+	rollback bool
 }
 
 // subject is a host that belonged to the running cluster when the command started.
@@ -61,6 +63,8 @@ type subject struct {
 	// last is the latest result without a failure, from the time passed.
 	last   Result
 	passed time.Time
+	// skipsPods is true during a test that does not wait for unready Pods.
+	skipsPods bool
 	// warned holds the checks that the user knows to be unproven.
 	warned []facts.ProofCheck
 }
@@ -205,6 +209,12 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 	s := p.hosts[host]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return p.after(ctx, s, settings)
+}
+
+// after tests a host. The caller holds its lock.
+func (p *Prover) after(ctx context.Context, s *subject, settings []resource.Resource) (proven bool, err error) {
+	host := s.name
 	pending, exists := p.Pending()[host]
 	if !exists {
 		return false, nil
@@ -232,7 +242,7 @@ func (p *Prover) After(ctx context.Context, host string, settings ...resource.Re
 	case o.lost != nil:
 		failure.lost = o.lost
 	case o.Failed() && !o.Inconclusive:
-		failure.Failure, failure.Pods = o.Condition, o.unready
+		failure.Failure, failure.Pods, failure.Check = o.Condition, o.unready, o.Check
 	case o.Failed() && !changed && pending.Failure.Failed(): // nothing suggests that the known fault has ended
 	case o.Failed():
 		p.warnUnproven(s, o.Verdict)

@@ -19,6 +19,8 @@ import (
 type RegressionError struct {
 	Host string
 	facts.PendingProof
+	// Check is the check that failed, if it is known.
+	Check facts.ProofCheck
 	// lost is set if the host is unreachable now.
 	lost error
 }
@@ -69,8 +71,7 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 		if p := pending[host]; p.Failure.Failed() {
 			findings = append(findings, plan.Finding{Host: host, Warning: true, Reason: condition.Regression,
 				Message: "a rollout stopped at this host: after " + changeOf(p) + ", " + p.Failure.Message,
-				Remedy: `Correct the cluster file or the host; "kubewright apply" then tests the host again. ` +
-					`"kubewright recover-config --last-healthy" prints the file from before the change`})
+				Remedy:  `Correct the cluster file or the host; "kubewright apply" then tests the host again`})
 		}
 	}
 	evictions := Stored(c, hosts).Evictions

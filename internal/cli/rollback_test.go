@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+func TestRollbackChoosesChecksAndAppliesAnEarlierFile(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.editFile(t, "hosts:", "include: [site.yaml]\nhosts:")
+	const site = "files: [{source: note, path: /etc/note}, {source: key.enc, path: /etc/key, mode: '0600'}]\n" +
+		"decryption: {command: [cat], suffixes: [.enc]}\n"
+	dir, _ := os.Getwd()
+	t.Chdir(t.TempDir()) // paths are relative to the cluster file
+	type texts map[string]string
+	for _, step := range []struct {
+		write      texts
+		line, want string
+		code       int
+	}{
+		{texts{"site.yaml": site, "note": "a", "key.enc": "a"}, "apply --rollback-on-failure", "no revision", 1},
+		{nil, "apply", "Done", 0},
+		{nil, "rollback", "already has the last healthy file, revision 1. No earlier", 1},
+		{texts{"site.yaml": site + "kubelet: {maxPods: 50}\n", "note": "b"}, "apply --rollback-on-failure",
+			"note has changed", 1},
+		{texts{"note": "a"}, "apply --rollback-on-failure --limit c1", "cannot be combined", 2},
+		{nil, "apply --rollback-on-failure", "Done", 0},
+		{nil, "rollback", `--revision 1"`, 1},
+		{texts{"note": "b"}, "rollback --revision 1", "recover-config --revision 1", 1},
+		{texts{"note": "a", "key.enc": "b"}, "rollback --revision 1", "secrets are not rolled back: key.enc", 0},
+		{nil, "rollback --revision 9", "revisions 1 to 3", 1},
+		{texts{"site.yaml": site + "audit: {policy: missing}\n"}, "rollback --revision 2", "+audit:", 0},
+		{texts{"site.yaml": "kubelet: {maxPods: 60}\n"}, "rollback --revision 1", "decryption.command needs", 1},
+	} {
+		for name, content := range step.write {
+			if err := os.WriteFile(dir+"/"+name, []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		out, code := c.run(step.line + " --yes " + dir + "/" + clusterFile)
+		if code != step.code || !strings.Contains(out, step.want) {
+			t.Fatalf("%s exited with %d and printed\n%s\nwant %d and %q", step.line, code, out, step.code, step.want)
+		}
+	}
+}
+
+func TestFailedApplySuggestsOnlyARollbackThatWorks(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	broken := []plan.Step{{StepID: plan.StepID{Host: "c1", Name: "files"},
+		Resources: []resource.Resource{files.NewFile("/etc/a/b", "b"), files.NewFile("/etc/a", "a")}}}
+	for _, step := range []struct {
+		setting string
+		works   bool
+	}{{"kubelet: {maxPods: 50}", true}, {"encryption: {generation: 2}", false}} {
+		c.editFile(t, "hosts:", step.setting+"\nhosts:")
+		c.steps = broken
+		if out, code := c.run("apply --yes"); code != 1 || strings.Contains(out, "kubewright rollback") != step.works {
+			t.Errorf("%s: apply exited with %d and printed\n%s", step.setting, code, out)
+		}
+		c.steps = nil
+		if out, _ := c.run("apply --yes --rollback-on-failure"); !strings.Contains(out, "since it was last healthy") {
+			t.Errorf("%s: --rollback-on-failure printed\n%s", step.setting, out)
+		}
+		if out, code := c.run("rollback --yes"); (code == 0) != step.works {
+			t.Errorf("%s: rollback exited with %d and printed\n%s", step.setting, code, out)
+		}
+	}
+}
