@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 )
 
 func newRecoverConfig(deps dependencies) *cobra.Command {
@@ -186,7 +187,7 @@ func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.Store
 			return err
 		}
 	}
-	for _, n := range operation.NamedFiles(spec) {
+	for _, n := range namedfiles.All(spec) {
 		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 )
 
 func parsed(t *testing.T, more string) *v1alpha1.Cluster {
@@ -80,7 +81,7 @@ manifests: [{name: web, path: web}]
 charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valuesFiles: [db.yaml]}]
 `)
 	var got []string
-	for _, n := range NamedFiles(spec) {
+	for _, n := range namedfiles.All(spec) {
 		got = append(got, n.Field+" "+n.Path+": "+n.Lost)
 	}
 	want := []string{
@@ -99,7 +100,7 @@ charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valu
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
 	}
-	if more := NamedFiles(parsed(t, "hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\n")); len(
+	if more := namedfiles.All(parsed(t, "hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\n")); len(
 		more) > 0 {
 		t.Errorf("a cluster file without file references names %v", more)
 	}
@@ -154,8 +155,8 @@ func TestNamedFilesCoverAllPasswordsAndCertificates(t *testing.T) {
 	var spec v1alpha1.Cluster
 	namesFile := regexp.MustCompile(`(Files?|\.CA|\.Certificate|Authorities\.\w+\.Key)$`)
 	for _, field := range lists.Filter(fillStrings(reflect.ValueOf(&spec).Elem(), ""), namesFile.MatchString) {
-		if !slices.ContainsFunc(NamedFiles(&spec), func(f NamedFile) bool { return f.Path == field }) {
-			t.Errorf("NamedFiles omits %s", field)
+		if !slices.ContainsFunc(namedfiles.All(&spec), func(f namedfiles.File) bool { return f.Path == field }) {
+			t.Errorf("namedfiles.All omits %s", field)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -110,7 +111,7 @@ func irreversible(target, current *v1alpha1.Cluster) (reasons []string) {
 func unreviewed(stored, local *v1alpha1.Cluster) (reasons []string) {
 	uses := func(c *v1alpha1.Cluster) map[string]string {
 		fields := clusterfile.CommandsAndVariables(c)
-		for _, f := range NamedFiles(c) {
+		for _, f := range namedfiles.All(c) {
 			path := filepath.Clean(f.Path)
 			if f.Field != "ssh.key" && (strings.ContainsAny(path[:1], "/~.") || strings.Contains(path, "/.")) {
 				fields["file "+path] = f.Field
@@ -193,7 +194,8 @@ func (r *Rollback) changedApplications(c *cluster.Cluster) []string {
 // Warnings names the inputs that the rollback uses as they are now, without knowing whether they have changed.
 func (r *Rollback) Warnings() (warnings []string) {
 	public, secret := inputFiles(r.spec)
-	public = append(public, lists.Map(applicationFiles(r.spec), func(f NamedFile) string { return f.Path })...)
+	public = append(public,
+		lists.Map(namedfiles.OfApplications(r.spec), func(f namedfiles.File) string { return f.Path })...)
 	if r.inputs == nil && len(public) > 0 {
 		warnings = append(warnings,
 			r.String()+" has no digests, so these files may have changed: "+words.List(public, 10))
@@ -219,8 +221,8 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 		}
 	}
 	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
-	applications := applicationFiles(spec)
-	for _, f := range NamedFiles(spec) {
+	applications := namedfiles.OfApplications(spec)
+	for _, f := range namedfiles.All(spec) {
 		if readable[f.Path] || publicField.MatchString(f.Field) {
 			public = lists.AppendNew(public, f.Path)
 		} else if f.Field != "ssh.key" && !slices.Contains(applications, f) {
