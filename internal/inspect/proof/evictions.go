@@ -138,6 +138,9 @@ func (p *Prover) AfterDrain(ctx context.Context, host string) error {
 		stored.Workloads, stored.Failure = p.judgeMissing(host, missing, accepted)
 	case stored.Failure == "" || accepted:
 		p.warn(host, "cannot check whether the Pods that left %s are back: %v", host, err)
+		if !accepted {
+			return nil // the record stays for Settle or the next run
+		}
 		stored = facts.Evictions{}
 	}
 	stored.Tested = true
@@ -185,7 +188,8 @@ func (p *Prover) awaitWorkloads(ctx context.Context, host string, stored facts.E
 		err := p.tester.queryAPI(ctx, "", podTime, &found, func(api kubeapi.API) resource.Report {
 			return drain.RecoveryReport{API: api, Node: host, Evicted: awaited}
 		})
-		if found.Drained || err != nil && time.Since(answered) >= timing.Recovery {
+		lost := err != nil && (p.apiLost.Load() || time.Since(answered) >= timing.Recovery)
+		if p.apiLost.Store(lost); found.Drained || lost {
 			return nil, found.Drained, err
 		}
 		if err == nil {

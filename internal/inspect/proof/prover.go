@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -40,6 +41,8 @@ type Prover struct {
 	hosts   map[string]*subject
 	// abandoned holds the UIDs of the evicted workloads that the user knows to be late.
 	abandoned sync.Map
+	// apiLost is true from a vain wait for the API until its next answer, so that not every drained node repeats it.
+	apiLost atomic.Bool
 	// rollback is true if the command returns to the last healthy file, so known failures get time to end.
 	rollback bool
 }

@@ -21,10 +21,12 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -120,6 +122,8 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		if f.pull == nil {
 			*result.(*map[string]string) = map[string]string{r.Registries[0]: "image"}
 		}
+	case drain.RecoveryReport:
+		result.(*drain.RecoveryFound).Workloads = []replicas.Recovery{{State: replicas.Unschedulable}}
 	case testpod.Pull:
 		return f.pull
 	case testpod.Delete:

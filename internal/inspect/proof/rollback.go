@@ -59,8 +59,8 @@ func (p *rollbackProver) After(ctx context.Context, host string, settings ...res
 // damaged reports whether a failure from before this command is still on record.
 func (p *rollbackProver) damaged() bool {
 	now := p.record.current()
-	for host, e := range p.before.Evictions {
-		if e.Failure != "" && now.Evictions[host].Failure != "" {
+	for host := range p.before.Evictions {
+		if _, missing := now.Evictions[host]; missing { // also without a failure: users interrupt the wait for one
 			return true
 		}
 	}
