@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -261,5 +262,23 @@ func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 	}
 	if _, r := l.begun(t); len(r.Failed)+len(p.pending) > 0 {
 		t.Errorf("got the failures %v and the pending proofs %v, want none", r.Failed, p.pending)
+	}
+}
+
+func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
+	for _, rollback := range []bool{false, true} {
+		l, p := provenLab(func(host string) bool { return host != "c1" })
+		p.pending["w1"] = facts.PendingProof{Steps: []string{"a"}, Canary: true,
+			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
+		l.options.Rollback = rollback
+		for _, host := range []string{"c1", "c2", "c3", "w1"} {
+			l.turn(host, "a", disrupts)
+		}
+		want := []string{"w1 a"}
+		if rollback {
+			want = append(want, "c1 a", "c2 a") // a new failure still stops it
+		}
+		steps, _ := l.begun(t)
+		checkLines(t, "steps", steps, want...)
 	}
 }

@@ -93,7 +93,7 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 	limit := len(e.untested) + 1
 	for _, h := range e.untested {
 		p := h.proof
-		if e.o.Rollback && p.failed && p.regressed {
+		if e.staysBroken(h.name) {
 			continue
 		}
 		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
@@ -123,12 +123,12 @@ func failuresStopDisruptions(e *execution, n *task, g *group) string {
 			broken = append(broken, other)
 		}
 	}
-	return tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
+	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
 }
 
 // failuresStopRollingSteps counts only the damage that this command caused, because rolling steps precede every repair,
 // and may be the repair.
-func failuresStopRollingSteps(_ *execution, n *task) string {
+func failuresStopRollingSteps(e *execution, n *task) string {
 	g := n.rollout
 	if g == nil {
 		return ""
@@ -142,11 +142,18 @@ func failuresStopRollingSteps(_ *execution, n *task) string {
 			broken = append(broken, other)
 		}
 	}
-	return tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
+	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
+}
+
+// staysBroken reports whether a rollback has not repaired a host's earlier regression, which stops no other host.
+func (e *execution) staysBroken(host string) bool {
+	h := e.hosts[host]
+	return e.o.Rollback && h != nil && h.proof != nil && h.proof.regressed && h.proof.failed
 }
 
 // tooManyFailed returns an objection if the distinct hosts reach a limit other than 0.
-func tooManyFailed(hosts []string, limit int) string {
+func (e *execution) tooManyFailed(hosts []string, limit int) string {
+	hosts = slices.DeleteFunc(hosts, e.staysBroken)
 	slices.Sort(hosts)
 	if hosts = slices.Compact(hosts); limit == 0 || len(hosts) < limit {
 		return ""
@@ -172,12 +179,12 @@ func enoughStayHealthy(_ *execution, n *task, g *group) string {
 }
 
 // failedCanaryStopsGroup tolerates no failure of a change that has not passed in the group.
-func failedCanaryStopsGroup(_ *execution, n *task, g *group) string {
+func failedCanaryStopsGroup(e *execution, n *task, g *group) string {
 	victim := g.trials.victims[n.Key()]
 	if victim == "" || victim == n.TargetHost() || !g.Canary || g.Urgent || g.passed[n.Key()] || !n.queuesIn(g) {
 		return ""
 	}
-	return tooManyFailed([]string{victim}, 1)
+	return e.tooManyFailed([]string{victim}, 1)
 }
 
 // slotIsFree enforces Group.AtOnce.

@@ -775,10 +775,12 @@ func TestBrokenBefore(t *testing.T) {
 		broken  bool            // m1 failed in an earlier run
 		missing bool            // m1 is unreachable
 		fails   bool            // m1 does not become healthy
+		back    bool            // the run is a rollback
 		done    int
 		second  int // start of m2's step in seconds; -1 if it never starts
 	}{
 		{name: "m1 stays unhealthy", first: inPlace, fails: true, done: 0, second: -1},
+		{name: "m1 stays unhealthy in a rollback", first: inPlace, fails: true, back: true, done: 1, second: 0},
 		{name: "m1 recovers", first: inPlace, done: 2, second: 0},
 		{name: "m1 failed earlier and is unreachable", broken: true, missing: true, done: 0, second: -1},
 		{name: "m1 failed earlier and gets a repair", first: repairs, broken: true, done: 2, second: 1},
@@ -790,6 +792,7 @@ func TestBrokenBefore(t *testing.T) {
 				l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(i int) plan.StepChange {
 					return []plan.StepChange{c.first, disrupts}[i]
 				})
+				l.options.Rollback = c.back
 				if !c.first.HasWork() {
 					l.changes = l.changes[1:]
 				}
@@ -800,7 +803,7 @@ func TestBrokenBefore(t *testing.T) {
 					l.missing = map[string]string{"m1": "no route to host"}
 				}
 				l.check = func(s plan.StepID) (map[string]string, error) {
-					if c.fails {
+					if c.fails && s.Host == "m1" {
 						return map[string]string{"kubelet": "it ended"}, nil
 					}
 					return nil, nil
