@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -80,6 +81,8 @@ resume.`,
 			if err := f.checkConsent(c, in); err != nil {
 				return err
 			}
+			f.login = &login{}
+			defer f.login.close()
 			return apply(c, f, in, full)
 		},
 	}
@@ -174,7 +177,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, full bool, err error) error {
 	ctx := c.Context()
 	automatic := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, w.Session, err)
-	var r *operation.Rollback
+	var r *rollback.Target
 	var obstacle error
 	if automatic || f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err) {
 		r, obstacle = possibleRollback(ctx, w)

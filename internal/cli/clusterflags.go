@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -41,10 +41,12 @@ type clusterFlags struct {
 	bundle    bundleNeed
 	// inputs selects the secrets and files to read.
 	inputs cluster.Selection
+	// login, if not nil, is shared by the sessions that a command opens in turn.
+	login *login
 	// readsNoFiles skips even the files that every other command reads.
 	readsNoFiles bool
 	// rollback is set if an apply returns to an earlier file.
-	rollback          *operation.Rollback
+	rollback          *rollback.Target
 	rollbackOnFailure bool
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error

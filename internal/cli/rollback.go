@@ -13,8 +13,10 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -33,9 +35,9 @@ The local cluster file (default cluster.yaml) names the control plane nodes, and
 directory. It is not changed: rollback shows how it differs, so that you can correct it.
 
 A rollback never removes a host or data. It is refused if hosts, keys, manifests, charts or referenced files have
-changed, or after a minor upgrade. Secrets are not rolled back.
+changed, or after a minor upgrade. Secrets and values files are not rolled back.
 
-If the cluster already has the last healthy file, rollback names the revision before it and exits with 1.`,
+If the cluster already has the last healthy file, rollback also names the revision before it.`,
 		Example: "  kubewright rollback\n  kubewright rollback prod.yaml --revision 7 --yes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -43,11 +45,13 @@ If the cluster already has the last healthy file, rollback names the revision be
 			if err = cmp.Or(err, checkRevisionFlags(c, "revision"), f.checkConsent(c, in)); err != nil {
 				return err
 			}
+			f.login = &login{}
+			defer f.login.close()
 			r, err := findRollback(c, *f, in, revision)
 			if err == nil {
 				err = rollBack(c, *f, in, r, full)
 			}
-			if _, refused := errors.AsType[*operation.RollbackRefusal](err); refused {
+			if _, refused := errors.AsType[*rollback.Refusal](err); refused {
 				return fmt.Errorf("%w\nNothing was changed. To go back with \"kubewright apply\" instead, review the "+
 					"file that %s prints", err, recoverCommand(r, in))
 			}
@@ -65,9 +69,9 @@ If the cluster already has the last healthy file, rollback names the revision be
 }
 
 // findRollback reads the file to return to from the control planes. It also returns that file with a refusal.
-func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (*operation.Rollback, error) {
+func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (*rollback.Target, error) {
 	reader := clusterFlags{deps: f.deps, sudoCommand: f.sudoCommand, acceptNewHostKeys: f.acceptNewHostKeys,
-		onlyControlPlanes: true, checksClusterName: true, readsNoFiles: true}
+		onlyControlPlanes: true, checksClusterName: true, readsNoFiles: true, login: f.login}
 	w, err := reader.open(c, local, "read the history of")
 	if err != nil {
 		return nil, err
@@ -80,23 +84,21 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 	if err != nil {
 		return nil, err
 	}
-	if revision != 0 || !r.Current() {
-		return r, r.CheckFile(w.spec, local.dir)
+	if revision == 0 && r.Current() {
+		advice := "No earlier file has worked"
+		if n := r.Log.Previous(); n != 0 {
+			advice = fmt.Sprintf(`To undo it, run "kubewright rollback%s --revision %d"`, repeatedFile(local.file()), n)
+		}
+		w.Close()
+		warningsOf(c).warn(fmt.Sprintf("the cluster already has the last healthy file, %s. %s", r, advice))
 	}
-	advice := "No earlier file has worked"
-	if n := r.Log.Previous(); n != 0 {
-		advice = fmt.Sprintf(`To undo it, run "kubewright rollback%s --revision %d"`, repeatedFile(local.file()), n)
-	}
-	return nil, fmt.Errorf("the cluster already has the last healthy file, %s. %s", r, advice)
+	return r, r.CheckFile(w.spec, local.dir)
 }
 
 // rollBack applies an earlier file in place of the local one, and then shows how they differ.
-func rollBack(c *cobra.Command, f clusterFlags, local input, r *operation.Rollback, full bool) error {
-	for _, warning := range r.Warnings() {
-		warningsOf(c).warn(ui.Printable(warning))
-	}
+func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target, full bool) error {
 	f.rollback, f.kubernetes = r, cmp.Or(f.kubernetes, r.Kubernetes())
-	if f.output == "text" {
+	if f.output == "text" && !r.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)
 	}
 	err := apply(c, &f, input{name: local.file(), dir: local.dir, content: r.File}, full)
@@ -108,7 +110,7 @@ func rollBack(c *cobra.Command, f clusterFlags, local input, r *operation.Rollba
 	return err
 }
 
-func recoverCommand(r *operation.Rollback, local input) string {
+func recoverCommand(r *rollback.Target, local input) string {
 	flag := fmt.Sprint("--revision ", r.Revision)
 	if r.Revision == 0 {
 		flag = "--last-healthy"
@@ -119,14 +121,17 @@ func recoverCommand(r *operation.Rollback, local input) string {
 // checkRollback refuses the first plan of a rollback, or of an apply that could not be rolled back as requested.
 func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *plan.Plan) error {
 	if f.rollback != nil {
-		return f.rollback.CheckPlan(w.Session, p)
+		for _, warning := range f.rollback.Warnings(w.cluster) {
+			w.event(event.Event{Kind: event.Warning, Message: warning})
+		}
+		return f.rollback.CheckPlan(w.cluster, w.Revisions().Log(), p)
 	}
 	if !f.rollbackOnFailure || p.Empty() {
 		return nil
 	}
 	r, err := operation.FindRollback(ctx, w.Session, 0)
 	if err == nil {
-		err = r.CheckUnattended(w.Session, w.apply, p)
+		err = r.CheckUnattended(w.apply.Change(w.Session), p)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed. To apply anyway, omit --rollback-on-failure", err)
@@ -135,22 +140,20 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *
 }
 
 // possibleRollback returns the rollback that would undo the session's failed apply.
-func possibleRollback(ctx context.Context, w *clusterSession) (*operation.Rollback, error) {
+func possibleRollback(ctx context.Context, w *clusterSession) (*rollback.Target, error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a lost host must not delay the error
 	defer cancel()
 	r, err := operation.FindRollback(ctx, w.Session, 0)
 	if err != nil {
 		return nil, err
 	}
-	if r.Current() || !r.Undoes(w.apply) {
-		return nil, errors.New("the cluster already has the last healthy file")
-	}
-	return r, r.CheckUndo(w.Session, w.apply)
+	return r, r.CheckUndo(w.apply.Change(w.Session))
 }
 
 // rollBackFailure rolls a failed apply back without a prompt, and adds the outcome to its error.
-func rollBackFailure(c *cobra.Command, f clusterFlags, in input, r *operation.Rollback, full bool, cause error) error {
+func rollBackFailure(c *cobra.Command, f clusterFlags, in input, r *rollback.Target, full bool, cause error) error {
 	f.rollbackOnFailure, f.kubernetes, f.allow, f.consent.yes = false, "", condition.Allowed{}, true
+	f.lockTimeout = max(f.lockTimeout, 30*time.Second) // the agents of the failed apply may still be exiting
 	if err := rollBack(c, f, in, r, full); err != nil {
 		return failedError{fmt.Errorf("%w\nThe rollback to %s failed too: %w", cause, r, err)}
 	}

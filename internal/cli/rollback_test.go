@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -25,14 +27,14 @@ func TestRollbackChoosesChecksAndAppliesAnEarlierFile(t *testing.T) {
 	}{
 		{texts{"site.yaml": site, "note": "a", "key.enc": "a"}, "apply --rollback-on-failure", "no revision", 1},
 		{nil, "apply", "Done", 0},
-		{nil, "rollback", "already has the last healthy file, revision 1. No earlier", 1},
+		{nil, "rollback", "already has the last healthy file, revision 1. No earlier", 0},
 		{texts{"site.yaml": site + "kubelet: {maxPods: 50}\n", "note": "b"}, "apply --rollback-on-failure",
 			"note has changed", 1},
 		{texts{"note": "a"}, "apply --rollback-on-failure --limit c1", "cannot be combined", 2},
 		{nil, "apply --rollback-on-failure", "Done", 0},
-		{nil, "rollback", `--revision 1"`, 1},
+		{nil, "rollback", `--revision 1"`, 0},
 		{texts{"note": "b"}, "rollback --revision 1", "recover-config --revision 1", 1},
-		{texts{"note": "a", "key.enc": "b"}, "rollback --revision 1", "secrets are not rolled back: key.enc", 0},
+		{texts{"note": "a", "key.enc": "b"}, "rollback --revision 1", "are not rolled back: key.enc", 0},
 		{nil, "rollback --revision 9", "revisions 1 to 3", 1},
 		{texts{"site.yaml": site + "audit: {policy: missing}\n"}, "rollback --revision 2", "+audit:", 0},
 		{texts{"site.yaml": "kubelet: {maxPods: 60}\n"}, "rollback --revision 1", "decryption.command needs", 1},
@@ -70,5 +72,22 @@ func TestFailedApplySuggestsOnlyARollbackThatWorks(t *testing.T) {
 		if out, code := c.run("rollback --yes"); (code == 0) != step.works {
 			t.Errorf("%s: rollback exited with %d and printed\n%s", step.setting, code, out)
 		}
+	}
+}
+
+func TestSessionsOfACommandShareTheSudoPassword(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("HOME", t.TempDir())
+	c, f := &cobra.Command{}, clusterFlags{login: &login{}, sudoCommand: "mkdir asked && echo secret"}
+	defer f.login.close()
+	for range 2 {
+		w := &clusterSession{}
+		if _, err := f.connect(c, w, ""); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := f.login.sudo(t.Context(), "c1"); string(got) != "secret" {
+			t.Errorf("got %q, %v", got, err)
+		}
+		w.Close()
 	}
 }

@@ -33,7 +33,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
-	"github.com/kubewright/kubewright/internal/ui/prompt"
 )
 
 // clusterSession holds a command's connections to the hosts of a cluster, together with its bundle and its output.
@@ -253,22 +252,6 @@ func (w *clusterSession) record(warnings io.Writer) error {
 		w.view.Event(v)
 	}
 	return nil
-}
-
-// connect returns the function that connects to a host's agent, for the cluster file in dir. The session closes the
-// resources that the function needs.
-func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) (fleet.Connect, error) {
-	prompter := prompt.New(consoleOf(c), w.view)
-	dialer, err := prompter.Dialer(c.Context(), dir, f.acceptNewHostKeys,
-		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
-	if err != nil {
-		return nil, err
-	}
-	w.dialer, w.close = dialer, append(w.close, dialer.Close)
-	if f.deps.connect != nil {
-		return f.deps.connect, nil
-	}
-	return fleet.OverSSH(dialer, f.deps.agents, prompter.Sudo(f.sudoCommand)), nil
 }
 
 // lockHolder describes this run to other runs that find a host locked.

@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
@@ -179,7 +180,7 @@ func coveredHosts(v engine.Snapshot, steps []plan.Step) []string {
 // confirm the first plan. It returns the components, such as a network plugin, that the user still has to install.
 func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]plan.Finding, error) {
 	var last engine.Snapshot
-	a.inputs = a.readInputs(s.Cluster())
+	a.inputs = rollback.ReadInputs(s.Cluster(), a.Dir, a.Reference)
 	err := s.Lock(ctx)
 	if err == nil {
 		last, err = s.Run(ctx, a, a.hooks(s, ask))

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -221,17 +220,6 @@ func (o *operator) checkHarm() {
 			o.violation("the file that broke %s is stored as healthy", host)
 		}
 	}
-}
-
-// rollback returns to the file that is being edited, which must not be refused.
-func (o *operator) rollback(from *v1alpha1.Cluster) error {
-	a := o.applyOperation()
-	a.File, a.Rollback = []byte(o.file), true
-	o.gather()
-	if refused := append(irreversible(o.input.Cluster.Cluster, from), losses(o.planOf(a))...); len(refused) > 0 {
-		o.violation("the rollback is refused: %q", refused)
-	}
-	return o.do("rollback", func() error { return o.lockAndRun(a) })
 }
 
 // goBack returns to the original file. Only a lockout may need more than that.

@@ -1,42 +1,27 @@
 package operation
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 )
 
-// Rollback is an earlier cluster file to return to. Apply does the work.
-type Rollback struct {
-	File []byte
-	// Revision is 0 if the history no longer has the last healthy file.
-	Revision int
-	// Healthy is true if File is the last healthy one.
-	Healthy bool
-	// Log is the history from which the file was chosen.
-	Log history.Log
-	// spec is the parsed File, and latest the file of the latest revision.
-	spec, latest *v1alpha1.Cluster
-	// inputs is nil if none were recorded.
-	inputs *history.Inputs
-}
-
 // FindRollback reads a revision or, for 0, the last healthy file. The session must have taken a snapshot.
-func FindRollback(ctx context.Context, s *engine.Session, revision int) (*Rollback, error) {
+func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollback.Target, error) {
 	h, log := History{store: s.Revisions()}, s.Revisions().Log()
 	if len(log.Revisions) == 0 {
 		return nil, errors.New("the cluster has no revision to roll back to")
@@ -51,34 +36,18 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*Rollba
 	if err = cmp.Or(err, latestErr); err != nil {
 		return nil, err
 	}
-	r := &Rollback{File: target.File, Revision: chosen.Number, Log: log, inputs: chosen.Inputs,
+	r := &rollback.Target{File: target.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
 		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number}
-	r.spec, err = v1alpha1.Parse(r.String(), r.File)
-	r.latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
+	r.Spec, err = v1alpha1.Parse(r.String(), r.File)
+	r.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
 	return r, cmp.Or(err, latestErr)
 }
 
-func (r *Rollback) String() string {
-	if r.Revision == 0 {
-		return "the last healthy file"
-	}
-	return fmt.Sprint("revision ", r.Revision)
-}
-
-// Current reports whether no run has changed the cluster since the revision.
-func (r *Rollback) Current() bool { return r.Revision == r.Log.Latest().Number }
-
-// Kubernetes returns the version to return to, or "" if it is unknown.
-func (r *Rollback) Kubernetes() string {
-	if r.inputs != nil {
-		return r.inputs.Kubernetes
-	}
-	return r.spec.KubernetesVersion
-}
-
-// Undoes reports whether the rollback differs from an apply.
-func (r *Rollback) Undoes(a Apply) bool {
-	return !bytes.Equal(r.File, a.File) || cmp.Or(r.Kubernetes(), a.Kubernetes) != a.Kubernetes
+// Change describes the apply for the checks of a rollback.
+func (a Apply) Change(s *engine.Session) rollback.Change {
+	hosts, _ := s.FileHosts()
+	return rollback.Change{State: upgrade.State{Cluster: s.Cluster(), Hosts: hosts, Bundles: a.Bundles},
+		File: a.File, Dir: a.Dir, Bundle: a.Reference}
 }
 
 // BlamesChange reports whether an apply failed at a canary or at a test of the cluster. Users' Pods, drains, rollout

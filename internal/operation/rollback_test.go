@@ -1,68 +1,20 @@
 package operation
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 )
-
-func TestRollbackRefusesFiles(t *testing.T) {
-	const worker = "- {name: w1, address: 10.0.0.2, roles: [worker]}\n"
-	parse := func(more string) *v1alpha1.Cluster {
-		spec, err := v1alpha1.Parse("", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\nhosts:\n"+
-			"- {name: c1, address: 10.0.0.1, roles: [control-plane]}\n"+more))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return spec
-	}
-	for _, c := range []struct{ target, current, want string }{
-		{"", "kubelet: {maxPods: 50}", ""},
-		{worker, strings.Replace(worker, "}", ", labels: {a: b}}", 1), ""},
-		{"", worker, "the hosts"},
-		{worker, "", "the hosts"},
-		{worker, strings.Replace(worker, ".2", ".3", 1), "the hosts"},
-		{worker, strings.Replace(worker, "[", "[etcd, ", 1), "the hosts"},
-		{"", "encryption: {generation: 2}", "the keys"},
-		{"", "certificates: {authorities: {etcd: {generation: 2}}}", "the keys"},
-		{"", "manifests: [{name: a, path: a.yaml}]", "the manifests"},
-		{"rollout: {afterReady: [a]}", "rollout: {afterReady: [a]}", ""},
-		{"rollout: {afterReady: [a, b]}", "rollout: {afterReady: [a]}", "rollout.afterReady needs your review"},
-		{"registries: [{host: a.test, credentials: {username: a, passwordEnv: A}}]", "", "passwordEnv needs"},
-		{"files: [{source: ./a, path: /etc/a}]", "", ""},
-		{"files: [{source: b/../../a, path: /etc/a}]", "", "files[0].source needs"},
-		{"files: [{source: ~/a, path: /etc/a}]", "", "files[0].source needs"},
-	} {
-		r := &Rollback{spec: parse(c.target), latest: parse(c.current)}
-		err := r.CheckFile(r.latest, "")
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("from %q to %q: got %v, want %q", c.current, c.target, err, c.want)
-		}
-	}
-}
-
-func TestRollbackRefusesLosses(t *testing.T) {
-	for _, c := range []struct {
-		kind        resource.SubjectKind
-		application string
-		refused     bool
-	}{{resource.SubjectAddon, "", false}, {resource.SubjectAddon, "db", true}, {resource.SubjectHost, "", true},
-		{resource.SubjectCRD, "", true}} {
-		changes := []resource.Change{{Action: resource.Delete, Removes: []resource.Subject{{Kind: c.kind}}}}
-		got := losses(&plan.Plan{Steps: []plan.StepChange{
-			{Step: plan.Step{Application: c.application}, Changes: []plan.ResourceChange{{Changes: changes}}}}})
-		if (len(got) > 0) != c.refused {
-			t.Errorf("%+v: got %q", c, got)
-		}
-	}
-}
 
 func TestOnlyAFailedCanaryIsRolledBackAutomatically(t *testing.T) {
 	for s, want := range map[setting]bool{crashesKubelet: true, breaksNetwork: true, breaksNewPods: true,
@@ -80,4 +32,49 @@ func TestOnlyAFailedCanaryIsRolledBackAutomatically(t *testing.T) {
 			}
 		})
 	}
+}
+
+// assets describes the membership, etcd data and keys of every host.
+func (o *operator) assets() map[string]string {
+	assets := map[string]string{}
+	for name, m := range o.machines {
+		assets[name] = fmt.Sprint(m.registered, m.wasReset, m.data, o.member(facts.MainEtcd, name) >= 0,
+			m.facts.Kubernetes.Settings[facts.EtcdKeys])
+	}
+	return assets
+}
+
+// rollback returns to the file that is being edited, and must keep all assets. checkStop guards the quorum.
+func (o *operator) rollback(from *v1alpha1.Cluster) error {
+	a, before := o.applyOperation(), o.assets()
+	a.File, a.Rollback = []byte(o.file), true
+	o.gather()
+	r := rollback.Target{Spec: o.input.Cluster.Cluster, Latest: from}
+	if err := cmp.Or(r.CheckFile(from, ""), r.CheckPlan(o.input.Cluster, r.Log, o.planOf(a))); err != nil {
+		return err
+	}
+	err := o.do("rollback", func() error { return o.lockAndRun(a) })
+	if after := o.assets(); !maps.Equal(before, after) {
+		o.violation("the rollback turns %v into %v", before, after)
+	}
+	return err
+}
+
+func TestRollbackKeepsAHostThatApplyRemoves(t *testing.T) {
+	shape := fleetShape{3, 2, ""}
+	s := shape.scenario(t)
+	synctest.Test(t, func(t *testing.T) {
+		o := &operator{clusterModel: newModel(t, s, trial{}), shape: shape}
+		o.healed = true
+		o.edit("", "")
+		o.succeeds(o.apply())
+		latest, before := o.input.Cluster.Cluster, o.assets()
+		o.shape.workers--
+		o.edit("", "")
+		o.failsWith(o.rollback(latest), "the hosts, their roles or their addresses differ")
+		o.failsWith(o.rollback(o.input.Cluster.Cluster), "w2 would be removed") // only the plan shows the host
+		if o.succeeds(o.apply()); maps.Equal(before, o.assets()) {
+			o.violation("the removal of a host goes unnoticed")
+		}
+	})
 }

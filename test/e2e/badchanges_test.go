@@ -94,7 +94,10 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 	}
 	o.writeFile(t, "cluster.yaml", good+c.setting+"\n")
 	if c.automatic {
+		start := time.Now()
 		r := o.run(t, "apply", "--yes", "--rollback-on-failure")
+		testlog.Print(t, r.stdout)
+		testlog.Printf(t, "from the bad apply to health: %.0f s", time.Since(start).Seconds())
 		if hosts := changed(); r.code != 1 || len(hosts) > 0 || !mentionsAll(r, c.cause, "was rolled back to") {
 			t.Errorf("apply exits with %d, and the change is on %v:\n%s%s", r.code, hosts, r.stdout, r.stderr)
 		}

@@ -25,12 +25,14 @@ func TestRollback(t *testing.T) {
 			t.Errorf("%s exits with %d, want %d and %q", command, r.code, code, parts)
 		}
 	}
-	expect(t, "rollback --yes", 1, "already has the last healthy file, revision 1")
+	expect(t, "rollback --yes", 0, "already has the last healthy file, revision 1")
 
 	t.Run("on failure", func(t *testing.T) {
 		o.writeFile(t, "cluster.yaml", good+"kubelet: {clusterDNS: [10.96.0.99]}\n")
+		start := time.Now()
 		expect(t, "apply --yes --rollback-on-failure", 1, "cannot resolve kubernetes.default",
 			"was rolled back to revision 1", "+kubelet:")
+		testlog.Printf(t, "from the bad apply to health: %.0f s", time.Since(start).Seconds())
 		o.on(t, "m1", "! grep -F 10.96.0.99 /var/lib/kubelet/config.yaml")
 	})
 	t.Run("API down", func(t *testing.T) {

@@ -1,0 +1,172 @@
+package rollback
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// CheckFile refuses a rollback before any of its inputs is loaded. The local cluster file is in dir.
+func (r *Target) CheckFile(local *v1alpha1.Cluster, dir string) error {
+	return r.refuse(irreversible(r.Spec, r.Latest), unreviewed(r.Spec, local), r.changedFiles(dir))
+}
+
+// CheckPlan refuses a rollback once its own apply holds the locks and has a plan.
+func (r *Target) CheckPlan(c *cluster.Cluster, log history.Log, p *plan.Plan) error {
+	if now := log.Latest(); now.Number != r.Log.Latest().Number {
+		return fmt.Errorf(`nothing was rolled back, because %s has changed the cluster; see "kubewright history"`,
+			now.Run)
+	}
+	return r.refuse(r.changedApplications(c), losses(p), blockers(p.Problems))
+}
+
+// CheckUndo returns an error if the rollback could not undo a failed apply.
+func (r *Target) CheckUndo(a Change) error {
+	if r.Current() || bytes.Equal(r.File, a.File) && (r.Kubernetes() == "" || r.Kubernetes() == a.Bundle.Kubernetes) {
+		return errors.New("the cluster already has the last healthy file")
+	}
+	return r.refuse(r.obstacles(a))
+}
+
+func (r *Target) obstacles(a Change) []string {
+	return slices.Concat(irreversible(r.Spec, a.Cluster.Cluster), unreviewed(r.Spec, a.Cluster.Cluster),
+		r.changedFiles(a.Dir), r.changedApplications(a.Cluster), r.versionObstacles(a))
+}
+
+// CheckUnattended is like CheckUndo, for an apply that has not started and is to be rolled back automatically.
+func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
+	if !r.Current() {
+		return errors.New(`the cluster has changed since it was last healthy; run "kubewright rollback" first`)
+	}
+	for _, server := range a.Servers() {
+		if server.EffectiveMinor != upgrade.Minor(a.Bundle.Kubernetes) {
+			return errors.New("a minor upgrade cannot be rolled back automatically")
+		}
+		if server.Version != a.Bundle.Kubernetes && r.Kubernetes() == "" {
+			return fmt.Errorf("%s does not record its Kubernetes version", r)
+		}
+	}
+	return r.refuse(r.obstacles(a), losses(p))
+}
+
+// Refusal lists the reasons why a rollback does not start.
+type Refusal struct {
+	target  string
+	reasons []string
+}
+
+func (e *Refusal) Error() string {
+	return "cannot roll back to " + e.target + ":\n  " + strings.Join(words.Truncate(e.reasons, 10), "\n  ")
+}
+
+func (r *Target) refuse(reasons ...[]string) error {
+	if all := slices.Concat(reasons...); len(all) > 0 {
+		return &Refusal{r.String(), all}
+	}
+	return nil
+}
+
+// irreversible describes the differences between two cluster files that a rollback never undoes.
+func irreversible(target, current *v1alpha1.Cluster) (reasons []string) {
+	parts := func(c *v1alpha1.Cluster) map[string]any {
+		hosts := map[string]string{}
+		for _, h := range c.Hosts {
+			hosts[h.Name] = fmt.Sprint(h.Address, h.InternalAddresses, slices.Sorted(slices.Values(h.Roles)))
+		}
+		return map[string]any{"the cluster names": c.Name, "the hosts, their roles or their addresses": hosts,
+			"the etcd clusters":       fmt.Sprint(c.Etcd.Events.Hosts, c.Etcd.External.Wanted()),
+			"the manifests or charts": []any{c.Manifests, c.Charts},
+			"the keys or their generations": []any{c.Certificates.Authorities, c.Certificates.ServiceAccounts,
+				c.Encryption}}
+	}
+	before, after := parts(target), parts(current)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if !reflect.DeepEqual(before[name], after[name]) {
+			reasons = append(reasons, name+" differ")
+		}
+	}
+	return reasons
+}
+
+// unreviewed describes what a stored file would use on this workstation although the local file does not. A
+// compromised control plane could have added it. Visible files below the cluster file's directory are accepted.
+func unreviewed(stored, local *v1alpha1.Cluster) (reasons []string) {
+	uses := func(c *v1alpha1.Cluster) map[string]string {
+		fields := clusterfile.CommandsAndVariables(c)
+		for _, f := range namedfiles.All(c) {
+			path := filepath.Clean(f.Path)
+			if f.Field != "ssh.key" && (strings.ContainsAny(path[:1], "/~.") || strings.Contains(path, "/.")) {
+				fields["file "+path] = f.Field
+			}
+		}
+		for _, h := range c.Hosts {
+			fields["host "+h.Address] = "the address of " + h.Name
+		}
+		return fields
+	}
+	known := uses(local)
+	for value, field := range uses(stored) {
+		if known[value] == "" {
+			reasons = append(reasons, field+" needs your review, because the local cluster file lacks its value")
+		}
+	}
+	return slices.Sorted(slices.Values(reasons))
+}
+
+// losses describes what a plan removes that another apply cannot bring back.
+func losses(p *plan.Plan) (reasons []string) {
+	for _, s := range p.Removals() {
+		if s.Kind != resource.SubjectAddon {
+			reasons = append(reasons, s.String()+" would be removed")
+		}
+	}
+	deletes := func(c resource.Change) bool { return c.Action == resource.Delete }
+	for _, s := range p.Steps {
+		for _, r := range s.Changes {
+			if s.Application != "" && slices.ContainsFunc(r.Changes, deletes) {
+				reasons = lists.AppendNew(reasons, "objects of "+s.Application+" would be deleted")
+			}
+		}
+	}
+	return reasons
+}
+
+// blockers describes the findings that block the whole cluster.
+func blockers(findings []plan.Finding) []string {
+	return words.Strings(lists.Filter(findings,
+		func(f plan.Finding) bool { return f.Blocks && f.Host == "" && f.Application == "" }))
+}
+
+// versionObstacles describes why the cluster cannot return to the earlier versions with the bundles of an apply.
+func (r *Target) versionObstacles(a Change) []string {
+	spec := *r.Spec
+	spec.KubernetesVersion = cmp.Or(r.Kubernetes(), a.Bundle.Kubernetes)
+	b, found := lists.Find(a.Bundles, func(b *bundle.Bundle) bool {
+		return b.Kubernetes == spec.KubernetesVersion && b.Platform == a.Bundle.Platform
+	})
+	if !found {
+		return []string{"the store has no bundle for Kubernetes " + spec.KubernetesVersion}
+	}
+	a.Cluster = &cluster.Cluster{Cluster: &spec}
+	_, ofStage := a.Stage(b)
+	_, ofVersions := a.CheckVersions(b, nil)
+	return blockers(append(ofStage, ofVersions...))
+}

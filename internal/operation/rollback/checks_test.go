@@ -1,0 +1,130 @@
+package rollback
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+func TestRollbackRefusesFiles(t *testing.T) {
+	const worker = "- {name: w1, address: 10.0.0.2, roles: [worker]}\n"
+	for _, c := range []struct{ target, current, want string }{
+		{"", "kubelet: {maxPods: 50}", ""},
+		{worker, strings.Replace(worker, "}", ", labels: {a: b}}", 1), ""},
+		{"", worker, "the hosts"},
+		{worker, "", "the hosts"},
+		{worker, strings.Replace(worker, ".2", ".3", 1), "the hosts"},
+		{worker, strings.Replace(worker, "[", "[etcd, ", 1), "the hosts"},
+		{"", "encryption: {generation: 2}", "the keys"},
+		{"", "certificates: {authorities: {etcd: {generation: 2}}}", "the keys"},
+		{"", "manifests: [{name: a, path: a.yaml}]", "the manifests"},
+		{"rollout: {afterReady: [a]}", "rollout: {afterReady: [a]}", ""},
+		{"rollout: {afterReady: [a, b]}", "rollout: {afterReady: [a]}", "rollout.afterReady needs your review"},
+		{"registries: [{host: a.test, credentials: {username: a, passwordEnv: A}}]", "", "passwordEnv needs"},
+		{"files: [{source: ./a, path: /etc/a}]", "", ""},
+		{"files: [{source: b/../../a, path: /etc/a}]", "", "files[0].source needs"},
+		{"files: [{source: ~/a, path: /etc/a}]", "", "files[0].source needs"},
+	} {
+		r := &Target{Spec: parse(t, c.target), Latest: parse(t, c.current)}
+		err := r.CheckFile(r.Latest, "")
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("from %q to %q: got %v, want %q", c.current, c.target, err, c.want)
+		}
+	}
+}
+
+func TestRollbackRefusesLosses(t *testing.T) {
+	for _, c := range []struct {
+		kind        resource.SubjectKind
+		application string
+		refused     bool
+	}{{resource.SubjectAddon, "", false}, {resource.SubjectAddon, "db", true}, {resource.SubjectHost, "", true},
+		{resource.SubjectCRD, "", true}} {
+		changes := []resource.Change{{Action: resource.Delete, Removes: []resource.Subject{{Kind: c.kind}}}}
+		got := losses(&plan.Plan{Steps: []plan.StepChange{
+			{Step: plan.Step{Application: c.application}, Changes: []plan.ResourceChange{{Changes: changes}}}}})
+		if (len(got) > 0) != c.refused {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func parse(t *testing.T, more string) *v1alpha1.Cluster {
+	spec, err := v1alpha1.Parse("", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\nhosts:\n"+
+		"- {name: c1, address: 10.0.0.1, roles: [control-plane]}\n"+more))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return spec
+}
+
+func TestRollbackRefusesVersions(t *testing.T) {
+	const old, patch, minor = "v1.36.1", "v1.36.2", "v1.37.0"
+	for _, c := range []struct{ running, wanted, stored, want string }{
+		{old, patch, old, ""},
+		{patch, patch, old, ""},
+		{old, patch, patch, "no bundle for Kubernetes " + old},
+		{patch, patch, patch, "no bundle for Kubernetes " + old},
+		{old, minor, old, "a minor upgrade"},
+		{minor, minor, old, "1.37"},
+	} {
+		r := &Target{Spec: parse(t, ""), Inputs: &history.Inputs{Kubernetes: old}}
+		var h facts.Host
+		h.Kubernetes.Formed, h.Kubernetes.API = true, true
+		h.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "kube-apiserver:" + c.running}
+		a := Change{Bundle: &bundle.Bundle{Kubernetes: c.wanted}, State: upgrade.State{
+			Cluster: &cluster.Cluster{Cluster: r.Spec}, Hosts: map[string]facts.Host{"c1": h},
+			Bundles: []*bundle.Bundle{{Kubernetes: c.stored}}}}
+		err := r.CheckUnattended(a, &plan.Plan{})
+		if c.running != old {
+			r.Log.Revisions = []history.Revision{{Number: 2}}
+			err = r.CheckUndo(a)
+		}
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestSecretsAreNamedButNotHashed(t *testing.T) {
+	dir, spec := t.TempDir(), parse(t, "")
+	spec.Certificates.Authorities.Etcd = v1alpha1.Authority{Certificate: "ca.pem", Key: "ca.pem"}
+	c := &cluster.Cluster{Cluster: spec}
+	read := func(public, secret string) *history.Inputs {
+		if err := os.WriteFile(filepath.Join(dir, "ca.pem"), []byte(secret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Applications.Manifests = []application.Manifest{{Objects: []application.Object{
+			{File: "map.yaml", JSON: fmt.Appendf(nil, `{"kind": "ConfigMap", "data": {"a": %q}}`, public)},
+			{File: "secret.yaml", JSON: fmt.Appendf(nil, `{"kind": "Secret", "data": {"a": %q}}`, secret)},
+			{File: "sops.yaml", JSON: []byte("{}"), EncryptedSum: []byte(secret)}}}}
+		c.Applications.Charts = []application.Chart{
+			{Chart: v1alpha1.Chart{ValuesFiles: []string{"values.yaml"}}, MergedValues: []byte(secret)}}
+		return ReadInputs(c, dir, &bundle.Bundle{})
+	}
+	r := &Target{Spec: spec, Inputs: read("a", "a")}
+	if !reflect.DeepEqual(r.Inputs, read("a", "b")) || r.changedApplications(c) != nil {
+		t.Error("the digests depend on a secret")
+	}
+	if read("b", "a"); r.changedApplications(c) == nil {
+		t.Error("a changed ConfigMap is accepted")
+	}
+	for _, name := range []string{"ca.pem", "secret.yaml", "sops.yaml", "values.yaml"} {
+		if got := fmt.Sprint(r.Warnings(c)); !strings.Contains(got, name) {
+			t.Errorf("%s is missing from %s", name, got)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package rollback
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/config/clusterfile"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
+)
+
+func (r *Target) changedFiles(dir string) (reasons []string) {
+	if r.Inputs == nil {
+		return nil
+	}
+	now := fileDigests(r.Spec, dir)
+	for _, path := range slices.Sorted(maps.Keys(r.Inputs.Files)) {
+		if now[path] != r.Inputs.Files[path] {
+			reasons = append(reasons, path+" has changed or is missing; restore it from version control")
+		}
+	}
+	return reasons
+}
+
+func (r *Target) changedApplications(c *cluster.Cluster) []string {
+	if public, _ := withoutSecrets(c.Applications); r.Inputs != nil && r.Inputs.Applications != public.Digest() {
+		return []string{"the files of manifests or charts have changed, or cannot be read"}
+	}
+	return nil
+}
+
+// Warnings names the inputs that the rollback uses as they are now, without knowing whether they have changed.
+func (r *Target) Warnings(c *cluster.Cluster) (warnings []string) {
+	public, secret := inputFiles(r.Spec)
+	public = append(public,
+		lists.Map(namedfiles.OfApplications(r.Spec), func(f namedfiles.File) string { return f.Path })...)
+	if r.Inputs == nil && len(public) > 0 {
+		warnings = append(warnings,
+			r.String()+" has no digests, so these files may have changed: "+words.List(public, 10))
+	}
+	for _, field := range slices.Sorted(maps.Values(clusterfile.CommandsAndVariables(r.Spec))) {
+		if !strings.Contains(field, "rollout.") && field != "decryption.command" {
+			secret = append(secret, field)
+		}
+	}
+	_, ofApplications := withoutSecrets(c.Applications)
+	if secret = append(secret, ofApplications...); len(secret) > 0 {
+		warnings = append(warnings, "secrets and values files are not rolled back: "+words.List(secret, 10))
+	}
+	return warnings
+}
+
+// inputFiles returns the paths in a cluster file, except for SSH keys, manifests and charts. An entry of files is
+// public if every user of a host can read it.
+func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
+	readable := map[string]bool{}
+	for _, pool := range spec.Scopes {
+		for _, f := range pool.Files {
+			readable[f.Source] = cluster.File{File: f}.Permissions()&0o004 != 0
+		}
+	}
+	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
+	applications := namedfiles.OfApplications(spec)
+	for _, f := range namedfiles.All(spec) {
+		if readable[f.Path] && strings.HasSuffix(f.Field, ".source") || publicField.MatchString(f.Field) {
+			public = lists.AppendNew(public, f.Path)
+		} else if f.Field != "ssh.key" && !slices.Contains(applications, f) {
+			secret = lists.AppendNew(secret, f.Path)
+		}
+	}
+	// One file can hold both a certificate and its key.
+	return slices.DeleteFunc(public, func(path string) bool { return slices.Contains(secret, path) }), secret
+}
+
+// fileDigests returns the digests of the public files that can be read, or nil.
+func fileDigests(spec *v1alpha1.Cluster, dir string) map[string]string {
+	digests := map[string]string{}
+	public, _ := inputFiles(spec)
+	for _, path := range public {
+		if content, err := limited.ReadFile(cluster.Resolve(dir, path), cluster.MaxFile); err == nil {
+			digests[path] = fmt.Sprintf("sha256:%x", sha256.Sum256(content))
+		}
+	}
+	if len(digests) == 0 {
+		return nil // as in a stored log, which would otherwise be written again
+	}
+	return digests
+}
+
+// ReadInputs returns the inputs to record if an apply succeeds, or nil without a bundle.
+func ReadInputs(c *cluster.Cluster, dir string, b *bundle.Bundle) *history.Inputs {
+	if b == nil {
+		return nil
+	}
+	public, _ := withoutSecrets(c.Applications)
+	return &history.Inputs{Kubernetes: b.Kubernetes, Files: fileDigests(c.Cluster, dir), Applications: public.Digest()}
+}
+
+// withoutSecrets drops Secrets, encrypted objects and chart values, and names their files. A digest of them would let
+// a reader of the history verify guesses of a password.
+func withoutSecrets(all application.Set) (public application.Set, secret []string) {
+	for _, m := range all.Manifests {
+		kept := application.Manifest{Manifest: m.Manifest}
+		for _, o := range m.Objects {
+			var object struct{ Kind string }
+			if json.Unmarshal(o.JSON, &object) != nil || object.Kind == "Secret" || o.EncryptedSum != nil {
+				secret = lists.AppendNew(secret, o.File)
+			} else {
+				kept.Objects = append(kept.Objects, o)
+			}
+		}
+		public.Manifests = append(public.Manifests, kept)
+	}
+	for _, c := range all.Charts {
+		public.Charts = append(public.Charts, application.Chart{Chart: c.Chart, Archive: c.Archive})
+		secret = lists.AppendNew(secret, c.ValuesFiles...)
+	}
+	return public, secret
+}

@@ -1,0 +1,54 @@
+// Package rollback decides whether a cluster can return to an earlier cluster file. It reads local files, but must not
+// contact hosts.
+package rollback
+
+import (
+	"fmt"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
+)
+
+// Target is an earlier cluster file to return to. Apply does the work.
+type Target struct {
+	File []byte
+	// Revision is 0 if the history no longer has the last healthy file.
+	Revision int
+	// Healthy is true if File is the last healthy one.
+	Healthy bool
+	// Log is the history from which the file was chosen.
+	Log history.Log
+	// Spec is the parsed File, and Latest the file of the latest revision.
+	Spec, Latest *v1alpha1.Cluster
+	// Inputs is nil if none were recorded.
+	Inputs *history.Inputs
+}
+
+func (r *Target) String() string {
+	if r.Revision == 0 {
+		return "the last healthy file"
+	}
+	return fmt.Sprint("revision ", r.Revision)
+}
+
+// Current reports whether no run has changed the cluster since the revision.
+func (r *Target) Current() bool { return r.Revision == r.Log.Latest().Number }
+
+// Kubernetes returns the version to return to, or "" if it is unknown.
+func (r *Target) Kubernetes() string {
+	if r.Inputs != nil {
+		return r.Inputs.Kubernetes
+	}
+	return r.Spec.KubernetesVersion
+}
+
+// Change is an apply that may have to be undone.
+type Change struct {
+	upgrade.State
+	// File is the content of the cluster file in Dir.
+	File   []byte
+	Dir    string
+	Bundle *bundle.Bundle
+}
