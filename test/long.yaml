@@ -77,6 +77,8 @@ tests:
       make test PACKAGES=./internal/component/all FLAGS="-v -count=1 -run TestUpgradeOfFleets -upgrades=200"
   - name: sequences
     run: go test -v -count=1 -timeout 60m -run 'TestCommandSequences|InUse' ./internal/operation -sequences=200
+  - name: sick-fleets
+    run: make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestLargeFleet -large-fleets=100"
   - name: simulation
     run: >-
       go test -v -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&

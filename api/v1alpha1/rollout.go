@@ -31,6 +31,10 @@ type Rollout struct {
 	AfterReady []string `json:"afterReady,omitempty"`
 	// CommandTimeout limits each run of beforeDrain and afterReady; 30m by default.
 	CommandTimeout string `json:"commandTimeout,omitempty"`
+	// MaxSkipped is how many workers may be unreachable or NotReady when a command starts, and are then left out: a
+	// number, or a percentage that is rounded down; 0 by default. If more are down, none is skipped. Pools cannot set
+	// it.
+	MaxSkipped string `json:"maxSkipped,omitempty"`
 }
 
 const (
@@ -51,12 +55,21 @@ func (c *Cluster) RolloutOf(h Host) Rollout {
 func (r Rollout) AtOnce(workers int) int {
 	switch n, percent := parseMaxUnavailable(r.MaxUnavailable); {
 	case n == 0:
-		return max(1, workers/10) // the default in kOps and managed services
+		return max(1, workers/10)
 	case percent:
 		return max(1, workers*n/100)
 	default:
 		return n
 	}
+}
+
+// Skippable returns how many of the given number of workers may be skipped.
+func (r Rollout) Skippable(workers int) int {
+	n, percent := parseMaxUnavailable(r.MaxSkipped)
+	if percent {
+		return workers * n / 100
+	}
+	return n
 }
 
 // parseMaxUnavailable returns 0 if the text is empty or invalid.
@@ -78,7 +91,15 @@ func isRolloutCommand(field string) bool {
 // checkRollouts validates all rollout sections, and completes those of pools with the cluster's.
 func (v *validation) checkRollouts(c *Cluster) {
 	v.checkRollout("rollout", c.Rollout)
+	if text := c.Rollout.MaxSkipped; c.Rollout.Skippable(100) == 0 && !slices.Contains([]string{"", "0", "0%"}, text) {
+		v.wrongOrMissing("rollout.maxSkipped", text,
+			fmt.Sprintf("a whole number from 0 to %d, or from 0%% to 100%% without a space", maxUnavailableHosts))
+	}
 	for i := range c.Pools {
+		if own := c.Pools[i].Rollout.MaxSkipped; own != "" && own != c.Rollout.MaxSkipped {
+			v.reject(poolPrefix(i)+"rollout.maxSkipped", "it in the top-level rollout section",
+				"it counts the workers of all pools together")
+		}
 		v.checkRollout(poolPrefix(i)+"rollout", c.Pools[i].Rollout)
 		inherit(v.document, poolPrefix(i)+"rollout", &c.Pools[i].Rollout, c.Rollout)
 	}

@@ -82,6 +82,8 @@ func TestHints(t *testing.T) {
 		{"network: {podRanges: [10.244.1.0/16]}", "expected 10.244.0.0/16"},
 		{"rollout: {drainTimeout: 5 min, canaryPause: 2d}", "d, h, m or s and no spaces", "48h is out of range"},
 		{"upgrade: {soak: 99999d2000000h}", "not a duration"},
+		{"rollout: {maxSkipped: -1}\npools: [{name: a, rollout: {maxSkipped: 1}}]",
+			"a whole number from 0", "all pools"},
 		{"rollout: {maxUnavailable: 12.5%, afterReady: a b}", "a whole number", "one entry for each word"},
 		{"versions: {kubernetes: v1.37.1}\npools: [{name: a, hosts: [m1]}]", "kubernetesVersion", "hosts[].pool"},
 		{"network: {plugin: cilium}", "init --network cilium"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,6 +94,7 @@ resume.`,
 	f.addLimit(c)
 	c.Flags().BoolVar(&f.rollbackOnFailure, "rollback-on-failure", false,
 		"return to the last healthy cluster file if the change fails its test")
+	f.addExclude(c)
 	c.Flags().StringVar(&f.consent.name, "cluster", "",
 		"cluster name, to confirm together with --yes; for --allow, --force and deletionProtection")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
@@ -161,6 +163,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	if f.output == "text" && !nothing {
 		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. For timings, run: kubewright runs show %s\n",
 			ui.Seconds(time.Since(start)), w.runID)
+		fmt.Fprint(c.OutOrStdout(), w.skippedLine())
 		// The components that the user must still install are printed last, to be seen. An empty plan has already
 		// listed them.
 		for _, next := range toInstall {
@@ -183,8 +186,12 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 		r, obstacle = possibleRollback(ctx, w)
 	}
 	w.end(err)
+	if left, incomplete := errors.AsType[*engine.IncompleteError](err); incomplete {
+		err = w.withSkipAdvice(err, left.Plan)
+	}
 	w.Close()
 	if automatic && obstacle == nil {
+		f.exclude = w.Fleet().Skipped().Hosts() // the former file may lack rollout.maxSkipped
 		return rollBackFailure(c, *f, in, r, full, err)
 	}
 	switch err = withTroubleshootingHints(ctx, f.output, in.file(), err); {
@@ -196,6 +203,9 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	arguments := repeatedFile(in.file())
 	if c.Flags().Changed("store") {
 		arguments += " --store " + f.store
+	}
+	if skipped := w.Fleet().Skipped().Hosts(); skipped != nil {
+		arguments += " --exclude " + strings.Join(skipped, ",")
 	}
 	return fmt.Errorf("%w\nTo return to %s, run \"kubewright rollback%s\"", err, r, arguments)
 }

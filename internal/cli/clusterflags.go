@@ -54,6 +54,8 @@ type clusterFlags struct {
 	fetchCharts bool
 	// limit holds the terms of --limit. It is nil without that flag.
 	limit []string
+	// exclude holds the terms of --exclude.
+	exclude []string
 	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.

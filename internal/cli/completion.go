@@ -53,7 +53,8 @@ func completeFlags(c *cobra.Command) {
 		from = fixedChoices(operation.Newest)
 	}
 	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
-		"kubernetes": versionChoices, "from": from, "host": hostChoices, "limit": selectorChoices} {
+		"kubernetes": versionChoices, "from": from, "host": hostChoices, "limit": selectorChoices,
+		"exclude": selectorChoices} {
 		if c.Flag(name) != nil {
 			// Registration fails harmlessly for an inherited flag, whose completion is already registered.
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))

@@ -1,16 +1,70 @@
 package cli
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
 
 func (f *clusterFlags) addLimit(c *cobra.Command) {
 	c.Flags().StringSliceVar(&f.limit, "limit", nil,
 		"change only these `hosts`, pools or roles, separated by commas, and remove nothing")
+}
+
+func (f *clusterFlags) addExclude(c *cobra.Command) {
+	c.Flags().StringSliceVar(&f.exclude, "exclude", nil,
+		"leave out these `workers` or pools, separated by commas, even if they are down")
+}
+
+// skippedHosts returns the workers that --exclude or a saved plan leaves out.
+func (f *clusterFlags) skippedHosts(in input, hosts []v1alpha1.Host) (facts.Skipped, error) {
+	var skipped facts.Skipped
+	switch {
+	case in.saved != nil && f.exclude != nil:
+		return nil, cmdline.Usagef("--exclude cannot be combined with a saved plan; pass it to \"kubewright plan\"")
+	case in.saved != nil:
+		skipped = in.saved.Skipped
+	case len(f.exclude) > 0: // a script's list of sick workers can be empty
+		selected, err := cluster.Select(hosts, f.exclude)
+		if err != nil {
+			return nil, cmdline.Usagef("--exclude: %w", err)
+		}
+		for _, h := range selected {
+			skipped = append(skipped, facts.Skip{Host: h.Name, Reason: facts.SkipExcluded})
+		}
+	}
+	workers := cluster.Names(lists.Filter(hosts, rollout.IsPureWorker))
+	for _, s := range skipped {
+		if !slices.Contains(workers, s.Host) {
+			return nil, cmdline.Usagef("cannot exclude %s: its only role must be worker", s.Host)
+		}
+	}
+	return skipped, nil
+}
+
+// withSkipAdvice adds to an error how to go on without the sick workers of a plan. The session must be open.
+func (w *clusterSession) withSkipAdvice(err error, p *plan.Plan) error {
+	if err == nil {
+		return nil
+	}
+	hosts, _ := w.FileHosts()
+	return rollout.WithSkipAdvice(err, w.cluster, rollout.SickInPlan(w.cluster, hosts, p))
+}
+
+// skippedLine returns the line that reminds the user of the skipped workers after a run, or "".
+func (w *clusterSession) skippedLine() string {
+	if skipped := w.Fleet().Skipped(); len(skipped) > 0 {
+		return "This run skipped " + skipped.String() + ".\n"
+	}
+	return ""
 }
 
 // limitedHosts returns the names of the hosts that --limit or a saved plan selects, or nil if there is no limit. An

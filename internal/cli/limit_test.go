@@ -24,6 +24,9 @@ func TestLimitedApplyStoresNoHealthyFile(t *testing.T) {
 		{"apply second.yaml --yes --limit=", "no hosts are selected", exitUsage},
 		{"apply second.yaml --yes --limit c9", "matches no host", exitUsage},
 		{"plan second.yaml --limit c1 --out c1.plan", "without the limit", 0},
+		{"apply second.yaml --yes --exclude c1", "only role must be worker", exitUsage},
+		{"apply second.yaml --yes --exclude w9", "matches no host", exitUsage},
+		{"apply c1.plan --exclude c1", "cannot be combined", exitUsage},
 		{"apply c1.plan --limit c1", "cannot be combined", exitUsage},
 		{"apply c1.plan", "without the limit", 0},
 	} {

@@ -78,12 +78,13 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			}
 			defer w.Close()
 			result, err := do(c, w, args)
-			return f.finish(c, w, result, err)
+			return f.finish(c, w, result+"\n"+w.skippedLine(), err)
 		},
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
+	f.addExclude(c)
 	f.addAllowFor(c, condition.Regression)
 	c.Flags().BoolVar(&f.all, "all", false, "reboot all hosts")
 	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose OS updates or settings require it")

@@ -74,12 +74,13 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if err != nil {
 				return err
 			}
+			incomplete := w.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
 			w.Close()
 			if err := printPlan(c, w.cluster.Name, p, format, full); err != nil {
 				return err
 			}
-			if err := checkComplete(p.WithoutApplications()); err != nil {
-				return err
+			if incomplete != nil {
+				return incomplete
 			}
 			if out != "" {
 				w.saved.Limit = w.apply.Limit
@@ -106,6 +107,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
 	f.addAllow(c)
 	f.addLimit(c)
+	f.addExclude(c)
 	c.Flags().StringVar(&f.upgradeTo, "to", "",
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file

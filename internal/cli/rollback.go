@@ -63,6 +63,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	f.addAllowFor(c, condition.Regression)
+	f.addExclude(c)
 	f.addClusterName(c)
 	f.addLockTimeout(c)
 	return c

@@ -123,6 +123,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts); err != nil {
 		return nil, err
 	}
+	if o.Skipped, err = f.skippedHosts(in, w.cluster.Hosts); err != nil {
+		return nil, err
+	}
 	if w.apply.Limit != nil {
 		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
 	}
@@ -310,6 +313,9 @@ func (w *clusterSession) end(err error) {
 		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
 	}
 	v := event.Event{Kind: event.RunDone}
+	if w.Session != nil {
+		v.Skipped = w.Fleet().Skipped()
+	}
 	if err != nil {
 		v.Error = err.Error()
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -412,3 +413,5 @@ func TestPreviewOfApplicationsIsLimited(t *testing.T) {
 		}
 	})
 }
+
+func (*stagedCluster) Skip(context.Context, facts.Skipped) error { return errors.ErrUnsupported }

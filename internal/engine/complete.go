@@ -211,6 +211,7 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	in.Hosts, in.Untested, in.Missing = c.Hosts, c.Untested, map[string]string{}
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
+	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })
 	var failed map[string]error
 	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
 		return err

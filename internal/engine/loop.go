@@ -55,6 +55,8 @@ type operationState struct {
 	result       run.Result
 	// showedWork is true if the first plan has work. Otherwise the user was not asked to confirm it.
 	showedWork bool
+	// repairing lists the sick workers that are skipped unless their first steps repair them.
+	repairing []string
 	// changed holds the hosts that had work in a complete round.
 	changed map[string]bool
 	// last is the plan of plan.SuccessPhase once it is due, which it can be despite unreachable hosts.
@@ -112,6 +114,9 @@ func (x *execution) runOperation(ctx context.Context, op Operation) error {
 		return err
 	}
 	if err := x.agree(ctx); err != nil {
+		return err
+	}
+	if err := x.repairSick(ctx); err != nil {
 		return err
 	}
 	if x.latest.Complete != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -312,3 +313,5 @@ func TestClusterIsTestedAlthoughAHostIsMissing(t *testing.T) {
 		t.Errorf("got the error %v after %d tests, want an error after one", err, prover.tests)
 	}
 }
+
+func (*loopTarget) Skip(context.Context, facts.Skipped) error { return errors.ErrUnsupported }

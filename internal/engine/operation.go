@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -110,6 +111,8 @@ type Target interface {
 	Snapshot(context.Context, Needs) (Snapshot, error)
 	// Refresh gathers the facts of all hosts again.
 	Refresh(context.Context) error
+	// Skip makes workers count as unreachable in all later snapshots.
+	Skip(context.Context, facts.Skipped) error
 	// Observe calls report once for each of the hosts, possibly concurrently, with the state of the steps' resources.
 	Observe(ctx context.Context, steps []plan.Step, hosts []string,
 		report func(host string, o resource.Observation, err error)) error

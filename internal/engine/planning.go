@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -28,7 +29,13 @@ type plannedRound struct {
 // begin makes the first plan of an operation.
 func (x *execution) begin(ctx context.Context, op Operation) error {
 	x.operationState = operationState{op: op, changed: map[string]bool{}}
-	if err := x.next(ctx); err != nil {
+	if err := x.observe(ctx); err != nil {
+		return err
+	}
+	if err := x.skipSick(ctx); err != nil {
+		return err
+	}
+	if err := x.ask(); err != nil {
 		return err
 	}
 	// The cluster is planned last, because comparing the applications can take minutes.
@@ -41,7 +48,10 @@ func (x *execution) begin(ctx context.Context, op Operation) error {
 // replan gathers facts, asks the operation for its next round, and plans that round.
 func (x *execution) replan(ctx context.Context) error {
 	x.stale = true
-	if err := x.next(ctx); err != nil {
+	if err := x.observe(ctx); err != nil {
+		return err
+	}
+	if err := x.ask(); err != nil {
 		return err
 	}
 	return x.plan(ctx)
@@ -56,23 +66,26 @@ func (x *execution) refresh(ctx context.Context) (err error) {
 	return err
 }
 
-// next takes a snapshot, and asks the operation for its next round.
-func (x *execution) next(ctx context.Context) (err error) {
+// observe takes a snapshot.
+func (x *execution) observe(ctx context.Context) (err error) {
 	if err := x.refresh(ctx); err != nil {
 		return err
 	}
 	needs := x.op.Needs()
 	needs.confirmed = x.confirmed
 	x.latest = plannedRound{}
+	x.latest.Snapshot, err = x.loop.Target.Snapshot(ctx, needs)
+	x.latest.Failed = slices.Clip(x.failed)
+	return err
+}
+
+// ask asks the operation for the round that follows from the latest snapshot.
+func (x *execution) ask() error {
 	next := &x.latest
-	if next.Snapshot, err = x.loop.Target.Snapshot(ctx, needs); err != nil {
-		return err
-	}
-	next.Failed = slices.Clip(x.failed)
 	r, err := x.op.Next(next.Snapshot)
 	next.Round, next.held = holdBack(r)
 	// Apply reports foreign hosts in its plan, and a restore checks the hosts against the cluster ID of its backup.
-	if err == nil && r.Complete == nil && needs.ClusterID == "" {
+	if err == nil && r.Complete == nil && x.op.Needs().ClusterID == "" {
 		return checkOwnHosts(next.Snapshot, r.Steps)
 	}
 	return err
@@ -93,7 +106,8 @@ func checkOwnHosts(v Snapshot, steps []plan.Step) error {
 // plan compares the steps of the latest round with the hosts.
 func (x *execution) plan(ctx context.Context) (err error) {
 	next := &x.latest
-	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Pacing: next.Pacing, Problems: next.Findings}
+	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Pacing: next.Pacing, Problems: next.Findings,
+		Skipped: next.Skipped}
 	in.Problems = override(in.Problems, x.loop.Allow, x.agreed)
 	if next.Complete != nil {
 		return x.planComplete(ctx, in, next)
@@ -160,6 +174,10 @@ func (x *execution) shown() *plan.Plan {
 	if x.loop.NeedsTouch != nil && x.loop.NeedsTouch() {
 		belongs := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
 		p.Problems = slices.Concat(p.LoginWarnings(belongs), p.Problems)
+	}
+	if len(x.repairing) > 0 {
+		p.Problems = append(p.Problems, plan.Finding{Warning: true,
+			Message: "repaired first, and skipped if still NotReady: " + hostrange.Format(x.repairing)})
 	}
 	if p.Limited {
 		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Warning: true, Message: p.LeftSummary()})

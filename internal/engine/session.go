@@ -25,6 +25,8 @@ import (
 // Options configures a session.
 type Options struct {
 	Cluster *cluster.Cluster
+	// Skipped lists workers to leave out. They are not connected.
+	Skipped facts.Skipped
 	// Connect starts the agent on a host.
 	Connect fleet.Connect
 	// NeedsTouch sets Loop.NeedsTouch.
@@ -88,6 +90,7 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 	})
 	s.keys = newKeyring(s)
 	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
+	s.fleet.Skip(o.Skipped)
 	s.revisions = revisions.New(s.fleet, s.warn)
 	begin := s.fleet.GatherFacts
 	if o.LockFirst {

@@ -31,6 +31,8 @@ type Needs struct {
 	// Details, if not nil, makes the operation's own queries once the rest of the snapshot is taken. Its argument
 	// confirmed is true if the user has already confirmed the run's plan.
 	Details func(ctx context.Context, s *Session, v Snapshot, confirmed bool) (any, error)
+	// Sick, if not nil, finds the workers that the operation can go on without.
+	Sick func(Snapshot) Sick
 
 	confirmed bool
 }
@@ -48,6 +50,8 @@ type Snapshot struct {
 	Hosts, Former map[string]facts.Host
 	// Missing holds the reason for each host in the cluster file that is unreachable, and FormerMissing for the others.
 	Missing, FormerMissing map[string]string
+	// Skipped lists the workers that the run leaves out. They are also in Missing.
+	Skipped facts.Skipped
 	// Leaving lists the hosts that were removed from the cluster file, sorted by name.
 	Leaving []facts.Leaver
 	// ID identifies the cluster. Conflicts reports the hosts that contradict it.
@@ -72,7 +76,7 @@ func (s *Session) Snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	if err := s.connectFormer(ctx, needs); err != nil {
 		return v, err
 	}
-	v.Time = time.Now()
+	v.Time, v.Skipped = time.Now(), s.fleet.Skipped()
 	v.Hosts, v.Missing = s.Facts()
 	v.Former, v.FormerMissing = takeFormer(s.o.Cluster, v.Hosts), takeFormer(s.o.Cluster, v.Missing)
 	v.Cluster = inventory.WithInternalAddresses(s.o.Cluster, v.Hosts)

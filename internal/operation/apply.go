@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -58,7 +59,22 @@ type Apply struct {
 
 // Needs implements Operation.
 func (a Apply) Needs() engine.Needs {
-	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Details: a.observe}
+	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Details: a.observe, Sick: a.findSick}
+}
+
+// findSick implements engine.Needs.Sick.
+func (a Apply) findSick(v engine.Snapshot) engine.Sick {
+	d, _ := v.Details.(details)
+	if rollout.MaxSkipped(v.Cluster) == 0 || a.restoring != nil || a.restored != nil || d.keys.Compromised {
+		return engine.Sick{}
+	}
+	v.Nodes = d.nodes
+	sick := rollout.FindSick(v)
+	if a.Limit != nil && lists.Count(a.Limit, sick.Workers.Has) == len(a.Limit) { // the user asks for just these hosts
+		return engine.Sick{}
+	}
+	sick.Repairable = true
+	return sick
 }
 
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
@@ -119,8 +135,10 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts))
-	r.Findings = append(r.Findings, preflight.PendingSettings(c, v.Hosts)...)
+	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts),
+		preflight.PendingSettings(c, v.Hosts),
+		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
+			"name only it in --limit"))
 	for _, f := range r.Findings {
 		if f.Reason == condition.RotationWaiting {
 			whole.Reminders = append(whole.Reminders, f.String())
@@ -128,6 +146,10 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	if d.keys.Compromised {
 		hurryRotation(r, v)
+		if len(v.Skipped) > 0 {
+			r.Findings = append(r.Findings, plan.Finding{Blocks: true, Remedy: "Apply without --exclude",
+				Message: "no host can be skipped while a compromised key is replaced"})
+		}
 	} else if a.restoring == nil && a.restored == nil {
 		v.Nodes = d.nodes
 		rollout.Pace(&r, v, a.leavesOut)

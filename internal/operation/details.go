@@ -40,7 +40,8 @@ type details struct {
 	// preflight holds the findings of the checks that precede a change. toInstall holds those of them that name a
 	// component, such as a network plugin, that the user still has to install.
 	preflight, toInstall []plan.Finding
-	// nodes is set if the user installs such a component. Without our own plugin, no step probes their readiness.
+	// nodes is set if sick workers may be skipped, or if the user installs such a component. Without our own plugin, no
+	// step probes their readiness.
 	nodes []kubenode.NodeFound
 	// untainted holds the nodes that lack a NoExecute taint of the cluster file.
 	untainted map[string]bool

@@ -257,7 +257,7 @@ func (a *action) apply(r resource.Resource) error {
 		a.applyToAdoption(r)
 	case drain.Drain:
 		if node := a.machines[r.Node]; r.Reboot {
-			a.checkOneAtATime(r.Node)
+			a.checkRebootLimit(r.Node)
 			node.rebootCordon = !node.cordoned
 		}
 		if r.CordonOnly {
@@ -266,8 +266,8 @@ func (a *action) apply(r resource.Resource) error {
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}
-		if a.machines[r.Node].pinned {
-			return errors.New("a budget forbids the eviction")
+		if node := a.machines[r.Node]; node.pinned || node.blocked != nil && node.blocked() {
+			return resource.BlockedError{Reason: "a budget forbids the eviction"}
 		}
 		a.checkDrain(a.step, r.Node)
 		a.machines[r.Node].drained = true
@@ -308,7 +308,9 @@ func (a *action) restart(u systemd.Unit) {
 		}
 		return
 	}
-	a.checkDrained(a.step)
+	if len(a.changed) > 1 { // starting the installed kubelet needs no drain
+		a.checkDrained(a.step)
+	}
 	a.m.kubeletCrashes = a.has(a.step.Host, crashesKubelet) || a.has(a.step.Host, badDropIn)
 	k.Joined = a.input.Cluster.IsNode(*a.input.Cluster.Host(a.step.Host))
 	if k.Checkpoints != (facts.Checkpoints{}) {

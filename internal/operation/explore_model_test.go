@@ -64,6 +64,15 @@ type clusterModel struct {
 	allow    condition.Allowed
 	hooksRun []string
 
+	// lastRecord saves decoding the same record of proofs for each host that stores it.
+	lastRecord struct {
+		content []byte
+		facts.Proofs
+	}
+	// excluded holds the --exclude flag of the next command, and skipped what the latest command left out.
+	excluded []string
+	skipped  facts.Skipped
+
 	// gathered holds the facts of the reachable hosts, as of the last Refresh.
 	gathered map[string]facts.Host
 	// lockHosts lists the hosts of which the running command needs a majority.
@@ -105,6 +114,10 @@ type machine struct {
 	// member cannot start with its data (corrupt), or a budget forbids evictions (pinned).
 	gone, pinned bool
 	corrupt      map[string]bool
+	// cutOff keeps the kubelet from the API. While blocked returns true, drains time out, and blockShows is true if a
+	// budget shows that beforehand.
+	cutOff, blockShows bool
+	blocked            func() bool
 	// restoredBy is the ID of the restore that created the data of the main etcd, and relistedFor the event for which
 	// the control plane was last restarted.
 	restoredBy, relistedFor string
@@ -340,6 +353,9 @@ func (w *clusterModel) quorum(etcd string) bool {
 }
 
 func (w *clusterModel) apiReady() bool {
+	if w.machines["cp1"] != nil && w.ready("cp1", apiServer) { // a shortcut for large clusters
+		return true
+	}
 	for host := range w.machines {
 		if w.ready(host, apiServer) {
 			return true

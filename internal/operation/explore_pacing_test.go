@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -184,4 +185,21 @@ func TestLimitRefusesChangesThatNeedMoreHosts(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLimitAddsOnlyItsWorker(t *testing.T) {
+	r := alltest.Topologies(t)["running, nothing changes"]
+	r.File += "- {name: 'w[3-4]', address: '10.0.0.[23-24]', roles: [worker]}\n"
+	s := newScenario(t, r)
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, s, trial{})
+		apply := w.applyOperation()
+		apply.Limit = []string{"w3"}
+		err := w.lockAndRun(apply)
+		if _, listed := inventory.Merged(w.gathered)["w3"]; err != nil || !listed || !w.nodeReady("w3") ||
+			len(w.machines["w4"].files) > 0 {
+			w.violation("w3 is in the inventory: %t; the nodes are %v: %v", listed, w.nodes(), err)
+		}
+		w.converge(w.apply())
+	})
 }

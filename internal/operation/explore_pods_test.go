@@ -188,6 +188,10 @@ func (w *clusterModel) queryPods(r resource.Report, result any) (err error) {
 		m.queued = r.Nodes
 	case drain.ResidentsReport:
 		*result.(*[]replicas.Resident), err = replicas.Survey(m.podsOn(r.Drain.Node), m.read, m.now)
+	case drain.BudgetReport:
+		if node := w.machines[r.Drain.Node]; node.blockShows && node.blocked() {
+			*result.(*string) = "a budget is full"
+		}
 	case drain.RecoveryReport:
 		found := result.(*drain.RecoveryFound)
 		found.Closed, found.Drained = w.isDrained(r.Node), w.isDrained(r.Node)

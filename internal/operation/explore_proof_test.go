@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,7 +74,7 @@ func (f modelFleet) on(host string, request func(*machine) error) error {
 	switch {
 	case f.killed():
 		return errKilled
-	case f.lost(host):
+	case f.lost(host), f.skipped.Has(host):
 		return &agent.LostError{Host: host, Err: errors.New("no route to host")}
 	}
 	return request(f.machines[host])
@@ -101,9 +102,13 @@ func (f modelFleet) Differing(_ context.Context, host string, all []resource.Res
 }
 
 func (f modelFleet) WriteHistory(_ context.Context, host, _ string, content []byte) error {
-	return f.on(host, func(m *machine) error {
-		m.facts.Proofs = facts.Proofs{}
-		return json.Unmarshal(content, &m.facts.Proofs)
+	return f.on(host, func(m *machine) (err error) {
+		if last := &f.lastRecord; !bytes.Equal(last.content, content) {
+			last.content, last.Proofs = content, facts.Proofs{}
+			err = json.Unmarshal(content, &last.Proofs)
+		}
+		m.facts.Proofs = f.lastRecord.Proofs
+		return err
 	})
 }
 
@@ -132,7 +137,8 @@ func (f modelFleet) Query(_ context.Context, host string, r resource.Report, res
 }
 
 func (w *clusterModel) nodeReady(node string) bool {
-	return w.machines[node].registered && w.ready(node, systemd.KubeletUnit) && !w.has(node, breaksNetwork)
+	m := w.machines[node]
+	return m.registered && !m.cutOff && w.ready(node, systemd.KubeletUnit) && !w.has(node, breaksNetwork)
 }
 
 func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {

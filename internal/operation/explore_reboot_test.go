@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/preflight"
@@ -162,7 +164,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 func (a *action) checkReadyToReboot() {
 	c, host := a.input.Cluster, a.step.Host
 	a.checkPrerequisites(a.step, "disrupts the host")
-	a.checkOneAtATime(host)
+	a.checkRebootLimit(host)
 	if a.m.registered && !a.m.cordoned && !a.m.rebootCordon {
 		a.violation("%s runs, but the node is not cordoned", a.step)
 	}
@@ -185,19 +187,27 @@ func (a *action) checkReadyToReboot() {
 	}
 }
 
-// checkOneAtATime enforces that a host is disrupted only while no other host is, which also holds after a failure. The
-// test clusters are too small for parallel reboots.
-func (a *action) checkOneAtATime(host string) {
+// atOnce returns how many hosts may be out of service, including the given one.
+func (w *clusterModel) atOnce(host string) int {
+	if c := w.input.Cluster; cluster.RoleGroupOf(*c.Host(host)) == cluster.Workers {
+		return max(1, len(c.With(v1alpha1.Worker))/10)
+	}
+	return 1
+}
+
+// checkRebootLimit enforces that a host is disrupted only while few others are, which also holds after a failure.
+func (a *action) checkRebootLimit(host string) {
 	if a.machines[host].cordoned {
 		return // the user has disrupted the node
 	}
-	if len(a.machines) > 20 {
-		return // a tenth of the workers may go at once
-	}
+	var others []string
 	for name, other := range a.machines {
-		if name != host && (other.booting() || other.rebootCordon) {
-			a.violation("%s runs while %s is out of service", a.step, name)
+		if name != host && (other.booting() || other.rebootCordon) && !a.skipped.Has(name) {
+			others = append(others, name)
 		}
+	}
+	if len(others) >= a.atOnce(host) {
+		a.violation("%s runs while %v are out of service", a.step, others)
 	}
 }
 

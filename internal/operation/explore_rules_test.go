@@ -30,7 +30,7 @@ func (w *clusterModel) violation(format string, args ...any) {
 // checkPrerequisites fails the test if a step does something disruptive although one of its prerequisite steps has
 // failed.
 func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
-	for id := range w.round.before[step] {
+	for id := range w.round.prerequisites(step) {
 		if w.round.failed[id] {
 			w.violation("%s %s, although its prerequisite %s did not succeed", step, harm, id)
 		}
@@ -71,11 +71,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 }
 
 // drains reports whether the plan drains a node that stays in the cluster.
-func (w *clusterModel) drains(node string) bool {
-	return slices.ContainsFunc(w.round.Steps, func(s plan.Step) bool {
-		return s.Until != plan.StepID{} && s.TargetHost() == node
-	})
-}
+func (w *clusterModel) drains(node string) bool { return w.round.drained[node] }
 
 // checkDrained fails the test if a step runs on a node that the plan promised to drain first but that has not been
 // drained.
@@ -85,8 +81,8 @@ func (w *clusterModel) checkDrained(step plan.StepID) {
 	}
 }
 
-// checkDrain enforces that working nodes of one host group are drained one at a time; the test clusters are too small
-// for parallel drains. A node that an earlier run finished only has to be uncordoned, and does not count.
+// checkDrain enforces that working nodes of one host group are drained a few at a time.
+// A node that an earlier run finished only has to be uncordoned, and does not count.
 func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	w.checkPrerequisites(step, "drains a node")
 	w.checkTurn(step, node)
@@ -94,11 +90,15 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	if h == nil || !w.round.applies() || !w.ready(node, systemd.KubeletUnit) {
 		return
 	}
+	var others []string
 	for _, other := range w.input.Cluster.Hosts {
-		if other.Name != node && cluster.GroupOf(other) == cluster.GroupOf(*h) && w.machines[other.Name].drained &&
+		if other.Name != node && w.machines[other.Name].drained && cluster.GroupOf(other) == cluster.GroupOf(*h) &&
 			w.ready(other.Name, systemd.KubeletUnit) && w.drains(other.Name) {
-			w.violation("%s runs while %s is drained", step, other.Name)
+			others = append(others, other.Name)
 		}
+	}
+	if len(others) >= w.atOnce(node) {
+		w.violation("%s runs while %v are drained", step, others)
 	}
 }
 

@@ -48,10 +48,10 @@ type scenario struct {
 // build holds the round that an operation returns for one state of the hosts.
 type build struct {
 	engine.Round
-	err    error
-	byHost map[string][]plan.Step
-	// before holds the direct and indirect prerequisites of each step.
-	before map[plan.StepID]map[plan.StepID]bool
+	err     error
+	byHost  map[string][]plan.Step
+	drained map[string]bool
+	byID    map[plan.StepID]*plan.Step
 }
 
 // manifestInfo holds the settings of a static Pod that hosts report as facts.
@@ -83,7 +83,8 @@ func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *
 		f.Proofs = facts.Proofs{} // its serial would make every key unique
 		hosts[name] = f
 	}
-	key, err := json.Marshal([]any{variant, hosts, v.Leaving, proofs.Pending, proofs.Turns})
+	d, _ := v.Details.(details)
+	key, err := json.Marshal([]any{variant, hosts, v.Skipped, d.nodes, v.Leaving, proofs.Pending, proofs.Turns})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,7 @@ func componentsVariant(op engine.Operation) string {
 }
 
 func (s *scenario) newBuild(op engine.Operation, v engine.Snapshot, reduce bool) *build {
-	b := &build{byHost: map[string][]plan.Step{}}
+	b := &build{byHost: map[string][]plan.Step{}, drained: map[string]bool{}, byID: map[plan.StepID]*plan.Step{}}
 	b.Round, b.err = op.Next(v)
 	for i := range b.Steps {
 		step := &b.Steps[i]
@@ -120,40 +121,35 @@ func (s *scenario) newBuild(op engine.Operation, v engine.Snapshot, reduce bool)
 			step.Resources = modelledResources(*step)
 		}
 		b.byHost[step.Host] = append(b.byHost[step.Host], *step)
+		if b.byID[step.StepID] = step; step.Drains() {
+			b.drained[step.TargetHost()] = true
+		}
 	}
-	b.before = prerequisites(b.Steps)
 	return b
 }
 
-// prerequisites returns the direct and indirect prerequisites of each step, following only conditions that need all of
+// prerequisites returns the direct and indirect prerequisites of a step, following only conditions that need all of
 // their steps.
-func prerequisites(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
-	byID, before := map[plan.StepID]plan.Step{}, map[plan.StepID]map[plan.StepID]bool{}
-	for _, s := range steps {
-		byID[s.StepID] = s
-	}
-	var of func(plan.StepID) map[plan.StepID]bool
-	of = func(id plan.StepID) map[plan.StepID]bool {
-		if before[id] != nil {
-			return before[id]
+func (b *build) prerequisites(id plan.StepID) map[plan.StepID]bool {
+	before := map[plan.StepID]bool{}
+	var visit func(*plan.Step)
+	visit = func(s *plan.Step) {
+		if s == nil {
+			return
 		}
-		before[id] = map[plan.StepID]bool{}
-		for _, c := range byID[id].Requires {
+		for _, c := range s.Requires {
 			if c.Mostly || c.Ended || c.Needed() < len(c.Of) {
 				continue
 			}
 			for _, direct := range c.Of {
-				before[id][direct] = true
-				for indirect := range of(direct) {
-					before[id][indirect] = true
+				if !before[direct] {
+					before[direct] = true
+					visit(b.byID[direct])
 				}
 			}
 		}
-		return before[id]
 	}
-	for _, s := range steps {
-		of(s.StepID)
-	}
+	visit(b.byID[id])
 	return before
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -91,7 +92,9 @@ func (w *clusterModel) killed() bool { return w.hasFault(runIsKilled, "", "") }
 
 // lock begins a command that needs the locks of a majority of the given hosts.
 func (w *clusterModel) lock(hosts []v1alpha1.Host) error {
-	w.lockHosts = hosts
+	w.skipped = lists.Map(w.excluded,
+		func(h string) facts.Skip { return facts.Skip{Host: h, Reason: facts.SkipExcluded} })
+	w.lockHosts, w.excluded = hosts, nil
 	if w.gather(); !w.holdsLocks() {
 		return errLocksLost
 	}
@@ -156,7 +159,7 @@ func (w *clusterModel) planOf(op engine.Operation) *plan.Plan {
 func (w *clusterModel) gather() {
 	w.gathered = map[string]facts.Host{}
 	for name := range w.machines {
-		if !w.lost(name) {
+		if !w.lost(name) && !w.skipped.Has(name) {
 			w.gathered[name] = w.factsOf(name)
 		}
 	}
@@ -181,7 +184,7 @@ func (w *clusterModel) Snapshot(ctx context.Context, needs engine.Needs) (engine
 
 func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	c := w.input.Cluster
-	v := engine.Snapshot{Time: time.Now(), Cluster: c, Details: details{keys: w.input.Keys, external: w.input.External},
+	v := engine.Snapshot{Time: time.Now(), Cluster: c, Skipped: w.skipped,
 		Hosts: map[string]facts.Host{}, Missing: map[string]string{},
 		Former: map[string]facts.Host{}, FormerMissing: map[string]string{}}
 	connect := func(name string, hosts map[string]facts.Host, missing map[string]string) {
@@ -211,13 +214,21 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 			v.Leaving = append(v.Leaving, l)
 		}
 	}
-	if needs.Nodes {
-		for _, name := range w.nodes() {
-			v.Nodes = append(v.Nodes, kubenode.NodeFound{Name: name,
-				Ready:    w.machines[name] != nil && w.nodeReady(name),
-				Cordoned: w.machines[name] != nil && (w.machines[name].cordoned || w.machines[name].rebootCordon)})
+	nodes := lists.Map(w.nodes(), func(name string) kubenode.NodeFound {
+		n := kubenode.NodeFound{Name: name}
+		if m := w.machines[name]; m != nil {
+			n.Ready, n.Cordoned = w.nodeReady(name), m.cordoned || m.rebootCordon
+			n.Kubelet = m.facts.Kubernetes.KubeletVersion
 		}
+		return n
+	})
+	d := details{keys: w.input.Keys, external: w.input.External}
+	if needs.Nodes {
+		v.Nodes = nodes
+	} else if c.Rollout.MaxSkipped != "" {
+		d.nodes, d.preflight = nodes, w.skewFindings(v, nodes)
 	}
+	v.Details = d
 	return v
 }
 
@@ -226,18 +237,13 @@ func (w *clusterModel) Observe(ctx context.Context, steps []plan.Step, hosts []s
 	report func(string, resource.Observation, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	byHost := plan.IndexByHost(steps)
 	for _, host := range hosts {
 		if w.lost(host) {
 			report(host, resource.Observation{}, &agent.LostError{Host: host, Err: errors.New("no route to host")})
 			continue
 		}
-		var own []plan.Step
-		for _, s := range steps {
-			if s.Host == host {
-				own = append(own, s)
-			}
-		}
-		report(host, w.observe(host, own), nil)
+		report(host, w.observe(host, byHost.Of(host)), nil)
 	}
 	return ctx.Err()
 }
@@ -252,6 +258,8 @@ func (w *clusterModel) Host(_ context.Context, host string) (run.Host, error) {
 	switch {
 	case w.killed():
 		return nil, errKilled
+	case w.skipped.Has(host):
+		w.violation("a step runs on the skipped host %s", host)
 	case w.lost(host):
 		return nil, &agent.LostError{Host: host, Err: errors.New("no route to host")}
 	case !w.holdsLocks():

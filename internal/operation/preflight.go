@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation/rollout"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -29,7 +30,8 @@ const (
 
 // upgradeProblems returns the problems that an upgrade will run into. If no upgrade is pending, it queries no host.
 func (o observer) upgradeProblems(ctx context.Context, a Apply) []plan.Finding {
-	p := upgrade.Preview{State: upgrade.State{Cluster: o.Cluster, Hosts: o.Hosts, Bundles: a.Bundles}, To: a.Kubernetes}
+	p := upgrade.Preview{State: upgrade.State{Cluster: o.Cluster, Hosts: o.Hosts, Bundles: a.Bundles}, To: a.Kubernetes,
+		Skipped: o.Skipped}
 	reports := p.Reports()
 	if len(reports) == 0 {
 		return nil
@@ -69,12 +71,11 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	return list
 }
 
-// checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
-// file leaves a component to the user.
-// It also returns the Nodes, if it had to read them.
+// checkPrerequisites returns the components that the user still has to install, and the Nodes. It queries the API only
+// if the cluster file leaves a component to the user, or lets sick workers be skipped.
 func (o observer) checkPrerequisites(ctx context.Context) ([]plan.Finding, []kubenode.NodeFound) {
 	left := component.Prerequisites(o.Cluster)
-	if !left.Any() {
+	if !left.Any() && rollout.MaxSkipped(o.Cluster) == 0 {
 		return nil, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)

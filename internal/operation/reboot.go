@@ -40,11 +40,20 @@ type Reboot struct {
 const RebootTime = 30 * time.Minute
 
 // Needs implements Operation.
-func (Reboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
+func (r Reboot) Needs() engine.Needs { return engine.Needs{Nodes: true, Sick: r.findSick} }
+
+// findSick omits the hosts that the user has named, because a reboot is often their repair.
+func (r Reboot) findSick(v engine.Snapshot) engine.Sick {
+	sick := rollout.FindSick(v)
+	sick.Workers = slices.DeleteFunc(sick.Workers, func(s facts.Skip) bool { return slices.Contains(r.Hosts, s.Host) })
+	return sick
+}
 
 // Next returns the steps of all hosts that have not finished. The request stays open; see closeReboot.
 func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
-	for _, f := range slices.Concat(v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
+	skips := rollout.SkipFindings(v, `When they are back, reboot them by name with "kubewright node reboot". A node `+
+		"that this reboot has drained stays cordoned until then")
+	for _, f := range slices.Concat(skips, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
 		if f.Blocks {
 			return engine.Round{}, fmt.Errorf("no host was rebooted: %s", f)
 		}
@@ -56,7 +65,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, fmt.Errorf("no host was rebooted: %w", err)
 	}
-	if len(request.Hosts) == 0 {
+	if findings = append(findings, skips...); len(request.Hosts) == 0 {
 		return engine.Round{Findings: findings}, nil
 	}
 	p, err := newRebootPlanner(r, v, request)
@@ -72,21 +81,27 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 // explainReboot adds the consequences of a failure, and the ways to go on.
 func explainReboot(err error) error {
 	return fmt.Errorf("%w\nThe reboot is unfinished, and nodes that it drained stay cordoned. Fix the cause, then run "+
-		"the same command again: it reboots no host twice. To give up instead, run \"kubewright node reboot --cancel\"",
+		"the same command again: it reboots no host twice. To go on without a worker, add --exclude NAME, unless "+
+		"rollout.afterReady must still run for it. To give up instead, run \"kubewright node reboot --cancel\"",
 		err)
 }
 
 // resumes reports whether the command is the one that made a request. The user may have corrected Command.
-func (r Reboot) resumes(request *facts.RebootRequest) bool {
-	named := slices.Compact(slices.Sorted(slices.Values(r.Hosts)))
+func (r Reboot) resumes(request *facts.RebootRequest, skipped facts.Skipped) bool {
+	named := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(r.Hosts))), skipped.Has)
 	return request.Scope == r.Scope && request.Runs == (r.Command != "") &&
-		(r.Scope != facts.RebootNamed || slices.Equal(named, slices.Sorted(maps.Keys(request.Hosts))))
+		(r.Scope != facts.RebootNamed || slices.Equal(named, hostsOf(request, skipped)))
+}
+
+// hostsOf returns the sorted hosts of a request that are not skipped.
+func hostsOf(request *facts.RebootRequest, skipped facts.Skipped) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(request.Hosts)), skipped.Has)
 }
 
 // request returns the unfinished request or a new one, and notes about it.
 func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding, error) {
 	if pending := preflight.PendingReboot(v.Cluster, v.Hosts); pending != nil {
-		if !r.resumes(pending) || len(pending.Hosts) == 0 {
+		if !r.resumes(pending, v.Skipped) || len(pending.Hosts) == 0 {
 			return nil, nil, errors.New(preflight.UnfinishedReboot(v.Cluster, v.Hosts)[0].String())
 		}
 		return pending, []plan.Finding{{Message: "this resumes an unfinished reboot",
@@ -98,7 +113,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]
 		switch {
-		case r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
+		case v.Skipped.Has(h.Name), r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
 		case r.Scope == facts.RebootNeeded && !answered:
 			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
@@ -118,10 +133,13 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 // checkHosts returns an error if a host of the request cannot be rebooted. An unreachable host stops the whole request,
 // because it may be one that did not survive its reboot.
 func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) error {
-	var problems []string
-	for _, name := range slices.Sorted(maps.Keys(request.Hosts)) {
+	var problems, down []string
+	for _, name := range hostsOf(request, v.Skipped) {
 		switch f, answered := v.Hosts[name]; {
 		case !answered:
+			if rollout.IsPureWorker(*v.Cluster.Host(name)) {
+				down = append(down, name)
+			}
 			problems = append(problems, fmt.Sprintf("%s is unreachable: %s. Bring it back, or remove it from the "+
 				"cluster file", name, strings.TrimPrefix(v.Missing[name], name+": ")))
 		case f.Reboot.UnderWay:
@@ -135,5 +153,5 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 	if len(problems) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(words.Truncate(problems, 10), "\n  "))
+	return rollout.WithSkipAdvice(errors.New(strings.Join(words.Truncate(problems, 10), "\n  ")), v.Cluster, down)
 }

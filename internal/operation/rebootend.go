@@ -96,9 +96,8 @@ func (endCanceledTurns) Needs() engine.Needs { return engine.Needs{Nodes: true} 
 func (e endCanceledTurns) Next(v engine.Snapshot) (engine.Round, error) {
 	r, pending := engine.Round{Groups: all.Groups(v.Cluster)}, proof.Stored(v.Cluster, v.Hosts).Pending
 	rollout.Pace(&r, v, func(host string) bool {
-		_, listed := e.request.Hosts[host]
 		notReady := slices.ContainsFunc(v.Nodes, func(n kubenode.NodeFound) bool { return n.Name == host && !n.Ready })
-		return !listed || notReady || v.Missing[host] != "" || pending[host].Failure.Failed()
+		return !e.request.Includes(host) || notReady || v.Missing[host] != "" || pending[host].Failure.Failed()
 	})
 	return r, nil
 }

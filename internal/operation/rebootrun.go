@@ -51,7 +51,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		return nil, nil // no host needed a reboot
 	}
 	rebooted := map[string]bool{}
-	for name := range request.Hosts {
+	for _, name := range hostsOf(request, last.Skipped) {
 		rebooted[name] = true
 	}
 	for _, f := range prover.Settle(ctx) {
@@ -76,7 +76,7 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 	defer tick.Stop()
 	for reported := false; time.Now().Before(deadline); reported = true {
 		hosts, missing := s.FileHosts()
-		awaited := r.awaited(s.Cluster(), hosts)
+		awaited := r.awaited(s.Cluster(), hosts, s.Fleet().Skipped())
 		// The only host that stores the request may be the one that reboots. While it boots, logins can be refused.
 		if core := s.Cluster().CoreHosts(); len(core) == 1 && missing[core[0].Name] != "" &&
 			(reported || isDown(ctx, s, core[0].Name)) {
@@ -88,7 +88,7 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 		if !reported {
 			names := slices.Sorted(maps.Keys(awaited))
 			s.Fleet().Event(event.Event{Kind: event.Note, Message: fmt.Sprintf(
-				"waiting up to %s for %s, which an earlier run may have left rebooting",
+				"waiting up to %s for %s, which an earlier run may have left rebooting; --exclude skips a worker",
 				r.Timeout, words.Join(names, 5))})
 		}
 		select {
@@ -105,14 +105,18 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 
 // awaited returns the hosts that must come back before the command can resume its request: those of the request that
 // are down or shutting down, and the control plane and etcd hosts while no API server is ready.
-func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool {
+func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host, skipped facts.Skipped) map[string]bool {
 	request := preflight.PendingReboot(c, hosts)
-	if request == nil || !r.resumes(request) {
+	if request == nil || !r.resumes(request, skipped) {
 		return nil
 	}
 	awaited := map[string]bool{}
-	for name := range request.Hosts {
-		if f, answered := hosts[name]; !answered || f.Reboot.UnderWay {
+	var untouched map[string]bool
+	if rollout.MaxSkipped(c) > 0 {
+		untouched = rollout.Skippable(c, hosts)
+	}
+	for _, name := range hostsOf(request, skipped) {
+		if f, answered := hosts[name]; !answered && !untouched[name] || f.Reboot.UnderWay {
 			awaited[name] = true
 		}
 	}

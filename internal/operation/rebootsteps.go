@@ -76,7 +76,7 @@ func (p rebootPlanner) round() engine.Round {
 	const rebooted = "hosts that have rebooted"
 	stages := map[string][]v1alpha1.Host{}
 	for _, h := range p.Cluster.Hosts {
-		if _, listed := p.record.Hosts[h.Name]; !listed {
+		if !p.record.Includes(h.Name) || p.Skipped.Has(h.Name) {
 			continue
 		}
 		stage := cluster.RoleGroupOf(h)

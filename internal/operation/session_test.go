@@ -680,6 +680,44 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 	})
 }
 
+// A skipped worker has no facts, so key rotations and removals wait for it as for any unreachable host.
+func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		worker := f.names[len(f.names)-1]
+		s, err := open(context.Background(), f.operator("a").with(func(in all.Input) ([]plan.Step, []plan.Finding) {
+			if _, reachable := in.Hosts[worker]; reachable {
+				t.Errorf("the components get the facts of %s", worker)
+			}
+			return nil, nil
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		err = errors.Join(s.Skip(context.Background(), facts.Skipped{{Host: worker, Reason: facts.SkipNotReady}}),
+			s.Apply(context.Background(), func(p *plan.Plan) error {
+				saved, err := p.Save(plan.Saved{})
+				if !saved.Skipped.Has(worker) {
+					t.Errorf("the saved plan skips %q", saved.Skipped)
+				}
+				return err
+			}))
+		if n := f.hosts[worker].connections; err != nil || n != 1 {
+			t.Errorf("got %v after %d connections", err, n)
+		}
+	})
+}
+
+func TestExcludedWorkerIsNotDialled(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		worker, o := f.names[len(f.names)-1], f.operator("a").with(nil)
+		o.LockFirst, o.Skipped = true, facts.Skipped{{Host: worker, Reason: facts.SkipExcluded}}
+		if err := apply(o); err != nil || f.hosts[worker].connections > 0 {
+			t.Errorf("got %v after %d connections", err, f.hosts[worker].connections)
+		}
+	})
+}
+
 // logs.Read explains why a host is unreachable. It reports a lost agent only for a host that was connected before.
 func TestLogOfDeadHost(t *testing.T) {
 	for _, c := range []struct {

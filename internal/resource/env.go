@@ -30,6 +30,8 @@ type Env struct {
 	Program func() (io.ReadCloser, error)
 	// Kube caches connections to the Kubernetes API. If it is nil, each use opens a new connection.
 	Kube *kube.Pool
+	// Skipped names the nodes that the run leaves out. Nothing waits for their Pods.
+	Skipped []string
 	// Memo is set only while the resources of a plan are observed.
 	Memo *Memo
 	// Decompressors is the decoder pool for blobs. If it is nil, each use creates a new decoder.

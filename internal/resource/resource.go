@@ -182,7 +182,7 @@ const MaxText = 64 << 10
 // Value returns an observed property, or "" if it was not observed.
 func (o Observed) Value(name string) string { return o.Values[name] }
 
-// BlockedError reports that a resource cannot be applied on this host. Retrying does not help.
+// BlockedError reports that a resource cannot be applied on this host. Retrying at once does not help.
 type BlockedError struct{ Reason string }
 
 func (e BlockedError) Error() string { return e.Reason }

@@ -3,6 +3,7 @@ package ui
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -43,7 +44,7 @@ func TestPlainAndJSON(t *testing.T) {
 	d := json.NewDecoder(&lines)
 	for _, e := range events {
 		var got event.Event
-		if err := d.Decode(&got); err != nil || got != e {
+		if err := d.Decode(&got); err != nil || !reflect.DeepEqual(got, e) {
 			t.Errorf("JSON event = %+v, %v; want %+v", got, err, e)
 		}
 	}

@@ -128,7 +128,7 @@ func (l *launcher) works(user, password string) launched {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	if host, err := client.Hello(l.t.Context()); err != nil || host.Hostname != l.machine {
+	if host, err := client.Hello(l.t.Context(), nil); err != nil || host.Hostname != l.machine {
 		l.t.Errorf("Hello = %+v, %v", host, err)
 	}
 	client.Close()

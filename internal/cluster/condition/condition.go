@@ -19,6 +19,8 @@ type Condition struct {
 	// Peer names the other parties, if any, such as a node that is not reached or a webhook that rejects the subject.
 	// Commas separate several names.
 	Peer string `json:"peer,omitempty"`
+	// Progress, if not 0, grows as the subject gets closer to health. A wait does not time out while it does.
+	Progress int `json:"progress,omitempty"`
 	// Message is for users. Code never matches it, so it can be reworded freely.
 	Message string `json:"message,omitempty"`
 }

@@ -50,6 +50,15 @@ func (r RebootRequest) Supersedes(other RebootRequest) bool {
 	return cmp.Or(cmp.Compare(r.Serial, other.Serial), cmp.Compare(r.ID, other.ID)) > 0
 }
 
+// Includes reports whether a host is part of the request, which may be nil.
+func (r *RebootRequest) Includes(host string) bool {
+	if r == nil {
+		return false
+	}
+	_, listed := r.Hosts[host]
+	return listed
+}
+
 // Rebooted reports whether a host of the request has rebooted. If the request has a command, only a reboot after that
 // command counts.
 func (r RebootRequest) Rebooted(name string, h Host) bool {

@@ -55,6 +55,5 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if c.KubeProxy.Disabled {
 		return nil
 	}
-	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
-		Rounds: workload.RoundsOf(len(c.Nodes()))}}
+	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy"}}
 }

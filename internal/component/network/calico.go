@@ -99,17 +99,17 @@ func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
 // calicoRollouts returns the rollout of calico-node, which Pods depend on, and the rollouts of Calico's other
 // workloads.
 func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []workload.Rollout) {
-	of := func(kind, name string, rounds int) workload.Rollout {
-		return workload.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name, Rounds: rounds}
+	of := func(kind, name string) workload.Rollout {
+		return workload.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name}
 	}
-	if typha := c.Network.Calico.Typha; typha > 0 {
-		others = append(others, of("Deployment", "calico-typha", 2*typha))
+	if c.Network.Calico.Typha > 0 {
+		others = append(others, of("Deployment", "calico-typha"))
 	}
-	if c.Network.UsesCalico() { // allow extra time: calico-node starts slowly, and BGP has to converge
-		nodes = append(nodes, of("DaemonSet", "calico-node", 3*workload.RoundsOf(len(c.Nodes()))))
+	if c.Network.UsesCalico() {
+		nodes = append(nodes, of("DaemonSet", "calico-node"))
 	}
 	if c.Network.Plugin == v1alpha1.Calico {
-		others = append(others, of("Deployment", "calico-kube-controllers", 0))
+		others = append(others, of("Deployment", "calico-kube-controllers"))
 	}
 	return nodes, others
 }

@@ -77,9 +77,8 @@ func flannelArguments(c *cluster.Cluster) []string {
 	return arguments
 }
 
-func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
-	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
-		Rounds: workload.RoundsOf(len(c.Nodes()))}}
+func flannelRollouts(_ *cluster.Cluster, api kubeapi.API) []workload.Rollout {
+	return []workload.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds"}}
 }
 
 // flannelConfig is the content of net-conf.json (pkg/subnet/config.go of flannel v0.28.4).

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
@@ -17,9 +18,10 @@ import (
 // Preview holds the reports of the hosts before an upgrade.
 type Preview struct {
 	State
-	To    string                    // target version, such as "v1.37.3"
-	Found map[string]resource.Found // reports, by host
-	Lost  map[string]string         // errors of hosts that did not report
+	To      string                    // target version, such as "v1.37.3"
+	Found   map[string]resource.Found // reports, by host
+	Skipped facts.Skipped
+	Lost    map[string]string // errors of hosts that did not report
 }
 
 // Reports returns the reports to request from each host: disk space before any version change, and information from the

@@ -122,9 +122,13 @@ func (v Preview) imageSize(f facts.Host) (size int64) {
 	return size
 }
 
-// skew warns about nodes that will not be upgraded and would exceed the supported version skew.
+// skew warns about nodes that will not be upgraded and would exceed the supported version skew. A skipped
+// worker blocks the upgrade, which would otherwise count as a success.
 func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
-	type group struct{ why, remedy, kubelet string }
+	type group struct {
+		why, remedy, kubelet string
+		blocks               bool
+	}
 	var order []group
 	names := map[group][]string{}
 	for _, n := range nodes {
@@ -132,9 +136,12 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 			Minor(v.To)-Minor(n.Kubelet) <= MaxKubeletSkew {
 			continue
 		}
-		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet}
+		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet, false}
 		if v.Cluster.Host(n.Name) != nil {
 			g.why, g.remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
+		}
+		if v.Skipped.Has(n.Name) {
+			g.why, g.blocks = "is skipped", true
 		}
 		if names[g] == nil {
 			order = append(order, g)
@@ -148,7 +155,7 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		if others := names[g][1:]; len(others) > 0 {
 			message += "; the same applies to " + words.Join(others, kubeapi.MaxNames)
 		}
-		list = append(list, plan.Finding{Warning: true, Message: message, Remedy: g.remedy})
+		list = append(list, plan.Finding{Warning: !g.blocks, Blocks: g.blocks, Message: message, Remedy: g.remedy})
 	}
 	return list
 }

@@ -300,11 +300,11 @@ func (c *Client) call(ctx context.Context, method string, request, reply any) er
 	return err
 }
 
-// Hello returns the facts of the host.
-func (c *Client) Hello(ctx context.Context) (facts.Host, error) {
+// Hello returns the facts of the host, and tells its agent which nodes the run skips.
+func (c *Client) Hello(ctx context.Context, skipped []string) (facts.Host, error) {
 	var r protocol.HelloReply
 	asked := time.Now()
-	if err := c.call(ctx, "Hello", &protocol.HelloRequest{}, &r); err != nil {
+	if err := c.call(ctx, "Hello", &protocol.HelloRequest{Skipped: skipped}, &r); err != nil {
 		return facts.Host{}, err
 	}
 	answered := time.Now()

@@ -2,7 +2,11 @@
 // stream. The package does not depend on any producer or consumer.
 package event
 
-import "time"
+import (
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
 
 // Kind is the type of an event.
 type Kind string
@@ -52,6 +56,8 @@ type Event struct {
 	Elapsed time.Duration `json:"elapsed,omitempty"`
 	// Planned marks a warning that is part of a plan. Text output shows the plan instead.
 	Planned bool `json:"planned,omitempty"`
+	// Skipped lists the workers that a finished run left out.
+	Skipped facts.Skipped `json:"skipped,omitempty"`
 	// Total is the number of steps in a round.
 	Total int `json:"total,omitempty"`
 }

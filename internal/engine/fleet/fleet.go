@@ -44,6 +44,7 @@ type Fleet struct {
 	holder    *agent.Holder // owner of the run's locks; nil until they are taken
 	coreHosts []string      // hosts on which the run needs a majority of locks, in locking order
 	locked    map[string]*agent.Client
+	skipped   facts.Skipped
 }
 
 type member struct {
@@ -113,6 +114,9 @@ func (f *Fleet) ConnectAll(ctx context.Context) error {
 			return
 		}
 		defer m.release()
+		if m.dead { // excluded
+			return
+		}
 		start := time.Now()
 		client, err := f.connectTo(ctx, m.host)
 		_ = f.recordAttempt(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in m.err
@@ -136,7 +140,7 @@ func (f *Fleet) gatherHostFacts(ctx context.Context, m *member) {
 		return
 	}
 	if again {
-		m.facts, m.err = m.client.Hello(ctx)
+		m.facts, m.err = m.client.Hello(ctx, f.Skipped().Hosts())
 	}
 	if m.err == nil {
 		m.gathered = m.facts.Identity
@@ -189,7 +193,7 @@ func (f *Fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 	if err != nil {
 		return nil, facts.Host{}, err
 	}
-	of, err := c.Hello(ctx)
+	of, err := c.Hello(ctx, f.Skipped().Hosts())
 	if err != nil {
 		c.Close()
 		return nil, facts.Host{}, fmt.Errorf("%s: gathering facts: %w", h.Name, err)

@@ -9,7 +9,7 @@ func (f *Fleet) ExpectReboots() { f.expectsReboots = true }
 // Rediscover is like GatherFactsOf, but also tries the hosts that have never been reachable in this run.
 func (f *Fleet) Rediscover(ctx context.Context, names map[string]bool) error {
 	return f.each(ctx, func(m *member) {
-		if !names[m.host.Name] || m.acquire(ctx) != nil {
+		if !names[m.host.Name] || f.Skipped().Has(m.host.Name) || m.acquire(ctx) != nil {
 			return
 		}
 		m.dead = false

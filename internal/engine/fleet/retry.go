@@ -16,7 +16,7 @@ func (f *Fleet) RefreshFacts(ctx context.Context) error {
 		}
 		defer m.release()
 		if f.connectedTo(m) {
-			m.facts, m.err = m.client.Hello(ctx)
+			m.facts, m.err = m.client.Hello(ctx, f.Skipped().Hosts())
 		}
 	})
 }

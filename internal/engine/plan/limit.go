@@ -9,12 +9,13 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Limit restricts a plan to some hosts.
 type Limit struct {
 	Hosts map[string]bool
+	// Shared lists the steps that run although they concern the whole cluster.
+	Shared []Key
 }
 
 // deletes reports whether the step removes a host or orphaned resources, or deletes API objects.
@@ -31,10 +32,11 @@ func (p *Plan) Restrict(l Limit) {
 	withheld := map[StepID]bool{}
 	kept := []StepChange{}
 	for _, s := range p.Steps {
-		if s.Phase == RecordPhase || s.Phase == SuccessPhase { // they do not count as left
+		shared := slices.Contains(l.Shared, s.Key())
+		if s.Phase == RecordPhase && !shared || s.Phase == SuccessPhase { // they do not count as left
 			continue
 		}
-		if l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope && !s.deletes() {
+		if (shared || l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope) && !s.deletes() {
 			kept = append(kept, s)
 			continue
 		}
@@ -64,7 +66,8 @@ func (p *Plan) Restrict(l Limit) {
 
 // Covers reports whether the plan has observed a host, and may change it.
 func (p *Plan) Covers(host string) bool {
-	return slices.Contains(p.Hosts, host) && p.Missing[host] == "" && (!p.Limited || p.selected[host])
+	return slices.Contains(p.Hosts, host) && p.Missing[host] == "" && !p.Skipped.Has(host) &&
+		(!p.Limited || p.selected[host])
 }
 
 // MissesHosts reports whether a host that the plan should change is unreachable. Hosts outside a limit stay in Missing,
@@ -78,14 +81,20 @@ func (p *Plan) MissesHosts() bool {
 	return false
 }
 
-// splitChange returns a blocking finding if only some hosts would get a change that all must make together. Creating
-// the resource does not count, because a new host has no Pods yet.
+// switchesTogether reports whether the step has a change that all hosts must make together. Creating the resource does
+// not count, because a new host has no Pods yet.
+func (s *StepChange) switchesTogether() bool {
+	return slices.ContainsFunc(s.Changes, func(c ResourceChange) bool {
+		return c.Resource == s.Together && c.Action == Update
+	})
+}
+
+// splitChange returns a blocking finding if only some hosts would get such a change.
 func splitChange(steps []StepChange, withheld map[StepID]bool) []Finding {
 	var kept, left []string
 	for _, s := range steps {
-		switches := func(c ResourceChange) bool { return c.Resource == s.Together && c.Action == Update }
 		switch {
-		case s.Together == resource.ID{}, !slices.ContainsFunc(s.Changes, switches):
+		case !s.switchesTogether():
 		case withheld[s.StepID]:
 			left = append(left, s.Host)
 		default:
@@ -123,7 +132,7 @@ func unmetPrerequisite(steps []StepChange, withheld map[StepID]bool) []Finding {
 // LeftSummary describes what a limited plan leaves undone.
 func (p *Plan) LeftSummary() string {
 	const unchecked = "--limit skips manifests and charts, and does not store the cluster file as healthy"
-	if len(p.Left)+len(p.Missing) == 0 {
+	if len(p.Left)+len(p.Unobserved()) == 0 {
 		return "no other host has changes left. Apply once more without the limit: " + unchecked
 	}
 	hosts := map[string][]string{}
@@ -136,6 +145,9 @@ func (p *Plan) LeftSummary() string {
 	}
 	for i, name := range steps {
 		steps[i] = stepname.Display(name) + " on " + words.Join(hosts[name], maxNames)
+	}
+	if len(p.Skipped) > 0 {
+		steps = slices.Insert(steps, 0, "any changes on "+p.Skipped.String())
 	}
 	if len(p.Missing) > 0 {
 		unreachable := words.Join(slices.Sorted(maps.Keys(p.Missing)), maxNames)

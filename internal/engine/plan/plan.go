@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -83,6 +84,8 @@ type Plan struct {
 	Problems Findings `json:"problems,omitempty"`
 	// Missing holds the reason for each host that could not be observed.
 	Missing map[string]string `json:"missing,omitempty"`
+	// Skipped lists the workers that are left out. They are not in Missing.
+	Skipped facts.Skipped `json:"skipped,omitempty"`
 	// Hosts lists all hosts that the plan covers.
 	Hosts []string `json:"hosts"`
 	// Protected is true if deletion protection applies, so that running the plan needs the cluster's name.
@@ -109,6 +112,7 @@ type Input struct {
 	Groups   []Group
 	Pacing   Pacing
 	Problems []Finding
+	Skipped  facts.Skipped
 	Hosts    []string              // in display order
 	Found    map[string]Difference // by host: how it differs from the desired state
 	Untested []string              // hosts that have not passed their test since a change
@@ -158,7 +162,7 @@ func Make(in Input) (*Plan, error) {
 		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
-		Groups: in.Groups, Pacing: in.Pacing, Graph: slices.Clone(in.Steps)}
+		Groups: in.Groups, Pacing: in.Pacing, Skipped: in.Skipped, Graph: slices.Clone(in.Steps)}
 	byHost, suspect := IndexByHost(in.Steps), in.suspectHosts()
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
@@ -192,6 +196,7 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
+	p.Problems = append(p.Problems, p.strandsExcluded()...)
 	return p, nil
 }
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -15,6 +16,7 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 	isLater := func(id StepID) bool { return later[id] }
 	rest := *p
 	rest.Steps, rest.Graph, rest.Failed = nil, slices.Clone(p.Graph), map[StepID]error{}
+	maps.Copy(rest.Failed, p.Failed)
 	for _, s := range p.Steps {
 		if !later[s.StepID] {
 			rest.Steps = append(rest.Steps, s)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // savedKind is the kind that distinguishes a saved plan from a cluster file.
@@ -29,6 +31,8 @@ type Saved struct {
 	Applications string `json:"applications,omitempty"`
 	// Limit names the hosts that --limit selected.
 	Limit []string `json:"limit,omitempty"`
+	// Skipped lists the workers that were left out. They stay so, because their changes were never reviewed.
+	Skipped facts.Skipped `json:"skipped,omitempty"`
 	// Digest is the result of Plan.Digest.
 	Digest string `json:"digest"`
 	Counts Counts `json:"counts"`
@@ -48,7 +52,7 @@ func (p *Plan) Save(s Saved) (Saved, error) {
 	case own.Blocked() || n.Blocked > 0:
 		return s, errors.New("cannot save a blocked plan")
 	}
-	s.Kind, s.Version, s.Digest, s.Counts = savedKind, 1, p.Digest(), p.Counts()
+	s.Kind, s.Version, s.Digest, s.Counts, s.Skipped = savedKind, 1, p.Digest(), p.Counts(), p.Skipped
 	return s, nil
 }
 

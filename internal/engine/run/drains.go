@@ -15,6 +15,8 @@ type Drains interface {
 	QueueDrains(ctx context.Context, nodes []string)
 	// CheckDrain returns why a drain may not start while other nodes are draining, or at all.
 	CheckDrain(ctx context.Context, d drain.Drain, draining []string) Hold
+	// BlockingBudget describes a PodDisruptionBudget for which a drain would have to wait, or returns "".
+	BlockingBudget(ctx context.Context, d drain.Drain) string
 	// BeforeDrain stores the workloads on the node, and returns the drain with what it must know of them.
 	BeforeDrain(ctx context.Context, d drain.Drain) drain.Drain
 	// AfterDrain waits for the stored workloads of a node that is back in service. It returns an error if the drain
@@ -35,22 +37,29 @@ type eviction struct {
 	// checking is true during Drains.CheckDrain, and hold is its latest result.
 	checking bool
 	hold     Hold
+	// postponed is true while the other drains go first, and wasPostponed from then on.
+	postponed, wasPostponed bool
 }
 
 // drainQueue holds the steps that evict Pods. They are checked one at a time, so that each check knows all earlier
 // drains.
 type drainQueue struct {
 	steps []*task
+	// skipped lists the nodes that the run leaves out. Without the taint, they would attract the evicted Pods.
+	skipped []string
 	// checked is the step whose check began last, unless a step has failed since.
 	checked *task
 	// busy is true during a check, and queued once the nodes are tainted.
 	busy, queued bool
 	ends         chan checkEnd
+	parks        chan chan bool
+	parked       []parkedDrain
 }
 
 type checkEnd struct {
-	task *task
-	hold Hold
+	task   *task
+	hold   Hold
+	budget string
 }
 
 // addEviction registers a step if it will evict Pods.
@@ -84,17 +93,25 @@ func (e *execution) startDrainCheck(n *task) bool {
 	draining, waiting := q.nodes((*task).isDraining), q.nodes((*task).awaitsDrain)
 	taints := !q.queued && len(waiting) > 1
 	q.queued = q.queued || taints
+	postpones := len(waiting) > 1 && n.mayBePostponed()
 	e.goroutines.Go(func() {
 		if taints {
-			e.o.Prover.QueueDrains(e.connecting, waiting)
+			e.o.Prover.QueueDrains(e.connecting, append(waiting, q.skipped...))
 		}
-		q.ends <- checkEnd{n, e.o.Prover.CheckDrain(e.connecting, n.eviction.Drain, draining)}
+		end := checkEnd{task: n, hold: e.o.Prover.CheckDrain(e.connecting, n.eviction.Drain, draining)}
+		if postpones && end.hold.Why == "" {
+			end.budget = e.o.Prover.BlockingBudget(e.connecting, n.eviction.Drain)
+		}
+		q.ends <- end
 	})
 	return true
 }
 
 func (e *execution) endDrainCheck(end checkEnd) {
 	e.drains.busy, end.task.eviction.checking, end.task.eviction.hold = false, false, end.hold
+	if end.budget != "" {
+		e.postpone(end.task, end.budget)
+	}
 }
 
 // prepared returns a step as its host applies it. For a drain, it first stores the node's workloads.
@@ -118,7 +135,7 @@ func (e *execution) awaitEvicted(h *hostState) error {
 
 // clearDrainQueue lets Pods use the nodes that the run did not get to.
 func (e *execution) clearDrainQueue(ctx context.Context) {
-	if e.drains.queued && slices.ContainsFunc(e.drains.steps, (*task).awaitsDrain) {
+	if e.drains.queued && (e.drains.skipped != nil || slices.ContainsFunc(e.drains.steps, (*task).awaitsDrain)) {
 		e.o.Prover.QueueDrains(ctx, nil)
 	}
 }

@@ -19,6 +19,9 @@ func (e BlockedForNowError) Unwrap() error { return e.error }
 // ErrHostLost is the error of a step that waits for a host with which the run has lost contact.
 var ErrHostLost = errors.New("became unreachable")
 
+// ErrHostSkipped is the error of a request to a worker that the run leaves out.
+var ErrHostSkipped = errors.New("this run skips the host")
+
 // errStillUnhealthy is the error of a step whose probes did not pass in time.
 var errStillUnhealthy = errors.New("the configuration is applied, but still unhealthy")
 

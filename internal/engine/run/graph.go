@@ -76,7 +76,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
 		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd),
-		drains: drainQueue{ends: make(chan checkEnd)}}
+		drains: drainQueue{ends: make(chan checkEnd), parks: make(chan chan bool), skipped: p.Skipped.Hosts()}}
 	e.addSteps(p)
 	e.linkSteps()
 	e.addGroups(p)
@@ -100,12 +100,12 @@ func (e *execution) addSteps(p *plan.Plan) {
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
 	}
-	blocked := p.BlockedHosts()
+	blocked, unobserved := p.BlockedHosts(), p.Unobserved()
 	for i := range p.Graph {
 		s := &p.Graph[i]
 		n := &task{Step: s, state: idle, target: e.host(s.TargetHost())}
 		c := changes[s.StepID]
-		why, missing := p.Missing[s.Host]
+		why, missing := unobserved[s.Host]
 		switch {
 		case p.Failed[s.StepID] != nil:
 			n.state, n.reportedByPlan, n.err = failed, true, p.Failed[s.StepID]
@@ -151,7 +151,7 @@ func (e *execution) addGroups(p *plan.Plan) {
 	for _, g := range p.Groups {
 		e.groups[g.Name] = newGroup(g, e.o.Broken[g.Name], trials)
 	}
-	for host := range p.Missing {
+	for host := range p.Unobserved() {
 		e.markUnreachable(host)
 	}
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left

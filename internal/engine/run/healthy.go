@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -39,6 +40,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 	}
 	deadline, escalations := time.Now().Add(within+lasting), newEscalator(n.change)
 	pause, lastReason, advice := shortestPause, "", ""
+	var progress progressMeter
 	var since time.Time // time since which the probes have passed without interruption
 	for {
 		limited, cancel := context.WithDeadline(ctx, deadline)
@@ -64,6 +66,9 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if why := describe(unhealthy); why != "" && why != lastReason {
 			lastReason, advice = why, adviceFor(probes, unhealthy)
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
+		}
+		if progress.advances(unhealthy) {
+			deadline = time.Now().Add(within + lasting)
 		}
 		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
 			x, start := p.Escalation(unhealthy[p.ID().String()]), time.Now()
@@ -92,6 +97,24 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 			return fmt.Errorf("%w after %s: %s%s", errStillUnhealthy, within, lastReason, advice)
 		}
 	}
+}
+
+// progressMeter follows the sum of condition.Condition.Progress during a wait.
+type progressMeter struct {
+	last int
+	seen []int
+}
+
+// advances reports whether the sum has risen to a value that it never had. The highest value alone would not do,
+// because the first may describe the previous revision. Pods that keep crashing repeat their values.
+func (m *progressMeter) advances(unhealthy condition.Set) bool {
+	sum := 0
+	for _, c := range unhealthy {
+		sum += c.Progress
+	}
+	advanced := sum > m.last && !slices.Contains(m.seen, sum)
+	m.last, m.seen = sum, lists.AppendNew(m.seen, sum)
+	return advanced
 }
 
 // recheckPeers allows another round for the members of a quorum that timed out before step n brought up one more. A

@@ -71,7 +71,7 @@ func (e *execution) initPacer(p *plan.Plan) {
 			n.target.outOfReach = true
 		}
 	}
-	for name := range p.Missing {
+	for name := range p.Unobserved() {
 		e.host(name).outOfReach = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(open)) {

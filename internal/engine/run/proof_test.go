@@ -39,6 +39,8 @@ func (*prover) QueueDrains(context.Context, []string) {}
 
 func (*prover) CheckDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
 
+func (*prover) BlockingBudget(context.Context, drain.Drain) string { return "" }
+
 func (*prover) BeforeDrain(_ context.Context, d drain.Drain) drain.Drain { return d }
 
 func (*prover) AfterDrain(context.Context, string) error { return nil }

@@ -30,6 +30,7 @@ func startRules() []rule {
 		inEachGroup(leaderGoesLast),
 		// Drains
 		earlierDrainsGoFirst,
+		blockedDrainGoesLast,
 		drainCanEnd,
 		workloadsAllowDrain,
 		// The user's rollout settings

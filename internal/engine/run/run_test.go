@@ -39,6 +39,8 @@ type lab struct {
 	partly func() resource.ID
 	// check, if not nil, returns the failing probes of a step.
 	check func(step plan.StepID) (map[string]string, error)
+	// progress is the Progress of those probes.
+	progress int
 	// connect, if not nil, returns the error of connecting to a host.
 	connect func(host string) error
 	// waits names a host for which connecting blocks until the context is done.
@@ -222,7 +224,7 @@ func (h *host) Check(_ context.Context, probes []resource.Probe) (condition.Set,
 	messages, err := h.l.check(id(h.name, probes[0].ID().Name))
 	failing := condition.Set{}
 	for probe, message := range messages {
-		failing[probe] = condition.Condition{Reason: condition.NotReady, Message: message}
+		failing[probe] = condition.Condition{Reason: condition.NotReady, Message: message, Progress: h.l.progress}
 	}
 	return failing, err
 }
@@ -1003,6 +1005,28 @@ func TestRetries(t *testing.T) {
 }
 
 // TestEnsures checks that a step waits for its probes and reports why they fail.
+func TestWaitsEndWhenProgressDoes(t *testing.T) {
+	for want, progress := range map[int]func(minute int) int{
+		3:  func(minute int) int { return 100 - minute },
+		4:  func(minute int) int { return 100 + minute%2 },
+		23: func(minute int) int { return min(minute, 20) },
+		13: func(minute int) int { return cmp.Or(min(minute, 10), 100) }, // the first status is of the old revision
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var l lab
+			l.step(plan.Step{StepID: id("m1", "a"),
+				Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}}, adds)
+			l.check = func(plan.StepID) (map[string]string, error) {
+				l.progress = progress(int(time.Since(l.start).Minutes()))
+				return map[string]string{"unit-active a": "starting"}, nil
+			}
+			if r, _ := l.run(t, t.Context()); len(r.Failed) != 1 || int(time.Since(l.start).Minutes()) != want {
+				t.Errorf("got %v after %s, want a failure after %d minutes", r.Failed, time.Since(l.start), want)
+			}
+		})
+	}
+}
+
 func TestEnsures(t *testing.T) {
 	for _, c := range []struct {
 		name    string

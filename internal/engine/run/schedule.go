@@ -94,6 +94,12 @@ func (e *execution) run(ctx context.Context) error {
 			active += e.startProofs() + e.startTurnEnds()
 		}
 		if active == 0 {
+			if e.releasePostponed() {
+				continue
+			}
+			if active = e.resumeParked(); active > 0 {
+				continue
+			}
 			if e.stopping || ctx.Err() != nil || !e.resolveStall() {
 				break
 			}
@@ -118,6 +124,9 @@ func (e *execution) run(ctx context.Context) error {
 			active--
 			e.endDrainCheck(end)
 			changed = true
+		case retry := <-e.drains.parks:
+			active--
+			e.drains.parked = append(e.drains.parked, parkedDrain{retry, e.result.Done})
 		case end := <-e.turnEnds:
 			active--
 			e.endTurn(end)

@@ -91,7 +91,7 @@ func (e *execution) start(ctx context.Context, n *task) bool {
 		err := awaitTurn()
 		if err == nil {
 			storeBaseline(ctx)
-			err = e.step(ctx, n)
+			err = e.stepOrPark(ctx, n)
 		}
 		if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
 			err = gone

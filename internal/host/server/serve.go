@@ -10,6 +10,7 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -62,6 +63,9 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	a.env = func() *resource.Env {
 		env := a.options.Env
 		env.Kube, env.Decompressors = api, decompressors
+		if skipped := a.skipped.Load(); skipped != nil {
+			env.Skipped = *skipped
+		}
 		env.Interrupted = a.begins.Done()
 		env.Kept, env.Ownership = a.owned.Kept, a.owned
 		env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
@@ -131,6 +135,7 @@ type server struct {
 	cache    *peer.Cache
 	begins   context.Context // canceled when no further resource may start
 	finish   context.CancelFunc
+	skipped  atomic.Pointer[[]string] // from the latest HelloRequest
 
 	mu      sync.Mutex
 	down    chan protocol.SessionDown // messages to the client; nil until the session starts
@@ -149,7 +154,8 @@ func (a *server) refuse() {
 	a.closing = true
 }
 
-func (a *server) Hello(ctx context.Context, _ *protocol.HelloRequest) (*protocol.HelloReply, error) {
+func (a *server) Hello(ctx context.Context, r *protocol.HelloRequest) (*protocol.HelloReply, error) {
+	a.skipped.Store(&r.Skipped)
 	f, err := a.options.Facts(ctx, a.env())
 	return &protocol.HelloReply{Facts: f}, explainError(err)
 }

@@ -1032,7 +1032,7 @@ func TestCheck(t *testing.T) {
 func TestHello(t *testing.T) {
 	h := newHost(t)
 	c, _ := h.connect(t)
-	f, err := c.Hello(t.Context())
+	f, err := c.Hello(t.Context(), nil)
 	if err != nil || f.Hostname != "m1" || f.ClockOffset.Abs() > f.ClockError || f.ClockError <= 0 {
 		t.Errorf("%+v, %v", f, err)
 	}

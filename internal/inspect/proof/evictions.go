@@ -103,6 +103,15 @@ func (p *Prover) residents(ctx context.Context, d drain.Drain) (residents []repl
 	return residents, err
 }
 
+// BlockingBudget implements run.Drains. It leaves errors to the drain.
+func (p *Prover) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
+	_ = p.tester.queryAPI(ctx, "", podTime, &why, func(api kubeapi.API) resource.Report {
+		d.API = api
+		return drain.BudgetReport{Drain: d}
+	})
+	return why
+}
+
 // BeforeDrain implements run.Drains.
 func (p *Prover) BeforeDrain(ctx context.Context, d drain.Drain) drain.Drain {
 	if !d.Returns {

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 const (
@@ -57,8 +58,10 @@ func (p *Prover) compareLogins(ctx context.Context, host string, failure conditi
 		if _, changed := pending[h.Name]; changed || !p.Covers(h.Name) || h.SSH != settings {
 			continue
 		}
-		if c, _ := p.login(ctx, h.Name); !c.Failed() {
+		if c, lost := p.login(ctx, h.Name); !c.Failed() {
 			return nil
+		} else if errors.Is(lost, run.ErrHostSkipped) {
+			continue
 		}
 		if failed = append(failed, h.Name); len(failed) == maxControls {
 			break

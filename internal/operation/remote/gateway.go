@@ -61,7 +61,7 @@ func (g *Gateway) open(ctx context.Context, connect fleet.Connect) (err error) {
 	if g.client, err = dial(ctx, connect, g.host); err != nil {
 		return err
 	}
-	if g.facts, err = g.client.Hello(ctx); err == nil {
+	if g.facts, err = g.client.Hello(ctx, nil); err == nil {
 		err = g.facts.Identity.CheckCluster(g.cluster.Name)
 	}
 	if err == nil && !g.facts.Kubernetes.API {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -22,7 +22,17 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 		selected[name] = true
 	}
 	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected}, false
-	why := cmp.Or(changedMembership(v, selected), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
+	members := inventory.Merged(v.Hosts)
+	joins := slices.ContainsFunc(hosts, func(name string) bool {
+		f, reachable := v.Hosts[name]
+		return reachable && IsPureWorker(*v.Cluster.Host(name)) && (!f.Kubernetes.Joined || members[name].Name == "")
+	})
+	if joins {
+		r.Complete.Limit.Shared = []plan.Key{clusterobjects.Join, clusterobjects.Records, inventory.Step}
+	}
+	// A join stores the list of all hosts, which must not run ahead of any of them.
+	counts := func(host string) bool { return joins || selected[host] }
+	why := cmp.Or(changedMembership(v, counts), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
 	if len(keys.Moves) > 0 || keys.Compromised {
 		why = "a key rotation must reach all hosts"
 	}
@@ -32,19 +42,20 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	}
 }
 
-// changedMembership describes a host that joins, leaves or changes its place in the cluster, or returns "". Workers
-// outside the limit do not count, because no other host depends on them.
-func changedMembership(v engine.Snapshot, selected map[string]bool) string {
+// changedMembership describes a host that leaves, changes its place in the cluster, or joins as more than a worker. It
+// returns "" if there is none, and ignores the workers for which counts is false.
+func changedMembership(v engine.Snapshot, counts func(host string) bool) string {
 	stored := inventory.Merged(v.Hosts)
 	desired, _ := inventory.Desired(v.Cluster, v.Hosts, nil, nil, nil)
-	serves := func(role string) bool { return role != string(v1alpha1.Worker) }
 	for _, h := range desired.Hosts {
 		was, known := stored[h.Name]
 		f, reachable := v.Hosts[h.Name]
+		worker := !slices.ContainsFunc(slices.Concat(h.Roles, was.Roles), serves)
 		switch {
-		case !selected[h.Name] && !slices.ContainsFunc(slices.Concat(h.Roles, was.Roles), serves), h.Left:
+		case worker && !counts(h.Name), h.Left:
 		case v.Cluster.Host(h.Name) == nil:
 			return h.Name + " is leaving the cluster"
+		case worker && !was.Left && (!known || reachable && f.Identity.Cluster == ""):
 		case !known, was.Left, reachable && f.Identity.Cluster == "":
 			return h.Name + " has not joined the cluster yet"
 		case !slices.Equal(slices.Sorted(slices.Values(h.Roles)), slices.Sorted(slices.Values(was.Roles))):

@@ -322,5 +322,5 @@ func (e *evictor) timeoutError() error {
 	for _, r := range append(remedies, again) {
 		lines = append(lines, r+".")
 	}
-	return fmt.Errorf("%s", strings.Join(lines, "\n    "))
+	return resource.BlockedError{Reason: strings.Join(lines, "\n    ")}
 }

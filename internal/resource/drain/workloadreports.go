@@ -3,6 +3,7 @@ package drain
 import (
 	"context"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -32,6 +33,32 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	}
 	now := env.Kernel.Now()
 	return replicas.Survey(r.Drain.podsToEvict(pods), replicas.NewReader(ctx, c, now), now)
+}
+
+// BudgetReport describes a PodDisruptionBudget that would block a drain now. Its result is a string, which is empty if
+// there is none.
+type BudgetReport struct {
+	Drain Drain `json:"drain"`
+}
+
+// ID is named after the node.
+func (r BudgetReport) ID() resource.ID {
+	return resource.ID{Kind: "blocking-budget", Name: r.Drain.Node}
+}
+
+// Look queries the API.
+func (r BudgetReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := r.Drain.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	pods, budgets, err := (&evictor{Drain: r.Drain}).pods(ctx, c)
+	for _, pod := range pods {
+		if b := blockingBudgets(pod, budgets); len(b) > 0 {
+			return "PodDisruptionBudget " + kube.NameOf(b[0]) + " " + b[0].describe(), nil
+		}
+	}
+	return "", err
 }
 
 // RecoveryReport reads how far the workloads that were evicted from a node are back. Its result is a RecoveryFound.

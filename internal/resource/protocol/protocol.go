@@ -54,7 +54,10 @@ func (h Holder) String() string {
 }
 
 // HelloRequest asks for the host's facts.
-type HelloRequest struct{}
+type HelloRequest struct {
+	// Skipped sets resource.Env.Skipped for the rest of the session.
+	Skipped []string `json:"skipped,omitempty"`
+}
 
 // HelloReply holds the host's facts.
 type HelloReply struct {

@@ -64,6 +64,9 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 			why, err := p.explain(ctx, env, c)
 			if why.Failed() || err != nil {
 				why.Message = kube.OneLineOf(why.Message, maxReason)
+				if p.ref.Kind != "DaemonSet" { // the user's timeout holds, unless the time grows with the cluster
+					why.Progress = 0
+				}
 				return Readiness{Why: why, Failed: p.failed}, err
 			}
 		}

@@ -45,6 +45,16 @@ func availablePods(u *unstructured.Unstructured) (available int64) {
 	return available
 }
 
+// updatedPods returns the number of Pods of the latest revision according to a workload's status.
+func updatedPods(u *unstructured.Unstructured) int64 {
+	field := "updatedReplicas"
+	if u.GetKind() == "DaemonSet" {
+		field = "updatedNumberScheduled"
+	}
+	n, _, _ := unstructured.NestedInt64(u.Object, "status", field)
+	return n
+}
+
 // availabilityFields returns the status fields that count a workload's available Pods.
 func availabilityFields(u *unstructured.Unstructured) []string {
 	if u.GetKind() == "DaemonSet" {

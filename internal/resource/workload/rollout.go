@@ -23,7 +23,7 @@ import (
 )
 
 // Rollout checks that the latest revision of a Deployment, DaemonSet or StatefulSet is rolled out. A DaemonSet may lack
-// as many Pods as there are nodes that are not Ready. Other workloads may lack the Pods on unreachable nodes, provided
+// the Pods of nodes that are skipped or not Ready. Other workloads may lack the Pods on unreachable nodes, provided
 // that one Pod is available. Kubernetes gives up on such Pods only after 5 minutes, and an apply with a dead host need
 // not wait for that.
 type Rollout struct {
@@ -31,9 +31,6 @@ type Rollout struct {
 	Kind      string      `json:"kind"`
 	Namespace string      `json:"namespace"`
 	Name      string      `json:"name"`
-	// Rounds is the number of successive batches of nodes in which a DaemonSet is rolled out, or 0 if that is
-	// irrelevant.
-	Rounds int `json:"-"`
 	// After lists the prerequisites without which the Pods cannot be scheduled. The probe does not wait for the rollout
 	// until the user has installed them.
 	After kubenode.Prerequisites `json:"after,omitzero"`
@@ -51,16 +48,6 @@ type Rollout struct {
 
 // roundTime is the time allowed per batch: the old Pod terminates, and the new Pod starts and runs for minReadySeconds.
 const roundTime = 25 * time.Second
-
-// RoundsOf returns the number of batches in a DaemonSet rollout on the given number of nodes, with maxUnavailable at
-// 10% (rounded up).
-func RoundsOf(nodes int) int {
-	atOnce := max(1, (nodes+9)/10)
-	return (nodes + atOnce - 1) / atOnce
-}
-
-// Takes returns the time allowed for all batches.
-func (p Rollout) Takes() time.Duration { return time.Duration(p.Rounds) * roundTime }
 
 // ID is named after the workload: "DaemonSet kube-system/kube-proxy".
 func (p Rollout) ID() resource.ID { return resource.ID{Kind: "rollout", Name: p.ref().String()} }
@@ -122,21 +109,32 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return condition.Condition{}, err
 	}
+	nodes = asUnreachable(nodes, env.Skipped)
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
 	if err == nil && (p.After.HoldBack(nodes, pods) || p.DuringDrains && awaitUncordon(nodes, pods)) {
 		return condition.Condition{}, nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {
+		counted := u
+		if p.Kind == "DaemonSet" {
+			nodes = nodesOf(u, nodes)
+			counted = withoutAbsentees(u, nodes, pods)
+		}
 		missing := toleratedMissing(p.Kind, nodes, pods)
 		if p.Spread {
 			missing += awaitingNodes(nodes, pods)
 		}
-		if missing > 0 && rolloutProgress(u, missing) == "" {
+		if missing > 0 && rolloutProgress(counted, missing) == "" {
 			return p.checkService(ctx, c, env.Kernel.Now())
 		}
+		if p.Kind == "DaemonSet" && missing > 0 && len(env.Skipped) > 0 {
+			why += "; its Pods on skipped nodes count against its own maxUnavailable"
+		}
 	}
-	return p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now()), nil
+	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now())
+	fault.Progress = int(updatedPods(u) + availablePods(u))
+	return fault, nil
 }
 
 // crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.
@@ -188,7 +186,7 @@ func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int
 		unreachable[node.Name] = kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
 	}
 	n := lists.Count(pods, func(pod *corev1.Pod) bool {
-		return unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil
+		return unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil && !kube.IsPodReady(pod)
 	})
 	return int64(min(n, len(pods)-1))
 }
@@ -207,9 +205,9 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
 		want = n
 	}
-	updated, available := number("status", "updatedReplicas"), availablePods(u)
+	updated, available := updatedPods(u), availablePods(u)
 	if u.GetKind() == "DaemonSet" {
-		want, updated = number("status", "desiredNumberScheduled"), number("status", "updatedNumberScheduled")
+		want = number("status", "desiredNumberScheduled")
 	}
 	held := heldBack(u, want)
 	switch {

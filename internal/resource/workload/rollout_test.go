@@ -44,14 +44,6 @@ func TestCrashedPod(t *testing.T) {
 	}
 }
 
-func TestRolloutTakesItsTime(t *testing.T) {
-	for nodes, rounds := range map[int]int{1: 1, 5: 5, 10: 10, 11: 6, 25: 9, 1000: 10} {
-		if got := workload.RoundsOf(nodes); got != rounds {
-			t.Errorf("%d nodes are rolled out in %d rounds, want %d", nodes, got, rounds)
-		}
-	}
-}
-
 func TestRollout(t *testing.T) {
 	const (
 		deployment = "{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: a, name: b, generation: 2}, " +

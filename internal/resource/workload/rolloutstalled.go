@@ -102,7 +102,7 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	if err != nil || errNodes != nil {
 		return nil, nil, false
 	}
-	due, steady = stalledPods(set, nodes, pods, env.Kernel.Now())
+	due, steady = stalledPods(set, asUnreachable(nodes, env.Skipped), pods, env.Kernel.Now())
 	return c, due, steady
 }
 
@@ -121,13 +121,13 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 		return nil, false
 	}
 	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
-	current, served := set.GetAnnotations()["deprecated.daemonset.template.generation"], 0
+	served := 0
 	for _, pod := range pods {
 		// The selector also matches the Pods of a user's copy of the DaemonSet.
 		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
 			continue
 		}
-		if pod.Labels["pod-template-generation"] != current && len(due) < atOnce {
+		if !isCurrent(pod, set) && len(due) < atOnce {
 			due = append(due, pod)
 		}
 		since := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time

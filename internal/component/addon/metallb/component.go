@@ -48,6 +48,6 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	namespace := addons.MetalLB().Namespace
 	return []workload.Rollout{
 		{API: api, Kind: "Deployment", Namespace: namespace, Name: "controller", After: component.Prerequisites(c)},
-		{API: api, Kind: "DaemonSet", Namespace: namespace, Name: "speaker", Rounds: workload.RoundsOf(len(c.Nodes()))},
+		{API: api, Kind: "DaemonSet", Namespace: namespace, Name: "speaker"},
 	}
 }

@@ -49,7 +49,7 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if c.Addons.LoadBalancer.Enabled() {
 		r.Kind, r.Spread, r.Service = "Deployment", true, poolService
 	} else {
-		r.Kind, r.SkipsNodes, r.Rounds = "DaemonSet", true, workload.RoundsOf(len(addons.Nodes(c)))
+		r.Kind, r.SkipsNodes = "DaemonSet", true
 	}
 	return []workload.Rollout{r}
 }

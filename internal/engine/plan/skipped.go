@@ -1,0 +1,93 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Unobserved returns the reason for each host that is missing or skipped.
+func (p *Plan) Unobserved() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, p.Missing)
+	for _, s := range p.Skipped {
+		all[s.Host] = "this run skips it"
+	}
+	return all
+}
+
+// strandsExcluded blocks a change that would break the Pods of excluded workers, which may be running.
+func (p *Plan) strandsExcluded() []Finding {
+	excluded := p.Skipped.Hosts(facts.SkipExcluded)
+	for i := range p.Steps {
+		if s := &p.Steps[i]; excluded != nil && s.switchesTogether() {
+			return []Finding{{Blocks: true, Remedy: "Use rollout.maxSkipped instead, which skips only sick workers",
+				Message: fmt.Sprintf("--exclude leaves out %s, which must change together with %q",
+					hostrange.Format(excluded), s.Display())}}
+		}
+	}
+	return nil
+}
+
+// RepairsOf returns the plan with the steps that some hosts can take without a drain, and without waiting for other
+// hosts. Unless the cluster file is proven, that excludes the steps that could harm them. Their other unhealthy steps
+// only start their units as they are configured now, and wait for health.
+func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
+	others := map[StepID]bool{}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; slices.Contains(hosts, s.TargetHost()) {
+			others[s.StepID] = !proven && len(s.Changes) > 0 && !s.onlyInstalls()
+		} else {
+			others[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
+		}
+	}
+	own := p.Postpone(func(s Step) bool { return others[s.StepID] || s.Drains() }, func(string) bool { return false })
+	reduced := map[StepID]Step{}
+	for _, s := range p.Steps {
+		if own.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) { // postponed, and unhealthy
+			s = s.onlyUnits()
+			own.Steps, reduced[s.StepID] = append(own.Steps, s), s.Step
+			delete(own.Failed, s.StepID)
+		}
+	}
+	for i, s := range own.Graph {
+		if r, is := reduced[s.StepID]; is {
+			own.Graph[i] = r
+		}
+		own.Graph[i].Until = StepID{} // or the node would count as drained by an earlier run
+	}
+	return own
+}
+
+// onlyUnits returns a step that waits for no other, and only starts systemd units.
+func (s *StepChange) onlyUnits() StepChange {
+	c, started := *s, map[resource.ID]bool{}
+	c.Resources = lists.Filter(c.Resources, func(r resource.Resource) bool {
+		unit, _ := r.(systemd.Unit)
+		started[r.ID()] = unit.Active
+		return unit.Active
+	})
+	c.Changes = lists.Filter(c.Changes, func(r ResourceChange) bool { return started[r.Resource] })
+	c.Requires, c.Restores = nil, nil
+	return c
+}
+
+func (s *StepChange) onlyInstalls() bool { return s.Installs() && !s.Disturbs() && !s.Rolls() }
+
+// RepairedHosts returns the hosts on which a plan from RepairsOf restarts a service that is down, or installs what is
+// missing. In a rollback, any change may be the repair.
+func (p *Plan) RepairedHosts(rollback bool) (hosts []string) {
+	for _, s := range p.Steps {
+		acts := s.Scope() == HostScope && len(s.Changes)+len(s.restarts()) > 0
+		if acts && (rollback || s.Repairs() || s.onlyInstalls()) {
+			hosts = lists.AppendNew(hosts, s.Host)
+		}
+	}
+	return hosts
+}

@@ -1,0 +1,73 @@
+package run
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// A blocked drain holds up no other host. If it is blocked before it starts, it is postponed, and its node stays in
+// service. If it times out, it is parked: its node stays cordoned, so it keeps its slot. Both get one more try when
+// nothing else can run.
+
+// parkedDrain is a step whose goroutine waits to learn whether to try again.
+type parkedDrain struct {
+	retry chan bool
+	// done is Result.Done at the time of the timeout.
+	done int
+}
+
+// mayBePostponed is true only once, and not for a host that an earlier run left unfinished, which must go first.
+func (n *task) mayBePostponed() bool {
+	h := n.target
+	return !n.eviction.wasPostponed && (h.proof == nil || !h.proof.inherited) && (h.turn == nil || !h.turn.inherited)
+}
+
+func (e *execution) postpone(n *task, why string) {
+	n.eviction.postponed, n.eviction.wasPostponed, e.drains.checked = true, true, nil
+	e.event(event.Event{Kind: event.Note, Host: n.TargetHost(),
+		Message: "its drain follows the others, because " + why})
+}
+
+func blockedDrainGoesLast(_ *execution, n *task) string {
+	if n.eviction != nil && n.eviction.postponed {
+		return "a PodDisruptionBudget blocks its drain, so the other hosts go first"
+	}
+	return ""
+}
+
+// releasePostponed lets the postponed drains start, and reports whether there were any.
+func (e *execution) releasePostponed() (released bool) {
+	for _, n := range e.drains.steps {
+		released, n.eviction.postponed = released || n.eviction.postponed, false
+	}
+	return released
+}
+
+// stepOrPark runs a step, and parks it if it is a drain that times out.
+func (e *execution) stepOrPark(ctx context.Context, n *task) error {
+	err := e.step(ctx, n)
+	if n.eviction == nil || !errors.As(err, &resource.BlockedError{}) {
+		return err
+	}
+	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
+		Message: "the drain timed out; if other hosts can go on meanwhile, it is tried again after them"})
+	retry := make(chan bool)
+	if e.drains.parks <- retry; !<-retry {
+		return err
+	}
+	return e.step(ctx, n)
+}
+
+// resumeParked wakes the parked drains, and returns their number. One that no other step has followed fails at once,
+// because another try would only double its timeout. So do all after a failure, which stops new disruptions.
+func (e *execution) resumeParked() int {
+	parked := e.drains.parked
+	e.drains.parked = nil
+	for _, p := range parked {
+		p.retry <- !e.stopping && len(e.result.Failed) == 0 && e.result.Done > p.done
+	}
+	return len(parked)
+}

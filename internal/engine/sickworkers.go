@@ -1,0 +1,93 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// Sick describes the workers that are unreachable or NotReady, through no fault of an unfinished rollout.
+type Sick struct {
+	Workers facts.Skipped
+	// Tolerated is true if the user allows that many to be skipped.
+	Tolerated bool
+	// Repairable is true if the operation's steps could repair them.
+	Repairable bool
+}
+
+// skipSick skips the workers that the first snapshot shows as sick, except those that the plan may repair. Workers that
+// fail later are never skipped, because the run may have broken them.
+func (x *execution) skipSick(ctx context.Context) error {
+	find := x.op.Needs().Sick
+	if find == nil {
+		return nil
+	}
+	sick := find(x.latest.Snapshot)
+	if !sick.Tolerated {
+		return nil
+	}
+	if reachable := sick.Workers.Hosts(facts.SkipNotReady); sick.Repairable && reachable != nil {
+		if err := x.ask(); err != nil {
+			return err
+		}
+		if err := x.plan(ctx); err != nil {
+			return err
+		}
+		x.repairing = x.latest.plan.RepairsOf(reachable, !x.latest.replacesHealthy).RepairedHosts(x.loop.Rollback)
+	}
+	return x.skip(ctx, lists.Filter(sick.Workers, func(s facts.Skip) bool { return !x.repairs(s) }))
+}
+
+func (x *execution) repairs(s facts.Skip) bool { return slices.Contains(x.repairing, s.Host) }
+
+// skip leaves workers out from now on, and renews the snapshot.
+func (x *execution) skip(ctx context.Context, workers facts.Skipped) error {
+	if len(workers) == 0 {
+		return nil
+	}
+	if err := x.loop.Target.Skip(ctx, workers); err != nil {
+		return err
+	}
+	return x.observe(ctx)
+}
+
+// repairSick runs the steps of the sick workers before all others, and skips the workers that stay sick. They are not
+// tested and take no turns, because a stored failure would hold up the healthy hosts.
+func (x *execution) repairSick(ctx context.Context) error {
+	if len(x.repairing) == 0 {
+		return nil
+	}
+	p, usual := x.latest.plan.RepairsOf(x.repairing, !x.latest.replacesHealthy), x.loop
+	x.loop.Hooks, x.loop.Steps.HealthyWithin, x.loop.Steps.TransientFor = Hooks{}, timing.Recovery, timing.Recovery
+	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
+	err := x.runSteps(ctx, p)
+	x.loop, x.result = usual, run.Result{}
+	if err == nil {
+		err = x.observe(ctx)
+	}
+	if err == nil {
+		err = x.skip(ctx, lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers, x.repairs))
+	}
+	if err == nil {
+		err = x.ask()
+	}
+	if err != nil {
+		return err
+	}
+	return x.plan(ctx)
+}
+
+// Skip implements Target.
+func (s *Session) Skip(ctx context.Context, workers facts.Skipped) error {
+	s.fleet.Skip(workers)
+	probers := map[string]bool{} // only control planes wait for workloads
+	for _, h := range s.o.Cluster.CoreHosts() {
+		probers[h.Name] = true
+	}
+	return s.fleet.GatherFactsOf(ctx, probers)
+}

@@ -1,0 +1,111 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+)
+
+// IsPureWorker reports whether no other host depends on a host, so that a run can leave it out.
+func IsPureWorker(h v1alpha1.Host) bool {
+	return slices.Equal(h.Roles, []v1alpha1.Role{v1alpha1.Worker})
+}
+
+// serves reports whether a role in the inventory is one on which other hosts depend.
+func serves(role string) bool { return role != string(v1alpha1.Worker) }
+
+// MaxSkipped returns the number of sick workers that a run may skip.
+func MaxSkipped(c *cluster.Cluster) int {
+	return c.Rollout.Skippable(lists.Count(c.Hosts, IsPureWorker))
+}
+
+// Skippable returns the pure workers that no rollout has left unfinished. The others may be down because of it.
+func Skippable(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool {
+	stored, members, skippable := proof.Stored(c, hosts), inventory.Merged(hosts), map[string]bool{}
+	for _, h := range c.Hosts {
+		_, untested := stored.Pending[h.Name]
+		_, inTurn := stored.Turns[h.Name]
+		skippable[h.Name] = IsPureWorker(h) && !slices.ContainsFunc(members[h.Name].Roles, serves) &&
+			!untested && !inTurn
+	}
+	return skippable
+}
+
+// FindSick returns the sick workers that are not skipped yet. It finds only the unreachable ones without v.Nodes.
+func FindSick(v engine.Snapshot) (sick engine.Sick) {
+	c, nodes := v.Cluster, map[string]kubenode.NodeFound{}
+	for _, n := range v.Nodes {
+		nodes[n.Name] = n
+	}
+	skippable, reboot := Skippable(c, v.Hosts), preflight.PendingReboot(c, v.Hosts)
+	members := inventory.Merged(v.Hosts)
+	canBeReady := !component.Prerequisites(c).Missing(v.Nodes).Plugin
+	for _, h := range c.Hosts {
+		switch n, registered := nodes[h.Name]; {
+		case !skippable[h.Name], v.Skipped.Has(h.Name), reboot.Includes(h.Name) && n.Cordoned:
+		case members[h.Name].Machine == "": // it was never reached, so its address or login may be wrong
+		case v.Missing[h.Name] != "":
+			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipUnreachable})
+		case registered && !n.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined: // else it was reinstalled
+			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipNotReady})
+		}
+	}
+	earlier := v.Skipped.Hosts(facts.SkipUnreachable, facts.SkipNotReady) // by a saved plan
+	sick.Tolerated = len(earlier)+len(sick.Workers) <= MaxSkipped(c)
+	return sick
+}
+
+// SkipFindings warns of the skipped workers, with the given remedy, and blocks a run that needs one of them.
+func SkipFindings(v engine.Snapshot, remedy string) (findings []plan.Finding) {
+	if len(v.Skipped) == 0 {
+		return nil
+	}
+	members := inventory.Merged(v.Hosts)
+	for _, name := range v.Skipped.Hosts() {
+		if slices.ContainsFunc(members[name].Roles, serves) {
+			findings = append(findings, plan.Finding{Blocks: true, Remedy: "Run the command without excluding it",
+				Message: name + " cannot be excluded, because it still has other roles than worker"})
+		}
+	}
+	return append(findings, plan.Finding{Warning: true, Message: "skipped: " + v.Skipped.String(), Remedy: remedy})
+}
+
+// SickInPlan returns the skippable workers that a plan found unreachable or NotReady.
+func SickInPlan(c *cluster.Cluster, hosts map[string]facts.Host, p *plan.Plan) []string {
+	skippable, notReady := Skippable(c, hosts), map[string]bool{}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.Scope() == plan.NodeScope && len(s.Unhealthy) > 0 {
+			notReady[s.TargetHost()] = s.Unhealthy[0].Reason == condition.NotReady
+		}
+	}
+	return lists.Filter(p.Hosts, func(h string) bool { return skippable[h] && (notReady[h] || p.Missing[h] != "") })
+}
+
+// maxAdvised limits the hosts in a suggested flag.
+const maxAdvised = 20
+
+// WithSkipAdvice adds to an error how to go on without some sick workers.
+func WithSkipAdvice(err error, c *cluster.Cluster, sick []string) error {
+	if err == nil || len(sick) == 0 {
+		return err
+	}
+	names := strings.Join(sick, ",")
+	if len(sick) > maxAdvised {
+		names = "HOSTS"
+	}
+	return fmt.Errorf("%w\nTo go on without the workers that are down, add --exclude %s. Or set rollout.maxSkipped, "+
+		"which skips up to that many workers that have joined (now %d)", err, names, MaxSkipped(c))
+}
