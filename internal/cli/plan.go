@@ -75,6 +75,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				return err
 			}
 			incomplete := w.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
+			w.view.Plan(p)
 			w.Close()
 			if err := printPlan(c, w.cluster.Name, p, format, full); err != nil {
 				return err

@@ -143,11 +143,12 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if f.changes && f.output == "json" {
 		w.view = ui.New(c.OutOrStdout(), true)
 	} else { // progress goes to standard error, and the result to standard output
-		w.view = ui.New(c.ErrOrStderr(), false)
+		full, err := c.Flags().GetBool("full") // the commands with this flag and a bundle print a plan
+		w.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
 	}
 	w.close = append(w.close, w.view.Close)
 	log := warningsOf(c)
-	o.Run.Waits = w.view.Waits
+	o.Run.Waits, o.Run.Announce = w.view.Waits, w.view.Plan
 	w.events = func(v event.Event) {
 		if v.Kind == event.Warning {
 			log.add(plan.Warning{Host: v.Host, Message: v.Message})

@@ -300,7 +300,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"a provider precedes the steps that need it": {cluster: &cluster{provider: true},
 			want: "one, two, a, b, pods, verify, c, last"},
 		"a failed provider": {cluster: &cluster{provider: true, fails: "manifest b"}, want: "one, two, a, b fails",
-			wantErr: "not started because manifest b failed: m1 pods"},
+			wantErr: "not started because manifest b failed: pods (m1)"},
 		"a provider runs despite an unrelated failure": {cluster: &cluster{provider: true, fails: "two"},
 			want: "one, two fails, a, b", wantErr: "m1: two: rejected"},
 		"a ready provider that breaks Pods": {cluster: &cluster{provider: true}, verify: errors.New("no Pod network"),

@@ -3,14 +3,20 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
+
+// maxCauses limits each part of an error separately, so that no kind of problem displaces another.
+const maxCauses = 10
 
 // IncompleteError reports that a run ended before the cluster reached the desired state.
 type IncompleteError struct {
@@ -21,70 +27,64 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	var lines, stated []string
-	for _, name := range e.Plan.Hosts {
-		if why, ok := e.Plan.Missing[name]; ok {
-			stated = append(stated, why)
-			if !strings.HasPrefix(why, name) {
-				why = name + ": " + why
-			}
-			lines = append(lines, why)
-		}
-	}
+	steps, stated := e.Plan.Index(), slices.Collect(maps.Values(e.Plan.Missing))
+	var problems []hostrange.Message
 	for _, p := range e.Plan.Problems {
 		if p.Blocks {
-			lines, stated = append(lines, p.String()), append(stated, p.Message)
+			problems = append(problems, hostrange.Message{Host: p.Host, Text: p.String()})
+			stated = append(stated, p.Message)
 		}
 	}
-	lines = append(lines, describeFailed(e.Result.Failed)...)
-	lines = append(lines, describeSkipped(e.Result.Skipped, stated)...)
+	var lines []string
+	for _, part := range [][]string{describeFailed(steps, e.Result.Failed), hostrange.Merge(problems),
+		e.Plan.DescribeMissing(), describeSkipped(steps, e.Result.Skipped, stated)} {
+		lines = append(lines, words.Truncate(part, maxCauses)...)
+	}
 	for _, s := range e.Plan.Steps {
 		if err := e.Plan.Failed[s.StepID]; err != nil && len(lines) == 0 {
-			lines = describeSkipped([]run.Failure{{Step: s.StepID, Err: err}}, nil)
+			lines = describeSkipped(steps, []run.Failure{{Step: s.StepID, Err: err}}, nil)
 		}
 	}
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}
-	lines = words.Truncate(lines, 20)
 	return "the run did not complete:\n  " + strings.Join(lines, "\n  ")
 }
 
-// describeFailed returns one line for each failed step. It states a long cause only once.
-func describeFailed(all []run.Failure) (lines []string) {
+// describeFailed returns one line for each step and cause. It states a long cause only for one kind of step.
+func describeFailed(steps plan.StepIndex, all []run.Failure) []string {
 	const long = 100
-	first := map[string]plan.StepID{}
-	for _, f := range all {
-		cause := strings.TrimPrefix(f.Err.Error(), f.Step.Host+": ")
-		if step, stated := first[cause]; stated {
-			cause = "the same error as " + step.Display()
-		} else if len(cause) > long {
-			first[cause] = f.Step
+	first := map[string]*plan.Step{}
+	return hostrange.Merge(lists.Map(all, func(f run.Failure) hostrange.Message {
+		s, cause := steps.Step(f.Step), f.Step.Cause(f.Err.Error())
+		if other := first[cause]; other != nil && other.Key() != s.Key() {
+			cause = fmt.Sprintf("the same error as %q", other.Title())
+		} else if other == nil && len(cause) > long {
+			first[cause] = s
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", f.Step.Host, stepname.Display(f.Step.Name), cause))
-	}
-	return lines
+		return hostrange.Message{Host: s.Subject(), Text: s.Title() + ": " + cause}
+	}))
 }
 
 // describeSkipped returns one line for each reason why steps were skipped, without the causes already stated.
-func describeSkipped(all []run.Failure, stated []string) []string {
-	var reasons []string
-	steps := map[string][]string{}
-	for _, f := range all {
-		why := f.Err.Error()
-		if steps[why] == nil {
-			reasons = append(reasons, why)
-		}
-		steps[why] = append(steps[why], f.Step.Display())
-	}
-	for i, why := range reasons {
-		names := words.Truncate(steps[why], 10)
+func describeSkipped(steps plan.StepIndex, all []run.Failure, stated []string) (lines []string) {
+	key := func(f run.Failure) plan.Key { return steps.Step(f.Step).Key() }
+	subject := func(f run.Failure) string { return steps.Step(f.Step).Subject() }
+	for _, skipped := range lists.Group(all, func(f run.Failure) string { return f.Err.Error() }) {
+		names := lists.Map(lists.Group(skipped, key), func(same []run.Failure) string {
+			name, hosts := stepname.Display(string(key(same[0]))), hostrange.Format(lists.Map(same, subject))
+			if hosts == "" {
+				return name
+			}
+			return name + " (" + hosts + ")"
+		})
+		why := skipped[0].Err.Error()
 		for _, cause := range stated {
 			why = strings.TrimSuffix(why, ": "+cause)
 		}
-		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
+		lines = append(lines, fmt.Sprintf("not started because %s: %s", why, words.Join(names, maxCauses)))
 	}
-	return reasons
+	return lines
 }
 
 // ErrDeclined is returned when the user declines a plan.
@@ -97,18 +97,30 @@ var ErrInterrupted = errors.New(
 // partialError returns the error of a partial round that ran, or nil if all its steps succeeded.
 func partialError(p *plan.Plan, result run.Result, refused []run.Failure) error {
 	all := lists.Map(refused, func(f run.Failure) error { return f.Err })
-	for _, f := range result.Failed {
-		all = append(all, onHost(f.Step.Host, f.Err))
-	}
 	switch {
 	case len(result.Failed) > 0:
+		all = append(all, &failedStepsError{p.Index(), result.Failed})
 	case len(result.Skipped) > 0:
 		f := result.Skipped[0]
-		all = append(all, fmt.Errorf("%s: %s: skipped: %w", f.Step.Host, stepname.Display(f.Step.Name), f.Err))
+		all = append(all, fmt.Errorf("%s: skipped: %w", p.Index().Step(f.Step).Title(), f.Err))
 	case result.Done < countWork(p): // a finding blocked some steps
 		all = append(all, &IncompleteError{Plan: p, Result: result})
 	}
 	return errors.Join(all...)
+}
+
+// failedStepsError wraps the errors of steps, and merges those with the same cause in its text.
+type failedStepsError struct {
+	steps  plan.StepIndex
+	failed []run.Failure
+}
+
+func (e *failedStepsError) Error() string {
+	return strings.Join(describeFailed(e.steps, e.failed), "\n")
+}
+
+func (e *failedStepsError) Unwrap() []error {
+	return lists.Map(e.failed, func(f run.Failure) error { return f.Err })
 }
 
 // onHost returns the error with the host's name in front, unless it already starts with it.

@@ -167,7 +167,7 @@ func TestLoopRules(t *testing.T) {
 			wantErr: engine.ErrDeclined.Error()},
 
 		"a failure ends the run": {op: scripted(round{Steps: loopSteps("a", "b"), Then: then("c")}),
-			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "m1: a is broken"},
+			failures: map[string]int{"a": 1}, want: "a fails", wantErr: "m1: a: a is broken"},
 		"a retry repeats only what is left": {
 			op:       scripted(round{Steps: loopSteps("a", "b"), Partial: engine.Partial{Retries: 2}, Then: then("c")}),
 			failures: map[string]int{"b": 2}, want: "a, b fails, b fails, b, c"},
@@ -184,7 +184,7 @@ func TestLoopRules(t *testing.T) {
 		"keep going reports all failures": {
 			op:       scripted(round{Steps: loopSteps("a"), Partial: engine.Partial{KeepGoing: true}, Then: then("b")}),
 			failures: map[string]int{"a": 1, "b": 1}, want: "a fails, b fails",
-			wantErr: "a is broken\nm1: b is broken"},
+			wantErr: "a is broken\nm1: b: b is broken"},
 		"keep going obeys an interrupt": {
 			op: scripted(round{Steps: loopSteps("a", "b"), Partial: engine.Partial{KeepGoing: true},
 				Then: then("c")}),

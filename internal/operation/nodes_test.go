@@ -256,7 +256,7 @@ func TestDrainThatFails(t *testing.T) {
 	}
 	err := operation.Drain("w1", time.Second).Run(t.Context(), c.Session, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
-		"c1: drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
+		"drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
 		t.Errorf("got error %v", err)
 	}
 	err = operation.Drain("w9", time.Minute).Run(t.Context(), c.Session, agree)

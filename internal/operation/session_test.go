@@ -143,7 +143,7 @@ func TestNoProgress(t *testing.T) {
 		}
 		for _, want := range []string{"c2: its disk is old. Buy one",
 			"c0: broken: sysctl none: this kernel has no parameter none",
-			`not started because step "broken" failed on c0: c1 next`} {
+			`not started because step "broken" failed on c0: next (c1)`} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%v\nwant %q in it", err, want)
 			}

@@ -28,6 +28,8 @@ type Change struct {
 	Reverts []string `json:"reverts,omitempty"`
 	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
+	// Sentence, if set, replaces What, Old and New in the warnings of a plan's text.
+	Sentence string `json:"-"`
 }
 
 // The values of Change.What that the engine acts on. They are part of the JSON output and of a saved plan's digest.

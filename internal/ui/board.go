@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
@@ -145,7 +146,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.StepFailed:
 		ended()
 		b.failed++
-		h.failures = append(h.failures, stepname.Display(v.Step)+": "+withoutPrefix(v.Error, v.Host+": "))
+		h.failures = append(h.failures, stepname.Display(v.Step)+": "+stepOf(v).Cause(v.Error))
 	case event.StepSkipped:
 		b.skipped++
 		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")
@@ -159,7 +160,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.ResourceProgress:
 		s.message = v.Message
 	case event.StepWaiting:
-		s.resource, s.message, s.waits = "", "waiting: "+v.Message, true
+		s.resource, s.message, s.waits = "", waitingText(v), true
 	case event.StepRetried:
 		s.resource, s.message, s.waits = "", "retrying: "+v.Message, true
 	}
@@ -180,15 +181,15 @@ func (b *board) waits(list []run.Wait) {
 // permanentRows returns the lines that an event leaves in the terminal's scrollback: failures and notices. Transient
 // states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
 // message names their cause.
-func permanentRows(v event.Event) []Row {
+func permanentRows(steps plan.StepIndex, v event.Event) []Row {
 	if v.Planned {
 		return nil
 	}
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
-		return []Row{{plainText(Line(v), true), true}}
+		return []Row{{plainText(lineOf(steps, v), true), true}}
 	case event.RunInterrupted, event.HostLost, event.LockWaiting, event.Note, event.Warning:
-		return []Row{{plainText(Line(v), true), false}}
+		return []Row{{plainText(lineOf(steps, v), true), false}}
 	}
 	return nil
 }

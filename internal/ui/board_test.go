@@ -221,12 +221,12 @@ func TestHosts(t *testing.T) {
 			"7s|connecting|uploading"},
 		{"answered", func(s *story) { s.send(newEvent(event.HostConnected, "m", "")) }, "|answered|"},
 		{"unreachable", func(s *story) { s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route")) },
-			"7s|unreachable|no route"},
+			"7s|no access|no route"},
 		{"reconnecting while unreachable", func(s *story) {
 			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"),
 				withMessage(newEvent(event.HostConnecting, "m", ""),
 					"connecting"))
-		}, "7s|unreachable|no route"},
+		}, "7s|no access|no route"},
 		{"back", func(s *story) {
 			s.send(withError(newEvent(event.HostFailed, "m", ""), "m: no route"),
 				newEvent(event.HostConnected, "m", ""),
@@ -302,7 +302,7 @@ func TestHosts(t *testing.T) {
 		{"waits for an unreachable host", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""), withError(newEvent(event.HostFailed, "cp", ""), "no route"))
 			s.waits([]run.Wait{waits})
-		}, "7s|kubelet|waiting for cp node join configuration: cp is unreachable: no route"},
+		}, "7s|kubelet|waiting for cp node join configuration: cp: no route"},
 		{"wait for each other", func(s *story) {
 			s.send(newEvent(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "m kubelet", Of: []plan.StepID{m}}})
@@ -328,7 +328,7 @@ func TestHosts(t *testing.T) {
 		if l.more != max(0, len(s.hosts["m"].running)-1) {
 			t.Errorf("%s: %d more steps are in progress", c.what, l.more)
 		}
-		if l.red != strings.Contains("FAILED unreachable", l.what) {
+		if l.red != strings.Contains("FAILED no access", l.what) {
 			t.Errorf("%s: red is %t", c.what, l.red)
 		}
 	}

@@ -30,7 +30,8 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 			l.text += fmt.Sprintf(" (and %d more)", more)
 		}
 	case unreachable:
-		l.elapsed, l.what, l.text, l.stuck, l.red = Elapsed(now.Sub(h.since)), "unreachable", h.unreachable, true, true
+		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "no access"
+		l.text, l.stuck, l.red = h.unreachable, true, true
 	case working:
 		if len(h.running) == 0 {
 			l.what, l.text = h.last, "done"

@@ -40,7 +40,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 	} else if b.round > 0 {
 		add("failed", 0, "", false)
 	}
-	add("unreachable", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
+	add("no access", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
 	if n := len(of[leftOut]); n > 0 {
 		add("skipped", n, of[leftOut][0].skipped, false)
 	}
@@ -184,7 +184,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	rows := b.layOut(lines, width)
 	var left []string
 	if more > 0 {
-		left = append(left, fmt.Sprintf("%d more failed or unreachable", more))
+		left = append(left, fmt.Sprintf("%d more failed or without access", more))
 	}
 	if n := len(busy) - rest; n > 0 {
 		left = append(left, fmt.Sprintf("%d more running", n))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
@@ -41,7 +42,7 @@ func (b *board) rootCause(w *run.Wait) string {
 		case h == nil:
 			return ""
 		case h.unreachable != "":
-			return fmt.Sprintf("%s is unreachable: %s", h.name, h.unreachable)
+			return hostrange.About(h.name, h.unreachable).Text
 		case len(h.running) > 0:
 			return stepText(plan.StepID{Host: h.name, Name: h.running[0].name}, h.running[0], known)
 		case h.wait == nil:

@@ -1,11 +1,15 @@
 package ui
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // holdTime is how long a cause waits for the end of the run. The user of a longer run needs it earlier.
@@ -13,7 +17,25 @@ const holdTime = time.Minute
 
 // heldCauses holds back the reasons why steps failed or were skipped, because the command's final error states them. It
 // releases those that the final error lacks.
-type heldCauses struct{ events []event.Event }
+type heldCauses struct {
+	events []event.Event
+	steps  plan.StepIndex
+	// planFollows also holds back why hosts cannot be used, until the plan that states it.
+	planFollows bool
+}
+
+// plan returns the held failures of hosts that a plan does not report.
+func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
+	if h.planFollows {
+		h.events = slices.DeleteFunc(h.events, func(v event.Event) bool { return p.Missing[v.Host] != "" })
+		printed = h.release("")
+	}
+	if h.planFollows = false; h.steps == nil || len(h.events) == 0 {
+		h.steps = plan.StepIndex{}
+	}
+	maps.Copy(h.steps, p.Index()) // held causes may belong to an earlier plan
+	return printed
+}
 
 // filter returns the events to print in place of v.
 func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
@@ -22,6 +44,10 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 		printed = h.release(v.Error)
 	case v.Kind == event.RunInterrupted, len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime:
 		printed = h.release("")
+	}
+	if v.Kind == event.HostFailed && h.planFollows {
+		h.events = append(h.events, v)
+		return printed
 	}
 	if v.Kind == event.StepFailed || v.Kind == event.StepSkipped {
 		h.events = append(h.events, v)
@@ -32,18 +58,33 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 
 // release returns an event for each different cause that the final error does not contain.
 func (h *heldCauses) release(final string) (printed []event.Event) {
-	stated := map[string]bool{}
-	for _, v := range h.events {
-		cause := v.Message
-		if v.Kind == event.StepFailed {
-			cause = withoutPrefix(v.Error, v.Host+": ")
-			v.Kind, v.Message = event.Note, stepname.Display(v.Step)+" failed earlier: "+cause
-		}
-		if !stated[cause] && !strings.Contains(final, cause) {
-			printed = append(printed, v)
-		}
-		stated[cause] = true
+	cause := func(v event.Event) hostrange.Message {
+		return hostrange.Message{Host: h.steps.Step(stepOf(v)).Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
 	}
+	stated := func(v event.Event) bool { // the final error states the two halves of a skipped step's reason apart
+		first, rest, _ := strings.Cut(cause(v).Text, ": ")
+		return strings.Contains(final, first) && strings.Contains(final, rest)
+	}
+	var failures []hostrange.Message
+	for _, similar := range lists.Group(h.events, func(v event.Event) string { return cause(v).Cause() }) {
+		if slices.ContainsFunc(similar, stated) {
+			continue
+		}
+		for i, v := range similar {
+			switch m := cause(v); {
+			case v.Kind == event.HostFailed:
+				failures = append(failures, hostrange.About(v.Host, Line(v)))
+			case v.Kind == event.StepFailed:
+				m.Text = h.steps.Step(stepOf(v)).Title() + " failed earlier: " + m.Text
+				failures = append(failures, m)
+			case i == 0:
+				printed = append(printed, v)
+			}
+		}
+	}
+	printed = append(lists.Map(hostrange.Merge(failures), func(line string) event.Event {
+		return event.Event{Kind: event.Note, Message: line}
+	}), printed...)
 	h.events = nil
 	return printed
 }

@@ -23,6 +23,7 @@ type lines struct {
 
 	mu    sync.Mutex
 	write func(event.Event)
+	log   *textLog // nil for JSON output
 	waits []run.Wait
 	// since holds the time at which each step began to wait, or zero once that wait has been reported.
 	since       map[wait]time.Time
@@ -36,9 +37,9 @@ type wait struct {
 	what string
 }
 
-func newLines(write func(event.Event)) *lines {
+func newLines(write func(event.Event), log *textLog) *lines {
 	ctx, stop := context.WithCancel(context.Background())
-	l := &lines{stop: stop, write: write}
+	l := &lines{stop: stop, write: write, log: log}
 	l.stopped.Go(func() {
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
@@ -48,6 +49,7 @@ func newLines(write func(event.Event)) *lines {
 				return
 			case now := <-tick.C:
 				l.reportLongWaits(now)
+				l.withLog(func() { l.log.tick(now) })
 			}
 		}
 	})
@@ -102,10 +104,22 @@ func (l *lines) reportLongWaits(now time.Time) {
 	}
 }
 
-func (*lines) Pause()  {}
-func (*lines) Resume() {}
+// withLog calls do under the lock, if the output is text.
+func (l *lines) withLog(do func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.log != nil {
+		do()
+	}
+}
+
+func (l *lines) Plan(p *plan.Plan) { l.withLog(func() { l.log.plan(p) }) }
+
+func (l *lines) Pause() { l.withLog(l.log.flush) }
+func (*lines) Resume()  {}
 
 func (l *lines) Close() {
 	l.stop()
 	l.stopped.Wait()
+	l.withLog(func() { l.log.event(event.Event{Kind: event.RunDone}) })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
@@ -27,6 +28,7 @@ type terminal struct {
 	mu      sync.Mutex
 	board   *board
 	causes  heldCauses
+	details heldDetails
 	content Content // content replaces the run's progress in the live display, unless it is nil.
 	stays   []Row   // stays holds the lines to print into the scrollback before the next frame.
 	changed bool
@@ -61,15 +63,28 @@ func (t *terminal) Event(v event.Event) {
 		t.mu.Unlock()
 		return
 	}
-	for _, printed := range t.causes.filter(v) {
-		t.stays = append(t.stays, permanentRows(printed)...)
+	t.keep(t.causes.filter(v))
+	if v, shown := t.details.filter(v); shown {
+		t.board.event(v)
 	}
-	t.board.event(v)
-	t.changed = true
 	t.mu.Unlock()
 	if v.Kind == event.RunDone {
 		t.draw() // clear the live display before the caller prints anything else
 	}
+}
+
+// keep adds events to the scrollback. The caller must hold t.mu.
+func (t *terminal) keep(events []event.Event) {
+	for _, v := range events {
+		t.stays = append(t.stays, permanentRows(t.causes.steps, v)...)
+	}
+	t.changed = true
+}
+
+func (t *terminal) Plan(p *plan.Plan) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.keep(t.causes.plan(p))
 }
 
 func (t *terminal) Waits(list []run.Wait) {
@@ -98,6 +113,9 @@ func (t *terminal) draw() {
 		return
 	}
 	t.changed, t.second = false, now.Unix()
+	for _, v := range t.details.due(now) {
+		t.board.event(v)
+	}
 	content := t.board.rows
 	if t.content != nil {
 		content = t.content
@@ -157,6 +175,7 @@ func (t *terminal) Close() {
 	defer t.drawing.Unlock()
 	t.mu.Lock()
 	t.closed = true
+	t.keep(t.causes.release(""))
 	t.mu.Unlock()
 	if shown { // Leave the output of a command such as "status --watch" on screen, because the user asked for it.
 		t.write(t.region.leave())

@@ -60,7 +60,7 @@ func TestTerminal(t *testing.T) {
 		v.send(event.Event{Kind: event.ResourceProgress, Host: "m1", Step: "runtime", Resource: "program containerd",
 			Message: "40 %"})
 		has("while it works", "m2: FAILED: unreachable\n", "apply prod, 0s: 0 of 3 steps done",
-			"m1      0s  runtime: program containerd: 40 %", "m2      0s  unreachable: unreachable")
+			"m1      0s  runtime: program containerd: 40 %", "m2      0s  no access: unreachable")
 		if !v.reds["m2: FAILED: unreachable"] {
 			t.Errorf("the failure is not red; red rows = %v", v.reds)
 		}
@@ -77,7 +77,7 @@ func TestTerminal(t *testing.T) {
 		for i := range 500 {
 			v.send(newEvent(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
 		}
-		has("with 500 hosts", "running         501  runtime 501", "unreachable       1  m2")
+		has("with 500 hosts", "running         501  runtime 501", "no access         1  m2")
 		if n := strings.Count(v.shows(), "\n"); n >= 10 {
 			t.Errorf("%d rows are drawn on a screen of 10", n)
 		}

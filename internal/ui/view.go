@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -26,6 +26,8 @@ type View interface {
 	Event(v event.Event)
 	// Waits replaces the list of waiting hosts. It is safe for concurrent use.
 	Waits(list []run.Wait)
+	// Plan announces the plan that is printed or run next.
+	Plan(p *plan.Plan)
 	// Pause clears the live display, so that the caller can print or prompt. Resume restores it.
 	Pause()
 	Resume()
@@ -45,43 +47,57 @@ type Live interface {
 // than the terminal's. It is called after an update, after a resize, and once per second.
 type Content func(now time.Time, width, height int) []Row
 
+// Options selects what a View shows.
+type Options struct {
+	JSON bool
+	// Full also logs bookkeeping, and every detail of a wait.
+	Full bool
+	// PrintsPlan is set if the command prints a plan, which states why hosts cannot be used.
+	PrintsPlan bool
+}
+
 // New returns a view for w: JSON lines if jsonLines is true, a live display if w is a terminal, and plain lines
 // otherwise.
-func New(w io.Writer, jsonLines bool) View {
-	if jsonLines {
+func New(w io.Writer, jsonLines bool) View { return Options{JSON: jsonLines}.New(w) }
+
+// New is like the function New, with more options.
+func (o Options) New(w io.Writer) View {
+	if o.JSON {
 		encoder := json.NewEncoder(w)
 		// If the reader has gone away, a later write reports the error.
-		return newLines(func(v event.Event) { _ = encoder.Encode(v) })
+		return newLines(func(v event.Event) { _ = encoder.Encode(v) }, nil)
 	}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
-		return newTerminal(w, os.Getenv("NO_COLOR") == "", func() (int, int) {
+		t := newTerminal(w, os.Getenv("NO_COLOR") == "", func() (int, int) {
 			width, height, err := term.GetSize(int(f.Fd()))
 			if err != nil || width < 1 || height < 1 { // a serial line reports no size
 				return 80, 24
 			}
 			return width, height
 		})
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.causes.planFollows = o.PrintsPlan
+		return t
 	}
-	start := time.Now()
-	var causes heldCauses
-	return newLines(func(v event.Event) { // Without a terminal, print plain lines that are suitable for a log.
-		for _, printed := range causes.filter(v) {
-			if line := Line(printed); line != "" {
-				_, _ = fmt.Fprintf(w, "%6.1fs  %s\n", time.Since(start).Seconds(), line)
-			}
-		}
-	})
+	log := &textLog{w: w, start: time.Now(), full: o.Full, causes: heldCauses{planFollows: o.PrintsPlan}}
+	return newLines(log.event, log)
 }
 
+func stepOf(v event.Event) plan.StepID { return plan.StepID{Host: v.Host, Name: v.Step} }
+
 // Line formats an event as a log line. It returns "" for events that only report progress.
-func Line(v event.Event) string {
+func Line(v event.Event) string { return lineOf(nil, v) }
+
+// lineOf is like Line, but names the subject of a known step instead of the host that runs it.
+func lineOf(steps plan.StepIndex, v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
-		where += ": " + stepname.Display(v.Step)
+		where = steps.Step(stepOf(v)).Title()
 	}
 	switch v.Kind {
 	case event.HostFailed:
-		return fmt.Sprintf("%s: FAILED: %s", v.Host, withoutPrefix(v.Error, v.Host+": "))
+		return strings.Replace(hostrange.About(v.Host, v.Error).Text, ": ", ": FAILED: ", 1)
 	case event.HostLost:
 		return v.Host + ": connection lost; reconnecting"
 	case event.LockWaiting, event.Note:
@@ -98,11 +114,11 @@ func Line(v event.Event) string {
 	case event.StepStarted:
 		return where
 	case event.StepWaiting:
-		return fmt.Sprintf("%s: waiting: %s", where, v.Message)
+		return where + ": " + waitingText(v)
 	case event.StepDone:
 		return fmt.Sprintf("%s: done in %s", where, Seconds(v.Elapsed))
 	case event.StepFailed:
-		return strings.TrimSuffix(where+": FAILED: "+v.Error, ": ")
+		return strings.TrimSuffix(where+": FAILED: "+stepOf(v).Cause(v.Error), ": ")
 	case event.StepRetried:
 		return fmt.Sprintf("%s: retrying: %s", where, v.Message)
 	case event.StepSkipped:

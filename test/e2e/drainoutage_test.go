@@ -59,7 +59,7 @@ func (o operator) rebootLastWorker(t *testing.T) {
 	o.deployEvictee(t, "m4", "m5")
 	shown := o.failReboot(t)
 	mentions(t, shown,
-		"m4: outage of Deployment default/evictee: 2 Pods → Pending (other nodes: 1 cordoned, 3 tainted)")
+		"m4: outage of Deployment default/evictee: 2 Pods will be Pending (other nodes: 1 cordoned, 3 tainted)")
 	if strings.Contains(shown, "default/evictee-") {
 		t.Errorf("the plan lists the Pods among those that move:\n%s", shown)
 	}

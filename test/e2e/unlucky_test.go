@@ -41,7 +41,8 @@ func TestUnlucky(t *testing.T) {
 		strings.Contains(left, "m4") {
 		t.Errorf("with m5 down, apply exited with %d:\n%s", r.code, r.stderr)
 	}
-	if r := o.run(t, "plan"); r.code != 1 || !strings.Contains(r.stdout, "m5 is unreachable: ") ||
+	if r := o.run(t, "plan"); r.code != 1 || !strings.Contains(r.stdout, "Problem: m5 (") ||
+		!strings.Contains(r.stdout, "): unreachable: ") ||
 		strings.Contains(r.stdout, "to create") &&
 			!strings.Contains(r.stdout, "Plan: 0 to create, 0 to change, 0 to remove") {
 		t.Errorf("with m5 down and all other hosts done, plan exited with %d:\n%s", r.code, r.stdout)

@@ -1,4 +1,5 @@
-// Package hostrange abbreviates lists of host names for messages. It imports only the standard library.
+// Package hostrange abbreviates lists of host names and merges messages about many hosts. It does not depend on
+// the cluster model.
 package hostrange
 
 import (
@@ -7,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 const (
@@ -57,19 +60,15 @@ func group(names []string) (all [][]numbered) {
 			shared[n.pattern]++
 		}
 	}
-	index := map[pattern]int{}
-	for _, name := range names {
+	all = lists.Group(lists.Map(names, func(name string) numbered {
 		best := numbered{pattern: pattern{prefix: name}}
 		for _, n := range splits(name) {
 			if shared[n.pattern] >= shared[best.pattern] {
 				best = n
 			}
 		}
-		if _, known := index[best.pattern]; !known {
-			index[best.pattern], all = len(all), append(all, nil)
-		}
-		all[index[best.pattern]] = append(all[index[best.pattern]], best)
-	}
+		return best
+	}), func(n numbered) pattern { return n.pattern })
 	for i, series := range all {
 		slices.SortFunc(series, func(a, b numbered) int { return cmp.Or(len(a.digits)-len(b.digits), a.value-b.value) })
 		all[i] = slices.Compact(series)

@@ -63,3 +63,8 @@ func Display(step string) string {
 	}
 	return step
 }
+
+var bookkeeping = whole(`((healthy )?cluster file|inventory|reboot record|etcd\S* formed)`)
+
+// IsBookkeeping reports whether a step only updates Kubewright's own records. Text output hides such steps by default.
+func IsBookkeeping(step string) bool { return bookkeeping.MatchString(step) }

@@ -60,6 +60,8 @@ type Event struct {
 	Skipped facts.Skipped `json:"skipped,omitempty"`
 	// Total is the number of steps in a round.
 	Total int `json:"total,omitempty"`
+	// Awaited names the services whose failing probes Message describes. Text output shows only this at first.
+	Awaited string `json:"-"`
 }
 
 // Sink receives events. It must be safe for concurrent use and must not block for long.

@@ -85,7 +85,10 @@ func (r ResourceChange) Impact() Impact {
 
 // Risks returns the warnings of a plan: first explicit warnings and data loss, then temporary or permanent stops,
 // then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
-func (p *Plan) Risks(maxDeleted int) []*Risk {
+func (p *Plan) Risks(maxDeleted int) []*Risk { return p.risks(maxDeleted, true) }
+
+// risks implements Risks. Without sentences, the messages keep the form that JSON output was released with.
+func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 	groups := map[string]Group{}
 	for _, g := range p.Groups {
 		groups[g.Name] = g
@@ -137,15 +140,19 @@ func (p *Plan) Risks(maxDeleted int) []*Risk {
 			if ofCluster(r.Resource) {
 				host = "" // the host only applies the change and is not affected by it
 			}
+			at := ""
+			if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
+				at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
+			}
 			for _, c := range r.Changes {
-				if !c.Disturbs || s.Application != "" {
-					continue
+				switch {
+				case !c.Disturbs || s.Application != "":
+				case sentences && c.Sentence != "":
+					add(impact, r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+at)
+					at = "" // once is enough for a node
+				default:
+					add(impact, host, describeDisruption(r.Resource, c)+at)
 				}
-				at := ""
-				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
-					at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
-				}
-				add(impact, host, describeDisruption(r.Resource, c)+at)
 			}
 		}
 		for _, o := range s.ExpectedOutages() {
@@ -166,7 +173,7 @@ type Warning struct {
 
 // Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
 func (p *Plan) Warnings() (all []Warning) {
-	for _, risk := range p.Risks(math.MaxInt) {
+	for _, risk := range p.risks(math.MaxInt, false) {
 		if len(risk.Hosts) == 0 {
 			all = append(all, Warning{Message: risk.Message})
 		}

@@ -65,7 +65,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		}
 		if why := describe(unhealthy); why != "" && why != lastReason {
 			lastReason, advice = why, adviceFor(probes, unhealthy)
-			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
+			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why,
+				Awaited: awaited(probes, unhealthy)})
 		}
 		if progress.advances(unhealthy) {
 			deadline = time.Now().Add(within + lasting)
@@ -152,3 +153,18 @@ func describe(unhealthy condition.Set) string {
 	}
 	return strings.Join(all, "; ")
 }
+
+// awaited names the services whose probes fail.
+func awaited(probes []resource.Probe, unhealthy condition.Set) string {
+	var names []string
+	for _, p := range probes {
+		id := p.ID()
+		if _, fails := unhealthy[id.String()]; fails && slices.Contains(namedAfterService, id.Kind) {
+			names = lists.AppendNew(names, strings.TrimSuffix(id.Name, ".service"))
+		}
+	}
+	return cmp.Or(strings.Join(names, ", "), "health checks")
+}
+
+// namedAfterService lists the kinds of probes whose names users know.
+var namedAfterService = []string{"answers", "http-answers", "runtime-answers", "unit-active", "static-pod", "rollout"}

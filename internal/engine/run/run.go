@@ -52,6 +52,8 @@ type Options struct {
 	// changed but at most a few times per second. It must not block for long. Waits are not events: they follow from
 	// the plan and the finished steps, and there can be thousands.
 	Waits func([]Wait)
+	// Announce, if not nil, receives the plan before its first event.
+	Announce func(*plan.Plan)
 	// Closing Interrupt makes the run finish the running steps and start no new ones.
 	Interrupt <-chan struct{}
 	// Parallel is the maximum number of steps that run at once. The default is 128.
@@ -114,6 +116,9 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	}
 	if o.TransientFor == 0 {
 		o.TransientFor = 10 * time.Minute
+	}
+	if o.Announce != nil {
+		o.Announce(p)
 	}
 	e := newExecution(p, o)
 	if o.LeaseHolders != nil && e.leader.ordersReplicas() {

@@ -145,7 +145,7 @@ func (d Drain) stuckError(stuck *replicas.StuckError) error {
 	if stuck.State == replicas.Unschedulable {
 		remedy = "Give its Pods a toleration or another node, or remove the new NoExecute taint from the cluster file"
 	}
-	return fmt.Errorf("the drain of %s stopped: %w\n    The Pods that are still on the node keep running.\n"+
-		"    %s, then run the command again. To evict them anyway, add %s", d.Node, stuck, remedy,
+	return fmt.Errorf("evictions stopped: %w\n    The Pods that are still on the node keep running.\n"+
+		"    %s, then run the command again. To evict them anyway, add %s", stuck, remedy,
 		condition.RegressionFlag(d.Node))
 }

@@ -1,11 +1,13 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -22,7 +24,8 @@ func (t *planWriter) overview(p *plan.Plan) {
 }
 
 func (t *planWriter) stepRows(p *plan.Plan) {
-	rows := byStep(p)
+	steps, _ := t.visible(p)
+	rows := byStep(steps)
 	var names, hosts int // column widths
 	for _, r := range rows {
 		names, hosts = max(names, utf8.RuneCountInString(r.name)), max(hosts, utf8.RuneCountInString(r.hostsText(p)))
@@ -80,21 +83,20 @@ type stepRow struct {
 
 func (r *stepRow) rolls() bool { return r.rolling > 1 }
 
-func byStep(p *plan.Plan) []*stepRow {
-	rows := map[string]*stepRow{}
+func byStep(steps []*plan.StepChange) []*stepRow {
+	rows := map[plan.Key]*stepRow{}
 	var order []*stepRow
-	for i := range p.Steps {
-		s := &p.Steps[i]
+	for _, s := range steps {
 		if !s.HasWork() {
 			continue
 		}
-		r := rows[s.Name]
+		r := rows[s.Key()]
 		if r == nil {
-			r = &stepRow{name: stepname.Display(s.Name)}
-			rows[s.Name] = r
+			r = &stepRow{name: stepname.Display(string(s.Key()))}
+			rows[s.Key()] = r
 			order = append(order, r)
 		}
-		r.hosts = append(r.hosts, s.Host)
+		r.hosts = append(r.hosts, cmp.Or(s.Subject(), wholeCluster))
 		create, update, remove := s.Tally()
 		r.create, r.update, r.remove = r.create+create, r.update+update, r.remove+remove
 		if len(s.Changes) == 0 {
@@ -112,10 +114,10 @@ func (r *stepRow) hostsText(p *plan.Plan) string {
 	switch {
 	case len(r.hosts) > 1 && len(r.hosts) == len(p.Hosts):
 		return fmt.Sprintf("all %d hosts", len(r.hosts))
-	case len(r.hosts) > 5:
+	case len(hostrange.Ranges(r.hosts)) > maxNames:
 		return words.Count(len(r.hosts), "host")
 	}
-	return strings.Join(r.hosts, ", ")
+	return hostrange.Format(r.hosts)
 }
 
 func (r *stepRow) changesText() string {
@@ -136,7 +138,7 @@ func (r *stepRow) changesText() string {
 }
 
 func riskText(r *plan.Risk) string {
-	return plan.Finding{Host: words.Join(r.Hosts, maxNames), Message: r.Message}.String()
+	return plan.Finding{Host: hostList(r.Hosts), Message: r.Message}.String()
 }
 
 func colorOf(impact plan.Impact) string {

@@ -35,7 +35,7 @@ func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
 	}
 	s = planSections{
 		Totals:   render(p, t.summary),
-		Problems: render(p, t.unreachableHosts) + render(withBlockedResources(p), t.problems),
+		Problems: render(p, t.firstMissingHosts) + render(withBlockedResources(p), t.problems),
 		Warnings: render(p, t.allWarnings),
 		Summary:  render(p, t.stepRows),
 		Details:  render(p, t.steps, t.notes),
@@ -43,15 +43,10 @@ func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
 	return s, t.err
 }
 
-// unreachableHosts writes why the first few hosts are unreachable, and counts the others.
-func (t *planWriter) unreachableHosts(p *plan.Plan) {
-	names := slices.DeleteFunc(slices.Clone(p.Hosts), func(name string) bool { return p.Missing[name] == "" })
-	for i, name := range names {
-		if i == maxNames {
-			t.printf(red, "Also unreachable: %s\n", words.Join(names[i:], maxNames))
-			break
-		}
-		t.unreachable(name, p.Missing[name])
+// firstMissingHosts is like missingHosts, but writes only the first few causes.
+func (t *planWriter) firstMissingHosts(p *plan.Plan) {
+	for _, line := range words.Truncate(p.DescribeMissing(), maxNames) {
+		t.printf(red, "Problem: %s\n", line)
 	}
 }
 

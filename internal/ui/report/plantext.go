@@ -1,15 +1,14 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -17,11 +16,19 @@ import (
 // maxNames is the number of hosts that a line names before it counts the rest.
 const maxNames = 5
 
+// hostList names hosts as ranges, or only the first few if that takes too many.
+func hostList(hosts []string) string {
+	if ranges := hostrange.Ranges(hosts); len(ranges) <= 2*maxNames {
+		return strings.Join(ranges, ", ")
+	}
+	return words.Join(hosts, maxNames)
+}
+
 // planOptions controls how writePlan renders a plan.
 type planOptions struct {
 	// Lines is the maximum number of changed lines shown per file. Zero means no limit.
 	Lines int
-	// Notes, if true, shows informational findings and skipped host settings, and does not shorten lists.
+	// Notes, if true, shows informational findings, bookkeeping and skipped host settings, and does not shorten lists.
 	Notes bool
 	// Color enables colored output.
 	Color bool
@@ -48,13 +55,15 @@ type planWriter struct {
 	o    planOptions
 	rows int // screen rows written so far
 	err  error
+	// masked is a host name that is replaced by a placeholder.
+	masked string
 }
 
 func (t *planWriter) printf(color, format string, args ...any) {
 	if t.err != nil {
 		return
 	}
-	s := fmt.Sprintf(format, args...)
+	s := hostrange.Message{Host: t.masked, Text: fmt.Sprintf(format, args...)}.Masked()
 	if t.o.Rows > 0 {
 		for line := range strings.Lines(s) {
 			t.rows += 1 + (utf8.RuneCountInString(line)-2)/t.o.Columns // the rune count includes the newline
@@ -67,16 +76,12 @@ func (t *planWriter) printf(color, format string, args ...any) {
 }
 
 // writePlan writes the plan for users: a short summary and the warnings, then the details by host and step, with file
-// diffs, reasons for restarts and resources that could not be observed. Changes already shown for an earlier host are
-// only counted. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single
+// diffs, reasons for restarts and resources that could not be observed. Hosts with the same changes are listed
+// together. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single
 // line.
 func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	t := &planWriter{w: w, o: o}
-	for _, name := range p.Hosts {
-		if why, ok := p.Missing[name]; ok {
-			t.unreachable(name, why)
-		}
-	}
+	t.missingHosts(p)
 	t.problems(p)
 	t.overview(p)
 	above := t.rows
@@ -90,29 +95,10 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	return t.err
 }
 
-func (t *planWriter) unreachable(name, why string) {
-	t.printf(red, "%s is unreachable: %s\n", name, strings.TrimPrefix(why, name+": "))
-}
-
-// steps writes the details by host and step.
-func (t *planWriter) steps(p *plan.Plan) {
-	shown := map[string]string{} // by step and change: the host under which the change was printed
-	section := ""
-	for i := range p.Steps {
-		s := &p.Steps[i]
-		if !s.HasWork() && len(s.Unknown)+len(s.Blocked) == 0 {
-			continue
-		}
-		title := s.Host
-		if s.Application != "" {
-			title += " (" + stepname.Applications + ", after the cluster's own steps)"
-		}
-		if title != section {
-			section = title
-			t.printf(bold, "\n%s\n", title)
-		}
-		t.printf("", "  %s\n", stepname.Display(s.Name))
-		t.step(s, shown)
+// missingHosts writes why hosts could not be observed.
+func (t *planWriter) missingHosts(p *plan.Plan) {
+	for _, line := range p.DescribeMissing() {
+		t.printf(red, "Problem: %s\n", line)
 	}
 }
 
@@ -136,7 +122,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 		if q.Blocks {
 			color, word = red, "Problem"
 		}
-		who := words.Join(hosts[q], maxNames)
+		who := hostList(hosts[q])
 		if who != "" {
 			who += ": "
 		}
@@ -144,30 +130,8 @@ func (t *planWriter) problems(p *plan.Plan) {
 	}
 }
 
-func (t *planWriter) step(s *plan.StepChange, shown map[string]string) {
-	same, like := 0, ""
-	for _, r := range s.Changes {
-		key, err := json.Marshal(r)
-		if err != nil {
-			t.err = err
-			return
-		}
-		k := s.Name + "\x00" + string(key)
-		if h, ok := shown[k]; ok && h != s.Host {
-			same++
-			like = h
-			continue
-		}
-		shown[k] = s.Host
-		if s.Application != "" && r.Action != plan.Remove {
-			t.applicationChange(r)
-		} else {
-			t.change(r)
-		}
-	}
-	if same > 0 {
-		t.printf("", "    … %s, same as on %s\n", words.Count(same, "change"), like)
-	}
+// obstacles writes what a step cannot apply or observe, and its health.
+func (t *planWriter) obstacles(s *plan.StepChange) {
 	for _, r := range s.Blocked {
 		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
 	}
@@ -260,7 +224,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 	}
 	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
 	for _, n := range order {
-		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, words.Join(hosts[n], maxNames))
+		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, hostList(hosts[n]))
 	}
 }
 
@@ -279,6 +243,9 @@ func (t *planWriter) summary(p *plan.Plan) {
 	}
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
 		words.Count(n.Hosts, "host"))
+	if _, hidden := t.visible(p); hidden > 0 {
+		t.printf("", " This includes %s.", words.Count(hidden, "internal record"))
+	}
 	if n.Disturb > 0 {
 		t.printf(yellow, " %s a running service.",
 			words.Quantity(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
@@ -293,7 +260,7 @@ func (t *planWriter) summary(p *plan.Plan) {
 		t.printf(red, " %d cannot be applied.", n.Blocked)
 	}
 	if len(p.Missing) > 0 {
-		t.printf(red, " %s unreachable.", words.Quantity(len(p.Missing), "host is", "hosts are"))
+		t.printf(red, " %s could not be inspected.", words.Count(len(p.Missing), "host"))
 	}
 	t.printf("", "\n")
 }

@@ -59,14 +59,17 @@ func TestWarningsDescribeADrain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if got := p.Warnings()[0]; got != (plan.Warning{Message: "drain m3: Pods: 1 (default/a) → moved to other nodes"}) {
+		t.Errorf("the warning in JSON output has changed: %+v", got)
+	}
 	want := `
 Warnings
-  drain m3: Pods: 1 (default/a) → moved to other nodes
-  drain m3: Pod default/b: present → lost: it has no controller
-  drain m3: data in emptyDir volumes: used by default/a → lost
-  drain m3: PodDisruptionBudget default/web: blocks eviction: it needs 2 healthy Pods and has 2 → wait up to 10m0s
+  m3: the drain moves default/a to other nodes
+  m3: Pod default/b is lost: it has no controller
+  m3: the drain deletes the emptyDir data of default/a
+  m3: the drain waits up to 10m0s for PodDisruptionBudget default/web, which needs 2 healthy Pods and has 2
 
-m1
+cluster
   drain m3
     ~ drain m3
         cordoned: no → yes

@@ -1,0 +1,50 @@
+package ui
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/engine/event"
+)
+
+// heldDetails holds back the messages of failing probes until a wait lasts. "Connection refused" is normal while a
+// service starts.
+type heldDetails struct {
+	// waits has an event for each waiting step. Its time is that of the last report; its message is not reported yet.
+	waits []event.Event
+}
+
+// filter returns the event to show in place of v, if any.
+func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
+	i := slices.IndexFunc(h.waits, func(w event.Event) bool { return stepOf(w) == stepOf(v) })
+	switch {
+	case v.Awaited != "" && i >= 0:
+		h.waits[i].Awaited, h.waits[i].Message = v.Awaited, v.Message
+		return v, false
+	case v.Awaited != "":
+		h.waits = append(h.waits, v)
+		v.Message = ""
+	case i >= 0 && v.Resource == "": // the wait continues during a repair
+		h.waits = slices.Delete(h.waits, i, i+1)
+	}
+	return v, true
+}
+
+// due returns the details to show now: for each step, at most one in every longWait.
+func (h *heldDetails) due(now time.Time) (events []event.Event) {
+	for i, v := range h.waits {
+		if v.Message != "" && now.Sub(v.Time) >= longWait {
+			events = append(events, v)
+			h.waits[i].Time, h.waits[i].Message = now, ""
+		}
+	}
+	return events
+}
+
+// waitingText describes an event of the kind StepWaiting.
+func waitingText(v event.Event) string {
+	if v.Message == "" {
+		return waitsFor + v.Awaited
+	}
+	return "waiting: " + v.Message
+}

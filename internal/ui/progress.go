@@ -1,0 +1,92 @@
+package ui
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+)
+
+// progressEvery is the interval between the progress lines of a log.
+const progressEvery = 30 * time.Second
+
+// progress counts the hosts of the running plan by outcome.
+type progress struct {
+	start, reported time.Time
+	subjects        map[plan.StepID]string
+	hosts           map[string]*hostProgress
+}
+
+type hostProgress struct {
+	left            int // number of steps
+	failed, skipped bool
+	ended           time.Time
+}
+
+func newProgress(p *plan.Plan, now time.Time) progress {
+	g := progress{now, now, map[plan.StepID]string{}, map[string]*hostProgress{}}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		if host := s.Subject(); host != "" && s.HasWork() && !stepname.IsBookkeeping(s.Name) {
+			if g.subjects[s.StepID] = host; g.hosts[host] == nil {
+				g.hosts[host] = &hostProgress{}
+			}
+			g.hosts[host].left++
+		}
+	}
+	return g
+}
+
+func (g *progress) event(v event.Event, now time.Time) {
+	host, planned := g.subjects[stepOf(v)]
+	if v.Step == run.ProofStep || v.Step == run.TurnStep {
+		host = v.Host
+	}
+	h := g.hosts[host]
+	if h == nil || v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped {
+		return
+	}
+	h.failed, h.skipped, h.ended = h.failed || v.Kind == event.StepFailed, h.skipped || v.Kind == event.StepSkipped, now
+	if planned {
+		h.left--
+	}
+}
+
+// due returns a line with the totals, or "" if it is too early or no host is left.
+func (g *progress) due(now time.Time) string {
+	if len(g.hosts) < 2 || now.Sub(g.reported) < progressEvery {
+		return ""
+	}
+	g.reported = now
+	// The estimate uses the second half of the time so far, because the first hosts change one at a time.
+	window := now.Sub(g.start) / 2
+	var done, failed, skipped, left, recent int
+	for _, h := range g.hosts {
+		switch {
+		case h.failed:
+			failed++
+		case h.left > 0:
+			left++
+		case h.skipped:
+			skipped++
+		default:
+			if done++; now.Sub(h.ended) <= window {
+				recent++
+			}
+		}
+	}
+	if left == 0 {
+		return ""
+	}
+	line := fmt.Sprintf("%d of %d hosts done, %d failed, %d skipped, %d left",
+		done, len(g.hosts), failed, skipped, left)
+	if recent > 0 && 10*done >= len(g.hosts) {
+		remaining := (window / time.Duration(recent) * time.Duration(left)).Round(time.Minute)
+		line += fmt.Sprintf("; about %s remaining", words.Count(max(1, int(remaining.Minutes())), "minute"))
+	}
+	return line
+}
