@@ -37,7 +37,8 @@ type EffectRule struct {
 func EffectRules() []EffectRule {
 	return []EffectRule{
 		{Live, "restarts nothing", strings.Fields(`include deletionProtection ssh hosts.labels pools.name pools.labels
-			hostPreparation.sysctls network.routed backup upgrade rollout decryption`)},
+			hostPreparation.sysctls network.routed backup upgrade rollout decryption hostPreparation.ulimits.nproc
+			charts.timeout charts.after charts.images manifests.timeout manifests.after manifests.images`)},
 		{Restart, "can restart the components that use it", strings.Fields(`hosts.address hosts.internalAddresses
 			hosts.kubeletSANs hosts.pool hosts.roles hostPreparation.selinux hostPreparation.openFiles
 			hostPreparation.ulimits hostPreparation timeSync runtime registries
@@ -46,17 +47,21 @@ func EffectRules() []EffectRule {
 			etcd.external controlPlane apiServer apiServer.podSecurity controllerManager scheduler kubeProxy.config
 			kubelet kubelet.clusterDNS kubelet.config certificates encryption encryption.provider audit
 			monitoring addons addons.nodeLocalDNS patches manifests charts cloudProvider certificates.validity
-			kubeProxy.metricsAddress`)},
-		{Drain, "can evict Pods", strings.Fields(`hosts.name hosts.roles hosts.pool hosts.taints pools.taints
-			runtime.name kubernetesVersion network.policy kubelet.config`)},
+			kubeProxy.metricsAddress runtime.name runtime.handlers encryption.resources certificates.authorities
+			kubeProxy.mode endpoint.address endpoint.kind endpoint.local kubelet.kubeReserved kubelet.systemReserved
+			runtime.root runtime.docker registry.dataDir`)},
+		{Drain, "can evict or stop Pods", strings.Fields(`hosts.name hosts.roles hosts.pool hosts.taints pools.taints
+			runtime.name kubernetesVersion network.policy kubelet.config kubelet.kubeReserved kubelet.systemReserved
+			runtime.root`)},
 		{Interruption, "can interrupt Pod traffic", strings.Fields(`hosts.address hosts.internalAddresses runtime.root
 			network.plugin network.policy network.calico.encapsulation network.flannel.port kubeProxy.disabled
 			kubeProxy.mode`)},
 		{Replacement, "replaces the entry, which loses its data",
-			strings.Fields(`hosts.name charts.name charts.namespace manifests.namespace`)},
+			strings.Fields(`hosts.name charts.name charts.namespace manifests.namespace registry.dataDir`)},
 		{NewPods, "needs new Pods for its full effect", strings.Fields(`hostPreparation.selinux
 			hostPreparation.openFiles hostPreparation.ulimits versions.runc versions.cni versions.containerd network.mtu
-			apiServer.podSecurity kubelet.clusterDNS addons.nodeLocalDNS`)},
+			apiServer.podSecurity kubelet.clusterDNS addons.nodeLocalDNS network.policy network.plugin
+			network.flannel.backend network.calico.encapsulation`)},
 		{NewNodes, "has its full effect only on new nodes",
 			strings.Fields(`network.nodeMask network.nodeMaskIPv6 cloudProvider`)},
 		{NewObjects, "applies to new certificates or volumes", strings.Fields(`certificates.algorithm
@@ -65,8 +70,10 @@ func EffectRules() []EffectRule {
 			network.policy network.calico.encapsulation network.flannel.backend network.masquerade kubeProxy.disabled
 			kubeProxy.mode`)},
 		{Restricted, "is refused in some cases", strings.Fields(`runtime.root runtime.docker network.plugin
-			etcd.external controlPlane encryption.provider`)},
-		{Refusal, "is refused", strings.Fields(`apiVersion kind name endpoint.name network.podRanges
+			etcd.external controlPlane encryption.provider runtime.name runtime.handlers encryption.resources
+			certificates.authorities kubeProxy.mode endpoint.address endpoint.kind endpoint.local hosts.roles
+			hosts.pool kubernetesVersion name`)},
+		{Refusal, "is refused", strings.Fields(`apiVersion kind endpoint.name network.podRanges
 			network.serviceRanges network.dnsDomain network.calico.blockSize network.calico.blockSizeIPv6 etcd.dataDir
 			etcd.clientPort etcd.peerPort etcd.events.dataDir etcd.events.clientPort etcd.events.peerPort
 			etcd.external.prefix apiServer.port kubelet.rootDir addons.coreDNS.serviceAddress`)},

@@ -42,7 +42,8 @@ func TestEveryFieldHasAnEffect(t *testing.T) {
 func TestEffectsAreInherited(t *testing.T) {
 	for path, want := range map[string][]Effect{
 		"kubelet.maxPods": {Restart}, "pools.kubelet.rootDir": {Refusal}, "pools.name": {Live},
-		"hosts.runtime.name": {Drain}, "network.mtu": {Restart, NewPods}, "network.unknown": nil, "hosts.unknown": nil,
+		"hosts.runtime.name": {Restart, Drain, Restricted}, "charts.timeout": {Live}, "name": {Restricted},
+		"network.mtu": {Restart, NewPods}, "network.unknown": nil, "hosts.unknown": nil,
 	} {
 		if got := effectsOf(EffectRules(), path); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", path, got, want)
