@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -48,6 +49,8 @@ type clusterFlags struct {
 	// rollback is set if an apply returns to an earlier file.
 	rollback          *rollback.Target
 	rollbackOnFailure bool
+	// localHosts overrides the SSH settings of an earlier file, which may no longer work.
+	localHosts []v1alpha1.Host
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error
 	// fetchCharts downloads the remote charts that the store lacks.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -98,11 +99,15 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 
 // rollBack applies an earlier file in place of the local one, and then shows how they differ.
 func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target, full bool) error {
-	f.rollback, f.kubernetes = r, cmp.Or(f.kubernetes, r.Kubernetes())
+	spec, err := v1alpha1.Parse(local.file(), local.content)
+	if err != nil {
+		return err
+	}
+	f.rollback, f.localHosts, f.kubernetes = r, spec.Hosts, cmp.Or(f.kubernetes, r.Kubernetes())
 	if f.output == "text" && !r.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)
 	}
-	err := apply(c, &f, input{name: local.file(), dir: local.dir, content: r.File}, full)
+	err = apply(c, &f, input{name: local.file(), dir: local.dir, content: r.File}, full)
 	if err == nil && !bytes.Equal(local.content, r.File) {
 		warningsOf(c).warn(ui.Printable(fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
 			"apply; %s prints the applied file.\n--- %s\n+++ %[1]s\n%[4]s", local.file(), recoverCommand(r, local), r,
@@ -133,6 +138,9 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *
 	r, err := operation.FindRollback(ctx, w.Session, 0)
 	if err == nil {
 		err = r.CheckUnattended(w.apply.Change(w.Session), p)
+	}
+	if err == nil && f.consent.name == "" {
+		err = r.CheckProtection(w.spec, p)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed. To apply anyway, omit --rollback-on-failure", err)

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
+	"io"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -90,4 +93,20 @@ func TestSessionsOfACommandShareTheSudoPassword(t *testing.T) {
 		}
 		w.Close()
 	}
+}
+
+func TestRollbackLogsInWithTheLocalSettings(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.editFile(t, "hosts:", "ssh: {user: former}\nhosts:")
+	c.mustRun(t, "apply --yes")
+	c.editFile(t, "former", "current")
+	connect := c.connect
+	c.connect = func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
+		if h.SSH.User != "current" {
+			t.Errorf("logged in as %q", h.SSH.User)
+		}
+		return connect(ctx, h, progress)
+	}
+	c.mustRun(t, "apply --yes")
+	c.mustRun(t, "rollback --yes --revision 1")
 }

@@ -75,6 +75,7 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	if err := a.save(ctx, s); err != nil {
 		return fmt.Errorf("%w\n%s. To undo it instead, run \"kubewright adopt --abort\"", err, resume)
 	}
+	a.Apply = a.Apply.withInputs(s.Cluster())
 	// The prover covers only hosts that are claimed when it is created.
 	hooks := a.Apply.hooks(s, nil)
 	hooks.Cluster = nil // an adoption has no former file to return to

@@ -202,7 +202,7 @@ func coveredHosts(v engine.Snapshot, steps []plan.Step) []string {
 // confirm the first plan. It returns the components, such as a network plugin, that the user still has to install.
 func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]plan.Finding, error) {
 	var last engine.Snapshot
-	a.inputs = rollback.ReadInputs(s.Cluster(), a.Dir, a.Reference)
+	a = a.withInputs(s.Cluster())
 	err := s.Lock(ctx)
 	if err == nil {
 		last, err = s.Run(ctx, a, a.hooks(s, ask))
@@ -212,6 +212,12 @@ func (a Apply) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 		d.toInstall, _ = observer{last, s}.checkPrerequisites(ctx)
 	}
 	return d.toInstall, s.FinalError(ctx, err)
+}
+
+// withInputs returns an apply whose revision a rollback can return to.
+func (a Apply) withInputs(c *cluster.Cluster) Apply {
+	a.inputs = rollback.ReadInputs(c, a.Dir, a.Reference)
+	return a
 }
 
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.

@@ -209,7 +209,7 @@ func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) err
 // begin returns the first stage of the restore, and what is known about its effects before that stage. It continues an
 // interrupted restore of the same backup, and otherwise uses the given ID.
 func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoration, RestorePreview) {
-	op := restoration{apply: r.Apply, allow: r.Allow, taken: a.Time, Restore: component.Restore{
+	op := restoration{apply: r.Apply.withInputs(v.Cluster), allow: r.Allow, taken: a.Time, Restore: component.Restore{
 		ID: id, Bump: revisionBump(a.Revision, v.Time),
 		Backup: etcdmember.BackupFetched{Name: a.Name, Digest: a.Digest, Size: a.Size, State: a.State,
 			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},

@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -77,4 +80,13 @@ func TestRollbackKeepsAHostThatApplyRemoves(t *testing.T) {
 			o.violation("the removal of a host goes unnoticed")
 		}
 	})
+}
+
+func TestRestoreRecordsItsInputs(t *testing.T) {
+	r := Restore{Apply: Apply{Reference: &bundle.Bundle{Kubernetes: "v1.37.1"}}}
+	op, _ := r.begin(engine.Snapshot{Cluster: &cluster.Cluster{Cluster: &v1alpha1.Cluster{}}},
+		openedBackup{Archive: &backup.Archive{}}, "id")
+	if got := op.apply.inputs; got == nil || got.Kubernetes != "v1.37.1" {
+		t.Errorf("got the inputs %v", got)
+	}
 }

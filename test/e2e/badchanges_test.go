@@ -45,12 +45,12 @@ func TestBadChanges(t *testing.T) {
 		{"name server", stops(badChange{setting: "kubelet: {clusterDNS: [10.96.0.99]}", step: "kubelet",
 			received: "grep -F 10.96.0.99 /var/lib/kubelet/config.yaml", cause: "cannot resolve kubernetes.default",
 			automatic: true})},
-		{"name server of a worker", func(t *testing.T) {
+		{"PID limit of a worker", func(t *testing.T) {
 			pooled := strings.ReplaceAll(good, "[worker]", "[worker], pool: apps") + "pools:\n- name: apps\n"
 			o.writeFile(t, "cluster.yaml", pooled)
 			o.must(t, "apply", "--yes")
-			o.stopsAtOneHost(t, pooled, badChange{setting: "  kubelet: {clusterDNS: [10.96.0.99]}", step: "kubelet",
-				received: "grep -F 10.96.0.99 /var/lib/kubelet/config.yaml", cause: "cannot resolve"})
+			o.stopsAtOneHost(t, pooled, badChange{setting: "  kubelet: {config: {podPidsLimit: 1}}", step: "kubelet",
+				received: "grep 'podPidsLimit: 1$' /var/lib/kubelet/config.yaml", cause: "FailedCreatePodSandBox"})
 			o.writeFile(t, "cluster.yaml", good)
 			o.must(t, "apply", "--yes")
 		}},

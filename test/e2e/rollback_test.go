@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,10 @@ import (
 func TestRollback(t *testing.T) {
 	_, o := newHosts(t, "back", 1)
 	good := o.fileWith(t, map[string]string{"control-plane, worker": "m1"}) + "include: [site.yaml]\n"
+	key, err := os.ReadFile(o.IdentityFile())
+	noError(t, err)
+	noError(t, os.WriteFile(filepath.Join(o.dir, "old-key"), key, 0o600))
+	good = strings.Replace(good, "user: admin", "user: admin, key: old-key", 1)
 	const site = "files: [{source: note, path: /etc/site-note}]\n"
 	o.writeFile(t, "note", "first\n")
 	o.writeFile(t, "site.yaml", site)
@@ -28,7 +34,11 @@ func TestRollback(t *testing.T) {
 	expect(t, "rollback --yes", 0, "already has the last healthy file, revision 1")
 
 	t.Run("on failure", func(t *testing.T) {
-		o.writeFile(t, "cluster.yaml", good+"kubelet: {clusterDNS: [10.96.0.99]}\n")
+		before, after := filepath.Join(o.dir, "old-key"), filepath.Join(o.dir, "new-key")
+		noError(t, os.Rename(before, after))
+		defer func() { noError(t, os.Rename(after, before)) }()
+		o.writeFile(t, "cluster.yaml",
+			strings.Replace(good, "old-key", "new-key", 1)+"kubelet: {clusterDNS: [10.96.0.99]}\n")
 		start := time.Now()
 		expect(t, "apply --yes --rollback-on-failure", 1, "cannot resolve kubernetes.default",
 			"was rolled back to revision 1", "+kubelet:")

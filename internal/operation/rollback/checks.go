@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // CheckFile refuses a rollback before any of its inputs is loaded. The local cluster file is in dir.
@@ -65,6 +66,22 @@ func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
 		}
 	}
 	return r.refuse(r.obstacles(a), losses(p))
+}
+
+// CheckProtection returns an error if the rollback of a plan may remove an add-on, and would need the cluster's name.
+func (r *Target) CheckProtection(c *v1alpha1.Cluster, p *plan.Plan) error {
+	if !r.Log.DeletionProtection && (c.DeletionProtection == nil || !*c.DeletionProtection) {
+		return nil
+	}
+	for _, s := range p.Steps {
+		for _, change := range s.Changes {
+			if change.Resource.Kind == (objectset.Recorded{}).ID().Kind { // a component gains objects
+				return fmt.Errorf("deletionProtection is on, and a rollback would remove what the step %q adds; "+
+					"to allow that, pass --yes --cluster %s", s.Name, c.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // Refusal lists the reasons why a rollback does not start.

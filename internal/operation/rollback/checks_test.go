@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 func TestRollbackRefusesFiles(t *testing.T) {
@@ -125,6 +126,22 @@ func TestSecretsAreNamedButNotHashed(t *testing.T) {
 	for _, name := range []string{"ca.pem", "secret.yaml", "sops.yaml", "values.yaml"} {
 		if got := fmt.Sprint(r.Warnings(c)); !strings.Contains(got, name) {
 			t.Errorf("%s is missing from %s", name, got)
+		}
+	}
+}
+
+func TestProtectionRefusesNewAddons(t *testing.T) {
+	record := objectset.Recorded{}.ID()
+	for _, c := range []struct {
+		file            string
+		changed         resource.ID
+		stored, refused bool
+	}{{"", record, false, false}, {"", record, true, true}, {"deletionProtection: true", record, false, true},
+		{"", resource.ID{Kind: "file"}, true, false}} {
+		r := &Target{Log: history.Log{DeletionProtection: c.stored}}
+		p := &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{{Resource: c.changed}}}}}
+		if err := r.CheckProtection(parse(t, c.file), p); (err != nil) != c.refused {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }
