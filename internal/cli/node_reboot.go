@@ -120,7 +120,7 @@ func (f *rebootFlags) validate(names []string, hasRun bool) error {
 func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string) (string, error) {
 	start := time.Now()
 	r := operation.Reboot{ID: w.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command, Timeout: f.timeout,
-		ExplicitTimeout: c.Flags().Changed("timeout"), Dir: w.apply.Dir}
+		ExplicitTimeout: c.Flags().Changed("timeout"), Dir: w.apply.Dir, File: w.apply.File}
 	if f.all {
 		r.Scope = facts.RebootAll
 	} else if f.needed {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -32,6 +33,8 @@ type Reboot struct {
 	ExplicitTimeout bool
 	// Dir is the directory of the cluster file, in which the commands of its rollout settings run.
 	Dir string
+	// File is the content of the cluster file.
+	File []byte
 	// Indispensable holds, by host, the reason why the command itself cannot work while that host is down.
 	Indispensable map[string]string
 }
@@ -110,6 +113,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
 		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
+	applied := v.History.Latest().File == history.FileName(r.File) && v.History.Latest().Inputs != nil
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]
 		switch {
@@ -117,7 +121,10 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		case r.Scope == facts.RebootNeeded && !answered:
 			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
-		case r.Scope == facts.RebootNeeded && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
+		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
+		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !applied:
+			notes = append(notes, plan.Finding{Host: h.Name, Warning: true, Remedy: `Run "kubewright apply" first`,
+				Message: "the host is not rebooted for its settings, because the cluster file is not fully applied"})
 		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
 			return nil, nil, fmt.Errorf("%s is not part of the cluster yet. Run \"kubewright apply\" first", h.Name)
 		case answered && f.Identity.Cluster == "":

@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,23 +22,29 @@ type settingsGroup struct {
 	tunnelMTU int
 	// newPods replaces the reboot with the other remedy, re-creating the Pods.
 	newPods bool
+	// first adds the checks that one group suffices for.
+	first bool
 }
+
+// lastNetwork also prepares the renumbering.
+const lastNetwork = "plugin: routed, policy: true, masquerade: true, routed: {unmasqueraded: [192.0.2.0/24]}, " +
+	"nodeMask: 23, nodeMaskIPv6: 63"
 
 // TestSettingsTakeEffect changes network settings of a dual-stack cluster, and compares the worker before and after a
 // reboot. The plan must have announced every difference, and every interruption of traffic.
 func TestSettingsTakeEffect(t *testing.T) {
 	t.Run("flannel", func(t *testing.T) {
-		changeSettings(t, "effects", "", []settingsGroup{
-			{name: "lower", tunnelMTU: 1300, more: "addons: {nodeLocalDNS: {enabled: true}}",
+		c := changeSettings(t, "effects", "", []settingsGroup{
+			{name: "lower", tunnelMTU: 1300, first: true, more: "addons: {nodeLocalDNS: {enabled: true}}",
 				network: "mtu: 1300, nodeMask: 23, nodeMaskIPv6: 63, masquerade: false, " +
 					"flannel: {directRouting: true}"},
 			{name: "raise", tunnelMTU: 1400, network: "mtu: 1400, flannel: {port: 8473}",
 				more: "kubeProxy: {mode: iptables}\naddons: {nodeLocalDNS: {enabled: true, address: 169.254.20.11}}"},
 			{name: "host-gw", network: "flannel: {backend: host-gw}",
 				more: "kubeProxy: {mode: nftables, config: {nftables: {masqueradeAll: true}}}"},
-			{name: "routed",
-				network: "plugin: routed, policy: true, masquerade: true, routed: {unmasqueraded: [192.0.2.0/24]}"},
+			{name: "routed", network: lastNetwork},
 		})
+		t.Run("renumber", c.renumber)
 	})
 	t.Run("calico", func(t *testing.T) {
 		const calico = "plugin: calico, calico: {encapsulation: "
@@ -55,7 +63,7 @@ type settingsCluster struct {
 	traffic *client
 }
 
-func changeSettings(t *testing.T, name, network string, groups []settingsGroup) {
+func changeSettings(t *testing.T, name, network string, groups []settingsGroup) settingsCluster {
 	f := newFixture(t, name)
 	f.machines(t, "up", "--count", "2", "--ip-family", "dual")
 	c := settingsCluster{operator: newOperator(t, f, "")}
@@ -71,6 +79,65 @@ func changeSettings(t *testing.T, name, network string, groups []settingsGroup) 
 	c.traffic = c.queriesService(t, "m2")
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) { c.change(t, g) })
+	}
+	return c
+}
+
+// renumber follows the remedy for a shorter node mask on m2.
+func (c settingsCluster) renumber(t *testing.T) {
+	const restart = "crictl stop $(crictl ps -q --name kube-controller-manager)"
+	mentions(t, c.printed(t, "status"), restart)
+	c.kube(t, "delete deployment client") // its nodeName defeats a drain
+	c.must(t, "node", "drain", "m2", "--yes")
+	c.kube(t, "delete node m2")
+	c.on(t, "m1", restart)
+	c.must(t, "apply", "--yes")
+	var ranges []netip.Prefix
+	for _, cidr := range strings.Fields(c.kube(t, "get nodes -o jsonpath='{.items[*].spec.podCIDRs[*]}'")) {
+		ranges = append(ranges, netip.MustParsePrefix(cidr))
+	}
+	if len(ranges) != 4 || ranges[2].Bits() != 23 || ranges[0].Overlaps(ranges[2]) || ranges[1].Overlaps(ranges[3]) {
+		t.Errorf("m1 and m2 have the Pod CIDRs %v", ranges)
+	}
+}
+
+// declineReboot returns what "node reboot --needed" shows on a terminal, and answers no.
+func (c settingsCluster) declineReboot(t *testing.T) (screen string) {
+	terminal := c.operator
+	terminal.program = "script"
+	cmd := terminal.command("--quiet", "--command",
+		"stty cols 120 rows 40 && '"+c.program+"' node reboot --needed", "/dev/null")
+	keys, err := cmd.StdinPipe()
+	noError(t, err)
+	out, err := cmd.StdoutPipe()
+	noError(t, err)
+	noError(t, cmd.Start())
+	for display := bufio.NewReader(out); err == nil; {
+		var text string
+		text, err = display.ReadString(']')
+		if screen += text; strings.HasSuffix(text, "[y/N]") {
+			_, err = fmt.Fprintln(keys, "n")
+		}
+	}
+	noError(t, cmd.Wait())
+	testlog.Print(t, screen)
+	return screen
+}
+
+// startOwnDNSPod starts a Pod that takes no name server from the kubelet.
+func (c settingsCluster) startOwnDNSPod(t *testing.T) {
+	c.kube(t, "apply -f - <<'EOF'\n"+strings.Replace(fmt.Sprintf(pinnedDeployment, "own-dns", "m2"), "nodeName:",
+		"dnsPolicy: None\n      dnsConfig: {nameservers: [10.96.0.10], searches: [default.svc.cluster.local]}\n"+
+			"      nodeName:", 1)+"EOF")
+	c.kube(t, "rollout status deployment own-dns --timeout=90s")
+}
+
+// checkDNSWarning expects a warning about name servers that omits the Pod of startOwnDNSPod.
+func checkDNSWarning(t *testing.T, output string) {
+	t.Helper()
+	warning := regexp.MustCompile(`addons.nodeLocalDNS needs new Pods.*?--needed`).FindString(output)
+	if !strings.Contains(warning, "default/client") || strings.Contains(warning, "own-dns") {
+		t.Errorf("want a warning about the name server of client, but not of own-dns: %s", output)
 	}
 }
 
@@ -125,7 +192,14 @@ func (c settingsCluster) addRoutes(t *testing.T, g settingsGroup) {
 func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 	c.writeSettings(t, g)
 	c.addRoutes(t, g)
+	if g.first {
+		c.startOwnDNSPod(t)
+	}
 	plan := c.printed(t, "plan")
+	if g.first {
+		checkDNSWarning(t, plan)
+		mentions(t, c.printed(t, "node", "reboot", "--needed", "--yes"), "No host was rebooted", "not fully applied")
+	}
 	c.traffic.begin()
 	c.printed(t, "apply", "--yes")
 	c.awaitTraffic(t)
@@ -143,6 +217,11 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 	}
 	if strings.Contains(g.more, "nodeLocalDNS") && !slices.Contains(pending, "addons.nodeLocalDNS") {
 		t.Errorf("status names no Pods with the old name server: %s", status)
+	}
+	if g.first {
+		checkDNSWarning(t, status)
+		c.kube(t, "delete deployment own-dns --cascade=foreground")
+		mentions(t, c.declineReboot(t), "m2", "Reboot these hosts?")
 	}
 	if g.tunnelMTU > 0 {
 		links := c.on(t, "m2", "ip -oneline link show type vxlan")

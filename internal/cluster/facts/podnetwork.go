@@ -2,7 +2,7 @@ package facts
 
 import "net/netip"
 
-// PodNetwork is the network state of a node that can outlast a change of the cluster file.
+// PodNetwork is the state of a node's network and Pods that can outlast a change of the cluster file.
 type PodNetwork struct {
 	// Ranges holds the node's Pod CIDRs, with flannel and the routed plugin.
 	Ranges []netip.Prefix `json:"ranges,omitempty"`
@@ -14,6 +14,10 @@ type PodNetwork struct {
 	Pods []PodGroup `json:"pods,omitempty"`
 	// Parts lists the interfaces, routes and rules that are present.
 	Parts []NetworkPart `json:"parts,omitempty"`
+	// Limits holds the systemd directives for the resource limits of new Pods, or "" if they are unknown.
+	Limits string `json:"limits,omitempty"`
+	// Confines is true if the runtime gives new Pods SELinux labels. It is nil if that is unknown.
+	Confines *bool `json:"confines,omitempty"`
 }
 
 // Tunnel is a VXLAN interface.
@@ -27,13 +31,16 @@ type Tunnel struct {
 
 // PodGroup describes Pods that were created with the same settings.
 type PodGroup struct {
+	// MTU is 0 on a network that Kubewright does not configure.
 	MTU int `json:"mtu"`
-	// NameServer is the Pods' first name server. It is set only if they use the cluster DNS and are older than the
-	// kubelet's configuration, because any other Pod would get the same server again.
+	// NameServer is the Pods' first name server, if it comes from the kubelet's current or an earlier configuration.
 	NameServer string `json:"nameServer,omitempty"`
 	Count      int    `json:"count"`
 	// Names holds namespace/name of the first MaxNamedPods Pods.
 	Names []string `json:"names"`
+	// OldLimits and OldLabels are true if the Pods predate the host's resource limits and SELinux settings.
+	OldLimits bool `json:"oldLimits,omitempty"`
+	OldLabels bool `json:"oldLabels,omitempty"`
 }
 
 // MaxNamedPods limits the names in a PodGroup.
@@ -45,6 +52,7 @@ type NetworkPart string
 // The network parts. Rules in legacy iptables are not detected.
 const (
 	PodBridge          NetworkPart = "bridge"
+	OwnFlannel         NetworkPart = "own-flannel" // Kubewright's CNI configuration
 	FlannelNFTables    NetworkPart = "flannel-nftables"
 	FlannelIPTables    NetworkPart = "flannel-iptables"
 	FlannelMasquerades NetworkPart = "flannel-masquerade"
@@ -58,3 +66,6 @@ const (
 
 // RoutedConflist is the name of the routed plugin's configuration in CNIDir.
 const RoutedConflist = "10-routed.conflist"
+
+// ServiceLimitsFile sets the default resource limits of systemd services.
+const ServiceLimitsFile = "/etc/systemd/system.conf.d/90-kubewright.conf"

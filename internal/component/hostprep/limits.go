@@ -31,7 +31,7 @@ func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	for directive := range strings.Lines(cluster.LimitDirectives(p)) {
 		defaults += "Default" + directive
 	}
-	services := files.NewFile("/etc/systemd/system.conf.d/90-kubewright.conf", head+defaults)
+	services := files.NewFile(facts.ServiceLimitsFile, head+defaults)
 	if !f.RaisePriority {
 		return []resource.Resource{services}
 	}

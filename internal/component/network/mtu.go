@@ -2,6 +2,8 @@ package network
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -35,9 +37,14 @@ func usesFlannelTunnel(c *cluster.Cluster) bool {
 	return c.Network.Plugin == v1alpha1.Flannel && c.Network.Flannel.Backend == v1alpha1.VXLAN
 }
 
+var flannelOptions = regexp.MustCompile(`\b(args|command|env|envFrom)\b`)
+
 // patchesFlannel reports whether a patch may override the settings of flannel that the network section implies.
 func patchesFlannel(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(c.Patches, func(p v1alpha1.Patch) bool { return p.Target.Name == "kube-flannel-cfg" })
+	return slices.ContainsFunc(c.Patches, func(p v1alpha1.Patch) bool {
+		return p.Target.Name == "kube-flannel-cfg" || p.Target.Name == "kube-flannel-ds" &&
+			flannelOptions.MatchString(fmt.Sprint(p.Patch, p.JSONPatch))
+	})
 }
 
 // newPodMTU returns the MTU that a new Pod gets on a node, or 0 if it is unknown.

@@ -25,7 +25,7 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 		dnsField = "addons.nodeLocalDNS"
 	}
 	for _, pods := range state.Pods {
-		if mtu > 0 && pods.MTU != mtu {
+		if mtu > 0 && pods.MTU > 0 && pods.MTU != mtu {
 			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
 				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, mtu)})
 		}
@@ -43,8 +43,12 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 			field, mask = "network.nodeMaskIPv6", c.Network.NodeMaskIPv6
 		}
 		if r.Bits() != mask {
-			list = append(list, component.Pending{Field: field, Needs: condition.NeedsNewNode,
-				State: fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)})
+			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)
+			if mask < r.Bits() { // several nodes share one bit of the allocator, and deleting any of them clears it
+				text += "; once one is removed, a new node can get an overlapping Pod CIDR until the controller " +
+					"managers restart"
+			}
+			list = append(list, component.Pending{Field: field, Needs: condition.NeedsNewNode, State: text})
 		}
 	}
 	return list
@@ -61,12 +65,15 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 		mode = v1alpha1.NFTables
 	}
 	isFlannel, isCalico := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c), n.Plugin == v1alpha1.Calico
+	// The user's own flannel would write the subnet file again, which the apply removes.
+	dropsFlannel := n.Plugin == v1alpha1.NoPlugin && (has(facts.OwnFlannel) || len(state.Ranges) == 0)
 	for _, rule := range []struct {
 		field, state string
 		applies      bool
 	}{
-		{"network.plugin", "flannel's routes and rules remain", (isCalico || n.Plugin == v1alpha1.Routed) &&
-			(len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables))},
+		{"network.plugin", "flannel's routes and rules remain",
+			(isCalico || dropsFlannel || n.Plugin == v1alpha1.Routed) &&
+				(len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables))},
 		{"network.flannel.backend", "flannel's tunnel remains",
 			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
 		{"network.masquerade", "flannel's masquerading rules remain",

@@ -39,6 +39,12 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 			"network.flannel.backend NeedsReboot, network.mtu NeedsNewPods"},
 		{"network: {plugin: routed, mtu: 1400}", nil, "network.plugin NeedsReboot"},
 		{"network: {plugin: none}", lowered, ""},
+		{"network: {plugin: none}", parts(facts.OwnFlannel), "network.plugin NeedsReboot"},
+		{"network: {plugin: none}", func(s *state) { s.Ranges = nil }, "network.plugin NeedsReboot"},
+		{"", func(s *state) { s.Pods[0].MTU = 0 }, ""},
+		{"patches: [{target: {kind: DaemonSet, name: kube-flannel-ds}, jsonPatch: [{op: add, " +
+			"path: /spec/template/spec/containers/0/args/-, value: --iface=eth1}]}]",
+			func(s *state) { s.Pods[0].MTU = 8950 }, ""},
 		{"network: {plugin: calico}", calico, ""},
 		{"network: {plugin: calico, mtu: 1300}", calico, "network.mtu NeedsNewPods"},
 		{"network: {plugin: calico, calico: {encapsulation: none}}", calico,

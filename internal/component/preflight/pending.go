@@ -2,6 +2,8 @@ package preflight
 
 import (
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
 // pendingOn is the one source of pending settings for the plan, status and "node reboot --needed".
@@ -20,12 +23,25 @@ func pendingOn(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host)
 	if !hosts[h.Name].Kubernetes.Joined {
 		return nil
 	}
-	return network.Pending(component.Context{Cluster: c, Hosts: hosts}, h)
+	list, state := network.Pending(component.Context{Cluster: c, Hosts: hosts}, h), hosts[h.Name].PodNetwork
+	limits := strings.TrimSpace(cluster.LimitDirectives(c.PreparationOf(h)))
+	for _, pods := range state.Pods {
+		if state.Limits != "" && (pods.OldLimits || state.Limits != limits) {
+			list = append(list, component.Pending{Field: "hostPreparation.ulimits", Needs: condition.NeedsNewPods,
+				Pods: pods, State: "Pods keep their previous ulimits and openFiles"})
+		}
+		if hosts[h.Name].SELinux != "" && state.Confines != nil &&
+			(pods.OldLabels || *state.Confines != component.EnforcesSELinux(c, h)) {
+			list = append(list, component.Pending{Field: "hostPreparation.selinux", Needs: condition.NeedsNewPods,
+				Pods: pods, State: "Pods keep their previous SELinux labels"})
+		}
+	}
+	return list
 }
 
-// NeedsReboot reports whether a reboot would put OS updates or settings into effect on a host.
+// NeedsReboot reports whether a reboot would put settings into effect on a host, once they are applied.
 func NeedsReboot(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host) bool {
-	return hosts[h.Name].Reboot.Needed || slices.ContainsFunc(pendingOn(c, hosts, h),
+	return slices.ContainsFunc(pendingOn(c, hosts, h),
 		func(p component.Pending) bool { return p.Needs != condition.NeedsNewNode })
 }
 
@@ -66,9 +82,40 @@ func (s pendingSetting) finding() plan.Finding {
 		}
 		needs, remedy = "new Pods", "re-create "+pods+", or "+remedy
 	case condition.NeedsNewNode:
-		needs, remedy = "new Node objects", `renumber one node at a time: run "kubewright node drain NAME", `+
-			`"kubectl delete node NAME" and "kubewright apply". The node loses labels that were set by hand`
+		needs, remedy = "new Node objects", "renumber one node at a time: "+renumbering
 	}
 	return plan.Finding{Reason: s.Needs, Subject: s.Field, Remedy: "Once the cluster file is applied, " + remedy,
 		Message: fmt.Sprintf("%s needs %s on %s: %s", s.Field, needs, words.Join(slices.Compact(s.hosts), 5), s.State)}
+}
+
+// renumbering gives a node a new Pod CIDR. The restart rebuilds the allocator from the remaining nodes.
+const renumbering = `run "kubewright node drain NAME" and "kubectl delete node NAME", then ` +
+	`"crictl stop $(crictl ps -q --name kube-controller-manager)" as root on every control plane node, then ` +
+	`"kubewright apply". The node loses labels that were set by hand`
+
+// OverlappingNodes returns an error for each Pod CIDR that lies within another node's, if the plugin uses them.
+func OverlappingNodes(n v1alpha1.Network, nodes []kubenode.NodeFound) (list []plan.Finding) {
+	if n.Plugin != v1alpha1.Flannel && n.Plugin != v1alpha1.Routed {
+		return nil
+	}
+	owners := map[netip.Prefix][]string{}
+	for _, node := range nodes {
+		for _, cidr := range node.PodRanges {
+			r, _ := netip.ParsePrefix(cidr) // an invalid prefix overlaps nothing
+			owners[r] = append(owners[r], node.Name)
+		}
+	}
+	var outer netip.Prefix
+	for _, r := range slices.SortedFunc(maps.Keys(owners), netip.Prefix.Compare) {
+		for _, name := range owners[r] {
+			if !outer.Overlaps(r) {
+				outer = r
+				continue
+			}
+			list = append(list, plan.Finding{Host: name, Blocks: true, Reason: condition.NeedsNewNode,
+				Message: fmt.Sprintf("its Pod CIDR %s overlaps %s of %s", r, outer, owners[outer][0]),
+				Remedy:  "Renumber the node: " + renumbering})
+		}
+	}
+	return list
 }

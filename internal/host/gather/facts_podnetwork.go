@@ -14,16 +14,22 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
 // nodeRange matches a node's Pod CIDR in flannel's subnet file and in the routed plugin's configuration.
 var nodeRange = regexp.MustCompile(`(?:_SUBNET=|"subnet":")([0-9a-f.:]+/\d+)`)
 
+// ownFlannelMark distinguishes Kubewright's CNI configuration from flannel's own, which has the same name.
+const ownFlannelMark = "\"forceAddress\": true,\n        \"ipMasq\": false"
+
 // podNetwork returns the state of a node's Pod network. Every plan needs it, so it starts no program, and queries
 // neither the runtime nor the API.
 func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes []netlink.Route) facts.PodNetwork {
-	n := facts.PodNetwork{Pods: g.podGroups(k, links), Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
+	n := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
+	g.podSettings(&n, k, links)
+	if strings.Contains(g.settings(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
+		n.Parts = append(n.Parts, facts.OwnFlannel)
+	}
 	n.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
 	configuration := cmp.Or(g.settings(facts.CNIDir+"/"+facts.RoutedConflist), g.settings(facts.FlannelSubnetFile))
 	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) {
@@ -59,40 +65,6 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		n.Parts = append(n.Parts, facts.ProxyPod)
 	}
 	return n
-}
-
-// podGroups groups the Pods behind the veth interfaces by their settings.
-func (g *gatherer) podGroups(k facts.Kubernetes, links []netlink.Link) (groups []facts.PodGroup) {
-	pods := container.PodsByLink(g.env)
-	for _, l := range links {
-		pod, found := pods[l.Attrs().Name]
-		if !found || l.Type() != "veth" {
-			continue
-		}
-		mtu, server := l.Attrs().MTU, g.olderNameServer(sandboxResolvConf(k, pod.Sandbox))
-		i := slices.IndexFunc(groups, func(p facts.PodGroup) bool { return p.MTU == mtu && p.NameServer == server })
-		if i < 0 {
-			i, groups = len(groups), append(groups, facts.PodGroup{MTU: mtu, NameServer: server})
-		}
-		if groups[i].Count++; groups[i].Count <= facts.MaxNamedPods {
-			groups[i].Names = append(groups[i].Names, pod.Name)
-		}
-	}
-	return groups
-}
-
-// olderNameServer returns the value of facts.PodGroup.NameServer for a Pod's resolv.conf.
-func (g *gatherer) olderNameServer(resolvConf string) string {
-	pod, podErr := g.env.Files.Stat(resolvConf)
-	kubelet, err := g.env.Files.Stat("/var/lib/kubelet/config.yaml")
-	if podErr != nil || err != nil || !pod.ModTime.Before(kubelet.ModTime) {
-		return ""
-	}
-	dns := parseResolvConf(g.settings(resolvConf))
-	if len(dns.Servers) == 0 || len(dns.Search) == 0 || !strings.Contains(dns.Search[0], ".svc.") {
-		return ""
-	}
-	return dns.Servers[0]
 }
 
 // calicoRoutes returns the kinds of routes that lead into Calico's IP pools.

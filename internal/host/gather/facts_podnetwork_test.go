@@ -42,7 +42,7 @@ func TestPodNetworkFacts(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	g := gatherer{ctx: t.Context(), env: hosttest.New("m", nil).Env(nil)}
-	const cached = `{"containerId": "a", "ifName": "eth0",
+	const cached = `{"containerId": "a", "ifName": "eth0", "networkName": "cbr0",
 		"cniArgs": [["K8S_POD_NAMESPACE", "shop"], ["K8S_POD_NAME", "web"]],
 		"result": {"interfaces": [{"name": "cni0"}, {"name": "veth1"}, {"name": "eth0", "sandbox": "/run/netns/a"}]}}`
 	for path, text := range map[string]string{
@@ -62,7 +62,7 @@ func TestPodNetworkFacts(t *testing.T) {
 	g.network(&f)
 	t.Log("the network facts took", time.Since(start))
 	const want = "{[10.244.1.0/24 fd00:1::/64] [{flannel.1 8472 1450 1500} {flannel-v6.1 8472 1430 1500}] 0 " +
-		"[{1430  1 [shop/web]}] [flannel-masquerade proxy-nftables calico-vxlan bridge proxy-pod]}"
+		"[{1430  1 [shop/web] false false}] [flannel-masquerade proxy-nftables calico-vxlan bridge proxy-pod]  <nil>}"
 	if got := fmt.Sprint(f.PodNetwork); got != want {
 		t.Fatalf("got  %s\nwant %s", got, want)
 	}

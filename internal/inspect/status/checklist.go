@@ -38,6 +38,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addPrerequisiteFindings},
 		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
 		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(preflight.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }},
 		{evaluate: c.addNodeFindings},
 		{evaluate: c.addEndpointFindings},
 		{evaluate: c.addSchedulableFinding},

@@ -10,6 +10,8 @@ import (
 type LinkedPod struct {
 	// Name has the form namespace/name.
 	Name, Sandbox string
+	// OwnNetwork is false if another plugin, such as Multus, has replaced Kubewright's network for the Pod.
+	OwnNetwork bool
 }
 
 // PodsByLink returns the Pods by the names of the host interfaces that lead to their eth0. It reads the CNI cache, so
@@ -29,7 +31,8 @@ func PodsByLink(env *resource.Env) map[string]LinkedPod {
 		}
 		for _, link := range result.Interfaces {
 			if link.Sandbox == "" {
-				pods[link.Name] = LinkedPod{args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"], a.Sandbox}
+				own := pods[link.Name].OwnNetwork || a.Network == "cbr0" || a.Network == "k8s-pod-network"
+				pods[link.Name] = LinkedPod{args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"], a.Sandbox, own}
 			}
 		}
 	}

@@ -1,0 +1,80 @@
+package gather
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+var firstClusterDNS = regexp.MustCompile(`clusterDNS"?:[\s\["'-]*([0-9a-fA-F.:]+)`)
+
+// podSettings adds the settings of new Pods, and groups the Pods behind the veth interfaces by theirs.
+func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []netlink.Link) {
+	const kubelet = "/var/lib/kubelet/config.yaml"
+	unit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
+	_, limits, _ := strings.Cut(strings.ReplaceAll(g.settings(facts.ServiceLimitsFile), "Default", ""), "[Manager]")
+	if limits = strings.TrimSpace(limits); strings.Contains(g.settings(unit), limits) {
+		n.Limits = limits
+	}
+	config := container.ConfigPath
+	if k.Runtime == "cri-o" {
+		config = crio.ConfigPath
+	}
+	if text := g.settings(config); text != "" && k.Runtime != "docker" {
+		n.Confines = new(strings.Contains(text, "selinux = true"))
+	}
+	pods, current := container.PodsByLink(g.env), firstClusterDNS.FindStringSubmatch(g.settings(kubelet))
+	for _, l := range links {
+		pod, found := pods[l.Attrs().Name]
+		if !found || l.Type() != "veth" {
+			continue
+		}
+		var p facts.PodGroup
+		if pod.OwnNetwork {
+			p.MTU = l.Attrs().MTU
+		}
+		resolvConf := sandboxResolvConf(k, pod.Sandbox) // as old as the Pod
+		server := clusterNameServer(pod.Name, parseResolvConf(g.settings(resolvConf)))
+		if current != nil && server == current[1] || g.older(resolvConf, kubelet) {
+			p.NameServer = server
+		}
+		// A setting changes both of its files, whereas each alone has other causes. An adoption writes them all.
+		if !g.older(resolvConf, files.IdentityPath) {
+			p.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, unit)
+			p.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, config)
+		}
+		i := slices.IndexFunc(n.Pods, func(o facts.PodGroup) bool {
+			return o.MTU == p.MTU && o.NameServer == p.NameServer && o.OldLimits == p.OldLimits &&
+				o.OldLabels == p.OldLabels
+		})
+		if i < 0 {
+			i, n.Pods = len(n.Pods), append(n.Pods, p)
+		}
+		if n.Pods[i].Count++; n.Pods[i].Count <= facts.MaxNamedPods {
+			n.Pods[i].Names = append(n.Pods[i].Names, pod.Name)
+		}
+	}
+}
+
+// older reports whether both files exist, and the first was written before the second.
+func (g *gatherer) older(first, second string) bool {
+	a, errA := g.env.Files.Stat(first)
+	b, errB := g.env.Files.Stat(second)
+	return errA == nil && errB == nil && a.ModTime.Before(b.ModTime)
+}
+
+// clusterNameServer returns a Pod's first name server, or "" if its search domains are not the kubelet's.
+func clusterNameServer(pod string, dns facts.DNS) string {
+	namespace, _, _ := strings.Cut(pod, "/")
+	if s := dns.Search; len(dns.Servers) == 0 || len(s) < 3 || s[0] != namespace+"."+s[1] || s[1] != "svc."+s[2] {
+		return ""
+	}
+	return dns.Servers[0]
+}
