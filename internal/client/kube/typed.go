@@ -58,9 +58,9 @@ func (c *Client) EachPod(ctx context.Context, fields string, do func(*corev1.Pod
 	return Visit(ctx, c, PodRef("", ""), Query{Fields: fields}, do)
 }
 
-// Budgets returns the PodDisruptionBudgets of all namespaces, without their managed fields.
-func (c *Client) Budgets(ctx context.Context) ([]*policyv1.PodDisruptionBudget, error) {
-	return collect(ctx, c, Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"}, Query{},
+// Budgets returns the PodDisruptionBudgets of a namespace, or of all if it is empty, without their managed fields.
+func (c *Client) Budgets(ctx context.Context, namespace string) ([]*policyv1.PodDisruptionBudget, error) {
+	return collect(ctx, c, Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget", Namespace: namespace}, Query{},
 		withoutManagedFields[*policyv1.PodDisruptionBudget])
 }
 

@@ -28,7 +28,7 @@ func TestTypedReadsSelectOnTheServer(t *testing.T) {
 	if pods, err := c.Pods(t.Context(), "a", "app=x", kube.Cached); err != nil || len(pods) != 1 {
 		t.Errorf("Pods = %v, %v", pods, err)
 	}
-	if all, err := c.Budgets(t.Context()); err != nil || len(all) != 1 || all[0].Status.DisruptionsAllowed != 1 {
+	if all, err := c.Budgets(t.Context(), ""); err != nil || len(all) != 1 || all[0].Status.DisruptionsAllowed != 1 {
 		t.Errorf("Budgets = %v, %v", all, err)
 	}
 	want := []string{

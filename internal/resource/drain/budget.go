@@ -3,6 +3,8 @@ package drain
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -11,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/labelindex"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -45,20 +48,23 @@ func (b budget) allowsUnready() bool {
 		b.Status.CurrentHealthy >= b.Status.DesiredHealthy && b.Status.DesiredHealthy > 0
 }
 
-// allBudgets lists the PodDisruptionBudgets in all namespaces.
-func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
-	list, err := c.Budgets(ctx)
-	if err != nil {
-		return nil, kubeapi.MarkTransient(fmt.Errorf("reading PodDisruptionBudgets: %w", err))
-	}
-	var budgets []budget
-	for _, b := range list {
-		// A missing selector matches no Pods. An empty selector matches all Pods in the namespace.
-		pods, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+// budgetIndex finds the budgets of a Pod.
+type budgetIndex = labelindex.Selectors[budget]
+
+// readBudgets lists the PodDisruptionBudgets in distinct namespaces, or in metav1.NamespaceAll.
+func readBudgets(ctx context.Context, c *kube.Client, namespaces ...string) (budgetIndex, error) {
+	budgets := budgetIndex{}
+	for _, namespace := range namespaces {
+		list, err := c.Budgets(ctx, namespace)
 		if err != nil {
-			pods = labels.Nothing()
+			return nil, kubeapi.MarkTransient(fmt.Errorf("reading PodDisruptionBudgets: %w", err))
 		}
-		budgets = append(budgets, budget{b, pods})
+		for _, b := range list {
+			// A missing or invalid selector matches no Pods. An empty selector matches all Pods in the namespace.
+			if pods, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil {
+				budgets.Add([]string{b.Namespace}, pods, budget{b, pods})
+			}
+		}
 	}
 	return budgets, nil
 }
@@ -66,17 +72,18 @@ func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
 // blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
 // disruption, or all of them if it has several. The rules are those of Create in
 // pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
-func blockingBudgets(pod *corev1.Pod, budgets []budget) []budget {
+func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
 	if pod.Status.Phase == corev1.PodPending || kube.IsTerminated(pod) || pod.DeletionTimestamp != nil {
 		return nil
 	}
 	var matching []budget
-	for _, b := range budgets {
+	for _, b := range budgets.Candidates(pod.Namespace, pod.Labels) {
 		if b.Namespace == pod.Namespace && b.pods.Matches(labels.Set(pod.Labels)) {
 			matching = append(matching, b)
 		}
 	}
 	if len(matching) != 1 {
+		slices.SortFunc(matching, func(a, b budget) int { return strings.Compare(a.Name, b.Name) })
 		return matching
 	}
 	if b := matching[0]; b.Status.DisruptionsAllowed > 0 || !kube.IsPodReady(pod) && b.allowsUnready() {

@@ -146,7 +146,8 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{State: resource.Present}.WithDetails(details), nil
 	}
 	type budgetsKey struct{}
-	budgets, err := resource.Memoize(env.Memo, budgetsKey{}, func() ([]budget, error) { return allBudgets(ctx, c) })
+	budgets, err := resource.Memoize(env.Memo, budgetsKey{},
+		func() (budgetIndex, error) { return readBudgets(ctx, c, metav1.NamespaceAll) })
 	if err != nil {
 		return resource.Observed{}, err
 	}

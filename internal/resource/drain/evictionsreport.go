@@ -84,21 +84,18 @@ func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 // checkBudgets adds the obstacles that follow from PodDisruptionBudgets. It returns one Pod per controller for the dry
 // runs, system Pods first.
 func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) ([]*corev1.Pod, error) {
-	all, err := allBudgets(ctx, c)
+	budgets, err := readBudgets(ctx, c, metav1.NamespaceAll)
 	if err != nil {
 		return nil, err
 	}
-	budgets, nodes := map[string][]budget{}, sets.New(r.Nodes...)
-	for _, b := range all {
-		budgets[b.Namespace] = append(budgets[b.Namespace], b)
-	}
+	nodes := sets.New(r.Nodes...)
 	var system, others []*corev1.Pod
 	sampled := sets.New[string]()
 	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
 		if len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName) || pod.DeletionTimestamp != nil {
 			return
 		}
-		if blocking := blockingBudgets(pod, budgets[pod.Namespace]); len(blocking) > 0 && !staysOnNode(pod) {
+		if blocking := blockingBudgets(pod, budgets); len(blocking) > 0 && !staysOnNode(pod) {
 			found.add(budgetObstacle(blocking), pod)
 			return
 		}

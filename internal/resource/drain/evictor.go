@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -166,7 +167,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 
 // explainRemaining appends to why what Kubernetes reports about a Pod that is overdue or cannot be evicted, and about
 // an unready Pod that its budget waits for.
-func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets []budget,
+func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets budgetIndex,
 	now time.Time) string {
 	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) {
 		return why
@@ -182,26 +183,28 @@ func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *core
 	return c.Explain(ctx, why, now, objects...)
 }
 
-// pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
-func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets []budget,
+// pods returns the Pods to evict, and the budgets in the namespaces of those that are not terminating yet.
+func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets budgetIndex,
 	err error) {
 	all, err := c.PodsOn(ctx, e.Node)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
 	}
 	pods = e.podsToEvict(all)
-	if slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-		return pod.DeletionTimestamp == nil
-	}) {
-		budgets, err = allBudgets(ctx, c)
+	var namespaces []string
+	for _, pod := range pods {
+		if pod.DeletionTimestamp == nil {
+			namespaces = lists.AppendNew(namespaces, pod.Namespace)
+		}
 	}
+	budgets, err = readBudgets(ctx, c, namespaces...)
 	return pods, budgets, err
 }
 
 // evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
 // yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
 func (e *evictor) evictDue(
-	ctx context.Context, c *kube.Client, pods []*corev1.Pod, budgets []budget,
+	ctx context.Context, c *kube.Client, pods []*corev1.Pod, budgets budgetIndex,
 ) bool {
 	if e.initial == nil {
 		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}

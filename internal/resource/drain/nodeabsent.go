@@ -53,7 +53,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	l, err := n.findRemains(ctx, c)
+	l, err := n.findRemains(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -65,7 +65,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 			"volumes": fmt.Sprint(len(l.volumes))}}
 	if l.node != nil {
 		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(l.node))
-		o.Warning, o.Remedy, err = volumesWarning(ctx, c, n.Name)
+		o.Warning, o.Remedy, err = volumesWarning(ctx, env.Memo, c, n.Name)
 	}
 	return o, err
 }
@@ -92,12 +92,12 @@ func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 type remains struct {
 	node    *corev1.Node // nil if the Node does not exist
 	pods    []*corev1.Pod
-	volumes []*unstructured.Unstructured
+	volumes []kube.Ref
 }
 
 // findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
 // components: Pods held by finalizers, and attachments that a driver is detaching.
-func (n NodeAbsent) findRemains(ctx context.Context, c *kube.Client) (remains, error) {
+func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kube.Client) (remains, error) {
 	var l remains
 	node, err := c.Node(ctx, n.Name, kube.Current)
 	switch {
@@ -116,14 +116,19 @@ func (n NodeAbsent) findRemains(ctx context.Context, c *kube.Client) (remains, e
 		}
 	}
 	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
-	if err := c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
-		to, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName")
-		if to == n.Name && u.GetDeletionTimestamp() == nil {
-			l.volumes = append(l.volumes, u)
-		}
-	}); err != nil {
+	type byNode map[string][]kube.Ref
+	attached, err := resource.Memoize(memo, attachments, func() (byNode, error) {
+		found := byNode{}
+		return found, c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
+			if to, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName"); u.GetDeletionTimestamp() == nil {
+				found[to] = append(found[to], kube.RefOf(u))
+			}
+		})
+	})
+	if err != nil {
 		return l, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
 	}
+	l.volumes = attached[n.Name]
 	return l, nil
 }
 
@@ -148,7 +153,7 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 
 // remove deletes as much as the order allows, and returns what it is still waiting for.
 func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
-	l, err := n.findRemains(ctx, c)
+	l, err := n.findRemains(ctx, nil, c)
 	if err != nil {
 		return "", err
 	}
@@ -156,7 +161,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
-		if l, err = n.findRemains(ctx, c); err != nil {
+		if l, err = n.findRemains(ctx, nil, c); err != nil {
 			return "", err
 		}
 	}
@@ -175,7 +180,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		}
 	}
 	if len(l.pods) > 0 {
-		if l, err = n.findRemains(ctx, c); err != nil {
+		if l, err = n.findRemains(ctx, nil, c); err != nil {
 			return "", err
 		}
 	}
@@ -183,9 +188,9 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(l.pods[0])), nil
 	}
 	for _, v := range l.volumes {
-		if err := c.Delete(ctx, kube.RefOf(v)); err != nil {
+		if err := c.Delete(ctx, v); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
-				kube.RefOf(v), err))
+				v, err))
 		}
 	}
 	return "", nil

@@ -7,8 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -45,12 +47,12 @@ func describeVolume(pv *corev1.PersistentVolume) string {
 	return pv.Name
 }
 
-// tiedVolumes describes the volumes that are tied to a node for which selected is true.
-func tiedVolumes(ctx context.Context, c *kube.Client, selected func(node string) bool) ([]string, error) {
-	var volumes []string
+// tiedVolumes describes the volumes that may be tied to a node, by the node's name.
+func tiedVolumes(ctx context.Context, c *kube.Client) (map[string][]string, error) {
+	volumes := map[string][]string{}
 	err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, func(pv *corev1.PersistentVolume) {
-		if slices.ContainsFunc(requiredValues(pv), selected) {
-			volumes = append(volumes, describeVolume(pv))
+		for _, node := range lists.AppendNew(nil, requiredValues(pv)...) {
+			volumes[node] = append(volumes[node], describeVolume(pv))
 		}
 	})
 	if err != nil {
@@ -92,8 +94,11 @@ func boundVolume(ctx context.Context, c *kube.Client, namespace, name string) (*
 const maxVolumes = 20
 
 // volumesWarning returns the warning and remedy for the removal of a node, or "" if no volume is tied to the node.
-func volumesWarning(ctx context.Context, c *kube.Client, node string) (warning, remedy string, err error) {
-	volumes, err := tiedVolumes(ctx, c, func(name string) bool { return name == node })
+func volumesWarning(ctx context.Context, memo *resource.Memo, c *kube.Client,
+	node string) (warning, remedy string, err error) {
+	type key struct{}
+	tied, err := resource.Memoize(memo, key{}, func() (map[string][]string, error) { return tiedVolumes(ctx, c) })
+	volumes := tied[node]
 	if err != nil || len(volumes) == 0 {
 		return "", "", err
 	}
@@ -106,13 +111,16 @@ func volumesWarning(ctx context.Context, c *kube.Client, node string) (warning, 
 
 // immovablePods returns a warning about the volumes whose Pods are down while their nodes are drained, if any.
 func immovablePods(ctx context.Context, c *kube.Client) ([]string, error) {
-	nodes := map[string]bool{}
-	if err := c.EachNode(ctx, "", func(node *corev1.Node) { nodes[node.Name] = true }); err != nil {
+	tied, err := tiedVolumes(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	var volumes []string
+	if err := c.EachNode(ctx, "", func(n *corev1.Node) { volumes = append(volumes, tied[n.Name]...) }); err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing nodes: %w", err))
 	}
-	volumes, err := tiedVolumes(ctx, c, func(name string) bool { return nodes[name] })
-	if err != nil || len(volumes) == 0 {
-		return nil, err
+	if slices.Sort(volumes); len(volumes) == 0 {
+		return nil, nil
 	}
 	return []string{"Pods with volumes that are tied to a node are down while that node is drained; affected " +
 		"volumes: " + words.Join(volumes, kubeapi.MaxNames)}, nil

@@ -52,7 +52,7 @@ func (d Drain) predictRoom(ctx context.Context, c *kube.Client) error {
 
 // holdBack decides which Pods stay for now, although no budget protects them.
 func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Client, pods []*corev1.Pod,
-	budgets []budget) error {
+	budgets budgetIndex) error {
 	now := env.Kernel.Now()
 	read := replicas.NewReader(ctx, c, now)
 	if e.keeper == nil {

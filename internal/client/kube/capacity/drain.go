@@ -13,6 +13,7 @@ import (
 	scheduling "k8s.io/component-helpers/scheduling/corev1"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/labelindex"
 )
 
 // Cluster predicts whether evicted Pods can run elsewhere. Add its nodes and volumes before its Pods. It does not model
@@ -22,8 +23,10 @@ type Cluster struct {
 	byName map[string]*host
 	// volumes holds the node affinity of bound volumes, by claim: "shop/data".
 	volumes map[string]*corev1.NodeSelector
-	// pods holds all Pods, and repelling those with an anti-affinity.
-	pods, repelling []*resident
+	// pods holds all Pods, repelling their anti-affinities, and listening those with host ports.
+	pods      labelindex.Objects[*resident]
+	repelling labelindex.Selectors[antiAffinity]
+	listening map[corev1.ContainerPort][]*resident
 	// replicas counts Pods by workload, and ready those that are ready.
 	replicas, ready map[string]int
 }
@@ -47,7 +50,8 @@ type resident struct {
 // NewCluster returns an empty cluster.
 func NewCluster() *Cluster {
 	return &Cluster{byName: map[string]*host{}, volumes: map[string]*corev1.NodeSelector{}, replicas: map[string]int{},
-		ready: map[string]int{}}
+		ready: map[string]int{}, pods: labelindex.Objects[*resident]{}, repelling: labelindex.Selectors[antiAffinity]{},
+		listening: map[corev1.ContainerPort][]*resident{}}
 }
 
 // AddNode adds a node, and takes ownership of it.
@@ -79,9 +83,13 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 		}
 	}
 	h.put(p.Pod)
-	h.pods, c.pods = append(h.pods, p), append(c.pods, p)
-	if len(p.avoids) > 0 {
-		c.repelling = append(c.repelling, p)
+	h.pods = append(h.pods, p)
+	c.pods.Add(p.namespace, p.labels, p)
+	for _, t := range p.avoids {
+		c.repelling.Add(t.namespaces, t.pods, antiAffinity{t, p})
+	}
+	for _, port := range p.hostPorts {
+		c.listening[port] = append(c.listening[port], p)
 	}
 	c.replicas[p.workload]++
 	if kube.IsPodReady(pod) {
@@ -220,7 +228,9 @@ func (s simulation) place(p *resident) string {
 		case !welcome(h):
 			counts[hasNeighbors]++
 		default:
-			s.moved[p], s.filled[h] = h, room.clone()
+			if s.moved[p] = h; !filled {
+				s.filled[h] = room.clone()
+			}
 			s.filled[h].put(p.Pod)
 			return ""
 		}

@@ -26,6 +26,12 @@ type term struct {
 	namespaces []string // nil means all
 }
 
+// antiAffinity is a term that selects the Pods which its owner avoids.
+type antiAffinity struct {
+	term
+	owner *resident
+}
+
 func neighborRulesOf(pod *corev1.Pod) neighborRules {
 	r := neighborRules{namespace: pod.Namespace, labels: pod.Labels, spreads: pod.Spec.TopologySpreadConstraints}
 	if a := pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
@@ -85,7 +91,7 @@ func (s simulation) hostOf(p *resident) *host {
 // count returns the number of Pods that a term selects, by domain.
 func (s simulation) count(t term) map[string]int {
 	counts := map[string]int{}
-	for _, p := range s.pods {
+	for _, p := range s.pods.Candidates(t.namespaces, t.pods) {
 		if t.matches(p) {
 			counts[t.domain(s.hostOf(p))]++
 		}
@@ -109,12 +115,10 @@ func (s simulation) neighborFilter(p *resident) filter {
 		counts := s.count(t)
 		all = append(all, func(h *host) bool { return counts[t.domain(h)] == 0 })
 	}
-	for _, other := range s.repelling {
-		for _, t := range other.avoids {
-			if t.matches(p) {
-				taken := t.domain(s.hostOf(other))
-				all = append(all, func(h *host) bool { return taken == "" || t.domain(h) != taken })
-			}
+	for _, t := range s.repelling.Candidates(p.namespace, p.labels) {
+		if t.matches(p) {
+			taken := t.domain(s.hostOf(t.owner))
+			all = append(all, func(h *host) bool { return taken == "" || t.domain(h) != taken })
 		}
 	}
 	for _, c := range p.spreads {
@@ -124,10 +128,8 @@ func (s simulation) neighborFilter(p *resident) filter {
 	}
 	for _, port := range p.hostPorts {
 		taken := map[*host]bool{}
-		for _, other := range s.pods {
-			if slices.Contains(other.hostPorts, port) {
-				taken[s.hostOf(other)] = true
-			}
+		for _, other := range s.listening[port] {
+			taken[s.hostOf(other)] = true
 		}
 		all = append(all, func(h *host) bool { return !taken[h] })
 	}
