@@ -21,7 +21,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	e.checks = append(e.checks, traffic...)
 	var peers kubeapi.PodTargets
 	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
-		return kubeapi.PodTargetsReport{API: api}
+		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
 	verdicts, start := make([]Verdict, len(nodes)), time.Now()
 	var tests sync.WaitGroup

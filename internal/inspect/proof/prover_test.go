@@ -37,6 +37,7 @@ type faults struct {
 	start        condition.Reason
 	deadPorts    []uint16
 	policies     []string
+	restricted   []string // namespaces whose Pods cannot connect to others
 	fewerPods    int64
 	unready      bool
 	evicted      bool
@@ -95,7 +96,7 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		*result.(*testpod.NodeState) = s
 	case podnetwork.PodReachReport:
 		got := measure.Reached{}
-		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) {
+		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) || len(r.Restricted) < len(f.restricted) {
 			got.Obstacle = measure.NoAnswer
 		}
 		result.(*podnetwork.PodReachFound).Reached = []measure.Reached{got}
@@ -130,6 +131,9 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		delete(f.pods, r.Name)
 	case kubeapi.PodTargetsReport:
 		result.(*kubeapi.PodTargets).Policies = f.policies
+		if !r.SystemOnly {
+			result.(*kubeapi.PodTargets).Restricted = f.restricted
+		}
 		result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{
 			{Name: "a", Node: "c2", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.1.2:1")}},
 			{Name: "b", Node: "c3", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.2.2:2")}}}
@@ -216,6 +220,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"DNS":                   {host: "w1", after: noDNS, failure: "cannot resolve"},
 		"one peer":              {host: "w1", after: faults{deadPorts: []uint16{1}}},
 		"all peers":             {host: "w1", after: faults{deadPorts: []uint16{1, 2}}, failure: "reach a on c2"},
+		"restricted sender":     {host: "w1", after: faults{restricted: []string{"bank"}}},
 		"inbound":               {host: "w1", after: faults{deadPorts: []uint16{8080}}, failure: "reach a new Pod"},
 		"Services":              {host: "w1", after: faults{deadPorts: []uint16{443, 9153}}, failure: "Service"},
 		"login":                 {host: "w1", after: faults{login: down}, failure: "from its console"},

@@ -139,7 +139,7 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 func (t *Tester) mayFilter(ctx context.Context) bool {
 	var peers kubeapi.PodTargets
 	err := t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report {
-		return kubeapi.PodTargetsReport{API: api}
+		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
 	n := t.cluster.Network
 	return err != nil || restrictsTestPods(peers) || n.UsesCalico() || n.Plugin == v1alpha1.NoPlugin

@@ -164,7 +164,7 @@ func (t *Tester) awaitDeletions(ctx context.Context) {
 func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod testpod.Started) error {
 	var peers kubeapi.PodTargets
 	if err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
-		return kubeapi.PodTargetsReport{API: api}
+		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	}); err != nil {
 		return err
 	}
@@ -189,7 +189,18 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	if pod.Address.IsValid() && (r.passed(facts.CheckPeerIPv4) || r.passed(facts.CheckPeerIPv6)) {
 		t.testInbound(ctx, r, node, pod.Address, peers)
 	}
-	return nil
+	if !r[facts.CheckInbound].Failed() {
+		return nil
+	}
+	// An egress policy may have stopped the sender. Only a failure is worth reading the policies of all namespaces.
+	err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+		return kubeapi.PodTargetsReport{API: api}
+	})
+	if err == nil && len(peers.Restricted) > 0 {
+		delete(r, facts.CheckInbound)
+		t.testInbound(ctx, r, node, pod.Address, peers)
+	}
+	return err
 }
 
 // testInbound adds whether a Pod on another node reaches the test Pod. A refused connection counts, because the test

@@ -15,6 +15,8 @@ import (
 // PodTargetsReport finds Pods that every other Pod should be able to reach. Its result is a PodTargets.
 type PodTargetsReport struct {
 	API API `json:"api"`
+	// SystemOnly ignores the NetworkPolicies outside kube-system, whose number grows with the cluster.
+	SystemOnly bool `json:"systemOnly,omitempty"`
 }
 
 // PodTargets holds the targets for a test of the Pod network.
@@ -53,6 +55,9 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
 	policies := kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}
+	if r.SystemOnly {
+		policies.Namespace = metav1.NamespaceSystem
+	}
 	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
 		found.Policies = append(found.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {

@@ -48,6 +48,11 @@ func TestPodTargetsReport(t *testing.T) {
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("with a policy in kube-system: got %+v, %v; want %+v", got, err, want)
 	}
+	want.Restricted, want.Policies = nil, []string{"kube-system/p"}
+	if got, err := (kubeapi.PodTargetsReport{API: api, SystemOnly: true}).Look(t.Context(), env); err != nil ||
+		!reflect.DeepEqual(got, want) {
+		t.Errorf("only kube-system: got %+v, %v; want %+v", got, err, want)
+	}
 }
 
 func TestDNSServiceReport(t *testing.T) {
