@@ -48,6 +48,7 @@ func (e *execution) host(name string) *hostState {
 
 func (e *execution) setProof(h *hostState, p *proof) {
 	h.proof, e.untested = p, listIf(p != nil, e.untested, h)
+	e.doubted = listIf(p != nil && p.inherited, e.doubted, h)
 }
 
 func (e *execution) setTurn(h *hostState, t *hostTurn) {

@@ -235,6 +235,7 @@ func (e *execution) endProof(end proofEnd) {
 		}
 		return
 	}
+	e.doubted = lists.AppendNew(e.doubted, h)
 	if agent.IsLost(err) {
 		e.markUnreachable(h.name)
 	}

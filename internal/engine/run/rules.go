@@ -85,14 +85,14 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 	own := n.target.proof
 	inherited := own != nil && own.inherited
 	switch {
-	case len(e.untested) == 0, !n.needsSlot(), n.resumed(),
+	case len(e.doubted) == 0, !n.needsSlot(), n.resumed(),
 		inherited && (own.failed || n.target.suspect()), // the step may repair the host
 		!inherited && own != nil && slices.Contains(own.steps, n.Key()):
 		return ""
 	}
 	var hosts []string
-	limit := len(e.untested) + 1
-	for _, h := range e.untested {
+	limit := len(e.doubted) + 1
+	for _, h := range e.doubted {
 		p := h.proof
 		if e.staysBroken(h.name) {
 			continue

@@ -29,6 +29,8 @@ type execution struct {
 	hosts map[string]*hostState
 	// untested lists the hosts that have a proof, and inTurn those that have a turn.
 	untested, inTurn []*hostState
+	// doubted lists the few untested hosts whose proof has failed or is inherited. Only they hold changes back.
+	doubted []*hostState
 
 	updates   chan stepUpdate
 	proofEnds chan proofEnd
