@@ -61,14 +61,14 @@ func (s *Session) FileHosts() (hosts map[string]facts.Host, missing map[string]s
 // leavers returns the hosts that were removed from the cluster file. A host counts as unreachable if its address now
 // leads to a different machine or cluster.
 func (s *Session) leavers(id string) []facts.Leaver {
+	if len(s.left) == 0 {
+		return nil
+	}
 	hosts, missing := s.Facts()
 	var list []facts.Leaver
 	called := map[string]string{}
 	for name, was := range s.renamed {
 		called[was.Name] = name
-	}
-	if len(s.left) == 0 {
-		return nil
 	}
 	staying := inventory.MachinesInFile(s.o.Cluster, hosts)
 	for _, name := range slices.Sorted(maps.Keys(s.left)) {

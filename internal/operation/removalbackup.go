@@ -1,9 +1,6 @@
 package operation
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -24,14 +21,18 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 				Resources: []resource.Resource{etcdmember.BackupTaken{Since: f.Clock}}})
 		}
 	}
-	hosts := slices.AppendSeq(slices.Collect(maps.Values(v.Hosts)), maps.Values(v.Former))
-	healthy := func(h facts.Host) bool { return h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0 }
+	healthy := false
+	for _, hosts := range []map[string]facts.Host{v.Hosts, v.Former} {
+		for _, h := range hosts {
+			healthy = healthy || h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0
+		}
+	}
 	switch {
 	case v.Cluster.Etcd.External.Wanted():
 		return engine.Backup{Unavailable: "etcd is external"}
 	case len(attempts) == 0:
 		return engine.Backup{Unavailable: "backups are not set up on any reachable control plane node that stays"}
-	case !slices.ContainsFunc(hosts, healthy):
+	case !healthy:
 		return engine.Backup{Unavailable: "etcd is not healthy"}
 	}
 	return engine.Backup{Attempts: attempts}

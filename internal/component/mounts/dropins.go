@@ -39,7 +39,6 @@ func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
 // automount gets no RequiresMountsFor, which would stop the unit when the idle mount expires.
 func dropIn(dirs []string, all facts.Mounts) string {
 	var lines []string
-	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "\n", `\n`)
 	for _, dir := range dirs {
 		mounts := all.For(dir)
 		for _, m := range mounts {
@@ -49,10 +48,13 @@ func dropIn(dirs []string, all facts.Mounts) string {
 			continue
 		}
 		for _, path := range all.Paths(dir) {
-			lines = append(lines, `RequiresMountsFor="`+quote.Replace(path)+`"`)
+			lines = append(lines, `RequiresMountsFor="`+unitQuoter.Replace(path)+`"`)
 		}
 	}
 	slices.Sort(lines)
 	return "# Written by Kubewright. After changing mounts, run \"kubewright apply\" to update it.\n[Unit]\n" +
 		strings.Join(slices.Compact(lines), "\n") + "\n"
 }
+
+// unitQuoter escapes a quoted value in a unit file. It is shared because each Replacer allocates 6 KiB.
+var unitQuoter = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "\n", `\n`)

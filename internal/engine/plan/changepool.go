@@ -6,14 +6,40 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // changePool lets hosts share the memory of identical changes, which make up most of a large cluster's first plan.
 // The zero value is ready to use. It is safe for concurrent use.
 type changePool struct {
 	mu     sync.Mutex
-	latest map[string][]ResourceChange    // by step name
-	lines  map[[sha256.Size]byte][]string // diff lines by hash
+	latest map[string][]ResourceChange // by step name
+	lines  sync.Map                    // diff lines by hash
+	diffs  sync.Map                    // the latest *textDiff by resource.ID
+}
+
+// textDiff is a call of Resource.Diff whose result has lines of text.
+type textDiff struct {
+	of       resource.Resource
+	observed resource.Observed
+	changes  []resource.Change
+}
+
+// diff returns r.Diff(o). Texts are slow to mask and compare, so it reuses the previous host's result if it can.
+func (p *changePool) diff(r resource.Resource, o resource.Observed) []resource.Change {
+	latest, _ := p.diffs.Load(r.ID())
+	if d, ok := latest.(*textDiff); ok && reflect.DeepEqual(d.of, r) && reflect.DeepEqual(d.observed, o) {
+		return slices.Clone(d.changes)
+	}
+	changes := r.Diff(o)
+	if slices.ContainsFunc(changes, func(c resource.Change) bool { return len(c.Lines) > 0 }) {
+		for i := range changes {
+			changes[i].Lines = p.shareLines(changes[i].Lines)
+		}
+		p.diffs.Store(r.ID(), &textDiff{r, o, slices.Clone(changes)})
+	}
+	return changes
 }
 
 // share returns a list that equals the changes of a step. Its elements must not be modified.
@@ -24,14 +50,9 @@ func (p *changePool) share(step string, changes []ResourceChange) []ResourceChan
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.latest == nil {
-		p.latest, p.lines = map[string][]ResourceChange{}, map[[sha256.Size]byte][]string{}
+		p.latest = map[string][]ResourceChange{}
 	}
 	if !reflect.DeepEqual(p.latest[step], changes) {
-		for _, r := range changes {
-			for i := range r.Changes {
-				r.Changes[i].Lines = p.shareLines(r.Changes[i].Lines)
-			}
-		}
 		p.latest[step] = slices.Clip(slices.Clone(changes))
 	}
 	return p.latest[step]
@@ -46,9 +67,6 @@ func (p *changePool) shareLines(lines []string) []string {
 	for _, l := range lines {
 		_, _ = io.WriteString(hash, l+"\n") // writing to a hash never fails
 	}
-	key := [sha256.Size]byte(hash.Sum(nil))
-	if p.lines[key] == nil {
-		p.lines[key] = lines
-	}
-	return p.lines[key]
+	shared, _ := p.lines.LoadOrStore([sha256.Size]byte(hash.Sum(nil)), lines)
+	return shared.([]string)
 }

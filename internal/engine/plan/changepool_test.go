@@ -5,19 +5,37 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 func TestOnlyEqualChangesAreShared(t *testing.T) {
-	changes := func(disturbs bool) []ResourceChange {
-		return []ResourceChange{{Changes: []resource.Change{{Lines: []string{"+a"}, Disturbs: disturbs}}}}
-	}
 	var pool changePool
-	first, same := pool.share("a", changes(false)), pool.share("a", changes(false))
-	other := pool.share("a", changes(true))
-	if !reflect.DeepEqual(same, changes(false)) || !reflect.DeepEqual(other, changes(true)) {
+	changes := func(path string) []ResourceChange {
+		file := files.NewFile(path, "a\n")
+		return []ResourceChange{{Resource: file.ID(), Changes: pool.diff(file, resource.PresentIf(false))}}
+	}
+	first, same := pool.share("a", changes("/a")), pool.share("a", changes("/a"))
+	other := pool.share("a", changes("/b"))
+	if !reflect.DeepEqual(same, changes("/a")) || !reflect.DeepEqual(other, changes("/b")) {
 		t.Fatalf("sharing altered the changes: %+v, %+v", same, other)
 	}
 	if &first[0] != &same[0] || &first[0].Changes[0].Lines[0] != &other[0].Changes[0].Lines[0] {
 		t.Error("equal changes or equal lines are stored twice")
+	}
+}
+
+func TestDiffIsReusedOnlyForEqualInputs(t *testing.T) {
+	public, secret := files.NewFile("/a", "new\n"), files.NewFile("/a", "new\n")
+	secret.Secret = true
+	absent := resource.Observed{State: resource.Absent}
+	old := resource.Observed{State: resource.Present, Text: "old\n", Values: map[string]string{"type": "file"}}
+	var pool changePool
+	for i, c := range []textDiff{{of: public, observed: absent}, {of: public, observed: absent},
+		{of: secret, observed: absent}, {of: public, observed: old}, {of: files.NewFile("/a", "x\n"), observed: old}} {
+		got, want := pool.diff(c.of, c.observed), c.of.Diff(c.observed)
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("call %d: got %+v, want %+v", i, got, want)
+		}
+		got[0].Why = "modified by the caller"
 	}
 }

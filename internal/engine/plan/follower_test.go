@@ -34,7 +34,7 @@ func TestFollower(t *testing.T) {
 		{"current manifest", "new", condition.Set{runs.ID().String(): {Message: "etcd runs an older manifest"}},
 			[]resource.ID{runs.ID()}},
 	} {
-		got := compare(s, resource.Observation{
+		got := compare(&changePool{}, s, resource.Observation{
 			Resources: map[string]resource.Observed{manifest.ID().String(): is(c.content)},
 			Unhealthy: c.unhealthy})
 		if changes := len(got.Changes) > 0; changes != (c.content == "old") {

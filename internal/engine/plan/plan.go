@@ -136,17 +136,19 @@ func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference 
 	d := Difference{removals: o.Removals, running: o.Running}
 	compared := make([]StepChange, len(steps))
 	for i, s := range steps {
-		compared[i] = compare(s, o)
+		compared[i] = compare(&all.pool, s, o)
 	}
 	predictRestarts(compared, o)
 	dropRestartsOfNewServices(compared)
+	kept := compared[:0]
 	for _, c := range compared {
 		c.Changes = all.pool.share(c.Name, c.Changes)
 		d.warnings = append(d.warnings, c.revertWarnings()...)
 		if c.HasWork() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
-			d.steps = append(d.steps, c)
+			kept = append(kept, c)
 		}
 	}
+	d.steps = append(d.steps, kept...) // a copy, so that the unchanged steps are freed
 	for _, seen := range o.Resources {
 		if seen.Warning != "" {
 			d.warnings = append(d.warnings, Finding{Message: seen.Warning, Remedy: seen.Remedy})
@@ -170,6 +172,11 @@ func Make(in Input) (*Plan, error) {
 			replaced[id] = append(replaced[id], s.StepID)
 		}
 	}
+	changed := 0
+	for _, d := range in.Found {
+		changed += len(d.steps)
+	}
+	p.Steps = slices.Grow(p.Steps, changed)
 	for _, h := range in.Hosts {
 		d, ok := in.Found[h]
 		if !ok {
@@ -208,7 +215,7 @@ func reset(s Step) StepChange {
 				Disturbs: true}}}}}
 }
 
-func compare(s Step, all resource.Observation) StepChange {
+func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 	c := StepChange{Step: s, ID: s.StepID}
 	changed := map[resource.ID]bool{}
 	for _, r := range s.Resources {
@@ -228,7 +235,7 @@ func compare(s Step, all resource.Observation) StepChange {
 		}
 		var changes []resource.Change
 		if seen {
-			changes = r.Diff(o)
+			changes = pool.diff(r, o)
 		}
 		if t, ok := r.(resource.Triggered); ok {
 			if by := triggers(t, changed, o.Pending); len(by) > 0 {
