@@ -91,6 +91,9 @@ tests:
     run: go test -v -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
   - name: fleet-pools
     run: go test -v -count=1 -run '^$' -bench BenchmarkPools -benchtime 1x ./internal/operation
+  - name: fleet-drains
+    run: hack/with-programs.sh ./internal/operation -run '^$' -bench BenchmarkDrains -benchtime 1x
+    bundle: newest
   - name: fuzz
     run: hack/fuzz.sh 1m
   - name: settings

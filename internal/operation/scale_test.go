@@ -265,7 +265,7 @@ func (m *manyHosts) startHostProcess(t *testing.T, n int) func() *scale {
 }
 
 // cpuTime returns the CPU time of this process.
-func cpuTime(t *testing.T) time.Duration {
+func cpuTime(t testing.TB) time.Duration {
 	t.Helper()
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -275,7 +275,7 @@ func cpuTime(t *testing.T) time.Duration {
 }
 
 // memory returns a memory figure of this process in bytes, by its name in proc(5).
-func memory(t *testing.T, name string) int64 {
+func memory(t testing.TB, name string) int64 {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -23,7 +23,7 @@ func FormatChanges(changes []resource.Change) string {
 }
 
 // WriteFile writes a file that only root can read.
-func WriteFile(t *testing.T, env *resource.Env, path, content string) {
+func WriteFile(t testing.TB, env *resource.Env, path, content string) {
 	t.Helper()
 	if err := env.Files.Write(path, resource.Attributes{Mode: 0o600}, strings.NewReader(content)); err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ type Server struct {
 }
 
 // Start runs etcd and an API server until the test ends.
-func Start(t *testing.T) Server {
+func Start(t testing.TB) Server {
 	t.Helper()
 	s := New(t)
 	s.StartAPIServer(t, "--etcd-servers="+s.StartEtcd(t, "etcd"))
@@ -51,7 +51,7 @@ func Start(t *testing.T) Server {
 }
 
 // New writes the credentials of a server, and starts nothing.
-func New(t *testing.T) Server {
+func New(t testing.TB) Server {
 	t.Helper()
 	address, ca := FreeAddress(t), resourcetest.Ours()
 	s := Server{Dir: t.TempDir(), Env: hosttest.New("m", nil).Env(nil),
@@ -74,7 +74,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 }
 
 // WriteFile writes a file to both Dir and Env.
-func (s Server) WriteFile(t *testing.T, name, content string) {
+func (s Server) WriteFile(t testing.TB, name, content string) {
 	t.Helper()
 	resourcetest.WriteFile(t, s.Env, "/"+name, content)
 	if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(content), 0o600); err != nil {
@@ -83,7 +83,7 @@ func (s Server) WriteFile(t *testing.T, name, content string) {
 }
 
 // StartEtcd starts an etcd cluster of one member, and returns its URL.
-func (s Server) StartEtcd(t *testing.T, dataDir string) string {
+func (s Server) StartEtcd(t testing.TB, dataDir string) string {
 	t.Helper()
 	url := "https://" + FreeAddress(t)
 	s.StartProgram(t, fmt.Sprintf(`etcd --data-dir=%s --unsafe-no-fsync --listen-client-urls=%s
@@ -94,7 +94,7 @@ func (s Server) StartEtcd(t *testing.T, dataDir string) string {
 }
 
 // StartAPIServer starts the API server and waits until it is ready. The flags must include --etcd-servers.
-func (s Server) StartAPIServer(t *testing.T, flags string) (stop func()) {
+func (s Server) StartAPIServer(t testing.TB, flags string) (stop func()) {
 	t.Helper()
 	stop = s.StartProgram(t, fmt.Sprintf(`kube-apiserver --bind-address=127.0.0.1 --secure-port=%d
 		--advertise-address=127.0.0.1 --endpoint-reconciler-type=none --authorization-mode=RBAC
@@ -119,7 +119,7 @@ func (s Server) StartAPIServer(t *testing.T, flags string) (stop func()) {
 }
 
 // StartProgram runs a command line until stop is called or the test ends.
-func (s Server) StartProgram(t *testing.T, line string) (stop func()) {
+func (s Server) StartProgram(t testing.TB, line string) (stop func()) {
 	t.Helper()
 	var log bytes.Buffer
 	c := Command(t, s.Dir, line)
@@ -138,7 +138,7 @@ func (s Server) StartProgram(t *testing.T, line string) (stop func()) {
 }
 
 // Program returns the path of one of the bundle's programs.
-func Program(t *testing.T, name string) string {
+func Program(t testing.TB, name string) string {
 	t.Helper()
 	if *programs == "" {
 		t.Fatal("this test needs a bundle's programs; run it with hack/with-programs.sh")
@@ -147,7 +147,7 @@ func Program(t *testing.T, name string) string {
 }
 
 // Command returns a command that runs one of the bundle's programs in dir. The line is split at spaces.
-func Command(t *testing.T, dir, line string) *exec.Cmd {
+func Command(t testing.TB, dir, line string) *exec.Cmd {
 	t.Helper()
 	words := strings.Fields(line)
 	c := exec.CommandContext(t.Context(), Program(t, words[0]), words[1:]...)
@@ -156,7 +156,7 @@ func Command(t *testing.T, dir, line string) *exec.Cmd {
 }
 
 // FreeAddress returns a loopback address and port on which nothing listens.
-func FreeAddress(t *testing.T) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
