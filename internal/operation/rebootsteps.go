@@ -157,7 +157,8 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	if p.command != "" {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: commandStep}, Action: plan.Command{},
 			Disruption: plan.Disruption{Outages: outages}, Resources: []resource.Resource{
-				reboot.Command{Request: p.record.ID, BootID: f.BootID, Script: p.command, Timeout: p.timeout}}})
+				reboot.Command{Request: p.record.ID, BootID: f.BootID, Script: p.command, Timeout: p.timeout,
+					Planned: p.Time}}})
 	}
 	booted := reboot.Booted{BootID: f.BootID, Timeout: p.timeout}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Disruption: plan.Disruption{Outages: outages},

@@ -20,6 +20,9 @@ type Command struct {
 	Script  string `json:"script"`
 	// Timeout limits the wait. The command keeps running after it.
 	Timeout time.Duration `json:"timeout"`
+	// Planned identifies the plan. Only a new plan runs a failed command again, because the failure may have gone
+	// unreported when a connection was lost.
+	Planned time.Time `json:"planned"`
 }
 
 const (
@@ -32,6 +35,8 @@ const (
 	exitFile    = commandDir + "/exit-code"
 	// startedFile identifies the run whose result has not been reported yet.
 	startedFile = commandDir + "/started.json"
+	// failedFile identifies the plan in which the last run failed.
+	failedFile = commandDir + "/failed"
 
 	wrapper = "/bin/sh " + scriptFile + " >" + outputFile + " 2>&1\necho $? >" + exitFile + "\n"
 
@@ -78,8 +83,13 @@ func (c Command) Diff(o resource.Observed) []resource.Change {
 
 // Apply starts the command unless it is already running, waits for it, and records its success.
 func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	failed, err := resource.ReadIfExists(env, failedFile)
+	if err != nil {
+		return err
+	}
+	planned := c.Planned.UTC().Format(time.RFC3339Nano)
 	started, err := commandRecord(startedFile).Read(env)
-	if err == nil && started != c.run() {
+	if err == nil && started != c.run() && string(failed) != planned {
 		err = c.start(ctx, env)
 	}
 	if err != nil {
@@ -100,6 +110,10 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 		err = fmt.Errorf("the command was stopped, so the host was not rebooted%s", out.summary())
 	default:
 		err = fmt.Errorf("the command failed with exit code %s, so the host was not rebooted%s", code, out.summary())
+	}
+	if err != nil {
+		err = errors.Join(err,
+			env.Files.Write(failedFile, resource.Attributes{Mode: 0o600}, strings.NewReader(planned)))
 	}
 	return errors.Join(err, env.Files.Remove(startedFile), env.Files.Remove(scriptFile))
 }

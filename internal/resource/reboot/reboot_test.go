@@ -117,6 +117,8 @@ func TestCommand(t *testing.T) {
 		if shown != "no  [31mspace" {
 			t.Errorf("shown: %q", shown)
 		}
+		expect(c, 1, "exit code 100") // the reply was lost
+		c.Planned = time.Now()
 		expect(c, 2, "still running")
 		finish("", "0\n")
 		expect(c, 2, "")
