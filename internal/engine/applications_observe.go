@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -52,7 +54,11 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 	observers.SetLimit(maxObservers)
 	for _, steps := range byName {
 		observers.Go(func() error {
+			resumed := cmp.Or[run.Network](x.loop.Steps.Network, run.NoPauses{}).WatchPauses()
 			observed, failed := x.observeSteps(ctx, steps)
+			for len(observed) < len(steps) && resumed(ctx) {
+				observed, failed = x.observeSteps(ctx, steps)
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			for _, s := range steps {

@@ -4,6 +4,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -91,6 +92,7 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 	s.keys = newKeyring(s)
 	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
 	s.fleet.Skip(o.Skipped)
+	s.o.Run.Network = s.fleet
 	s.revisions = revisions.New(s.fleet, s.warn)
 	begin := s.fleet.GatherFacts
 	if o.LockFirst {
@@ -151,10 +153,13 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 			return
 		}
 		var o resource.Observation
-		client, err := s.fleet.Connected(ctx, name)
-		if err == nil {
-			o, err = client.Observe(ctx, byHost.Of(name))
-		}
+		err := run.AcrossPauses(ctx, s.fleet, func() error {
+			client, err := s.fleet.Connected(ctx, name)
+			if err == nil {
+				o, err = client.Observe(ctx, byHost.Of(name))
+			}
+			return err
+		})
 		report(name, o, err)
 	})
 }
@@ -180,8 +185,8 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
 	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: s.o.Run, Hooks: hooks,
 		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder(), NeedsTouch: s.o.NeedsTouch}.Run(ctx, op)
-	if superseded := s.fleet.Superseded(); err != nil && superseded != nil {
-		return v, superseded // every remaining step failed for this reason
+	if stopped := cmp.Or(s.fleet.Superseded(), s.fleet.Offline()); err != nil && stopped != nil {
+		return v, stopped // every remaining step failed for this reason
 	}
 	return v, err
 }

@@ -67,7 +67,16 @@ type Snapshot struct {
 }
 
 // Snapshot returns the observed state of the cluster, based on the facts that were gathered last.
-func (s *Session) Snapshot(ctx context.Context, needs Needs) (v Snapshot, err error) {
+func (s *Session) Snapshot(ctx context.Context, needs Needs) (Snapshot, error) {
+	for resumed := s.fleet.WatchPauses(); ; {
+		// Even a snapshot without an error can hold failed requests.
+		if v, err := s.snapshot(ctx, needs); !resumed(ctx) {
+			return v, err
+		}
+	}
+}
+
+func (s *Session) snapshot(ctx context.Context, needs Needs) (v Snapshot, err error) {
 	if needs.Renames {
 		if v.RefusedRenames, err = s.rename(ctx, needs.Forget); err != nil {
 			return v, err

@@ -173,3 +173,5 @@ func (w *clusterModel) startPod(node string) testpod.Started {
 	delete(w.machines[node].sysctls, forwarding) // the network plugin turns it on again
 	return testpod.Started{UID: "test"}
 }
+
+func (modelFleet) WatchPauses() run.Resumed { return run.NoPauses{}.WatchPauses() }

@@ -19,6 +19,9 @@ func (f *Fleet) Exclude(name string, reason error) {
 		m.client.Close()
 	}
 	m.client, m.everConnected, m.dead, m.err = nil, false, true, reason
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.clients, m)
 }
 
 // Skip excludes workers. The agents of the other hosts learn of it when their facts are next gathered.

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,13 +39,17 @@ type Fleet struct {
 	expectsReboots bool
 	// relocking is a semaphore that is held while lost locks are reacquired.
 	relocking chan struct{}
-	fence     fence
+	// resuming is a semaphore that is held by the one caller that tries to end a pause.
+	resuming chan struct{}
+	fence    fence
 
 	mu        sync.Mutex
 	holder    *agent.Holder // owner of the run's locks; nil until they are taken
 	coreHosts []string      // hosts on which the run needs a majority of locks, in locking order
 	locked    map[string]*agent.Client
 	skipped   facts.Skipped
+	clients   map[*member]*agent.Client // the latest connection to each host, even if it is lost
+	pauses    pauses
 }
 
 type member struct {
@@ -79,6 +84,7 @@ func (m *member) release() { <-m.held }
 func New(hosts []v1alpha1.Host, connect Connect, blobs agent.Blobs, keys agent.Keys, events event.Sink) *Fleet {
 	f := &Fleet{connect: connect, blobs: blobs, keys: keys, events: events, members: map[string]*member{},
 		relocking: make(chan struct{}, 1), locked: map[string]*agent.Client{},
+		resuming: make(chan struct{}, 1), clients: map[*member]*agent.Client{},
 		fence: fence{known: map[*member]history.LastRun{}, resets: map[*member]bool{}}}
 	for _, h := range hosts {
 		f.members[h.Name] = newMember(h)
@@ -131,20 +137,22 @@ func (f *Fleet) GatherFacts(ctx context.Context) error {
 
 // gatherHostFacts connects to one host if necessary and gathers its facts.
 func (f *Fleet) gatherHostFacts(ctx context.Context, m *member) {
-	if m.acquire(ctx) != nil {
-		return
-	}
-	defer m.release()
-	again := m.client != nil
-	if f.ensure(ctx, m) != nil {
-		return
-	}
-	if again {
-		m.facts, m.err = m.client.Hello(ctx, f.Skipped().Hosts())
-	}
-	if m.err == nil {
-		m.gathered = m.facts.Identity
-	}
+	_ = run.AcrossPauses(ctx, f, func() error { // the error is stored in m.err
+		offline := f.beforeReconnect(ctx, m)
+		if err := m.acquire(ctx); err != nil {
+			return err
+		}
+		defer m.release()
+		if again := m.client != nil; offline != nil {
+			m.err = offline
+		} else if f.ensure(ctx, m) == nil && again {
+			m.facts, m.err = m.client.Hello(ctx, f.Skipped().Hosts())
+		}
+		if m.err == nil {
+			m.gathered = m.facts.Identity
+		}
+		return m.err
+	})
 }
 
 // ensure connects to a host unless it is already connected. The caller must have called m.acquire. A host that was
@@ -172,7 +180,9 @@ func (f *Fleet) alive(m *member) bool {
 	}
 	m.client.Close()
 	m.client = nil
-	f.Event(event.Event{Kind: event.HostLost, Host: m.host.Name})
+	if !f.pauseState().active() { // a pause is reported once for all hosts
+		f.Event(event.Event{Kind: event.HostLost, Host: m.host.Name})
+	}
 	return false
 }
 
@@ -208,7 +218,7 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 	if err != nil {
 		if ctx.Err() == nil {
 			m.dead = !m.everConnected
-			if !m.failureReported && !f.expectsReboots {
+			if !m.failureReported && !f.expectsReboots && !f.pauseState().active() {
 				m.failureReported = true
 				f.Event(event.Event{Kind: event.HostFailed, Host: m.host.Name, Error: err.Error()})
 			}
@@ -216,6 +226,9 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 		return err
 	}
 	m.client, m.facts = client, of
+	f.mu.Lock()
+	f.clients[m] = client
+	f.mu.Unlock()
 	m.everConnected, m.dead, m.failureReported = true, false, false
 	f.Event(event.Event{Kind: event.HostConnected, Host: m.host.Name, Elapsed: took})
 	return nil
@@ -238,13 +251,13 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 	if holder == nil {
 		return nil, errors.New("internal error, please report it: the run holds no locks")
 	}
-	if err := f.Superseded(); err != nil {
+	m := f.members[name]
+	if err := cmp.Or(f.beforeReconnect(ctx, m), f.Superseded()); err != nil {
 		return nil, err
 	}
 	if err := f.restoreMajority(ctx, *holder); err != nil {
 		return nil, err
 	}
-	m := f.members[name]
 	if err := m.acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -294,6 +307,9 @@ func (f *Fleet) reconnect(ctx context.Context, m *member) error {
 // which a host may go down and come back.
 func (f *Fleet) Reconnected(ctx context.Context, name string) (*agent.Client, error) {
 	m := f.members[name]
+	if err := f.beforeReconnect(ctx, m); err != nil {
+		return nil, err
+	}
 	if err := m.acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -331,6 +347,7 @@ func (f *Fleet) Rename(ctx context.Context, was, name string) error {
 	f.mu.Lock()
 	delete(f.members, was)
 	delete(f.locked, was)
+	delete(f.clients, f.members[name])
 	if other := f.members[name]; other != nil && other.client != nil {
 		other.client.Close() // close the second connection that was opened under this name to remove the host
 	}
@@ -424,6 +441,9 @@ func (f *Fleet) Add(ctx context.Context, hosts []v1alpha1.Host) error {
 func (f *Fleet) Remove(name string) {
 	m := f.members[name]
 	delete(f.members, name)
+	f.mu.Lock()
+	delete(f.clients, m)
+	f.mu.Unlock()
 	if m != nil && m.client != nil {
 		m.client.Close()
 	}

@@ -20,7 +20,8 @@ import (
 )
 
 // LockMajority takes the locks of a majority of the given hosts, and then those of all other reachable hosts.
-// If another run holds them, it reports this and waits for at most the timeout; 0 waits until ctx is done.
+// If another run holds them, it reports this and waits for at most the timeout; 0 waits until ctx is done. From
+// then on, and until ctx is done, the fleet pauses when it loses all hosts.
 func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder agent.Holder,
 	timeout time.Duration) error {
 	var coreHosts []run.CoreHost
@@ -57,6 +58,7 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 		return err
 	}
 	f.fence.arm()
+	f.setPauseState(pauses{command: ctx})
 	f.Event(event.Event{Kind: event.LockTaken})
 	return nil
 }
@@ -108,6 +110,8 @@ func (f *Fleet) holdsMajority() bool {
 	return n >= quorum.Majority(len(f.coreHosts))
 }
 
+var errAgentFinishing = errors.New("the agent of the lost connection is still finishing its work")
+
 // restoreMajority reacquires locks that were lost with the connections to control-plane and etcd hosts, until the run
 // holds a majority again. If another run has taken the locks in the meantime, this run fails.
 func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
@@ -134,8 +138,7 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 		case busy != nil && busy.Run != h.Run:
 			return &run.BusyError{Host: name, Holder: *busy}
 		case busy != nil:
-			unreachable = append(unreachable,
-				fmt.Errorf("an earlier run's agent on %s is still finishing its work", name))
+			unreachable = append(unreachable, fmt.Errorf("%s: %w", name, errAgentFinishing))
 		}
 	}
 	if f.holdsMajority() {

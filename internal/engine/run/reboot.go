@@ -23,7 +23,7 @@ const loginPause = 10 * time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
-func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot) (Host, error) {
+func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot, resumed Resumed) (Host, error) {
 	err := h.Apply(ctx, *n.Step, e.progress(n))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
@@ -31,14 +31,21 @@ func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot) 
 	}
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
+	unconfirmed, paused := err != nil, false
 	for deadline, pause := time.Now().Add(r.Timeout), bootPause; e.pause(ctx, pause); {
 		h, why, err := e.checkBooted(n, r)
+		if resumed(e.connecting) {
+			deadline, paused = time.Now().Add(r.Timeout), true
+			continue
+		}
 		// Another host's failure means that the run has lost its locks, for example with the workstation's network.
 		login, _ := errors.AsType[*ssh.Error](why)
 		unknown := login != nil && (ssh.FailedBeforeHost(login) || login.Host != n.Host)
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
+		case err != nil && h != nil && unconfirmed && paused: // the probe found that no reboot has started
+			return nil, resource.TransientError{Err: errors.New("the request to reboot was lost with the network")}
 		case err != nil || why == nil:
 			return h, err
 		case time.Now().After(deadline) && unknown:
@@ -59,7 +66,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot) 
 func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, why, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
-	if _, busy := errors.AsType[*BusyError](err); busy || superseded {
+	if _, busy := errors.AsType[*BusyError](err); busy || superseded || errors.Is(err, ErrOffline) {
 		return nil, nil, err
 	}
 	if failure, ok := errors.AsType[*ssh.Error](err); ok {

@@ -37,6 +37,8 @@ type Options struct {
 	// Host connects to a host, or reconnects if the connection was lost, and acquires its lock. An error means that the
 	// host cannot be used. The context is canceled when the run is interrupted, but the returned Host stays usable.
 	Host func(ctx context.Context, name string) (Host, error)
+	// Network tells which failures may be due to the workstation's network. The default is NoPauses.
+	Network Network
 	// Prover, if not nil, tests each host after the steps that take turns in disruption groups.
 	Prover Prover
 	// Turns, if not nil, makes the run follow the plan's Pacing.
@@ -120,7 +122,11 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	if o.Announce != nil {
 		o.Announce(p)
 	}
+	if o.Network == nil {
+		o.Network = NoPauses{}
+	}
 	e := newExecution(p, o)
+	e.tokenChecked.Store(time.Now().UnixNano())
 	if o.LeaseHolders != nil && e.leader.ordersReplicas() {
 		e.leader.leaseHolders = o.LeaseHolders(ctx)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -42,6 +43,7 @@ type execution struct {
 	connecting     context.Context
 	stopConnecting context.CancelFunc
 	goroutines     sync.WaitGroup
+	tokenChecked   atomic.Int64 // Unix time in nanoseconds
 
 	mu        sync.Mutex
 	connected map[string]Host // hosts on which a step is running or has run

@@ -19,7 +19,7 @@ const (
 	longestRetry  = 15 * time.Second
 )
 
-// step runs a step, and retries it after a lost connection or a transient error.
+// step runs a step, and retries it after a pause, a lost connection or a transient error.
 func (e *execution) step(ctx context.Context, n *task) error {
 	defer e.gate.leave(n)
 	n.applied = map[resource.ID]bool{}
@@ -34,8 +34,14 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	}
 	pause, lost := shortestRetry, 0
 	var transient time.Time // time of the first of the current series of transient errors
-	for {
-		err := e.attempt(ctx, n)
+	for resumed := e.o.Network.WatchPauses(); ; {
+		err := e.attempt(ctx, n, resumed)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
+			// Agents observe each resource before they apply it, so nothing is done twice.
+			pause, lost, transient = shortestRetry, 0, time.Time{}
+			e.updates <- stepUpdate{task: n, unhealthy: true}
+			continue
+		}
 		switch {
 		case err == nil:
 			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
@@ -87,7 +93,7 @@ func (e *execution) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-func (e *execution) attempt(ctx context.Context, n *task) error {
+func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error {
 	h, err := e.o.Host(e.connecting, n.Host)
 	if err != nil {
 		if e.connecting.Err() != nil {
@@ -95,6 +101,7 @@ func (e *execution) attempt(ctx context.Context, n *task) error {
 		}
 		return err
 	}
+	e.renewJoinToken(e.connecting, n)
 	if err := e.admit(ctx, n, n.change.ExpectedOutages()); err != nil {
 		return err
 	}
@@ -123,7 +130,7 @@ func (e *execution) attempt(ctx context.Context, n *task) error {
 		err = h.Remove(ctx, removals, progress)
 	case len(n.change.Changes) == 0:
 	case reboots:
-		h, err = e.reboot(ctx, h, n, reboot)
+		h, err = e.reboot(ctx, h, n, reboot, resumed)
 	default:
 		err = h.Apply(ctx, step, progress)
 	}

@@ -41,7 +41,7 @@ type outcome struct {
 func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingProof) outcome {
 	pending := *stored // attempts may drop checks from this copy
 	start, announced := time.Now(), false
-	o := outcome{result: Result{}}
+	o, resumed := outcome{result: Result{}}, p.tester.fleet.WatchPauses()
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
 		o = p.attempt(ctx, s, &pending, o.result)
 		if all := union(pending.Controllers, o.controllers, maxStored); len(all) > len(pending.Controllers) {
@@ -52,6 +52,8 @@ func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingPro
 		switch {
 		case ctx.Err() != nil:
 			return o
+		case o.Failed() && resumed(ctx):
+			start = time.Now()
 		case o.Failed() && time.Since(start) >= s.patience(pending, o):
 			if o.Reason == condition.LoginFailed {
 				o.lost = cmp.Or(p.compareLogins(ctx, s.name, o.Condition), o.lost)

@@ -98,6 +98,7 @@ func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck
 	if len(engine.ReadyControlPlanes(c.round.Cluster, c.round.Hosts)) == 0 {
 		return nil
 	}
+	resumed := c.tester.fleet.WatchPauses()
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
 	var best Verdict
@@ -113,6 +114,9 @@ func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck
 	})
 	if best.Failed() {
 		v = best
+	}
+	if v.Failed() && resumed(ctx) {
+		return c.baseline(ctx)
 	}
 	if v.Failed() && ctx.Err() == nil {
 		c.warn("the change to the cluster cannot be fully tested: even before it, " + v.Message)

@@ -27,9 +27,8 @@ var errNotTheHost = errors.New("the host could not be tested from this workstati
 // login tries a new SSH login. A failure on the way to the host has the reason NotChecked. The error is not nil if the
 // existing connection is lost too.
 func (p *Prover) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
-	ctx, cancel := context.WithTimeout(ctx, loginTime)
-	defer cancel()
-	err := p.tester.fleet.Login(ctx, host)
+	f := p.tester.fleet
+	err := within(ctx, f, loginTime, func(ctx context.Context) error { return f.Login(ctx, host) })
 	if err == nil {
 		return condition.Condition{}, nil
 	}

@@ -53,6 +53,7 @@ type faults struct {
 }
 
 type fakeFleet struct {
+	run.NoPauses
 	faults
 	pods     map[string]bool
 	warnings []string

@@ -105,12 +105,14 @@ func (r *record) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
-	defer cancel()
 	failures := make([]error, len(r.keepers))
 	var writes sync.WaitGroup
 	for i, host := range r.keepers {
-		writes.Go(func() { failures[i] = r.fleet.WriteHistory(ctx, host, path.Base(facts.ProofsFile), content) })
+		writes.Go(func() {
+			failures[i] = within(ctx, r.fleet, queryTime, func(ctx context.Context) error {
+				return r.fleet.WriteHistory(ctx, host, path.Base(facts.ProofsFile), content)
+			})
+		})
 	}
 	writes.Wait()
 	if len(failures) > 0 && !slices.Contains(failures, nil) {

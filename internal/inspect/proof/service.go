@@ -46,7 +46,8 @@ func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Ver
 			v = inconclusive(unfit.Prefixed(s.node + ": "))
 		} else if err := t.query(ctx, s.node, queryTime, testpod.Image{}, &s.image); err != nil {
 			v = inconclusive(notChecked(err))
-		} else if v = test(s); v.Inconclusive && !v.Is(condition.NodeFull, condition.NotChecked) {
+		} else if v = t.acrossPauses(ctx, func() Verdict { return test(s) }); v.Inconclusive &&
+			!v.Is(condition.NodeFull, condition.NotChecked) {
 			break // policies apply on all nodes
 		}
 	}
@@ -71,10 +72,14 @@ func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, 
 // in any case, and no third if a policy or a full cluster prevents the test.
 func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, patience time.Duration,
 	waiting func(Verdict)) Verdict {
+	resumed := t.fleet.WatchPauses()
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
 			return judge(t.testService(ctx, s), expectation{checks: expected})
 		})
+		if v.Failed() && resumed(ctx) {
+			start = time.Now()
+		}
 		mayRecover := !v.Inconclusive || v.Is(condition.NotChecked, condition.NotReady)
 		if !v.Failed() || attempt > 0 && (!mayRecover || time.Since(start) >= patience) {
 			return v

@@ -48,9 +48,12 @@ func (p *Prover) reverted(ctx context.Context, host string, settings []resource.
 	if len(settings) == 0 {
 		return condition.Condition{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
-	defer cancel()
-	differing, _ := p.tester.fleet.Differing(ctx, host, settings) // the next plan reports a host that does not respond
+	var differing []resource.Resource
+	// The next plan reports a host that does not respond.
+	_ = within(ctx, p.tester.fleet, queryTime, func(ctx context.Context) (err error) {
+		differing, err = p.tester.fleet.Differing(ctx, host, settings)
+		return err
+	})
 	if len(differing) == 0 {
 		return condition.Condition{}
 	}

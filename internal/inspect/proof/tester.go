@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -29,6 +31,7 @@ import (
 
 // Fleet gives access to the hosts. It is implemented by fleet.Fleet.
 type Fleet interface {
+	run.Network
 	// Query decodes the result of a report into a pointer.
 	Query(ctx context.Context, host string, r resource.Report, result any) error
 	// Login opens and closes a new connection. The error is an *agent.LostError if the existing one is lost too.
@@ -99,6 +102,16 @@ func (t *Tester) testNode(ctx context.Context, r Result, node string,
 
 // testPod adds the checks of a new Pod to a result.
 func (t *Tester) testPod(ctx context.Context, r Result, node string) {
+	checks := Result{}
+	t.acrossPauses(ctx, func() Verdict {
+		clear(checks)
+		t.testPodOnce(ctx, checks, node)
+		return checks.Verdict()
+	})
+	maps.Copy(r, checks)
+}
+
+func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
 	var image string
 	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
 		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)
@@ -293,9 +306,25 @@ func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration,
 }
 
 func (t *Tester) query(ctx context.Context, host string, limit time.Duration, r resource.Report, result any) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return t.fleet.Query(ctx, host, r, result)
+	return within(ctx, t.fleet, limit, func(ctx context.Context) error { return t.fleet.Query(ctx, host, r, result) })
+}
+
+// within makes a request with a time limit, and makes it again if it failed during a pause.
+func within(ctx context.Context, n run.Network, limit time.Duration, request func(context.Context) error) error {
+	return run.AcrossPauses(ctx, n, func() error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return request(ctx)
+	})
+}
+
+// acrossPauses repeats a test that failed during a pause, in which its Pods and time limits may have expired.
+func (t *Tester) acrossPauses(ctx context.Context, test func() Verdict) Verdict {
+	for resumed := t.fleet.WatchPauses(); ; {
+		if v := test(); !v.Failed() || !resumed(ctx) {
+			return v
+		}
+	}
 }
 
 func without(names []string, name string) []string {

@@ -129,6 +129,14 @@ func (e *PodNetworkError) Error() string {
 
 // AwaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
 func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
+	for resumed := s.Fleet().WatchPauses(); ; {
+		if err := awaitPodNetwork(ctx, s, changed); !resumed(ctx) {
+			return err
+		}
+	}
+}
+
+func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	v := statusData{lost: map[string]string{}}
 	v.hosts, v.missing = s.FileHosts()
 	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
