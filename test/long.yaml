@@ -275,6 +275,9 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestSickWorkers
+    bundle: newest
+    realTimes: true
   - name: TestDrainsKeepWorkloads
     gate: true
     bundle: newest
