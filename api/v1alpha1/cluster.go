@@ -226,6 +226,8 @@ type Runtime struct {
 	// Docker chooses between the bundle's Docker and one that is already installed. It applies only if the runtime is
 	// docker.
 	Docker DockerRuntime `json:"docker,omitempty,omitzero"`
+	// CRIO applies only if the runtime is cri-o.
+	CRIO CRIORuntime `json:"crio,omitempty,omitzero"`
 	// Handlers are additional runtimes for GPUs or sandboxes. Each gets a RuntimeClass that selects the nodes that have
 	// it. Docker does not support them.
 	Handlers []RuntimeHandler `json:"handlers,omitempty"`

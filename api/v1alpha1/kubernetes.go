@@ -197,6 +197,9 @@ type ExternalEtcd struct {
 	// Endpoints are the members' client URLs, as reachable from the control plane nodes, such as
 	// https://etcd1.example.com:2379. They can be changed later if they belong to the same etcd cluster.
 	Endpoints []string `json:"endpoints,omitempty"`
+	// EventsEndpoints are the client URLs of a second etcd that stores only events, and accepts the same credentials.
+	// Kubewright does not check its health.
+	EventsEndpoints []string `json:"eventsEndpoints,omitempty"`
 	// CA is a PEM file with the CA certificates for the etcd servers, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
 	// Certificate is a PEM file with the client certificate that API servers present to etcd, relative to the cluster

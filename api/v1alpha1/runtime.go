@@ -9,6 +9,18 @@ const (
 	Docker     = "docker"
 )
 
+// CRIORuntime holds settings that apply only to hosts whose runtime is cri-o.
+type CRIORuntime struct {
+	// External uses a CRI-O that you install, configure and upgrade. Hosts also need skopeo. By default, CRI-O is
+	// installed from the bundle.
+	External bool `json:"external,omitempty"`
+}
+
+// External reports whether the user installs and configures the runtime.
+func (r Runtime) External() bool {
+	return r.Name == Docker && r.Docker.External || r.Name == CRIO && r.CRIO.External
+}
+
 // defaultRoot returns a runtime's standard data directory.
 func defaultRoot(runtime string) string {
 	switch runtime {

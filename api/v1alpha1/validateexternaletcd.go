@@ -14,17 +14,22 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 	const field = "etcd.external"
 	e := c.Etcd.External
 	if !e.Wanted() {
-		if v.isSet(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" {
+		if v.isSet(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" ||
+			len(e.EventsEndpoints) > 0 {
 			v.reject(field, field+".endpoints, or remove this section", "no endpoints are listed for the external etcd")
 		}
 		return
 	}
-	for i, u := range e.Endpoints {
+	all := slices.Concat(e.Endpoints, e.EventsEndpoints)
+	for i, u := range all {
 		at := fmt.Sprintf("%s.endpoints[%d]", field, i)
+		if n := i - len(e.Endpoints); n >= 0 {
+			at = fmt.Sprintf("%s.eventsEndpoints[%d]", field, n)
+		}
 		switch {
 		case !isEndpoint(u):
 			v.wrongOrMissing(at, u, "a client URL such as https://etcd1.example.com:2379")
-		case slices.Contains(e.Endpoints[:i], u):
+		case slices.Contains(all[:i], u):
 			v.reject(at, "", "%s is given twice", u)
 		}
 	}

@@ -37,14 +37,15 @@ func newAdopt(deps dependencies) *cobra.Command {
 		Long: `Takes over a cluster that kubeadm created, with its keys and data. First write the cluster file (default
 cluster.yaml) with the import command and its flag --running.
 
-This command is experimental: it has run only on test clusters with Kubernetes 1.34 and flannel.
+This command is experimental: it has run only on test clusters.
 
 adopt lists all obstacles, or else shows the plan and asks for the cluster name. It archives each host's
 configuration, and takes, tests and downloads a backup. Until then nothing restarts, and --abort undoes everything.
 
 It then replaces containerd, the kubelet and the static Pods on one host at a time, and tests each host with a Pod. A
 node is drained if containerd changes its minor version. Finally, adopt takes over kube-proxy and CoreDNS. Your
-network plugin stays as it is. Do not uninstall the old packages.
+network plugin, CRI-O, Docker and external etcd stay as they are; such an etcd gets no backup. Do not uninstall the old
+packages.
 
 After a failure or an interruption, run adopt again to resume. Until it has finished, other commands refuse to change
 the cluster, except for restore and etcd recover.`,

@@ -116,7 +116,12 @@ func writeImported(r *running.Result, dir string) (err error) {
 		}()
 	}
 	for name, content := range r.Attachments {
-		if err := writeNew(filepath.Join(dir, filepath.Base(name)), []byte(content)); err != nil {
+		file := filepath.Join(dir, filepath.Base(name))
+		err := writeNew(file, []byte(content))
+		if err == nil && filepath.Ext(file) == ".key" {
+			err = os.Chmod(file, 0o600)
+		}
+		if err != nil {
 			return err
 		}
 	}

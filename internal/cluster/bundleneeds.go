@@ -27,8 +27,9 @@ func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 	if c.Network.UsesCalico() && c.Network.Calico.Manifest == "" && c.IsNode(h) { // a manifest names its own images
 		names = append(names, "calico")
 	}
-	if name := c.RuntimeOf(h).Name; c.HasKubelet(h) && (name == v1alpha1.CRIO || name == v1alpha1.Docker) {
-		names = append(names, name)
+	// An external Docker still needs cri-dockerd.
+	if r := c.RuntimeOf(h); c.HasKubelet(h) && (r.Name == v1alpha1.CRIO && !r.External() || r.Name == v1alpha1.Docker) {
+		names = append(names, r.Name)
 	}
 	if IsRegistry(h) {
 		names = append(names, "registry")

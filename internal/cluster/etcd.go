@@ -27,7 +27,7 @@ const WithoutEvents = "exclude=etcd-override-0&exclude=etcd-override-readiness-0
 // the named checks.
 func (c *Cluster) Health(path string, excluded ...string) string {
 	var query []string
-	if c.Etcd.Events.Wanted() {
+	if c.SeparatesEvents() {
 		query = append(query, WithoutEvents)
 	}
 	for _, check := range excluded {
@@ -108,4 +108,9 @@ func LoopbackOf(h v1alpha1.Host) string {
 		return "::1"
 	}
 	return "127.0.0.1"
+}
+
+// SeparatesEvents reports whether events have their own etcd, which may be external.
+func (c *Cluster) SeparatesEvents() bool {
+	return c.Etcd.Events.Wanted() || len(c.Etcd.External.EventsEndpoints) > 0
 }

@@ -45,6 +45,10 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if r.Name == v1alpha1.CRIO {
 		programs, root = []string{"runc", "crio"}, "/var/lib/containers/storage"
 	}
+	external := r.Name == v1alpha1.CRIO && r.External() // its package labels it
+	if external {
+		programs = nil
+	}
 	var list []LabelledPath
 	for _, name := range programs {
 		list = append(list, LabelledPath{bundle.ProgramPath(name), "/usr/bin/" + name})
@@ -57,9 +61,13 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir {
 		list = append(list, LabelledPath{dir, facts.VolumesDir})
 	}
-	return append(list,
+	list = append(list,
 		LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"},
-		LabelledPath{facts.VolumesDir, facts.VolumesDir},
+		LabelledPath{facts.VolumesDir, facts.VolumesDir})
+	if external {
+		return list
+	}
+	return append(list,
 		LabelledPath{r.Root, root},
 		// Debian's policy has no rule for /run/nri, and containerd does not start without access to it.
 		LabelledPath{"/run/nri", "/run/containerd"},

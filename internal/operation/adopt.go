@@ -94,7 +94,7 @@ func (a Adopt) save(ctx context.Context, s *engine.Session) error {
 	if _, err := s.Run(ctx, a.stages().Save(), engine.Hooks{}); err != nil {
 		return err
 	}
-	if err := s.Refresh(ctx); err != nil {
+	if err := s.Refresh(ctx); err != nil || v.Cluster.Etcd.External.Wanted() {
 		return err
 	}
 	host := adopt.BackupHost(v.Cluster)

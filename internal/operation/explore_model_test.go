@@ -381,7 +381,7 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
 	if minor := w.machines[host].foreignContainerd; minor != "" {
 		if !k.RuntimeDown {
-			k.ForeignContainerd = minor
+			k.ForeignMinor = minor
 		}
 		k.Runtime, k.RuntimeDown = "", false
 	}

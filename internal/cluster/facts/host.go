@@ -70,6 +70,8 @@ type Host struct {
 	Carries []string `json:"carries,omitempty"`
 	// Docker describes the host's Docker, even if it is not the container runtime.
 	Docker Docker `json:"docker,omitzero"`
+	// CRIO describes the host's CRI-O, even if it is not the container runtime.
+	CRIO CRIO `json:"crio,omitzero"`
 	// Listeners holds the processes that listen on ports, for example {"80/tcp": "nginx (process 7)"}. It is collected
 	// only while the host belongs to no cluster.
 	Listeners map[string]string `json:"listeners,omitempty"`

@@ -34,9 +34,10 @@ type Kubernetes struct {
 	Restoring *Restoring `json:"restoring,omitempty"`
 	// Adoption is the host's stage in an unfinished adoption.
 	Adoption AdoptionStage `json:"adoption,omitempty"`
-	// ForeignContainerd is the minor version of containerd, such as "1.7", on a node whose runtime Kubewright has not
-	// set up. It is empty if containerd does not respond.
-	ForeignContainerd string `json:"foreignContainerd,omitempty"`
+	// ForeignRuntime names the container runtime of a node on which Kubewright has not set one up. ForeignMinor is its
+	// minor version, such as "1.7", or empty if it does not respond.
+	ForeignRuntime string `json:"foreignRuntime,omitempty"`
+	ForeignMinor   string `json:"foreignMinor,omitempty"`
 	// Manifests maps the file name of each static Pod manifest to its image, for example {"etcd.yaml":
 	// "registry.k8s.io/etcd:3.7.3"}.
 	Manifests map[string]string `json:"manifests,omitempty"`

@@ -77,6 +77,7 @@ func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
 	}
 	if e := in.Cluster.Etcd.External; e.Wanted() {
 		r.Etcd, r.EtcdCA, r.EtcdClient = e.Endpoints, etcdmember.ExternalDir+"/ca.crt", etcdmember.ExternalDir+"/client"
+		r.EventsEtcd = e.EventsEndpoints
 	}
 	return r
 }

@@ -121,10 +121,10 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// servers. Those Pods use the host network.
 		flags["enable-aggregator-routing"] = "true"
 	}
-	if e := c.EventsEtcd(); len(e.Hosts) > 0 {
+	if urls := append(serversOf(c.EventsEtcd(), v1alpha1.Host{}), c.Etcd.External.EventsEndpoints...); len(urls) > 0 {
 		// List all members, in the order of the cluster file. An API server must be able to start while its local
 		// member is down, and kubeadm uses the same flags on all hosts.
-		flags["etcd-servers-overrides"] = "/events#" + strings.Join(serversOf(e, v1alpha1.Host{}), ";")
+		flags["etcd-servers-overrides"] = "/events#" + strings.Join(urls, ";")
 	}
 	if !c.Audit.Disabled {
 		maps.Copy(flags, auditFlags(c))

@@ -21,7 +21,7 @@ const restartWatchers = "Afterwards, restart anything that watches events, such 
 // MoveEvents returns a warning about existing events if they move between the main etcd and the events etcd. It returns
 // nil for a new cluster.
 func MoveEvents(c component.Context) []plan.Finding {
-	wanted := c.Cluster.Etcd.Events.Wanted()
+	wanted := c.Cluster.SeparatesEvents()
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		switch f := c.Hosts[h.Name]; {
 		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wanted:

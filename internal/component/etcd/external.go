@@ -191,7 +191,7 @@ func (x External) servers() []etcd.Server {
 func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		switch k := hosts[name].Kubernetes; {
-		case c.Etcd.External.Wanted() && (k.Formed && k.External == "" || k.Etcd.Data &&
+		case c.Etcd.External.Wanted() && (k.Formed && k.External == "" && k.Adoption == "" || k.Etcd.Data &&
 			k.Manifests[facts.MainEtcd+".yaml"] != ""):
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
@@ -280,7 +280,7 @@ func (p *externalProblems) checkConnectivity() {
 					"file: %s", name,
 				strings.Join(append(why, unknown...), "; "))
 		case healthy == 0: // its API server would not start
-			p.add(!p.bootstrapped() || len(unknown) > 0,
+			p.add(!p.bootstrapped() || len(unknown) > 0 || p.Hosts[name].Kubernetes.Adoption != "",
 				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
 					"credentials in etcd.external are correct", "external etcd: no member is reachable from %s: %s",
 				name,

@@ -177,8 +177,11 @@ func checkUnchangedSettings(in component.Context, h v1alpha1.Host, f facts.Host)
 // checkInUse blocks a host that already runs services which Kubewright did not install and would replace. A host that
 // an earlier run started to prepare belongs to Kubewright and passes.
 func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	if r := in.Cluster.RuntimeOf(h); r.Name == v1alpha1.Docker && r.Docker.External {
+	if r := in.Cluster.RuntimeOf(h); r.External() {
 		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
+			if r.Name == v1alpha1.CRIO {
+				return unit == facts.CRIOUnit
+			}
 			return unit == facts.DockerUnit || unit == "docker.socket" || unit == "containerd.service"
 		})
 	}

@@ -96,7 +96,7 @@ func (o *observation) agreedContent(path string, found func(f facts.Host) string
 // observeCAs finds the CAs that the record does not list, and the hosts that have their keys.
 func (k *Keyring) observeCAs(o *observation) {
 	for _, name := range pki.CAs() {
-		if o.keys.Certificates[name] != "" {
+		if o.keys.Certificates[name] != "" || name == pki.Etcd && o.lacksEtcdCA() {
 			continue
 		}
 		content, agree := o.agreedContent(credential.CACertificatePath(name),
@@ -123,6 +123,14 @@ func (k *Keyring) observeCAs(o *observation) {
 				Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 		}
 	}
+}
+
+// lacksEtcdCA reports whether the cluster neither has nor needs an etcd CA. With an external etcd, kubeadm creates
+// none, and the file in its place belongs to the user.
+func (o *observation) lacksEtcdCA() bool {
+	hasKey := func(h v1alpha1.Host) bool { return o.hosts[h.Name].Kubernetes.CAs[pki.Etcd].Key }
+	return o.exists && o.cluster.Etcd.External.Wanted() &&
+		!slices.ContainsFunc(o.cluster.With(v1alpha1.ControlPlane), hasKey)
 }
 
 // observeSharedFiles is like observeCAs, for the other files that control planes share.

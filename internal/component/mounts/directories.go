@@ -52,8 +52,8 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 		add(volumes, c.KubeletOf(h).RootDir)
 		r := c.RuntimeOf(h)
 		runtime.units = runtimeUnits(r)
-		if r.Name == v1alpha1.Docker && r.Docker.External {
-			add(runtime, f.Docker.Root, f.Docker.ContainerdRoot)
+		if r.External() {
+			add(runtime, f.Docker.Root, f.Docker.ContainerdRoot, f.CRIO.Root)
 		} else {
 			add(runtime, r.Root)
 		}
@@ -70,11 +70,14 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	return list
 }
 
-// runtimeUnits returns the units of a runtime that Kubewright manages. They do not include an external Docker.
+// runtimeUnits returns the units of a runtime that Kubewright manages. They do not include an external one.
 func runtimeUnits(r v1alpha1.Runtime) []string {
 	known := facts.RuntimeNamed(r.Name)
 	if r.Name == v1alpha1.Docker && !r.Docker.External {
 		return append(known.Units(), facts.DockerContainerdUnit)
+	}
+	if r.Name == v1alpha1.CRIO && r.External() {
+		return nil
 	}
 	return []string{known.Unit}
 }

@@ -23,7 +23,7 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 	k := in.Hosts[h.Name].Kubernetes
 	h.Runtime = v1alpha1.HostRuntime{Name: k.Runtime, Root: k.RuntimeRoot}
 	r := in.Cluster.RuntimeOf(h)
-	r.Docker.External = in.Hosts[h.Name].Docker.External
+	r.Docker.External, r.CRIO.External = in.Hosts[h.Name].Docker.External, in.Hosts[h.Name].CRIO.External
 	return r
 }
 
@@ -95,6 +95,11 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
 			Remedy: "Keep runtime.name: " + from.Name +
 				" until the upgrade is complete, and change the runtime afterwards"}
+	}
+	if from.Name == v1alpha1.CRIO && from.External() || to.Name == v1alpha1.CRIO && to.External() {
+		return plan.Finding{Host: h.Name, Blocks: true,
+			Message: change + ", but Pods cannot be migrated to or from the host's own CRI-O",
+			Remedy:  "Keep runtime.name: " + from.Name + ", or remove the host from the cluster and add it again"}
 	}
 	if refusal := externalDockerConflict(in, h); refusal != nil {
 		return *refusal

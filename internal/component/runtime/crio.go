@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	crioUnit = "crio.service"
+	crioUnit = facts.CRIOUnit
 	// crioTasks is runc's state directory for CRI-O containers. The default, /run/runc, would be shared with podman.
 	crioTasks = "/run/crio/runc"
 	// conmonDir does not change with the conmon version, so that user-defined runtime handlers can refer to it.
 	conmonDir = "/opt/kubewright/conmon"
 )
 
-// crioEngine returns the engine for CRI-O 1.34, with conmon and runc.
+// crioEngine returns the engine for the bundle's CRI-O, with conmon and runc, or for an external one.
 func crioEngine(r v1alpha1.Runtime) engine {
-	return engine{
+	e := engine{
 		packages:  containerdEngine(r).packages,
 		programs:  []string{"runc", "pinns", "crio", "crio-import", "crictl", "cni"},
 		resources: crioResources,
@@ -42,6 +42,10 @@ func crioEngine(r v1alpha1.Runtime) engine {
 			return crio.Images{Images: images, Root: r.Root, Importer: bundle.ProgramPath("crio-import")}
 		},
 	}
+	if r.External() {
+		return onExternalCRIO(e)
+	}
+	return e
 }
 
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
@@ -106,18 +110,20 @@ func crioPods(r v1alpha1.Runtime) container.Pods {
 	script := fmt.Sprintf(`for c in $(%[2]s list -q); do %[2]s kill "$c" KILL; done
 %[1]s
 for c in $(%[2]s list -q); do %[2]s delete --force "$c"; done
-for n in /run/netns/????????-????-????-????-????????????; do
-  [ -e "/run/ipcns/${n##*/}" ] && umount -l "$n" && rm "$n"
-done
-for family in ip ip6; do PATH=%[3]s nft delete table $family crio-hostports; done
-true`, strings.Join(removePods(facts.RuntimeNamed(r.Name)), " "), bundle.ProgramPath("runc")+" --root "+crioTasks,
-		facts.SystemPath+":"+facts.ToolsDir)
+`, strings.Join(removePods(facts.RuntimeNamed(r.Name)), " "), bundle.ProgramPath("runc")+" --root "+crioTasks)
 	return container.Pods{
 		Kubelet: kubeletUnit, Runtime: crioUnit,
-		Remove:     []string{"sh", "-c", script},
+		Remove:     []string{"sh", "-c", script + crioNetworkCleanup},
 		Tasks:      crioTasks,
 		Mounts:     append(crioNamespaces(), kubeletRoot, "/run/crio", r.Root),
 		Namespaces: "/run/ipcns/",
 		Slice:      "kubepods.slice",
 	}
 }
+
+const crioNetworkCleanup = `for n in /run/netns/????????-????-????-????-????????????; do
+  [ -e "/run/ipcns/${n##*/}" ] && umount -l "$n" && rm "$n"
+done
+for family in ip ip6; do PATH=` + facts.SystemPath + ":" + facts.ToolsDir +
+	` nft delete table $family crio-hostports; done
+true`

@@ -19,7 +19,11 @@ const podmanRoot = "/var/lib/containers/storage"
 func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	var list []plan.Finding
 	r, has := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Kubernetes
-	if has.Runtime == r.Name && has.RuntimeRoot != "" && has.RuntimeRoot != r.Root {
+	if own := in.Hosts[h.Name].CRIO; own.External && (own.Unreachable == "" || has.Runtime == r.Name) {
+		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+			Message: "the host already has its own CRI-O, which the bundle's CRI-O would replace",
+			Remedy:  "Set runtime.crio.external: true to use it"})
+	} else if has.Runtime == r.Name && has.RuntimeRoot != "" && has.RuntimeRoot != r.Root {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 			Message: fmt.Sprintf("CRI-O's runtime.root cannot be moved from %s to %s", has.RuntimeRoot, r.Root),
 			Remedy: "Keep " + has.RuntimeRoot +

@@ -36,10 +36,7 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 		programs: []string{criDockerd, "crictl", "cni"},
 		findings: dockerFindings,
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
-			list := dockerLogins(in.Cluster)
-			for _, file := range component.DropIns(in.Cluster, h, facts.DockerUnit) {
-				list = append(list, file)
-			}
+			list := loginsAndDropIns(in.Cluster, h, facts.DockerUnit)
 			if !r.Docker.External {
 				list = append(list, dockerDaemon(in, h, r)...)
 			}
@@ -50,7 +47,9 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 			container.RuntimeAnswers{Name: criDockerd, Socket: known.Endpoint(), OwnDocker: !r.Docker.External},
 		},
 		images: func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
-			return docker.Images{Images: images, API: facts.DockerSocket, External: r.Docker.External,
+			// On an adopted node, images with the bundle's names were pulled for the cluster, and may be replaced.
+			external := r.Docker.External && in.Hosts[h.Name].Kubernetes.Adoption == ""
+			return docker.Images{Images: images, API: facts.DockerSocket, External: external,
 				Root: cmp.Or(in.Hosts[h.Name].Docker.Root, r.Root)}
 		},
 	}

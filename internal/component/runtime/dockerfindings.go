@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -28,7 +27,7 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	r, f := in.Cluster.RuntimeOf(h), in.Hosts[h.Name]
 	var list []plan.Finding
 	if r.Docker.External {
-		list = append(checkExternalDocker(in.Cluster, f), ignoredByOwnDocker(in.Cluster, h, r, f)...)
+		list = append(checkExternalDocker(in.Cluster, f), ignoredSettings(in.Cluster, h, f.Docker.Root)...)
 	} else {
 		list = append(bundledDockerConflicts(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
@@ -84,74 +83,33 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 }
 
 // checkExternalDocker returns the findings that prevent a host's own Docker from running Pods.
-func checkExternalDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
-	d := f.Docker
-	// do not block a host that already uses it, so that it can be repaired
-	unfit := func(message, remedy string) {
-		list = append(list, plan.Finding{Blocks: d.Bundled || f.Kubernetes.Runtime != v1alpha1.Docker,
-			Message: message, Remedy: remedy})
-	}
+func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
+	d, check := f.Docker, externalCheck{name: v1alpha1.Docker, service: "docker", inUse: f.Kubernetes.Runtime}
 	set := func(setting string) string {
 		return "Set " + setting + " in " + facts.DockerConfig + ", and restart Docker"
 	}
-	switch {
-	case d.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO:
-		unfit("runtime.docker.external is true, but the host has Docker or CRI-O from the bundle",
-			"Remove the host from the cluster, install Docker, and add it again")
-	case !d.External:
-		unfit("runtime.docker.external is true, but the host has no "+facts.DockerUnit,
-			"Install Docker 23 or later, or remove runtime.docker.external")
-	case d.Unreachable != "":
-		unfit("the host's Docker is not responding: "+d.Unreachable, `Run "systemctl enable --now docker" on the host`)
-	}
-	if len(list) > 0 {
-		return list
+	if !check.responds(d.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO, d.External, d.Unreachable) {
+		return check.findings
 	}
 	if semver.Compare("v"+d.API, "v"+oldestDockerAPI) < 0 || semver.Compare("v"+d.OldestAPI, "v"+newestDockerAPI) > 0 {
-		unfit(fmt.Sprintf("the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
+		check.unfit(fmt.Sprintf(
+			"the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
 			d.OldestAPI, d.API,
 			oldestDockerAPI, newestDockerAPI),
 			"Install a Docker release that supports one of these versions (Docker 23 or later)")
 	}
-	if d.CgroupDriver != "systemd" {
-		unfit("the host's Docker uses the cgroup driver "+d.CgroupDriver+", but the kubelet needs systemd",
-			set(`"exec-opts": ["native.cgroupdriver=systemd"]`))
-	}
+	check.cgroupDriver(d.CgroupDriver, set(`"exec-opts": ["native.cgroupdriver=systemd"]`))
 	for _, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		p, _ := netip.ParsePrefix(cidr) // the cluster file was validated
 		if slices.ContainsFunc(d.Networks, p.Overlaps) {
-			unfit("a Docker network on the host overlaps the cluster's CIDR "+cidr,
+			check.unfit("a Docker network on the host overlaps the cluster's CIDR "+cidr,
 				`Remove that network ("docker network ls" lists them), or move docker0 by setting "bip" in `+
 					facts.DockerConfig)
 		}
 	}
 	if d.LogDriver != "json-file" {
-		list = append(list, plan.Finding{Remedy: set(`"log-driver": "json-file"`),
-			Message: "the host's Docker uses the log driver " + d.LogDriver + ", so \"kubectl logs\" does not work"})
+		check.note("the host's Docker uses the log driver "+d.LogDriver+", so \"kubectl logs\" does not work",
+			set(`"log-driver": "json-file"`))
 	}
-	return list
-}
-
-// ignoredByOwnDocker returns a warning about the settings that have no effect on an external Docker, because Kubewright
-// does not write its configuration.
-func ignoredByOwnDocker(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f facts.Host) []plan.Finding {
-	ignored := map[string]bool{
-		"runtime.root":                        r.Root != f.Docker.Root && r.Root != "/var/lib/docker",
-		"runtime.maxConcurrentDownloads":      r.MaxConcurrentDownloads != 3,
-		"runtime.proxy":                       r.Proxy.URL != "",
-		"kubelet.config.containerLogMaxSize":  c.KubeletOf(h).Config["containerLogMaxSize"] != nil,
-		"kubelet.config.containerLogMaxFiles": c.KubeletOf(h).Config["containerLogMaxFiles"] != nil,
-	}
-	for _, registry := range c.Registries {
-		ignored["mirrors for "+registry.Host] = len(registry.Mirrors) > 0
-		ignored["the CA for "+registry.Host] = len(registry.CAs) > 0 || registry.HostCAs != ""
-		ignored["insecure for "+registry.Host] = registry.Insecure
-	}
-	maps.DeleteFunc(ignored, func(_ string, set bool) bool { return !set })
-	if len(ignored) == 0 {
-		return nil
-	}
-	return []plan.Finding{{Remedy: "Configure them in Docker yourself",
-		Message: "these settings have no effect on the host's own Docker: " +
-			strings.Join(slices.Sorted(maps.Keys(ignored)), ", ")}}
+	return check.findings
 }

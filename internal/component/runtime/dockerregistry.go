@@ -72,10 +72,10 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 	return list
 }
 
-// dockerLogins returns the file with registry credentials. The kubelet reads it and sends the credentials with each
+// kubeletLogins returns the file with registry credentials. The kubelet reads it and sends the credentials with each
 // pull, because the Docker daemon stores none. Of the paths that the kubelet searches (pkg/credentialprovider in
 // Kubernetes), this one belongs neither to a user nor to the kubelet.
-func dockerLogins(c *cluster.Cluster) []resource.Resource {
+func kubeletLogins(c *cluster.Cluster) []resource.Resource {
 	logins := map[string]any{}
 	for _, r := range c.Registries {
 		if r.Credentials == nil {

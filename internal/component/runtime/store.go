@@ -87,8 +87,8 @@ func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
 			"Kubewright does not stop them. Reboot the host first"
 	}
 	dir := c.RuntimeOf(h).Root
-	if r := c.RuntimeOf(h); r.Name == v1alpha1.Docker && r.Docker.External {
-		dir = "Docker's data directory"
+	if r := c.RuntimeOf(h); r.External() {
+		dir = titleOf(r.Name) + "'s data directory"
 	}
 	units := append([]string{kubeletUnit}, facts.RuntimeNamed(k.Runtime).Units()...)
 	return fmt.Sprintf("Kubewright cannot rebuild this store. On the host, run \"systemctl disable %s\", "+

@@ -69,7 +69,7 @@ func EffectRules() []EffectRule {
 		{Reboot, "can need a reboot", strings.Fields(`hostPreparation.openFiles hostPreparation.ulimits network.plugin
 			network.policy network.calico.encapsulation network.flannel.backend network.masquerade kubeProxy.disabled
 			kubeProxy.mode`)},
-		{Restricted, "is refused in some cases", strings.Fields(`runtime.root runtime.docker network.plugin
+		{Restricted, "is refused in some cases", strings.Fields(`runtime.root runtime.docker runtime.crio network.plugin
 			etcd.external controlPlane encryption.provider runtime.name runtime.handlers encryption.resources
 			certificates.authorities kubeProxy.mode endpoint.address endpoint.kind endpoint.local hosts.roles
 			hosts.pool kubernetesVersion name`)},

@@ -174,6 +174,8 @@ func fieldFor(s setting) *edit {
 		return new(setField("kubelet.config", s.value, s.path...))
 	case s.area == proxyConfig:
 		return new(setField("kubeProxy.config", s.value, s.path...))
+	case s.area == runtimeChoice:
+		return new(setField("runtime", s.value, s.path...))
 	case s.area == preparation:
 		return new(setField("hostPreparation", s.value, s.path...))
 	case s.area == registry && oneOf(s.path[1], "mirrors insecure"):

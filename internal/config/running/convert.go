@@ -73,6 +73,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	c := &conversion{observed: o, Options: options, listed: slices.Clone(hosts), reference: o.hosts[first.Name]}
 	version := c.version()
 	c.begin(version)
+	c.externalEtcd()
 	if _, spec, err := c.draft.parse(c.File); err == nil {
 		c.endpoint(spec)
 		c.keys()

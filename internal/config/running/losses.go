@@ -20,12 +20,13 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
 	}
-	if current.ContainerdDefaults == "" || !current.settings.has(kubeletConfig, "kind") {
+	if current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == "" ||
+		!current.settings.has(kubeletConfig, "kind") {
 		c.refuse(h.Name, "cannot find the configuration of the kubelet or of containerd",
 			"Start their binaries directly from kubelet.service and containerd.service, as kubeadm's packages do")
 	}
-	for _, unit := range []string{kubeletUnit, containerdUnit} {
-		if adopted.binaries[unit] != bundle.ProgramPath(strings.TrimSuffix(unit, ".service")) {
+	for _, unit := range current.replacedUnits() {
+		if adopted.binaries[unit] != bundle.ProgramPath(programOf(unit)) {
 			c.refuse(h.Name, adopted.startedBy[unit]+" sets ExecStart, and would keep starting "+adopted.binaries[unit],
 				"Remove ExecStart from that file, and move its flags to the program's configuration")
 		}

@@ -116,13 +116,11 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 		c.refuse(h.Name, fmt.Sprintf("the Node has the internal addresses %v, but the cluster file has %v, and the "+
 			"machine %s", n.Addresses, h.InternalAddresses, current.facts.AddressList()),
 			"Correct the host's address or internalAddresses in the cluster file")
-	case !strings.HasPrefix(n.Runtime, "containerd:"):
-		c.refuse(h.Name, "the container runtime is "+n.Runtime, "Migrate the node to containerd first")
-	case c.file.RuntimeOf(h).Name != v1alpha1.Containerd:
-		c.refuse(h.Name, "the cluster file changes the container runtime", "Keep containerd until after the adoption")
+	case !c.checkRuntime(h, n):
 	case isControlPlane(h) != current.runs(apiServer), current.runs(etcd) && !c.file.HasMember(h):
 		c.refuse(h.Name, "the host's roles do not match its static Pods",
-			"Give the control-plane role to exactly the hosts that run an API server and etcd")
+			"Give the control-plane role to exactly the hosts that run an API server. An etcd Pod on another "+
+				"host needs a standalone kubelet, without a Node")
 	default:
 		return true
 	}
@@ -175,8 +173,7 @@ func (c *checker) checkControlPlane(h v1alpha1.Host) {
 
 func (c *checker) checkEtcd(h v1alpha1.Host) {
 	if !c.hosts[h.Name].runs(etcd) {
-		c.refuse(h.Name, "etcd does not run in a static Pod on this host; a cluster with an external etcd cannot be "+
-			"adopted", migrateAdvice)
+		c.checkExternalEtcd(h)
 		return
 	}
 	k := c.hosts[h.Name].facts.Kubernetes

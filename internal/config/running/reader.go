@@ -21,6 +21,8 @@ type reader struct {
 	settings
 	files   map[string]string
 	details survey.Details
+	// etcdAccess holds the credentials for an external etcd, by their fields in the cluster file.
+	etcdAccess map[string]attachment
 	// patterns and request record the files and details that the reader needs, whether or not it has them.
 	patterns []string
 	request  survey.DetailsReport
@@ -42,7 +44,7 @@ func read(files map[string]string, details survey.Details) *reader {
 		r.staticPod(program)
 	}
 	r.kubelet()
-	r.containerd()
+	r.runtime()
 	for name, area := range servingCertificates {
 		// A worker may have a leftover certificate.
 		if c := parseCertificate(r.file(name + ".crt")); c != nil && files[manifestPath(apiServer)] != "" {

@@ -116,6 +116,7 @@ func (r *reader) apiServerFiles() {
 		points = append(points, point)
 		return cmp.Or(m.HostPath, name)
 	}
+	r.externalEtcd(move)
 	r.request.Encryption = move("--encryption-provider-config")
 	if policy := move("--audit-policy-file"); policy != "" {
 		r.set(auditPolicy, r.file(policy), "policy")

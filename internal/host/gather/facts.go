@@ -250,6 +250,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	f.Carries = active(carriers, units)
 	f.Services = g.services(units)
 	f.Docker = g.docker(units[facts.DockerUnit])
+	f.CRIO = g.crio(units[facts.CRIOUnit])
 	// A firewall counts even while it is stopped: traffic that passes now would be blocked when it starts again.
 	switch {
 	case g.used(firewalld, units):

@@ -22,7 +22,8 @@ func (g *gatherer) adoption(k *facts.Kubernetes) {
 	k.Adoption, err = takeover.ReadStage(g.env)
 	g.recordError(err)
 	if k.Joined && k.Runtime == "" {
-		k.ForeignContainerd, _ = container.RunningMinor(g.ctx, g.env) // empty if it does not respond
+		k.ForeignRuntime = container.Foreign(g.content)
+		k.ForeignMinor, _ = container.RunningMinor(g.ctx, g.env) // empty if it does not respond
 	}
 }
 

@@ -143,9 +143,9 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 	default:
 		name := left[0].Name
 		k := v.Hosts[name].Kubernetes
-		if k.Adoption == facts.AdoptionWaiting && k.Runtime == "" && (!k.Kubelet || k.ForeignContainerd == "") {
-			return r, fmt.Errorf("%s was not taken over, because its kubelet or containerd does not respond; "+
-				"see \"systemctl status kubelet containerd\" on the host", name)
+		if k.Adoption == facts.AdoptionWaiting && k.Runtime == "" && (!k.Kubelet || k.ForeignMinor == "") {
+			return r, fmt.Errorf("%s was not taken over, because its kubelet or container runtime does not respond; "+
+				"see \"systemctl status kubelet %s\" on the host", name, facts.RuntimeNamed(k.ForeignRuntime).Unit)
 		}
 		r.Steps, r.Then = []plan.Step{advance(name, facts.AdoptionChanging)}, Stage{a, changeHost, name}
 	}

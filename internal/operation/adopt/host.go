@@ -74,6 +74,7 @@ func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	// The kubelet's new kubeconfig has the endpoint's name, which the host cannot resolve yet.
 	require(w.stepIf(w.Cluster.HasKubelet(h), h.Name, kubelet.Step), *endpoint)
 	require(endpoint, *runtimeStep)
+	retireSocket(runtimeStep)
 	if !w.replacesContainerd(h) || len(runtimeStep.Resources) == 0 {
 		return nil
 	}
@@ -96,14 +97,23 @@ func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	return []plan.Step{s}
 }
 
+// retireSocket makes a step that starts the bundle's cri-dockerd first stop the package's socket unit, which listens on
+// the same path. Containers keep running.
+func retireSocket(s *plan.Step) {
+	unit := systemd.Unit{Name: facts.RuntimeNamed(v1alpha1.Docker).Unit}.ID()
+	if i := slices.IndexFunc(s.Resources, func(r resource.Resource) bool { return r.ID() == unit }); i >= 0 {
+		s.Resources = slices.Insert(s.Resources, i, resource.Resource(systemd.UnitStopped{Name: "cri-docker.socket"}))
+	}
+}
+
 // replacesContainerd reports whether a host's containerd changes its minor version.
 func (w *applyRound) replacesContainerd(h v1alpha1.Host) bool {
 	part := lists.First(w.bundle.Parts, func(p bundle.Part) bool {
 		return p.Kind == bundle.Programs &&
 			slices.ContainsFunc(p.Blobs, func(b bundle.Blob) bool { return b.Title == v1alpha1.Containerd })
 	})
-	running := w.Hosts[h.Name].Kubernetes.ForeignContainerd
-	return running != "" && running != container.MinorOf(part.Version)
+	running := w.Hosts[h.Name].Kubernetes.ForeignMinor
+	return !w.Cluster.RuntimeOf(h).External() && running != "" && running != container.MinorOf(part.Version)
 }
 
 // restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
@@ -114,7 +124,7 @@ func (w *applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
 		if unit, is := r.(systemd.Unit); is && unit.Name == pods.Runtime {
 			unit.RestartOn = nil // a second restart would interrupt the starting Pods
 			r = unit
-			edited = append(edited, container.Replaced{From: w.Hosts[h.Name].Kubernetes.ForeignContainerd, Pods: pods})
+			edited = append(edited, container.Replaced{From: w.Hosts[h.Name].Kubernetes.ForeignMinor, Pods: pods})
 		}
 		edited = append(edited, r)
 	}

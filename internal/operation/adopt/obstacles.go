@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -40,7 +40,7 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	}
 	list.addIf(c.DeletionProtection == nil || !*c.DeletionProtection, "",
 		"an adopted cluster needs deletion protection", "Set deletionProtection: true")
-	list.addIf(!backups.Enabled(c), "", "adopt must back up etcd", "Remove backup.disabled and etcd.external")
+	list.addIf(c.Backup.Disabled && !c.Etcd.External.Wanted(), "", "adopt must back up etcd", "Remove backup.disabled")
 	list.addIf(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
 		"Set network.plugin: none")
 	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
@@ -70,8 +70,9 @@ func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 		k, version := f.Kubernetes, component.APIVersion(f)
 		list.addIf(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
 			"the host's roles differ from those in the cluster file", later)
-		list.addIf(c.RuntimeOf(h).Name != v1alpha1.Containerd, h.Name, "adopt cannot change the container runtime",
-			"Set runtime.name: containerd")
+		runtime := cmp.Or(k.Runtime, k.ForeignRuntime, v1alpha1.Containerd)
+		list.addIf(c.RuntimeOf(h).Name != runtime, h.Name, "adopt cannot change the container runtime",
+			"Set runtime.name: "+runtime)
 		list.addIf(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes),
 			h.Name, "the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
 			"Set kubernetesVersion to the minor version that the cluster runs")

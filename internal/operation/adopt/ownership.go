@@ -60,7 +60,8 @@ func onFreshHost(r resource.Resource) *resource.Observed {
 		credential.SharedFile, credential.KubeletIdentity, credential.KubeletBootstrap:
 		return absent
 	case systemd.Unit:
-		if r.Name == systemd.KubeletUnit || r.Name == facts.RuntimeNamed(v1alpha1.Containerd).Unit {
+		if r.Name == systemd.KubeletUnit || r.Name == facts.RuntimeNamed(v1alpha1.Containerd).Unit ||
+			r.Name == facts.RuntimeNamed(v1alpha1.Docker).Unit {
 			return absent // the package's unit has the same name, and stays disabled
 		}
 	case files.Directory:

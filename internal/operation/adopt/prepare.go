@@ -51,19 +51,23 @@ func (w *applyRound) claimSteps() []plan.Step {
 // BackupHost returns the host that takes the backup and saves the API objects.
 func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane)[0].Name }
 
-// backupSteps returns the steps that take and test a backup.
+// backupSteps returns the steps that take and test a backup. With an external etcd, they save only API objects.
 func (w *applyRound) backupSteps() []plan.Step {
 	keys := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
 		return newStep(h.Name, "backup keys",
 			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
 	})
 	host := BackupHost(w.Cluster)
+	objects := takeover.SavedObjects{API: w.api(host), Refs: w.objects()}
+	if w.Cluster.Etcd.External.Wanted() {
+		return append(keys, newStep(host, "objects before the adoption", objects))
+	}
 	withoutTimers := lists.Filter(w.step(host, backups.Step).Resources, func(r resource.Resource) bool {
 		return !slices.Contains([]string{".service", ".timer"}, path.Ext(r.ID().Name))
 	})
 	s := newStep(host, "backup before the adoption", slices.Concat(w.step(host, kubelet.Programs).Resources,
 		withoutTimers, []resource.Resource{
-			takeover.SavedObjects{API: w.api(host), Refs: w.objects()},
+			objects,
 			etcdmember.BackupBefore{What: "the adoption", Of: w.bundle.Kubernetes,
 				Directory: w.Cluster.Backup.Directory},
 		})...)
@@ -96,6 +100,9 @@ func (w *applyRound) preparationSteps() []plan.Step {
 	for _, h := range recordedHosts(w.Snapshot) {
 		steps = append(steps, w.retirementStep(h),
 			newStep(h.Name, runtime.Images, w.stepIf(w.Cluster.HasKubelet(h), h.Name, runtime.Images).Resources...))
+		if s := w.memberStep(h); w.Cluster.Etcd.External.Wanted() && len(s.Resources) > 0 {
+			steps = append(steps, newStep(h.Name, "etcd credentials", s.Resources...)) // health checks need them
+		}
 	}
 	return steps
 }
@@ -119,7 +126,9 @@ func (w *applyRound) transferFields() {
 func (w *applyRound) retirementStep(h v1alpha1.Host) plan.Step {
 	s := newStep(h.Name, "old packages and timers", takeover.TimersStopped{})
 	if w.Hosts[h.Name].Packages == "apt" {
-		s.Resources = append(s.Resources, takeover.PackagesHeld{})
+		replaced := map[string][]string{v1alpha1.Containerd: {"containerd", "containerd.io"},
+			v1alpha1.Docker: {"cri-dockerd"}}
+		s.Resources = append(s.Resources, takeover.PackagesHeld{Runtime: replaced[w.Cluster.RuntimeOf(h).Name]})
 	}
 	return s
 }

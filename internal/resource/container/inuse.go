@@ -2,10 +2,13 @@ package container
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // The files that name a machine's container runtime. CrictlConfig is used until the kubelet is configured.
@@ -33,4 +36,24 @@ func InUse(read func(path string) []byte) string {
 		}
 	}
 	return ""
+}
+
+// Foreign returns the name of the container runtime on a node that kubeadm set up, or "" if it is unknown.
+func Foreign(read func(path string) []byte) string {
+	setting := regexp.MustCompile(
+		`(?m)^[^#\n]*(?:container-runtime-endpoint|containerRuntimeEndpoint)[=: "']+([\w:/.-]+)`)
+	for _, file := range []string{"/etc/default/kubelet", "/etc/sysconfig/kubelet", resource.KubeletFlags,
+		kubeletConfig} {
+		if match := setting.FindSubmatch(read(file)); match != nil {
+			return RuntimeAt(string(match[1]))
+		}
+	}
+	return ""
+}
+
+// RuntimeAt returns the name of the runtime whose standard endpoint is given in any spelling, or "".
+func RuntimeAt(endpoint string) string {
+	socket := strings.TrimPrefix(strings.TrimPrefix(endpoint, "unix://"), "/var")
+	return lists.First(facts.ContainerRuntimes(),
+		func(r facts.ContainerRuntime) bool { return r.Socket == socket }).Name
 }

@@ -106,10 +106,15 @@ func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(
 
 // EndpointInUse returns the endpoint of this machine's current container runtime.
 func EndpointInUse() string {
-	return facts.RuntimeNamed(InUse(func(path string) []byte {
+	read := func(path string) []byte {
 		config, _ := limited.ReadFile(path, limited.Settings) // a missing file names no runtime
 		return config
-	})).Endpoint()
+	}
+	name := InUse(read)
+	if name == "" {
+		name = Foreign(read)
+	}
+	return facts.RuntimeNamed(name).Endpoint()
 }
 
 // CRIError is a failed request to a container runtime.

@@ -31,7 +31,7 @@ func archivedPaths() []string {
 		"/etc/default/kubelet", "/etc/sysconfig/kubelet",
 		kubelet + "/config.yaml", kubelet + "/instance-config.yaml", resource.KubeletFlags, kubelet + "/pki",
 		units + "kubelet.service", units + "kubelet.service.d",
-		units + "containerd.service", units + "containerd.service.d"}
+		units + "containerd.service", units + "containerd.service.d", units + "cri-docker.service"}
 }
 
 // ID is named after the file.

@@ -9,18 +9,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PackagesHeld keeps apt from upgrading the former Kubernetes and containerd packages, which would restart their
+// PackagesHeld keeps apt from upgrading the former Kubernetes and runtime packages, which would restart their
 // services. They stay installed, because removing them stops the services and deletes CNI plugins.
-type PackagesHeld struct{}
+type PackagesHeld struct {
+	// Runtime lists the packages of the container runtime that Kubewright replaces.
+	Runtime []string `json:"runtime,omitempty"`
+}
 
 // ID is the same on every host.
 func (PackagesHeld) ID() resource.ID { return resource.ID{Kind: "packages-held", Name: "kubeadm"} }
 
 // Observe lists the packages that are installed and not held.
-func (PackagesHeld) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	out, err := env.Exec.Run(ctx, resource.Command{Name: "dpkg-query", Args: []string{"--show",
+func (p PackagesHeld) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	out, err := env.Exec.Run(ctx, resource.Command{Name: "dpkg-query", Args: append([]string{"--show",
 		"--showformat=${Package} ${Status}\n",
-		"kubelet", "kubeadm", "kubectl", "kubernetes-cni", "containerd", "containerd.io"}})
+		"kubelet", "kubeadm", "kubectl", "kubernetes-cni"}, p.Runtime...)})
 	if err == nil && out.Code > 1 { // 1 means that some packages are unknown
 		err = errors.New(out.Last())
 	}

@@ -81,7 +81,8 @@ func TestOnlyInstalledPackagesAreHeld(t *testing.T) {
 		got = strings.Join(c.Args, " ")
 		return resource.Output{}, nil
 	})
-	if ensure(t, m.Env(nil), takeover.PackagesHeld{}); got != "hold containerd kubelet" {
+	held := takeover.PackagesHeld{Runtime: []string{"containerd"}}
+	if ensure(t, m.Env(nil), held); got != "hold containerd kubelet" {
 		t.Errorf("ran apt-mark %s", got)
 	}
 }

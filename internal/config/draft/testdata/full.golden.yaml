@@ -299,6 +299,8 @@ hosts:
 #    certificate: ""
 #    # endpoints are the members' client URLs, as reachable from the control plane nodes, such as https://etcd1.example.com:2379. They can be changed later if they belong to the same etcd cluster.
 #    endpoints: []
+#    # eventsEndpoints are the client URLs of a second etcd that stores only events, and accepts the same credentials. Kubewright does not check its health.
+#    eventsEndpoints: []
 #    # key is a PEM file with the private key for certificate, relative to the cluster file. It is copied only to control plane nodes.
 #    key: ""
 #    # prefix is the etcd key prefix for all API objects; /registry by default. Clusters that share an etcd need different prefixes. It cannot be changed later.
@@ -531,6 +533,10 @@ hosts:
 
 ## runtime chooses the container runtime, its directory, and an HTTP proxy for image pulls.
 #runtime:
+#  # crio applies only if the runtime is cri-o.
+#  crio:
+#    # external uses a CRI-O that you install, configure and upgrade. Hosts also need skopeo. By default, CRI-O is installed from the bundle.
+#    external: false
 #  # docker chooses between the bundle's Docker and one that is already installed. It applies only if the runtime is docker.
 #  docker:
 #    # external uses a Docker that you install and configure on the hosts; Kubewright adds only cri-dockerd. By default, Docker is installed from the bundle.

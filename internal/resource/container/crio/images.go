@@ -21,14 +21,20 @@ const ConfigPath = "/etc/crio/crio.conf"
 // RunRoot is the directory for CRI-O's storage state that does not survive a reboot.
 const RunRoot = "/run/crio/storage"
 
-// Images ensures that CRI-O's storage has a bundle's images. CRI-O's configuration pins them, and they are removed
-// together with its storage root. A machine has one such resource.
+// Skopeo is the host's program that loads images into an external CRI-O. CRI-O itself can only pull, and a bundle of
+// upstream's releases has no crio-import.
+const Skopeo = "skopeo"
+
+// Images ensures that CRI-O's storage has a bundle's images. The bundled CRI-O's configuration pins them, and they are
+// removed together with its storage root. An external CRI-O keeps them. A machine has one such resource.
 type Images struct {
 	Images []containerd.Image `json:"images"`
-	// Root is the storage directory.
+	// Root is the storage directory. It is empty if an external CRI-O did not report it.
 	Root string `json:"root"`
-	// Importer is the path of crio-import.
+	// Importer is the path of crio-import, or Skopeo.
 	Importer string `json:"importer"`
+	// RunRoot is the directory of the storage's temporary state. Only Skopeo needs it.
+	RunRoot string `json:"runRoot,omitempty"`
 }
 
 // maxImageList is the size limit of the image list in bytes. One image takes about 1,500 bytes.
@@ -41,6 +47,13 @@ func (Images) ID() resource.ID { return resource.ID{Kind: "crio-images", Name: "
 // containers/storage), which is replaced atomically and is readable while CRI-O is down.
 func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
+	if i.Root == "" {
+		o.Note = "CRI-O is not responding, so its images are assumed to be unchanged"
+		for _, want := range i.Images {
+			o.State, o.Values[want.Name] = resource.Present, want.Manifest
+		}
+		return o, nil
+	}
 	file := path.Join(i.Root, "overlay-images/images.json")
 	b, err := resource.ReadUpTo(env, file, maxImageList)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -99,9 +112,24 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		if err := writeManifests(ctx, env, dir, image, manifests[image.Name]); err != nil {
 			return err
 		}
-		if _, err := env.Output(ctx, i.Importer, "dir:"+dir, image.Name); err != nil {
+		if err := i.load(ctx, env, "dir:"+dir, image.Name); err != nil {
 			return fmt.Errorf("loading images: %w", err)
 		}
 	}
 	return nil
+}
+
+func (i Images) load(ctx context.Context, env *resource.Env, source, name string) error {
+	if i.Importer != Skopeo {
+		_, err := env.Output(ctx, i.Importer, source, name)
+		return err
+	}
+	// A mount on the storage directory would hide the mounts of running containers.
+	store := "containers-storage:[overlay@" + i.Root + "+" + i.RunRoot + ":overlay.skip_mount_home=true]"
+	// The blobs were verified against the bundle, and have no signatures for the host's policy.
+	_, err := env.Output(ctx, Skopeo, "--insecure-policy", "copy", "--quiet", source, store+name)
+	if err == nil { // otherwise a power failure would leave empty files in the layers
+		_, err = env.Output(ctx, "sync", "-f", i.Root)
+	}
+	return err
 }

@@ -1,0 +1,68 @@
+package runtime
+
+import (
+	"fmt"
+
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+)
+
+// onExternalCRIO adapts the engine of the bundle's CRI-O to a host's own. It needs no optional part of a bundle.
+func onExternalCRIO(e engine) engine {
+	e.programs, e.findings = []string{"crictl", "cni"}, externalCRIOFindings
+	e.resources = func(in component.Context, h v1alpha1.Host, _ string) []resource.Resource {
+		return loginsAndDropIns(in.Cluster, h, crioUnit)
+	}
+	e.images = func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
+		own := in.Hosts[h.Name].CRIO
+		return crio.Images{Images: images, Root: own.Root, RunRoot: own.RunRoot, Importer: crio.Skopeo}
+	}
+	// podman shares the storage and the state of crun or runc, so Pods are counted by their UTS namespaces. Containers
+	// stop first, because CRI-O leaves them running if the network teardown fails.
+	e.pods.Tasks, e.pods.Mounts = "/run/utsns", append(crioNamespaces(), kubeletRoot)
+	e.pods.Remove = []string{"sh", "-c", fmt.Sprintf(`%[1]s ps --quiet | xargs -r -n 1 -P 16 %[1]s stop --timeout 1
+%[1]s rmp --all --force
+running=$(%[1]s ps --quiet) && [ -z "$running" ] || exit 1
+for n in /run/utsns/*; do umount -l "$n"; rm -f "$n"; done
+`, bundle.ProgramPath("crictl")+" --timeout 2m --runtime-endpoint "+facts.RuntimeNamed(v1alpha1.CRIO).Endpoint()) +
+		crioNetworkCleanup}
+	return e
+}
+
+func externalCRIOFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
+	f := in.Hosts[h.Name]
+	own, check := f.CRIO, externalCheck{name: v1alpha1.CRIO, service: "crio", inUse: f.Kubernetes.Runtime}
+	set := func(setting string) string { return "Set " + setting + " in /etc/crio/crio.conf.d, and restart CRI-O" }
+	if own.External && !own.Skopeo {
+		check.unfit("the host lacks skopeo, which loads the bundle's images into its CRI-O",
+			"Install the package skopeo")
+	}
+	if check.responds(own.Bundled, own.External, own.Unreachable) {
+		check.cgroupDriver(own.CgroupDriver, set(`cgroup_manager = "systemd"`))
+		if own.StorageDriver != "overlay" || own.ImageStore != "" {
+			check.unfit("the host's CRI-O has a separate image store, or another storage driver than overlay",
+				set(`storage_driver = "overlay" and imagestore = ""`))
+		}
+		if minor := semver.MajorMinor(in.Bundle.Kubernetes); "v"+own.Minor != minor {
+			check.note("upstream does not support the host's CRI-O v"+own.Minor+" with Kubernetes "+minor,
+				"Drain the node, and install CRI-O "+minor)
+		}
+		if pause, _ := in.BundleOf(h).Image("pause"); own.PauseImage != pause.Name {
+			check.note("the host's CRI-O needs a registry for its pause image "+own.PauseImage,
+				set("pause_image = "+quote(pause.Name)))
+		}
+	}
+	list := append(check.findings, ignoredSettings(in.Cluster, h, own.Root)...)
+	for i := range list {
+		list[i].Host = h.Name
+	}
+	return list
+}

@@ -1,0 +1,25 @@
+package gather
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+)
+
+// crio determines whether the host has the bundled CRI-O, an external one or none, given the state of its unit.
+func (g *gatherer) crio(unit resource.UnitState) facts.CRIO {
+	if unit.Load != "loaded" {
+		return facts.CRIO{}
+	}
+	if _, own := container.RootIn(g.content(crio.ConfigPath)); own || g.exists("/usr/local/bin/crio-import") {
+		return facts.CRIO{Bundled: true}
+	}
+	c, err := crio.Describe(g.ctx, g.env.CRI, facts.RuntimeNamed(v1alpha1.CRIO))
+	if err != nil {
+		c.Unreachable = err.Error()
+	}
+	c.External, c.Skopeo = true, g.hasProgram(crio.Skopeo)
+	return c
+}
