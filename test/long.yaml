@@ -22,11 +22,9 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles ALSO=v1.36.8
   oldest: make bundles ALSO="v1.36.8 v1.35.12"
-  adoption: make bundles ALSO=v1.34.4
-  adoption-upgrade: make bundles ALSO="v1.34.4 v1.35.12"
   kubeadm: >-
-    for v in 1.33.4 1.34.3; do micromamba create -y -q -p "$PWD/bin/kubernetes-v$v" -c conda-forge
-    kubernetes-client=$v kubernetes-node=$v kubernetes-server=$v || exit; done
+    micromamba create -y -q -p "$PWD/bin/kubernetes-v1.33.4" -c conda-forge
+    kubernetes-client=1.33.4 kubernetes-node=1.33.4 kubernetes-server=1.33.4
   cilium: make test-packages && test/e2e/cilium-images.sh
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
@@ -464,21 +462,25 @@ tests:
 
   # Adoption
   - name: TestAdoptOneHost
-    bundle: adoption
-    needs: [kubeadm]
+    bundle: newest
+    gate: true
+  - name: TestAdoptOlderPatch
+    bundle: patches
+  - name: TestAdoptFirstReference
+    bundle: calico-crio
+  - name: TestAdoptThirdReference
+    bundle: docker
   - name: TestAdoptionGuide
-    bundle: adoption
-    needs: [kubeadm]
+    bundle: newest
     realTimes: true
   - name: TestAdoptionKilled
-    bundle: adoption
-    needs: [kubeadm]
+    bundle: newest
+    timeout: 2h
   - name: TestAdoptionRefusesOlderKubernetes
-    bundle: adoption
+    bundle: older
     needs: [kubeadm]
   - name: TestAdoptedClusterUpgrades
-    bundle: adoption-upgrade
-    needs: [kubeadm]
+    bundle: older
 
   # Virtual machines
   - name: TestOtherControlGroups

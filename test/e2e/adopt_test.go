@@ -13,7 +13,9 @@ import (
 )
 
 const (
-	adoptedVersion, upgradedVersion = "v1.34.4", "v1.35.12"
+	// adoptedVersion is the newest version, and the one in the guide.
+	adoptedVersion                             = "v1.37.3"
+	olderPatch, olderMinor, unsupportedVersion = "v1.37.1", "v1.36.8", "v1.33.4"
 	// adoptedName and firstBackup are the names in the guide.
 	adoptedName, firstBackup = "prod", "before-adoption.backup"
 )
@@ -24,51 +26,65 @@ func confirmed(args ...string) []string { return append(args, "--yes", "--cluste
 // TestAdoptOneHost follows the guide on a cluster from a plain kubeadm init.
 func TestAdoptOneHost(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	newKubeadmCluster(t, "adoptone", oneNode(kubeadmVersion)).adoptByGuide(t)
+	newKubeadmCluster(t, "adoptone", oneNode(adoptedVersion)).adoptByGuide(t)
+}
+
+// TestAdoptOlderPatch follows the guide on a cluster that the adoption also brings to the newest patch.
+func TestAdoptOlderPatch(t *testing.T) {
+	showJSON(t, adoptedVersion)
+	newKubeadmCluster(t, "adoptpatch", oneNode(olderPatch)).adoptByGuide(t)
 }
 
 // TestAdoptionGuide follows the guide on five nodes, without interruptions. Its RESULT lines measure an adoption.
 func TestAdoptionGuide(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	newKubeadmCluster(t, "adoptguide", fiveNodes()).adoptByGuide(t)
+	newKubeadmCluster(t, "adoptguide", fiveNodes(adoptedVersion)).adoptByGuide(t)
 }
 
 // TestAdoptedClusterUpgrades upgrades an adopted cluster to the next minor version.
 func TestAdoptedClusterUpgrades(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	showJSON(t, upgradedVersion)
-	k := newKubeadmCluster(t, "adoptupgrade", fiveNodes())
+	k := newKubeadmCluster(t, "adoptupgrade", fiveNodes(olderMinor))
 	k.importOnce(t)
 	if !k.isAdopted(t) {
 		k.must(t, confirmed("adopt")...)
 	}
 	k.runParts(t, part{"upgrade", func(t *testing.T) {
-		k.writeWithVersion(t, "cluster.yaml", upgradedVersion)
+		k.writeWithVersion(t, "cluster.yaml", adoptedVersion)
 		k.underLoad(t, func() { k.staged(t) })
-		k.runParts(t, k.managedAt(upgradedVersion)...)
+		k.checkManaged(t)
 	}})
 }
 
 // TestAdoptionKilled aborts one adoption, kills the next in every stage, and then operates the cluster.
 func TestAdoptionKilled(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	k := newKubeadmCluster(t, "adoptkilled", fiveNodes())
+	k := newKubeadmCluster(t, "adoptkilled", fiveNodes(adoptedVersion))
 	k.importOnce(t)
-	k.runParts(t, part{"obstacles", k.refuseObstacles}, part{"abort", k.abortAdoption}, part{"kills", k.adoptWithKills})
-	if k.isAdopted(t) {
-		k.runParts(t, append(k.managedAt(adoptedVersion), part{"reboot", k.rebootAll},
-			part{"restore", k.restoreFirstBackup}, part{"rotation", k.rotateKeys}, part{"removal", k.removePlanes})...)
+	k.runStages(t, part{"obstacles", k.refuseObstacles}, part{"abort", k.abortAdoption},
+		part{"kills", k.adoptWithKills}, part{"checks", k.checkManaged}, part{"reboot", k.rebootAll},
+		part{"restore", k.restoreFirstBackup}, part{"rotation", k.rotateKeys}, part{"removal", k.removePlanes})
+}
+
+// runStages runs parts that build on each other. It stops at a failure, so that -kubeadm-set can continue from there.
+func (k kubeadmCluster) runStages(t *testing.T, parts ...part) {
+	for _, p := range parts {
+		if !k.runParts(t, p) {
+			return
+		}
 	}
 }
+
+func (k kubeadmCluster) checkManaged(t *testing.T) { k.runParts(t, k.managedAt(adoptedVersion)...) }
 
 // TestAdoptionRefusesOlderKubernetes uses a minor version that has no bundle.
 func TestAdoptionRefusesOlderKubernetes(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	k := newKubeadmCluster(t, "adoptolder", oneNode("v1.33.4"))
+	k := newKubeadmCluster(t, "adoptolder", oneNode(unsupportedVersion))
 	k.changesNothing(t, func() {
-		k.refuses(t, k.importArgs(t, "cluster.yaml"), "v1.33.4 is not supported")
+		k.refuses(t, k.importArgs(t, "cluster.yaml"), unsupportedVersion+" is not supported")
 		k.writeWithVersion(t, "cluster.yaml", adoptedVersion)
-		k.refuses(t, confirmed("adopt"), "v1.33.4", adoptedVersion)
+		k.refuses(t, confirmed("adopt"), unsupportedVersion, adoptedVersion)
 	})
 }
 
@@ -150,7 +166,7 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 			}
 		}
 	}
-	k.runParts(t, k.managedAt(adoptedVersion)...)
+	k.checkManaged(t)
 }
 
 // refuseObstacles adds settings that an adoption would lose. Both commands must list all of them.
@@ -222,8 +238,8 @@ func (k kubeadmCluster) adoptWithKills(t *testing.T) {
 }
 
 func (k kubeadmCluster) rebootAll(t *testing.T) {
-	k.must(t, "node", "reboot", "--all", "--yes", "--timeout", "3m")
-	k.runParts(t, k.managedAt(adoptedVersion)...)
+	k.must(t, "node", "reboot", "--all", "--yes", "--timeout", "10m")
+	k.checkManaged(t)
 }
 
 // restoreFirstBackup restores the backup of kubeadm's cluster.
@@ -232,7 +248,7 @@ func (k kubeadmCluster) restoreFirstBackup(t *testing.T) {
 	k.must(t, confirmed("restore", firstBackup)...)
 	k.awaitWorkloads(t)
 	omits(t, k.kube(t, "get configmap after-adoption --ignore-not-found"), "after-adoption")
-	k.runParts(t, k.managedAt(adoptedVersion)...)
+	k.checkManaged(t)
 }
 
 func (k kubeadmCluster) rotateKeys(t *testing.T) {

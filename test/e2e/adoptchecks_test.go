@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // unchangedBehaviour returns the checks that must pass both before and after an adoption.
@@ -62,15 +64,26 @@ func (k kubeadmCluster) checkManualEdits(t *testing.T) {
 func (k kubeadmCluster) managedAt(version string) []part {
 	return append(k.unchangedBehaviour(), part{"software", func(t *testing.T) {
 		for _, m := range k.nodes() {
-			mentions(t, k.kube(t, "get node -o wide "+m), m+" Ready ", version, "containerd://2.")
-			mentions(t, k.on(t, m, "apt-mark showhold"), "containerd", "kubelet")
+			node, held := k.kube(t, "get node -o wide "+m), k.on(t, m, "apt-mark showhold")
+			mentions(t, node, m+" Ready ", version, k.runtime+"://")
+			mentions(t, held, "kubelet")
+			if k.runtime == v1alpha1.Containerd {
+				mentions(t, node, "containerd://2.")
+				mentions(t, held, "containerd")
+			} else {
+				omits(t, held, "containerd")
+			}
 		}
 		for _, m := range k.planes {
 			mentions(t, k.kube(t, "--server=https://"+k.address(t, m)+":6443 get --raw /version"), version)
 			mentions(t, k.on(t, m, "pgrep -a kube-apiserver"), "--kubelet-certificate-authority=")
 		}
 		mentions(t, k.kube(t, "-n kube-system get daemonset kube-proxy -o wide"), "kube-proxy:"+version)
-		mentions(t, k.kube(t, "-n kube-flannel get daemonsets -o wide"), "flannel:own")
+		if k.calico {
+			omits(t, k.kube(t, "-n kube-system get daemonset calico-node --show-managed-fields -o yaml"), "kubewright")
+		} else {
+			mentions(t, k.kube(t, "-n kube-flannel get daemonsets -o wide"), "flannel:own")
+		}
 		omits(t, k.kube(t, "-n kube-system get daemonset/kube-proxy deployment/coredns --show-managed-fields "+
 			"-o jsonpath={..manager}"), "kubeadm")
 	}}, part{"empty plan", func(t *testing.T) {
@@ -86,7 +99,7 @@ func (k kubeadmCluster) fingerprint(t *testing.T) (lines []string) {
 find /etc -printf '%p %y %m %u %l\n'
 find /etc /var/lib/kubelet/{pki,*.yaml,*.env} -type f -exec sha256sum {} +
 find /usr/local/bin /opt ! -type d -printf '%p %s %T@\n'
-apt-mark showhold; systemctl show -p MainPID kubelet containerd; crictl pods -q --state ready`
+apt-mark showhold; systemctl show -p MainPID kubelet containerd crio cri-docker; crictl pods -q --state ready`
 	for _, m := range k.nodes() {
 		for line := range strings.SplitSeq(k.on(t, m, script), "\n") {
 			lines = append(lines, m+" "+line)

@@ -213,7 +213,7 @@ func etcdPrograms(t *testing.T, dir string) {
 // signed writes a certificate issued by ca and its key to path.crt and path.key.
 func signed(t *testing.T, ca pki.KeyPair, path string, r pki.Request) {
 	t.Helper()
-	r.Algorithm, r.Validity = pki.ECDSAP256, time.Hour
+	r.Algorithm, r.Validity = pki.ECDSAP256, 365*24*time.Hour
 	key, err := pki.NewKey(r.Algorithm)
 	if err != nil {
 		t.Fatal(err)

@@ -164,7 +164,7 @@ type userEtcd struct {
 
 func newUserEtcd(t *testing.T, o operator, machine string) userEtcd {
 	t.Helper()
-	ca, err := pki.NewCA("our-etcd", pki.ECDSAP256, time.Hour, time.Now())
+	ca, err := pki.NewCA("our-etcd", pki.ECDSAP256, 3650*24*time.Hour, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/machines"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
@@ -37,30 +41,39 @@ type kubeadmShape struct {
 	site string
 	// customized is true for a cluster with a control plane endpoint, encryption and manual edits.
 	customized bool
+	// runtime is the container runtime, and spares lists machines that have it but are not nodes yet.
+	runtime string
+	spares  []string
+	// externalEtcd puts two etcds on the site, and keepalived a virtual address. Both imply a control plane endpoint.
+	externalEtcd, keepalived bool
+	// calico replaces flannel.
+	calico bool
 }
 
-const kubeadmVersion = "v1.34.3"
-
-func fiveNodes() kubeadmShape {
-	return kubeadmShape{kubeadmVersion, []string{"m1", "m2", "m3"}, []string{"m4", "m5"}, "m6", true}
+func fiveNodes(version string) kubeadmShape {
+	return kubeadmShape{version: version, planes: []string{"m1", "m2", "m3"}, workers: []string{"m4", "m5"}, site: "m6",
+		customized: true, runtime: v1alpha1.Containerd}
 }
 
 func oneNode(version string) kubeadmShape {
-	return kubeadmShape{version: version, planes: []string{"m1"}, site: "m2"}
+	return kubeadmShape{version: version, planes: []string{"m1"}, site: "m2", runtime: v1alpha1.Containerd}
 }
+
+// socket returns the runtime's endpoint in kubeadm's spelling.
+func (s kubeadmShape) socket() string { return "unix:///var" + facts.RuntimeNamed(s.runtime).Socket }
 
 func (s kubeadmShape) nodes() []string { return slices.Concat(s.planes, s.workers) }
 
-// kubeadmCluster is a cluster that Kubewright did not install. Kubernetes comes from conda-forge, and containerd, runc
-// and the CNI plugins from Debian 13. Only etcd, CoreDNS, pause, flannel and crictl are repackaged from a bundle.
+// kubeadmCluster is a cluster that Kubewright did not install. containerd, Docker and the CNI plugins come from Debian
+// 13. The rest is repackaged from a bundle, except that an unsupported Kubernetes comes from conda-forge.
 type kubeadmCluster struct {
 	operator
 	kubeadmShape
 }
 
-// TestKubeadmFixture shows that the checks of an adopted cluster pass before the adoption. Any bundle will do.
+// TestKubeadmFixture shows that the checks of an adopted cluster pass before the adoption.
 func TestKubeadmFixture(t *testing.T) {
-	k := newKubeadmCluster(t, "kubeadm", fiveNodes())
+	k := newKubeadmCluster(t, "kubeadm", fiveNodes(adoptedVersion))
 	k.runParts(t, k.unchangedBehaviour()...)
 }
 
@@ -78,7 +91,7 @@ func newKubeadmCluster(t *testing.T, test string, shape kubeadmShape) kubeadmClu
 	}
 	existing, err := f.List()
 	noError(t, err)
-	f.machines(t, "up", "--count", fmt.Sprint(len(shape.nodes())+1), "--debian", "13")
+	f.machines(t, "up", "--count", fmt.Sprint(len(shape.nodes())+len(shape.spares)+1), "--debian", "13")
 
 	// The workstation's files last as long as the machines.
 	home, err := filepath.Abs(filepath.Join("../../bin/workstations", f.Name()))
@@ -133,22 +146,28 @@ func (k kubeadmCluster) runScript(t *testing.T, machine, file, variables string)
 
 func (k kubeadmCluster) applyManifest(t *testing.T, manifest string) {
 	t.Helper()
-	k.kube(t, "apply -f - <<'END'\n"+manifest+"\nEND")
+	dir := t.TempDir() // Calico's manifest is too long for a command line
+	k.write(t, filepath.Join(dir, "objects.yaml"), manifest)
+	k.copyTo(t, "m1", dir, "/root/manifest")
+	k.kube(t, "apply -f /root/manifest/objects.yaml")
 }
 
 func (k kubeadmCluster) installSoftware(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	noError(t, err)
-	programs := filepath.Join(root, "bin", "kubernetes-"+k.version, "bin")
-	if _, err := os.Stat(programs); err != nil {
-		t.Fatalf("%v; run the setup kubeadm in test/long.yaml", err)
+	version, unpacked, built := k.version, t.TempDir(), t.TempDir()
+	programs := filepath.Join(unpacked, "usr/local/bin")
+	if version == unsupportedVersion {
+		version, programs = olderMinor, filepath.Join(root, "bin", "kubernetes-"+k.version, "bin")
+		if _, err := os.Stat(programs); err != nil {
+			t.Fatalf("%v; run the setup kubeadm in test/long.yaml", err)
+		}
 	}
-	stored, unpacked, built := versions(t), t.TempDir(), t.TempDir()
-	oldest := showJSON(t, stored[len(stored)-1])
-	must(t, kubewright, "bundle", "unpack", oldest.Kubernetes, "programs", unpacked)
+	source := showJSON(t, version)
+	must(t, kubewright, "bundle", "unpack", version, "programs", unpacked)
 	must(t, "env", "-C", built, filepath.Join(root, "test/e2e/testdata/kubeadm/build.sh"), programs, unpacked,
 		buildProgram(t, "../testserver"))
-	for _, m := range k.names(t) {
+	for _, m := range append(k.nodes(), k.site) {
 		k.copyTo(t, m, filepath.Join(built, "packages"), "/root/kubernetes")
 	}
 
@@ -159,17 +178,70 @@ func (k kubeadmCluster) installSoftware(t *testing.T) {
 	k.installOnDebian13(t, "dnsmasq-base docker-registry haproxy", k.site)
 	k.runScript(t, k.site, "site.sh", site+" planes='"+planes+"'")
 	k.eventuallyOn(t, k.site, "the registry to listen", "ss -ltn", ":5000 ")
+	if k.keepalived {
+		k.on(t, k.site, "rm -r /root/packages")
+		k.installOnDebian13(t, "keepalived", k.site)
+		k.runScript(t, k.site, "keepalived.sh", site+" endpoint="+k.endpoint(t))
+		k.eventuallyOn(t, k.site, "the virtual address", "ip address", k.endpoint(t)+"/")
+	}
 	images := strings.Fields(must(t, filepath.Join(programs, "kubeadm"), "config", "images", "list",
 		"--kubernetes-version", k.version))
-	for _, image := range append(images, "ghcr.io/flannel-io/flannel:own", toolsImage) {
-		k.publish(t, oldest, built, image)
+	network := regexp.MustCompile(`(docker\.io/calico|ghcr\.io/flannel-io)/[\w:.-]+`).
+		FindAllString(k.networkManifest(t), -1)
+	own := lists.AppendNew([]string{toolsImage}, network...)
+	for _, image := range slices.Concat(images, own) {
+		k.publish(t, source, built, image)
 	}
 
 	pause := images[slices.IndexFunc(images, func(image string) bool { return strings.Contains(image, "/pause:") })]
-	k.installOnDebian13(t, "containerd containernetworking-plugins", k.nodes()...)
-	for _, m := range k.nodes() {
-		k.runScript(t, m, "node.sh", site+" pause="+pause)
+	all := append(k.nodes(), k.spares...)
+	k.installRuntime(t, filepath.Join(unpacked, "usr/local/bin"), all)
+	for _, m := range all {
+		needed := own
+		if !slices.Contains(k.spares, m) {
+			needed = slices.Concat(images, own)
+		}
+		variables := fmt.Sprintf("%s pause=%s socket=%s images='%s'", site, pause, k.socket(),
+			strings.Join(needed, " "))
+		k.runScript(t, m, "node.sh", variables)
+		k.runScript(t, m, k.runtime+".sh", variables)
 	}
+}
+
+// installRuntime installs Debian's packages, and copies the programs that Debian lacks to /root/runtime.
+func (k kubeadmCluster) installRuntime(t *testing.T, programs string, machines []string) {
+	packages, dir := "containernetworking-plugins", t.TempDir()
+	switch k.runtime {
+	case v1alpha1.CRIO:
+		packages += " conmon iptables skopeo"
+		must(t, "cp", programs+"/crio", programs+"/pinns", programs+"/runc",
+			"../../internal/component/runtime/crio-runc.sh", dir)
+	case v1alpha1.Docker:
+		k.installsDocker(t, machines...)
+		must(t, "cp", programs+"/cri-dockerd", dir)
+	default:
+		packages += " containerd"
+	}
+	for _, m := range machines {
+		k.on(t, m, "rm -rf /root/packages")
+		k.copyTo(t, m, dir, "/root/runtime")
+	}
+	k.installOnDebian13(t, packages, machines...)
+}
+
+func (k kubeadmCluster) networkManifest(t *testing.T) string {
+	if k.calico {
+		return calicoManifest(t, "calico-vxlan.yaml")
+	}
+	return must(t, "cat", "testdata/kubeadm/flannel.yaml")
+}
+
+// endpoint returns the address of the load balancer.
+func (k kubeadmCluster) endpoint(t *testing.T) string {
+	if k.keepalived {
+		return strings.TrimSuffix(k.address(t, "m1"), "11") + "100"
+	}
+	return k.address(t, k.site)
 }
 
 // toolsImage has a shell, cat, cp and the test server.
@@ -182,7 +254,10 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 	short, _, _ := strings.Cut(path.Base(reference), ":")
 	base, hasLayer := map[string]string{"kube-apiserver": "pause", "kube-controller-manager": "pause",
 		"kube-scheduler": "pause", "tools": "pause", "kube-proxy": "flannel"}[short] // flannel's image has iptables
-	part, found := b.Image(cmp.Or(base, short))
+	part, found := b.ImageNamed(reference)
+	if hasLayer = hasLayer && !found; !found {
+		part, found = b.Image(cmp.Or(base, short))
+	}
 	if !found {
 		t.Fatalf("the bundle has no image for %s", reference)
 	}
@@ -222,8 +297,20 @@ func partsOf(t *testing.T, b bundle.Bundle) v1.ImageIndex {
 	return parts
 }
 
-// plainKubeadmConfig has kubeadm's defaults, except that kube-proxy leaves the shared kernel's conntrack limits alone.
-const plainKubeadmConfig = `apiVersion: kubeproxy.config.k8s.io/v1alpha1
+// plainKubeadmConfig has kubeadm's defaults, except that kube-proxy leaves the shared kernel's conntrack limits alone,
+// and that the kubelet accepts cgroup v1.
+const plainKubeadmConfig = `apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+bootstrapTokens: [{token: ` + benchToken + `}]
+certificateKey: ` + benchKey + `
+nodeRegistration: {criSocket: "%s"}
+---
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+failCgroupV1: false
+featureGates: {%s}
+---
+apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 conntrack: {maxPerCore: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
 ---
@@ -234,15 +321,10 @@ kubernetesVersion: %s
 `
 
 // customKubeadmConfig continues plainKubeadmConfig.
-const customKubeadmConfig = `controlPlaneEndpoint: "%s:6443"
-apiServer:
+const customKubeadmConfig = `apiServer:
   extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/enc/enc.yaml}]
   extraVolumes: [{name: enc, hostPath: /etc/kubernetes/enc, mountPath: /etc/kubernetes/enc, readOnly: true}]
----
-apiVersion: kubeadm.k8s.io/v1beta4
-kind: InitConfiguration
-bootstrapTokens: [{token: ` + benchToken + `}]
-certificateKey: ` + benchKey + "\n"
+`
 
 const (
 	robotToken          = "token-of-the-robot"
@@ -259,9 +341,17 @@ resources:
 
 func (k kubeadmCluster) runKubeadm(t *testing.T) {
 	const lenient = " --ignore-preflight-errors=all 2>&1" // the machines are containers
-	config, flags, endpoint := fmt.Sprintf(plainKubeadmConfig, k.version), "", k.address(t, k.site)
+	// cri-dockerd's streaming URLs do not work with this feature.
+	gates := map[string]string{v1alpha1.Docker: "ExtendWebSocketsToKubelet: false"}[k.runtime]
+	config, flags, endpoint := fmt.Sprintf(plainKubeadmConfig, k.socket(), gates, k.version), "", k.endpoint(t)
+	if k.customized || k.externalEtcd || k.keepalived {
+		config += "controlPlaneEndpoint: " + endpoint + ":6443\n"
+	}
+	if k.externalEtcd {
+		config += k.startEtcds(t)
+	}
 	if k.customized {
-		config, flags = config+fmt.Sprintf(customKubeadmConfig, endpoint), " --upload-certs"
+		config, flags = config+customKubeadmConfig, " --upload-certs"
 		for _, m := range k.planes {
 			k.on(t, m, "umask 077; mkdir /etc/kubernetes/enc; cat >/etc/kubernetes/enc/enc.yaml <<'END'\n"+
 				oldEncryptionConfig+"END")
@@ -271,7 +361,7 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 	k.on(t, "m1", "kubeadm init --config kubeadm.yaml"+flags+lenient)
 	k.on(t, k.site, "mkdir -p .kube; cat >.kube/config <<'END'\n"+
 		k.on(t, "m1", "cat /etc/kubernetes/admin.conf")+"\nEND")
-	k.applyManifest(t, must(t, "cat", "testdata/kubeadm/flannel.yaml"))
+	k.applyManifest(t, k.networkManifest(t))
 	join := "kubeadm join " + endpoint + ":6443 --token " + benchToken +
 		" --discovery-token-unsafe-skip-ca-verification"
 	for _, m := range k.workers {
@@ -327,7 +417,11 @@ func (k kubeadmCluster) deployWorkloads(t *testing.T) {
 func (k kubeadmCluster) awaitWorkloads(t *testing.T) {
 	t.Helper()
 	k.succeedsSoon(t, "m1", kubectl+"wait --for=condition=Ready nodes --all --timeout=15s")
-	for _, namespace := range []string{"kube-flannel", "kube-system", "default"} {
+	namespaces := []string{"kube-flannel", "kube-system", "default"}
+	if k.calico {
+		namespaces = namespaces[1:]
+	}
+	for _, namespace := range namespaces {
 		k.succeedsSoon(t, "m1", kubectl+"rollout status daemonsets,deployments,statefulsets --timeout=15s -n "+
 			namespace)
 	}

@@ -9,8 +9,14 @@ kubernetes=$1 bundle=$2 testserver=$3
 version=$("$kubernetes/kubeadm" version --output short)
 
 install -D "$bundle/usr/local/bin/crictl" cri-tools/usr/bin/crictl
-for program in kubeadm kubectl kubelet; do
-	install -D "$kubernetes/$program" "$program/usr/bin/$program"
+install -D "$kubernetes/kubectl" kubectl/usr/bin/kubectl
+for program in kubeadm kubelet; do
+	mkdir -p "$program/usr/bin"
+	if [ -L "$kubernetes/$program" ]; then # a bundle has one binary for all programs
+		ln -s kubectl "$program/usr/bin/$program"
+	else
+		install "$kubernetes/$program" "$program/usr/bin"
+	fi
 done
 mkdir -p kubelet/etc/default kubelet/etc/kubernetes/manifests kubelet/usr/lib/systemd/system \
 	kubeadm/usr/lib/systemd/system/kubelet.service.d packages
@@ -55,15 +61,6 @@ END
 	rm -r "$package"
 done
 
-for program in kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
-	tar -C "$kubernetes" -chf "$program.tar" --transform 's|^|usr/local/bin/|' "$program"
-done
-# The programs are position-independent, so they need a loader. The base image of kube-proxy has one.
-loader=$(ldd /bin/sh | grep -o 'lib[^ ]*/ld-[^ ]*')
-for program in kube-apiserver kube-controller-manager kube-scheduler; do
-	tar -C / -rhf "$program.tar" "$loader"
-done
-
 # One layer serves the workloads and flannel's init containers.
 programs="/bin/cat /bin/cp /bin/sh"
 for file in $programs $(ldd $programs | grep -o '/lib[^ ]*' | sort -u); do
@@ -73,3 +70,13 @@ install "$testserver" tools/testserver
 install "$bundle/opt/cni/bin/cni" tools/flannel
 echo >>tools/flannel # like upstream's plugin, it must differ from the bundle's
 tar -C tools -cf tools.tar .
+
+[ ! -L "$kubernetes/kubelet" ] || exit 0 # a bundle has its own images
+for program in kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
+	tar -C "$kubernetes" -chf "$program.tar" --transform 's|^|usr/local/bin/|' "$program"
+done
+# The programs are position-independent, so they need a loader. The base image of kube-proxy has one.
+loader=$(ldd /bin/sh | grep -o 'lib[^ ]*/ld-[^ ]*')
+for program in kube-apiserver kube-controller-manager kube-scheduler; do
+	tar -C / -rhf "$program.tar" "$loader"
+done

@@ -1,0 +1,133 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/test/e2e/testlog"
+)
+
+// TestAdoptFirstReference adopts a cluster with the host's CRI-O, two external etcds and Calico. It then adds a worker,
+// and removes it.
+func TestAdoptFirstReference(t *testing.T) {
+	shape := oneNode(adoptedVersion)
+	shape.runtime, shape.externalEtcd, shape.calico, shape.spares = v1alpha1.CRIO, true, true, []string{spareWorker}
+	k := newKubeadmCluster(t, "adoptfirst", shape)
+	k.runStages(t, k.adoptInPlace(crioState, "NO BACKUP", "CRI-O on m1 stays yours"), part{"checks", k.checkManaged},
+		k.addWorker(crioState), part{"etcd", k.checkEtcds}, part{"removal", k.removeCRIOWorker})
+}
+
+// TestAdoptThirdReference adopts a cluster with Docker and cri-dockerd behind HAProxy and keepalived, and adds a
+// worker.
+func TestAdoptThirdReference(t *testing.T) {
+	shape := oneNode(adoptedVersion)
+	shape.runtime, shape.keepalived, shape.spares = v1alpha1.Docker, true, []string{spareWorker}
+	k := newKubeadmCluster(t, "adoptthird", shape)
+	k.runStages(t, k.adoptInPlace(dockerState, "a backup is taken", "Docker on m1 stays yours"),
+		part{"checks", k.checkManaged}, k.addWorker(dockerState), part{"services", func(t *testing.T) {
+			mentions(t, k.on(t, "m1", "pgrep -a cri-dockerd"), "/usr/local/bin/cri-dockerd")
+			k.on(t, "m1", "! systemctl is-enabled cri-docker.socket && ! systemctl is-active cri-docker.socket")
+			mentions(t, k.on(t, spareWorker, "ss -Htnp state established | grep kubelet"), k.endpoint(t)+":6443")
+		}})
+}
+
+const (
+	spareWorker = "m3"
+	// crioState and dockerState print the processes, programs and settings of a user's runtime.
+	crioState = "systemctl show -p MainPID -p FragmentPath -p DropInPaths -p UnitFileState crio && which crio && " +
+		"find /etc/crio /etc/containers /usr/libexec/crio -type f -exec sha256sum {} + | sort"
+	dockerState = "systemctl show -p MainPID -p FragmentPath docker containerd && which docker containerd runc && " +
+		"cat /etc/docker/daemon.json"
+)
+
+// keeps checks that a script prints the same on a machine before and after an action.
+func (k kubeadmCluster) keeps(t *testing.T, machine, script string, action func()) {
+	t.Helper()
+	before := k.on(t, machine, script)
+	action()
+	if after := k.on(t, machine, script); after != before {
+		t.Errorf("%s changed from\n%s\nto\n%s", machine, before, after)
+	}
+}
+
+// adoptInPlace adopts a cluster whose runtime and workloads must not restart.
+func (k kubeadmCluster) adoptInPlace(runtime string, warnings ...string) part {
+	const workloads = " && crictl ps -q --name '^(ledger|agent)$' | sort | grep ."
+	return part{"adoption", func(t *testing.T) {
+		if !k.isImported() {
+			k.importOnce(t)
+			k.changesNothing(t, func() { mentions(t, k.must(t, "adopt", "--dry-run"), warnings...) })
+		}
+		k.keeps(t, "m1", runtime+workloads, func() {
+			k.underLoad(t, func() { testlog.Print(t, k.must(t, confirmed("adopt")...)) })
+		})
+	}}
+}
+
+func (k kubeadmCluster) listsSpare(t *testing.T) bool {
+	return strings.Contains(must(t, "cat", filepath.Join(k.dir, "cluster.yaml")), k.address(t, spareWorker))
+}
+
+func (k kubeadmCluster) addWorker(runtime string) part {
+	return part{"worker", func(t *testing.T) {
+		if !k.listsSpare(t) {
+			k.must(t, "node", "add", spareWorker, k.address(t, spareWorker))
+		}
+		k.keeps(t, spareWorker, runtime, func() { k.staged(t) })
+		mentions(t, k.kube(t, "get node -o wide "+spareWorker), k.runtime+"://")
+		k.workers = k.spares
+		k.checkData(t)
+		k.checkNodes(t)
+		k.nothing(t, "with the new worker")
+	}}
+}
+
+func (k kubeadmCluster) removeCRIOWorker(t *testing.T) {
+	const image = " && skopeo inspect --raw containers-storage:" + toolsImage
+	if k.listsSpare(t) {
+		k.must(t, "node", "remove", spareWorker)
+	}
+	k.keeps(t, spareWorker, crioState+image, func() { k.must(t, confirmed("apply")...) })
+	k.on(t, spareWorker, "! pgrep -l 'kubelet|kube-proxy|calico-node|testserver' && ! test -e /etc/kubernetes/pki")
+	omits(t, k.kube(t, "get nodes -o name"), spareWorker)
+	k.checkData(t)
+	k.nothing(t, "after the removal")
+}
+
+// The client ports of the external etcds.
+const mainEtcdPort, eventsEtcdPort = 2379, 2479
+
+// startEtcds starts two etcds with one CA, whose key no node gets. It returns their part of a ClusterConfiguration.
+func (k kubeadmCluster) startEtcds(t *testing.T) string {
+	e := newUserEtcd(t, k.operator, k.site)
+	e.start(t, mainEtcdPort)
+	e.start(t, eventsEtcdPort)
+	k.copyTo(t, "m1", filepath.Join(k.dir, "etcd"), "/etc/kubernetes/pki/etcd")
+	k.on(t, "m1", "cd /etc/kubernetes/pki && for e in crt key; do mv etcd/client.$e apiserver-etcd-client.$e; done")
+	return fmt.Sprintf(`etcd:
+  external:
+    endpoints: ["%s"]
+    caFile: /etc/kubernetes/pki/etcd/ca.crt
+    certFile: /etc/kubernetes/pki/apiserver-etcd-client.crt
+    keyFile: /etc/kubernetes/pki/apiserver-etcd-client.key
+apiServer:
+  extraArgs: [{name: etcd-servers-overrides, value: "/events#%s"}]
+`, e.url(mainEtcdPort), e.url(eventsEtcdPort))
+}
+
+// checkEtcds checks where the new worker's Node and events are stored.
+func (k kubeadmCluster) checkEtcds(t *testing.T) {
+	keys := func(port int) string {
+		return k.on(t, k.site, fmt.Sprintf("cd /opt/etcd && ./etcdctl --endpoints https://%s:%d --cacert ca.crt "+
+			"--cert server.crt --key server.key get --prefix --keys-only /registry/", k.address(t, k.site), port))
+	}
+	objects := keys(mainEtcdPort)
+	mentions(t, objects, "/registry/minions/"+spareWorker)
+	omits(t, objects, "/registry/events/")
+	mentions(t, keys(eventsEtcdPort), "/registry/events/default/"+spareWorker+".")
+	k.on(t, "m1", "! pgrep -x etcd && ! test -e /etc/kubernetes/pki/etcd/ca.key")
+	mentions(t, must(t, "stat", "-c", "%a", filepath.Join(k.dir, "cluster-files/etcd-client.key")), "600")
+}
