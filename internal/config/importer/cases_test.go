@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 // The starts of small sources, which the cases extend.
@@ -255,9 +256,9 @@ func checkWorks(t *testing.T, r *Report) {
 	if c.KubeProxy.Disabled && c.Network.Plugin != v1alpha1.NoPlugin {
 		t.Errorf("nothing replaces kube-proxy:\n%s", r.Content)
 	}
-	version := minorOf(c.KubernetesVersion)
+	version := upstream.MinorOf(c.KubernetesVersion)
 	for flag := range c.APIServer.ExtraArgs {
-		if problem := version.flagProblem("kube-apiserver", flag); problem != "" {
+		if problem := version.FlagProblem("kube-apiserver", flag); problem != "" {
 			t.Errorf("%s: %s:\n%s", flag, problem, r.Content)
 		}
 	}

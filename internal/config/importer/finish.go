@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 // finish runs the steps that are common to all formats. They turn the converted settings into a cluster that works,
@@ -188,5 +190,44 @@ func (c *conversion) noteFlags() {
 	for _, name := range []string{"resolvConf", "imageCredentialProviderConfigPath"} {
 		c.file.at("kubelet.config").child(name).note = "kubelet.config." + name + " refers to a file that must " +
 			"exist on every node: list it under files if the hosts lack it."
+	}
+}
+
+// programs maps the sections of the cluster file that have extraArgs to their programs.
+var programs = [][2]string{{"etcd", "etcd"}, {"apiServer", "kube-apiserver"},
+	{"controllerManager", "kube-controller-manager"}, {"scheduler", "kube-scheduler"}}
+
+// removeObsolete removes the flags and feature gates that would keep a program of the chosen version from starting.
+func (c *conversion) removeObsolete() {
+	v := upstream.MinorOf(c.file.at("kubernetesVersion").String())
+	if !v.Has("kube-apiserver", "feature-gates") {
+		c.note("Flags and feature gates were not checked against this Kubernetes version; " +
+			"\"kubewright plan\" does that.")
+		return
+	}
+	for _, p := range programs {
+		section, program, gates := p[0], p[1], upstream.KubernetesGates
+		if program == "etcd" {
+			gates = upstream.EtcdGates
+		}
+		args := c.file.at(section + ".extraArgs")
+		for _, flag := range args.kids {
+			if problem := v.FlagProblem(program, flag.name); problem != "" {
+				flag.remove(problem)
+			}
+		}
+		for _, gate := range args.child("feature-gates").kids {
+			name, value, _ := strings.Cut(strings.TrimPrefix(gate.String(), "kube:"), "=")
+			if problem := v.GateProblem(gates, strings.TrimSpace(name), strings.TrimSpace(value)); problem != "" {
+				gate.remove(problem)
+			}
+		}
+	}
+	for _, section := range []string{"kubelet", "kubeProxy"} {
+		for _, gate := range c.file.at(section + ".config.featureGates").kids {
+			if problem := v.GateProblem(upstream.KubernetesGates, gate.name, fmt.Sprint(gate.value)); problem != "" {
+				gate.remove(problem)
+			}
+		}
 	}
 }

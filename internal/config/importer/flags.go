@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 var flagPattern = lazyRegexp(`(?s)^--?([a-z][a-z0-9_-]*)(?:[= ]\s*(.*))?$`)
@@ -118,7 +120,7 @@ func apiServerFlags() action {
 func admissionPlugins(verb string) action {
 	return func(f *field, n *node) {
 		for _, plugin := range n.items() {
-			switch problem := admissionPluginProblem(plugin.peek()); {
+			switch problem := upstream.AdmissionPluginProblem(plugin.peek()); {
 			case problem != "" && verb == "disable":
 				plugin.explain(NotNeeded, "this admission plugin was removed from Kubernetes")
 			case problem != "":
@@ -232,7 +234,7 @@ func configField(component, shape string) action {
 		target.ifUnknown = "the importer knows no configuration field for this flag: if there is one, set it in " +
 			component + ".config"
 		program := cases{"kubelet": "kubelet", "kubeProxy": "kube-proxy"}[component]
-		if upstream()[upstreamName{program, n.name}] == nil {
+		if !upstream.HasFlag(program, n.name) {
 			target.ifUnknown = program + " has no such flag in any supported version: it was removed, or is misspelled"
 		}
 		target.take(n)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 // k0sctl converts k0sctl.k0sproject.io/v1beta1. The k0s configuration is either embedded or a separate document in the
@@ -172,10 +174,10 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 		{"extensions.helm.concurrencyLevel", notNeeded(ownRollout)},
 		{"extensions.storage.type", unlessDefault("external_storage", notCarried(notAnAddon))},
 		{"images.default_pull_policy", unlessDefault("IfNotPresent", notCarried(fromBundle))},
-		{"podSecurityPolicy.defaultPolicy", unlessDefault("00-k0s-privileged", notCarried(noPSP))},
+		{"podSecurityPolicy.defaultPolicy", unlessDefault("00-k0s-privileged", notCarried(upstream.NoPSP))},
 		{"extensions", notCarried(notAnAddon)},
 		{"images", notCarried(fromBundle)},
-		{"podSecurityPolicy", notCarried(noPSP)},
+		{"podSecurityPolicy", notCarried(upstream.NoPSP)},
 		{"api.k0sApiPort installConfig konnectivity telemetry",
 			notNeeded("it configures a k0s component that Kubewright does not use")},
 	}...)})

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 // maxLookups limits the work of resolving variables, which is the number of hosts times their groups and variables.
@@ -328,7 +330,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			}
 			n.explain(NotNeeded, "implied by apiServer.podSecurity")
 		}},
-		{"podsecuritypolicy_enabled", only("false", noPSP)},
+		{"podsecuritypolicy_enabled", only("false", upstream.NoPSP)},
 		{"auto_renew_certificates*", notNeeded(renewal)},
 		{"kubelet_rotate_certificates", only("true", renewal)},
 		{"kubelet_rotate_server_certificates", notNeeded(servingCertificates)},

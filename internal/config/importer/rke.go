@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/config/importer/upstream"
 )
 
 // rke converts an RKE 1 cluster.yml (RancherKubernetesEngineConfig).
@@ -130,7 +132,7 @@ func rkeAPIServer() []rule {
 		{"service_cluster_ip_range", to("network.serviceRanges")},
 		{"service_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
 		{"always_pull_images", only("false", alwaysPull)},
-		{"pod_security_policy", only("false", noPSP)},
+		{"pod_security_policy", only("false", upstream.NoPSP)},
 		{"pod_security_configuration", to("apiServer.podSecurity.enforce")},
 		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted unless encryption.provider is none")},
 		{"secrets_encryption_config.custom_config", notCarried("Kubewright generates its own encryption keys: see the encryption section")},

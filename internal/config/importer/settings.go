@@ -13,7 +13,6 @@ const (
 	isFormat    = "it only identifies the file format"
 	fromBundle  = "binaries and images come from the Kubewright bundle; to use a mirror, set registries[].mirrors"
 	notAnAddon  = "Kubewright does not install this add-on: install it with Helm or kubectl once the cluster is running"
-	noPSP       = "PodSecurityPolicy was removed in Kubernetes v1.25: set apiServer.podSecurity"
 	auditPolicy = "save the policy to a file next to the cluster file and set its path in audit.policy"
 	clusterDNS  = "Pods use CoreDNS at the tenth address of the Service CIDR; to use another DNS server, set kubelet.clusterDNS"
 	bastionKey  = "the key for a bastion comes from ssh-agent or ~/.ssh/config"

@@ -1,7 +1,8 @@
-package importer
+package upstream
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -13,9 +14,11 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 )
 
+var update = flag.Bool("update", false, "rewrite upstream.txt")
+
 // upstream.txt matches the settings that were recorded from the binaries of each supported version.
 func TestUpstreamTable(t *testing.T) {
-	files, err := filepath.Glob("../../component/upgrade/testdata/settings/*.json")
+	files, err := filepath.Glob("../../../component/upgrade/testdata/settings/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no recorded settings: %v", err)
 	}
