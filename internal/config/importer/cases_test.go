@@ -166,6 +166,24 @@ var importCases = []importCase{
 	{name: "login without a user", source: rkeStart + "private_registries: [{url: r.example, password: made-up}]",
 		says: texts("needs credentials with a username"), omits: texts("see the notes")},
 
+	// Add-ons and settings that have fields of their own.
+	{name: "RKE's default ingress", source: rkeStart, has: texts("ingress: enabled: true"), says: texts("Traefik")},
+	{name: "RKE without ingress", source: rkeStart + "ingress: {provider: none}", lacks: texts("ingress")},
+	{name: "kubelet flags without a configuration field", complete: true, source: rkeStart +
+		"services: {kubelet: {extra_args: {root-dir: /data/kubelet/, housekeeping-interval: 30s}}}",
+		has: texts("rootDir: /data/kubelet", "extraArgs: housekeeping-interval: 30s")},
+	{name: "kubespray's add-ons", complete: true, source: kubesprayStart + "ingress_nginx_enabled=True\n" +
+		"local_path_provisioner_enabled=True\nlocal_path_provisioner_claim_root=/data/volumes/\n" +
+		"metallb_enabled=True\nmetallb_protocol=layer2\nmetallb_ip_range=['192.0.2.200-192.0.2.210']",
+		has:  texts("ingress: enabled: true", "enabled: true directory: /data/volumes", "192.0.2.200-192.0.2.210"),
+		says: texts("--with metallb", "--with traefik", "--with local-storage")},
+	{name: "MetalLB's pools", source: kubesprayStart + "metallb_enabled=True\nmetallb_config={'layer2': ['a', 'b'], " +
+		"'address_pools': {'a': {'ip_range': ['192.0.2.64/28']}, 'bgp': {'ip_range': ['192.0.2.80/28']}, " +
+		"'b': {'ip_range': ['192.0.2.96/28'], 'auto_assign': False}}}",
+		has: texts("addresses: [192.0.2.64/28]"), says: texts("in layer 2 mode")},
+	{name: "MetalLB with BGP", lacks: texts("loadBalancer"), says: texts("in layer 2 mode"), source: kubesprayStart +
+		"metallb_enabled=True\nmetallb_protocol=bgp\nmetallb_ip_range=['192.0.2.64/28']"},
+
 	// Defaults, zeros and disabled add-ons are not needed.
 	{name: "RKE's defaults", complete: true, source: rkeStart + "services:\n  etcd: {uid: 0, gid: 0}\n" +
 		"  kubelet: {cluster_dns_server: 10.43.0.10}\ningress: {http_port: 0, https_port: 0}\n" +

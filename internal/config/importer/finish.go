@@ -148,6 +148,10 @@ func (c *conversion) noteRequirements() {
 			"DNS server at the address in kubelet.clusterDNS, or else at the tenth address of the Service CIDR."},
 		{"cloudProvider", "external", "cloudProvider is external: install your cloud controller manager once the " +
 			"cluster is running. Nodes stay tainted until then."},
+		{"addons.ingress.enabled", "true", "Traefik replaces ingress-nginx: check the class and the annotations of " +
+			"each Ingress. It needs a bundle from \"kubewright bundle pull --with traefik\"."},
+		{"addons.localStorage.enabled", "true", "Local storage needs a bundle from " +
+			"\"kubewright bundle pull --with local-storage\". Existing volumes are not moved."},
 		{"runtime.name", "docker", "Docker needs a bundle from \"kubewright bundle build --with docker\"."},
 		{"runtime.name", "cri-o", "CRI-O needs a bundle from \"kubewright bundle build --with cri-o\"."},
 		{"endpoint.kind", "external", "endpoint.address must be an external load balancer that you operate. If it " +
@@ -187,6 +191,8 @@ func (c *conversion) noteFlags() {
 			}
 		}
 	}
+	c.file.at("kubelet.extraArgs.image-credential-provider-config").note = "The kubelet's credential provider and " +
+		"its configuration must exist on every node."
 	for _, name := range []string{"resolvConf", "imageCredentialProviderConfigPath"} {
 		c.file.at("kubelet.config").child(name).note = "kubelet.config." + name + " refers to a file that must " +
 			"exist on every node: list it under files if the hosts lack it."

@@ -200,7 +200,10 @@ func kubeletFlags() action {
 		rule{"feature-gates eviction-soft eviction-soft-grace-period eviction-minimum-reclaim",
 			configField("kubelet", "{}")},
 		rule{"tls-cipher-suites allowed-unsafe-sysctls", configField("kubelet", "[]")},
-		rule{"root-dir container-runtime* *kubeconfig config cert-dir pod-infra-container-image network-plugin cni-*",
+		rule{"root-dir", directory("kubelet.rootDir")},
+		rule{"image-credential-provider-* housekeeping-interval runtime-cgroups", // these have no configuration field
+			func(f *field, n *node) { f.at("kubelet.extraArgs").child(n.name).take(n) }},
+		rule{"container-runtime* *kubeconfig config cert-dir pod-infra-container-image network-plugin cni-*",
 			notCarried(notOwn)},
 		rule{"*", configField("kubelet", "")})
 }

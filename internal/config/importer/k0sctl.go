@@ -63,7 +63,8 @@ func (c *conversion) k0sHosts(all []*node) {
 			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
 			rule{"debug verbose force", notNeeded(ownRollout)},
 			rule{"profile", notCarried(k0sProfiles)},
-			rule{"data-dir kubelet-root-dir", notCarried(ownPaths)})})...)
+			rule{"kubelet-root-dir", notCarried(hostRoot)},
+			rule{"data-dir", notCarried(ownPaths)})})...)
 		if n.get("role").peek() == "controller" {
 			c.note("k0s controllers have no Node objects. In the imported cluster they are tainted Nodes, so that " +
 				"API servers can reach webhooks without konnectivity; controlPlane.standalone is closer to the " +
@@ -117,7 +118,8 @@ func k0sHost() []rule {
 		{"files", notCarried("list them under files, which are copied to hosts by role")},
 		{"hooks", notCarried(noHooks)},
 		{"environment", notCarried(noEnv)},
-		{"dataDir kubeletRootDir", notCarried(ownPaths)},
+		{"kubeletRootDir", notCarried(hostRoot)},
+		{"dataDir", notCarried(ownPaths)},
 		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", notNeeded(fromBundle)},
 		{"os reset", notNeeded(ownRollout)},
 	}
@@ -172,7 +174,7 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 		{"workerProfiles", notCarried(k0sProfiles)},
 		{"featureGates", k0sFeatureGates},
 		{"extensions.helm.concurrencyLevel", notNeeded(ownRollout)},
-		{"extensions.storage.type", unlessDefault("external_storage", notCarried(notAnAddon))},
+		{"extensions.storage.type", unlessDefault("external_storage", notCarried(otherStorage))},
 		{"images.default_pull_policy", unlessDefault("IfNotPresent", notCarried(fromBundle))},
 		{"podSecurityPolicy.defaultPolicy", unlessDefault("00-k0s-privileged", notCarried(upstream.NoPSP))},
 		{"extensions", notCarried(notAnAddon)},

@@ -158,7 +158,8 @@ func (c *conversion) kubekeySpec() []rule {
 		{"dns.coredns.upstreamDNSServers", to("addons.coreDNS.upstream")},
 		{"dns.nodeEtcHosts", kubekeyHostAliases},
 		{"dns", notCarried(corefile)},
-		{"addons storage kubesphere", notCarried(notAnAddon)},
+		{"storage", notCarried(otherStorage)},
+		{"addons kubesphere", notCarried(notAnAddon)},
 	}
 }
 

@@ -208,6 +208,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
 	}
 	c.kubesprayRuntime(vars)
+	kubesprayAddons(f, vars)
 	if chosen := vars.get("kube_network_plugin").peek(); !c.uses("calico") && chosen != "flannel" {
 		apply(f, vars, rule{cases{"kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
 			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}[chosen],
@@ -216,7 +217,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	apply(f, vars,
 		rule{"kube_vip_*", notCarried("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
 		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", notNeeded(otherPlugin)},
-		rule{"helm_* ingress_* metallb_* cert_manager_* dashboard_* argocd_* registry_* local_*_provisioner_* " +
+		rule{"helm_* cert_manager_* dashboard_* argocd_* registry_* " +
 			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", notCarried(notAnAddon)},
 		rule{"*_version *_repo *_image_tag *_download_url *_checksum* download_*", notCarried(fromBundle)},
 		rule{"*_dir kube_owner kube_cert_group nodelocaldns_*_port loadbalancer_apiserver_*", notCarried(ownPaths)})

@@ -22,8 +22,8 @@ func (c *conversion) rke(doc *node) {
 	}
 	c.note("The container runtime is containerd, Kubewright's default, instead of Docker. To keep using the Docker " +
 		"installed on the hosts, set runtime: {name: docker, docker: {external: true}}.")
-	if doc.get("ingress.provider").peek() != "none" {
-		c.note("RKE installs ingress-nginx, but Kubewright does not install an ingress controller.")
+	if doc.get("ingress.provider").empty() {
+		c.assume("addons.ingress.enabled=true", "RKE installs an ingress controller by default")
 	}
 }
 
@@ -91,12 +91,12 @@ func (c *conversion) rkeCluster() []rule {
 		{"monitoring.provider", choose(cases{"metrics-server": "", "none": "addons.metricsServer.disabled=true"},
 			"Kubewright supports only metrics-server")},
 		{"monitoring.replicas", to("addons.metricsServer.replicas")},
-		{"ingress.provider", only("none", notAnAddon)},
+		{"ingress.provider", choose(cases{"none": "", "nginx": "addons.ingress.enabled=true"}, otherIngress)},
 		{"ingress", func(_ *field, n *node) {
 			if n.get("provider").peek() == "none" {
 				n.explain(NotNeeded, isDisabled)
 			}
-			n.explain(NotCarried, notAnAddon)
+			n.explain(NotCarried, otherIngress)
 		}},
 		{"addons addons_include", notCarried(notAnAddon)},
 

@@ -12,9 +12,11 @@ import (
 const (
 	isFormat    = "it only identifies the file format"
 	fromBundle  = "binaries and images come from the Kubewright bundle; to use a mirror, set registries[].mirrors"
-	notAnAddon  = "Kubewright does not install this add-on: install it with Helm or kubectl once the cluster is running"
+	notAnAddon  = "Kubewright does not install this add-on: list it under charts or manifests"
 	auditPolicy = "save the policy to a file next to the cluster file and set its path in audit.policy"
-	clusterDNS  = "Pods use CoreDNS at the tenth address of the Service CIDR; to use another DNS server, set kubelet.clusterDNS"
+	clusterDNS  = "Pods use CoreDNS at the tenth address of the Service CIDR; to move it, set " +
+		"addons.coreDNS.serviceAddress; to use another DNS server, set kubelet.clusterDNS"
+	hostRoot    = "set kubelet.rootDir, in a pool if it differs between hosts"
 	bastionKey  = "the key for a bastion comes from ssh-agent or ~/.ssh/config"
 	inlineKey   = "private keys are not stored in cluster files: save the key to a file and set its path in ssh.key"
 	mounts      = "files named in flags are mounted automatically: list them under files. List directories in extraMounts"
