@@ -392,7 +392,7 @@ tests:
     bundle: newest
     realTimes: true
   - name: TestFifthReference
-    bundle: newest
+    bundle: docker
   - name: TestCPUAndMemory
     bundle: newest
 

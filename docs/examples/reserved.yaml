@@ -1,6 +1,13 @@
 # RKE-style: Docker, a load balancer on each worker and your own for users, enforced reservations, and rolling snapshots
 # in a local directory. Build the bundle with: kubewright bundle build --with docker
 # Configure your load balancer with the output of: kubewright endpoint config --format nginx
+#
+# Differences from RKE:
+# - The cgroup driver is systemd, because cgroupfs would give the host two cgroup managers. The kubelet is a service
+#   instead of a container, and shares runtime.slice with Docker.
+# - Docker comes from the bundle. To keep your own, set runtime.docker.external.
+# - network.policy (as in Canal) and addons.ingress are off, because they need more parts in the bundle.
+# As with RKE, you install the load balancer, and add or remove workers by editing this file.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: reserved

@@ -106,7 +106,7 @@ func (o operator) largeExample(t *testing.T) string {
 		o.on(t, m, "echo "+o.address(t, "m1")+
 			" registry.example.com far.test docker.io registry-1.docker.io registry.k8s.io kubewright.dev >>/etc/hosts")
 	}
-	return o.example(t, "large.yaml",
+	return o.example(t, "large.yaml", "{kind: external, address: 192.0.2.10}", "{kind: local}",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
 		"etcd[1-3]", "m2", "192.0.2.[21-23]", o.address(t, "m2"),
 		"events[1-3]", "m3", "192.0.2.[31-33]", o.address(t, "m3"),

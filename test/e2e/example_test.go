@@ -33,3 +33,10 @@ func (o operator) addresses(t *testing.T, first, last string) string {
 	t.Helper()
 	return o.address(t, first) + "-" + o.address(t, last)
 }
+
+// fetch returns the response, with its header, to an HTTP request from one machine to a port of another.
+func (o operator) fetch(t *testing.T, from, to, port, path string) string {
+	t.Helper()
+	return o.on(t, from, "exec 3<>/dev/tcp/"+o.address(t, to)+"/"+port+" && printf 'GET "+path+
+		` HTTP/1.0\r\n\r\n' >&3 && timeout 20 cat <&3`)
+}

@@ -209,13 +209,16 @@ func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
 	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
+	o.write(t, filepath.Join(o.dir, "statistics-password"), "made-up-for-statistics\n")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"), "[control-plane]", "[control-plane, worker]",
 		"lb[1-2]", "m[2-3]", "192.0.2.[21-22]", o.addresses(t, "m2", "m3"),
 		"[loadbalancer]", "[loadbalancer, registry]",
 		`- {name: "registry[1-2]", address: "192.0.2.[31-32]", roles: [registry]}`+"\n", "",
 		`- {name: "worker[1-3]", address: "192.0.2.[41-43]", roles: [worker]}`+"\n", "",
-		"192.0.2.100", vip))
+		// The machines can neither set the clock nor raise limits, and lack IPVS.
+		"timeSync:", "# timeSync:", "ulimits:", "# ulimits:", "mode: ipvs", "mode: nftables",
+		"mirror.example.com", "127.0.0.1:5001", "192.0.2.100", vip))
 	if plan := o.must(t, "plan"); strings.Contains(plan, registryPassword) || strings.Contains(plan, `"hash"`) {
 		t.Errorf("the plan shows a secret:\n%s", plan)
 	}
@@ -227,6 +230,10 @@ func TestThirdReference(t *testing.T) {
 
 	first := o.holder(t, "m2", "m3")
 	second := map[string]string{"m2": "m3", "m3": "m2"}[first]
+	mentions(t, o.on(t, first, "ip address show dev eth0; date +%z; cat /etc/kubewright/keepalived.conf"),
+		"inet "+vip+"/32", "+0800", "advert_int 1\n")
+	mentions(t, o.fetch(t, "m1", first, "9999", "/"), " 401 ")
+	mentions(t, o.on(t, "m1", "docker info"), "https://127.0.0.1:5001")
 	u.mustPush(t, vip, "moved")
 	tags := u.during(t, vip, func() { o.machines(t, "kill", first) })
 	tags["moved"] = u.mustPush(t, vip, "moved")

@@ -7,23 +7,26 @@ import (
 	"testing"
 )
 
-// TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane node and one worker. It
-// uses containerd and no external load balancer. It starts with only Pods limited, then enforces the reservations and
+// TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane node and one worker. A
+// third machine is the load balancer. The test starts with only Pods limited, then enforces the reservations and
 // lifts them again, without restarting any container.
 func TestFifthReference(t *testing.T) {
-	f, o := newHosts(t, "reserved", 2)
-	apply := func(enforced string) {
+	f, o := newHosts(t, "reserved", 3)
+	write := func(enforced string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "reserved.yaml",
 			"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
 			"worker[1-4]", "m2", "192.0.2.[21-24]", o.address(t, "m2"),
-			"{name: docker}", "{name: containerd}",
-			"{kind: external, address: 192.0.2.10, local: true}", "{kind: local}",
+			"192.0.2.10", o.address(t, "m3"),
 			"cpu: 1,", "cpu: 250m,", "[pods, kube-reserved, system-reserved]", "["+enforced+"]"))
+	}
+	apply := func(enforced string) {
+		write(enforced)
 		o.must(t, "apply", "--yes")
 	}
 	// This script prints the slices of the kubelet and the runtime, and the memory limits of slices in GiB. It works
 	// with cgroup v1 and v2.
-	const found = `for p in kubelet containerd; do grep -om1 '[a-z]*\.slice' /proc/$(pgrep -xo $p)/cgroup; done
+	const found = `
+for p in kubelet dockerd containerd; do grep -om1 '[a-z]*\.slice' /proc/$(pgrep -xo $p)/cgroup; done
 for s in runtime system; do
 	cat /sys/fs/cgroup/{$s.slice/memory.max,memory/$s.slice/memory.limit_in_bytes} 2>/dev/null |
 		awk -v s=$s '/^[0-9]/ && $1 < 2^40 {print s "=" $1 / 2^30}'
@@ -33,8 +36,14 @@ done; true`
 			t.Errorf("%s: got %q, want %q", when, got, want)
 		}
 	}
-	const both = "runtime.slice runtime.slice runtime=2 system=1"
+	const both = "runtime.slice runtime.slice runtime.slice runtime=2 system=1"
+	write("pods")
+	o.installHAProxy(t, "m3")
 	apply("pods")
+	mentions(t, o.kube(t, "get node m2 -o wide"), "docker://")
+	balancer := "https://" + o.address(t, "m3") + ":6443"
+	mentions(t, o.must(t, "kubeconfig"), balancer)
+	o.eventually(t, "the API at the load balancer", kubectl+"--server="+balancer+" get --raw /readyz", "ok")
 	o.checkAllocatable(t, "m2", 500, 3<<10+500)
 	mentions(t, o.on(t, "m2", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --server=https://127.0.0.1:6443 "+
 		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // through the worker's local load balancer
@@ -52,9 +61,9 @@ done; true`
 	o.planEmpty(t)
 	has("after a reboot", both)
 	apply("pods, kube-reserved-compressible, system-reserved")
-	has("with only the CPU of kube-reserved enforced", "runtime.slice runtime.slice system=1")
+	has("with only the CPU of kube-reserved enforced", "runtime.slice runtime.slice runtime.slice system=1")
 	apply("pods")
-	has("with neither", "system.slice runtime.slice") // its shims keep containerd there until a reboot
+	has("with neither", "system.slice system.slice runtime.slice") // its shims keep containerd there until a reboot
 	o.nothing(t, "with neither")
 }
 

@@ -29,7 +29,8 @@ func TestSecondReference(t *testing.T) {
 		"cp[1-3]", "m[1-3]", "192.0.2.[11-13]", o.addresses(t, "m1", "m3"),
 		"worker[1-2]", "m[4-5]", "192.0.2.[21-22]", o.addresses(t, "m4", "m5"), "192.0.2.100", o.virtualIP(t),
 		"encapsulation: ipip", "encapsulation: vxlan-cross-subnet", "mode: ipvs", "mode: nftables",
-		"cpu: 500m", "cpu: 50m")
+		"cpu: 500m", "cpu: 50m", "mirror.example.com", "127.0.0.1:5001",
+		"# metricsAddress", "metricsAddress", "clientPort: 4001", "clientPort: 4001, metricsAddress: 0.0.0.0")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.staged(t)
 	o.planEmpty(t)
@@ -45,10 +46,17 @@ func TestSecondReference(t *testing.T) {
 	o.eventually(t, "kubectl top to list all nodes", kubectl+"top nodes --no-headers | wc -l", "2")
 	o.connected(t, "m4", "m5")
 	mentions(t, o.kube(t, "get ippools -o yaml"), "cidr: 172.18.0.0/16", "vxlanMode: CrossSubnet")
-	mentions(t, o.kube(t, "get service kubernetes"), " 192.168.0.1 ")
+	mentions(t, o.kube(t, "get service kubernetes"), " 10.96.128.1 ")
 	mentions(t, o.on(t, "m1", "grep etcd-servers /etc/kubernetes/manifests/kube-apiserver.yaml"), ":4001")
 	mentions(t, o.on(t, "m4", "cat /var/lib/kubelet/config.yaml"), "pki/kubelet-ca.crt", "serializeImagePulls: false")
 	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
+	mentions(t, o.kube(t, "-n kube-system get service kube-dns"), " 10.96.128.2 ")
+	mentions(t, o.on(t, "m4", "pgrep -ax kubelet"), " --v=2")
+	mentions(t, o.fetch(t, "m4", "m1", "2381", "/metrics"), "etcd_server_has_leader 1")
+	mentions(t, o.fetch(t, "m1", "m4", "10249", "/metrics"), "kubeproxy_sync_proxy_rules")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "10.96.128.2", "10.96.128.3", 1))
+	mentions(t, o.run(t, "plan").stdout, "addons.coreDNS.serviceAddress")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.checkAllocatable(t, "m4", 2*50, 2*512+300)
 	o.checkWebhook(t, "m4")
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
@@ -312,6 +320,7 @@ func TestFourthReference(t *testing.T) {
 		strings.Contains(got, "/26 via") {
 		t.Errorf("unexpected overlay interface or Pod routes:\n%s", got)
 	}
+	mentions(t, o.on(t, "m2", "ip link"), "mtu 1460")
 	mentions(t, o.on(t, "m4", "ip route"), "10.244.0.0/26 via", "10.244.0.64/26 via", "10.244.0.128/26 via")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "masquerade: false", "masquerade: true", 1))
 	o.must(t, "apply", "--yes")
