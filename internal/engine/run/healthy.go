@@ -22,6 +22,13 @@ const (
 	longestPause  = time.Second
 )
 
+// A rollout waits for each restarted service, so its pauses are at most restartPause during the first restartTime.
+// Other waits, which can involve all hosts at once, keep the longer pauses.
+const (
+	restartPause = 250 * time.Millisecond
+	restartTime  = 5 * time.Second
+)
+
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
 // healthy before the step disrupted it, the probes must keep passing for a while.
 func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
@@ -40,6 +47,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 	}
 	deadline, escalations := time.Now().Add(within+lasting), newEscalator(n.change)
 	pause, lastReason, advice := shortestPause, "", ""
+	began := time.Now()
 	var progress progressMeter
 	var since time.Time // time since which the probes have passed without interruption
 	for {
@@ -86,7 +94,13 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 				deadline = least
 			}
 		}
-		if !e.pause(ctx, min(pause, time.Until(deadline))) {
+		wait := min(pause, time.Until(deadline))
+		if healthy { // the last probe is due when the hold ends
+			wait = min(wait, max(lasting-time.Since(since), shortestPause))
+		} else if n.disrupts && time.Since(began) < restartTime {
+			wait = min(wait, restartPause)
+		}
+		if !e.pause(ctx, wait) {
 			return cmp.Or(ctx.Err(), errInterrupted)
 		}
 		pause = min(2*pause, longestPause)

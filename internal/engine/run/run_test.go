@@ -632,8 +632,8 @@ func TestHealthyForAWhile(t *testing.T) {
 			l.at("begin m3 restart"); first != 0 || second != 13 || repaired != 0 {
 			t.Errorf("the steps started after %d, %d and %d s; want 0, 13 and 0: %q", first, second, repaired, l.log)
 		}
-		if took := time.Since(l.start); took < 26*time.Second || took > 28*time.Second {
-			t.Errorf("the run took %s, want 2 × (1 s + 12 s) plus less than a second per step", took)
+		if took := time.Since(l.start); took != 26*time.Second {
+			t.Errorf("the run took %s, want 2 × (1 s + 12 s)", took)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -657,6 +657,29 @@ func TestHealthyForAWhile(t *testing.T) {
 			t.Errorf("Broken = %v, want m1", r.Broken)
 		}
 	})
+}
+
+func TestRestartIsNoticedSoonWithFewProbes(t *testing.T) {
+	for _, c := range []struct {
+		back, delay time.Duration
+		probes      int
+	}{{2700 * time.Millisecond, 300 * time.Millisecond, 12}, {21 * time.Second, 1050 * time.Millisecond, 40}} {
+		synctest.Test(t, func(t *testing.T) {
+			var l lab
+			l.members(1, plan.Group{AtOnce: 1}, func(int) plan.StepChange { return disrupts })
+			probes := 0
+			l.check = func(plan.StepID) (map[string]string, error) {
+				if probes++; time.Since(l.start) < c.back {
+					return map[string]string{"a": "it is starting"}, nil
+				}
+				return nil, nil
+			}
+			r, err := l.run(t, t.Context())
+			if took := time.Since(l.start); err != nil || r.Done != 1 || took > c.back+c.delay || probes > c.probes {
+				t.Errorf("a service that is back after %s took %s and %d probes: %+v, %v", c.back, took, probes, r, err)
+			}
+		})
+	}
 }
 
 // TestStepsOfOneHostFollow runs two steps on each of two hosts. A host's second step starts as soon as that host is
