@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
@@ -81,14 +82,21 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 				})
 		}
 	}
+	var environment []plan.Finding
+	var background sync.WaitGroup
+	defer background.Wait()
+	if !confirmed { // dead name servers make this check slow
+		background.Go(func() { environment = o.checkEnvironment(ctx) })
+	}
 	if d.preflight, err = o.endpointProblems(ctx); err != nil {
 		return nil, err
 	}
 	d.toInstall, d.nodes = o.checkPrerequisites(ctx)
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
-		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx),
-			o.checkEnvironment(ctx), preflight.PublicPodNetwork(v.Cluster, v.Hosts))
+		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx))
+		background.Wait()
+		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
 	}
 	if a.Components != nil && a.restoring == nil && a.restored == nil {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
