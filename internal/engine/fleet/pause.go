@@ -99,6 +99,9 @@ func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	if !before.active() && anyResponds(ctx, slices.Collect(maps.Values(clients))) {
 		return nil
 	}
+	if ctx.Err() != nil {
+		return ctx.Err() // a goroutine of a lost client must not redial, because closing that client waits for it
+	}
 	select {
 	case f.resuming <- struct{}{}:
 		defer func() { <-f.resuming }()
