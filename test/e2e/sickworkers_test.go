@@ -17,6 +17,7 @@ const (
 	offWorker      = "m12"
 	notReadyWorker = "m13"
 	joiningWorker  = "m14"
+	databaseWorker = "m3"
 )
 
 // sickFleet is the cluster of TestSickWorkers, with the parts of its cluster file that the test edits.
@@ -50,13 +51,14 @@ func TestSickWorkers(t *testing.T) {
 		f.eventually(t, m+" to be NotReady", kubectl+"get node "+m, "NotReady")
 		f.eventually(t, m+" to be tainted", kubectl+"get node "+m+" -o jsonpath={.spec.taints}", "NoSchedule")
 	}
-	f.openShop(t, shopDeployment("slow", testImage, 2, 10)+shopDeployment("busy", testImage, 2, 3)+shopOthers("m3"),
-		"deployment/slow", "deployment/busy", "statefulset/database")
+	f.openShop(t, shopDeployment("slow", testImage, 2, 10)+shopDeployment("busy", testImage, 2, 3)+
+		shopOthers(databaseWorker), "deployment/slow", "deployment/busy", "statefulset/database")
 
 	t.Run("refusals", f.refusals)
 	f.maxSkipped = 2
 	t.Run("kubelet change", f.changeKubelets)
 	t.Run("saved plan", f.savedPlan)
+	t.Run("exclude and repair", f.excludeAndRepair)
 	t.Run("join", f.join)
 	t.Run("reboot", f.rebootAll)
 	t.Run("return", f.catchUp)
@@ -114,13 +116,11 @@ func (f *sickFleet) refusals(t *testing.T) {
 	}
 }
 
-// changeKubelets drops the bastion's packets for two minutes, in the first wave after the canary.
-func (f *sickFleet) changeKubelets(t *testing.T) {
-	f.maxPods = 120
-	f.save(t)
-	s, start := f.start(t, "apply", "--yes", "--output", "json"), time.Now()
-	changed, messages, listed := map[string]bool{}, "", false
-	var healed chan error
+// follow is like skips with JSON output. It passes each event to a function, and returns the notes and warnings.
+func (f *sickFleet) follow(t *testing.T, handle func(event.Event), args ...string) (messages string) {
+	t.Helper()
+	s, start, listed := f.start(t, append(args, "--yes", "--output", "json")...), time.Now(), false
+	defer func() { _ = s.cmd.Process.Kill() }() // if handle ends the part, the next one needs the locks
 	for object := (json.RawMessage{}); s.events.Decode(&object) == nil; {
 		listed = listed || listsSickWorkers(object)
 		var v event.Event
@@ -130,30 +130,41 @@ func (f *sickFleet) changeKubelets(t *testing.T) {
 		switch timeline(t, v); v.Kind {
 		case event.Note, event.Warning, event.StepRetried, event.LockWaiting:
 			testlog.Printf(t, "%s %s %s %s", v.Time.Local().Format(clock), v.Kind, v.Host, v.Message)
-			messages += v.Message + "\n"
-		case event.ResourceDone:
-			if v.Step == "kubelet" && slices.Contains(f.healthy[1:], v.Host) {
-				changed[v.Host] = true
-			}
+			messages += v.Host + ": " + v.Message + "\n"
+		}
+		handle(v)
+	}
+	code := s.end()
+	testlog.Printf(t, "%5.1fs  %s: exit code %d\n%s", time.Since(start).Seconds(), args, code, &s.stderr)
+	if code != 0 || !listed {
+		t.Errorf("%s exits with %d; it lists the skipped workers: %t", args, code, listed)
+	}
+	return messages
+}
+
+// changeKubelets drops the bastion's packets for two minutes, in the first wave after the canary.
+func (f *sickFleet) changeKubelets(t *testing.T) {
+	f.maxPods = 120
+	f.save(t)
+	changed := map[string]bool{}
+	var healed chan error
+	messages := f.follow(t, func(v event.Event) {
+		if v.Kind == event.ResourceDone && v.Step == "kubelet" && slices.Contains(f.healthy[1:], v.Host) {
+			changed[v.Host] = true
 		}
 		if len(changed) == 3 && healed == nil {
 			f.machines(t, "cut", f.bastion)
 			healed = make(chan error)
 			time.AfterFunc(2*time.Minute, func() { healed <- f.Heal(t.Context(), f.bastion) })
 		}
-	}
-	code := s.end()
-	testlog.Printf(t, "%5.1fs  apply: exit code %d\n%s", time.Since(start).Seconds(), code, &s.stderr)
+	}, "apply")
 	if healed != nil {
 		noError(t, <-healed)
 	}
-	if code != 0 {
-		t.Fatalf("apply exits with %d", code)
+	if t.Failed() {
+		f.expect(t, 0, "apply", "--yes") // an unfinished rollout would fail the later parts too
 	}
 	mentions(t, messages, "paused for up to 10 minutes", "resuming")
-	if !listed {
-		t.Error("the JSON output does not list the skipped workers")
-	}
 	for _, m := range f.healthy {
 		if strings.Contains(messages, m+" cannot be fully tested") {
 			t.Errorf("%s was not fully tested", m)
@@ -175,6 +186,20 @@ func (f *sickFleet) savedPlan(t *testing.T) {
 	f.skips(t, "plan", "-o", "label.plan")
 	f.skips(t, "apply", "label.plan")
 	mentions(t, f.kube(t, "get nodes -l rack=a -o name"), "node/m2")
+}
+
+// excludeAndRepair leaves out a healthy worker. A stopped kubelet takes the NotReady worker's place in maxSkipped.
+func (f *sickFleet) excludeAndRepair(t *testing.T) {
+	const excluded, stopped = "m7", "m9"
+	f.on(t, stopped, "systemctl stop kubelet")
+	defer func() {
+		f.on(t, stopped, "systemctl start kubelet")
+		f.kube(t, "wait --timeout=1m --for=condition=Ready node "+stopped)
+	}()
+	f.reportSilent(t, stopped)
+	mentions(t, f.expect(t, 0, "apply", "--yes", "--exclude", excluded+","+notReadyWorker),
+		"This run skipped m7, m13 (excluded); m12 (unreachable).")
+	f.on(t, stopped, "systemctl is-active kubelet")
 }
 
 func (f *sickFleet) join(t *testing.T) {
@@ -204,12 +229,30 @@ func (f *sickFleet) watchBoots(t *testing.T, machines ...string) (check func(reb
 	}
 }
 
+// rebootAll blocks the database's eviction until its node has been postponed.
 func (f *sickFleet) rebootAll(t *testing.T) {
+	const inShop, postponed = "-n " + shopNamespace + " ", "its drain follows the others"
+	f.kube(t, inShop+"create pdb database --selector=app=database --min-available=1")
 	healthyRebooted, sickRebooted := f.watchBoots(t, f.healthy...), f.watchBoots(t, notReadyWorker)
 	shop := f.watchShop(t, f.bastion, f.address(t, "m1")+":6443", "slow", "busy")
 	shop.every(30*time.Second, shop.edit)
-	if f.skips(t, "node", "reboot", "--all", "--yes", "--timeout", "5m"); t.Failed() {
+	lastDrained := ""
+	messages := f.follow(t, func(v event.Event) {
+		node, drains := strings.CutPrefix(v.Step, "drain ")
+		if drains = drains && v.Kind == event.StepStarted; drains {
+			lastDrained = node
+		}
+		// A drain that was not postponed must not wait for its timeout.
+		if v.Host == databaseWorker && strings.Contains(v.Message, postponed) || drains && node == databaseWorker {
+			f.kube(t, inShop+"delete pdb database --ignore-not-found")
+		}
+	}, "node", "reboot", "--all", "--timeout", "5m")
+	if t.Failed() {
 		f.run(t, "node", "reboot", "--cancel", "--yes") // an unfinished reboot would fail the last part too
+	}
+	mentions(t, messages, databaseWorker+": "+postponed)
+	if lastDrained != databaseWorker {
+		t.Errorf("%q was drained last, want %s", lastDrained, databaseWorker)
 	}
 	shop.requireReady(t, 1)
 	healthyRebooted(true)
