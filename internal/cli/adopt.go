@@ -61,7 +61,7 @@ the cluster, except for restore and etcd recover.`,
 	c.Flags().StringVar(&f.consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the obstacles or the plan, and change nothing")
 	c.Flags().BoolVar(&f.abort, "abort", false, "undo an adoption that has not started to take over hosts")
-	c.Flags().BoolVar(&f.full, "full", false, "show complete file diffs, and all notes")
+	c.Flags().BoolVar(&f.full, "full", false, "show whole diffs, notes and bookkeeping")
 	c.Flags().StringVar(&f.out, "out", "", "file to write the backup to (default ./NAME.backup)")
 	return c
 }

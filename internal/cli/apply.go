@@ -97,7 +97,7 @@ resume.`,
 	f.addExclude(c)
 	c.Flags().StringVar(&f.consent.name, "cluster", "",
 		"cluster name, to confirm together with --yes; for --allow, --force and deletionProtection")
-	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
+	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
 	f.addLockTimeout(c)
 	return c
 }

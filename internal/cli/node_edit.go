@@ -36,7 +36,7 @@ func (e *nodeEdit) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.apply, "apply", false,
 		"also run \"kubewright apply\"; the file stays changed even if apply fails or you decline it")
 	c.Flags().BoolVarP(&e.f.consent.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
-	full := "show complete file diffs, and all notes"
+	full := "show whole diffs, notes and bookkeeping"
 	if !e.plans {
 		full = "with --apply: " + full
 	}

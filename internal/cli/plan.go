@@ -113,7 +113,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
-	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
+	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
 	return c
 }
 

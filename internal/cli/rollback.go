@@ -62,7 +62,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 	f.add(c, "o")
 	c.Flags().IntVar(&revision, "revision", 0, "revision to return to (default: the last healthy one)")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
-	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
+	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
 	f.addAllowFor(c, condition.Regression)
 	f.addExclude(c)
 	f.addClusterName(c)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
@@ -140,19 +141,21 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 // checkHosts returns an error if a host of the request cannot be rebooted. An unreachable host stops the whole request,
 // because it may be one that did not survive its reboot.
 func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) error {
-	var problems, down []string
+	var problems []hostrange.Message
+	var down []string
 	for _, name := range hostsOf(request, v.Skipped) {
+		add := func(text string) { problems = append(problems, hostrange.About(name, text)) }
 		switch f, answered := v.Hosts[name]; {
 		case !answered:
 			if rollout.IsPureWorker(*v.Cluster.Host(name)) {
 				down = append(down, name)
 			}
-			problems = append(problems, fmt.Sprintf("%s is unreachable: %s. Bring it back, or remove it from the "+
+			add(fmt.Sprintf("%s is unreachable: %s. Bring it back, or remove it from the "+
 				"cluster file", name, strings.TrimPrefix(v.Missing[name], name+": ")))
 		case f.Reboot.UnderWay:
-			problems = append(problems, name+" is still shutting down. Run the command again when it has booted")
+			add(name + " is still shutting down. Run the command again when it has booted")
 		case r.Indispensable[name] != "" && !request.Rebooted(name, f):
-			problems = append(problems, fmt.Sprintf("%[1]s %[2]s, so the command could not finish. Name the other "+
+			add(fmt.Sprintf("%[1]s %[2]s, so the command could not finish. Name the other "+
 				"hosts instead, and reboot %[1]s yourself, between \"kubewright node drain %[1]s\" and \"kubewright "+
 				"node uncordon %[1]s\" if it is a node", name, r.Indispensable[name]))
 		}
@@ -160,5 +163,6 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 	if len(problems) == 0 {
 		return nil
 	}
-	return rollout.WithSkipAdvice(errors.New(strings.Join(words.Truncate(problems, 10), "\n  ")), v.Cluster, down)
+	lines := words.Truncate(hostrange.Merge(problems), 10)
+	return rollout.WithSkipAdvice(errors.New(strings.Join(lines, "\n  ")), v.Cluster, down)
 }

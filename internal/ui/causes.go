@@ -27,7 +27,8 @@ type heldCauses struct {
 // plan returns the held failures of hosts that a plan does not report.
 func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 	if h.planFollows {
-		h.events = slices.DeleteFunc(h.events, func(v event.Event) bool { return p.Missing[v.Host] != "" })
+		h.events = slices.DeleteFunc(h.events,
+			func(v event.Event) bool { return p.Missing[v.Host] != "" || p.Skipped.Has(v.Host) })
 		printed = h.release("")
 	}
 	if h.planFollows = false; h.steps == nil || len(h.events) == 0 {
@@ -41,6 +42,8 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	switch {
 	case v.Kind == event.RunDone:
+		h.events = slices.DeleteFunc(h.events, // a run without changes announces no plan
+			func(held event.Event) bool { return held.Kind == event.HostFailed && v.Skipped.Has(held.Host) })
 		printed = h.release(v.Error)
 	case v.Kind == event.RunInterrupted, len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime:
 		printed = h.release("")

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -61,6 +62,15 @@ func TestLogLeavesMissingHostsToThePlan(t *testing.T) {
 	checkLog(t, Options{PrintsPlan: true}, func(v View) {
 		fail(v)
 		v.Plan(&plan.Plan{Missing: map[string]string{"m5": cause}})
+	}, "\n")
+	skipped := facts.Skipped{{Host: "m5", Reason: facts.SkipUnreachable}}
+	checkLog(t, Options{PrintsPlan: true}, func(v View) {
+		fail(v)
+		v.Plan(&plan.Plan{Skipped: skipped})
+	}, "\n")
+	checkLog(t, Options{PrintsPlan: true}, func(v View) {
+		fail(v)
+		v.Event(event.Event{Kind: event.RunDone, Skipped: skipped})
 	}, "\n")
 }
 
