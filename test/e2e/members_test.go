@@ -394,6 +394,7 @@ type client struct {
 	last         time.Time
 	gap          time.Duration // longest time without an acknowledged request
 	slowest      time.Duration // duration of the slowest acknowledged request
+	disturbed    time.Time     // end of the latest request that failed or exceeded slowRequest
 	done, failed int
 	why          string
 }
@@ -427,6 +428,9 @@ func (c *client) run(ctx context.Context, every, within time.Duration) {
 func (c *client) note(n int, took time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err != nil || took > slowRequest {
+		c.disturbed = time.Now()
+	}
 	if err != nil {
 		c.failed++
 		if c.failed <= 8 {
@@ -449,6 +453,13 @@ func (c *client) begin() {
 	c.gap, c.slowest, c.done, c.failed, c.why, c.last = 0, 0, 0, 0, "", time.Now()
 }
 
+// disturbedFor returns the time from start until the end of the latest failed or slow request, or 0.
+func (c *client) disturbedFor(start time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(c.disturbed.Sub(start), 0)
+}
+
 // counts returns the numbers of successful and failed requests since begin.
 func (c *client) counts() (done, failed int) {
 	c.mu.Lock()
@@ -468,6 +479,11 @@ func (c *client) stop() {
 	c.cancel()
 	c.owned.Wait()
 }
+
+const (
+	slowRequest  = 2 * time.Second
+	writeTimeout = 10 * time.Second
+)
 
 // writer creates uniquely named ConfigMaps through a worker's load balancer and reads them back.
 type writer struct {
@@ -512,7 +528,7 @@ func startWriter(t testing.TB, config *rest.Config, by string) *writer {
 		_, err := w.maps.Get(ctx, w.name(n), metav1.GetOptions{})
 		return err
 	}
-	w.run(t.Context(), 500*time.Millisecond, 10*time.Second)
+	w.run(t.Context(), 500*time.Millisecond, writeTimeout)
 	t.Cleanup(w.stop)
 	return w
 }

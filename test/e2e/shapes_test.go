@@ -208,8 +208,13 @@ func TestEtcdClusters(t *testing.T) {
 	o.on(t, "m3", "rm /root/etcd-events.yaml")
 	members := []string{"m3", "m4", "m5"}
 	o.checkFollowerCrash(t, o.follower(t, members...))
-	o.checkMemberLoss(t, "follower", o.follower(t, members...))
-	o.checkMemberLoss(t, "leader", o.leader(t, members...))
+	w := o.writes(t, "m6")
+	o.checkMemberLoss(t, w, "follower", o.follower(t, members...))
+	o.checkMemberLoss(t, w, "leader", o.leader(t, members...))
+	w.stop()
+	if lost := w.missing(t); len(lost) > 0 {
+		t.Errorf("acknowledged writes are missing: %q", lost)
+	}
 
 	// Two of the three events members lose their data, and the events etcd is recovered from the third.
 	o.event(t, "kept")
@@ -257,21 +262,23 @@ func (o operator) checkFollowerCrash(t *testing.T, follower string) {
 
 // checkMemberLoss cuts the power of an etcd host. Writes must resume after any election, and after the API servers
 // have closed their connections to the host, which their keepalives ensure within 40 s.
-func (o operator) checkMemberLoss(t *testing.T, role, member string) {
+func (o operator) checkMemberLoss(t *testing.T, w *writer, role, member string) {
 	t.Helper()
+	w.more(t, 10)
+	w.begin()
 	start := time.Now()
-	o.machines(t, "kill", member)
-	// API servers use the members in turn, so one successful write proves too little.
-	const writes = "for i in $(seq 10); do " + kubectl +
-		"create -f - <<<'{apiVersion: v1, kind: ConfigMap, metadata: {generateName: without-member-}}' || exit; done"
-	noError(t, poll(t, time.Minute, "ten writes in a row", func() error {
-		if r := o.try(t, "m1", writes); r.ExitCode != 0 {
-			return errors.New(r.Stderr)
+	noError(t, o.Kill(t.Context(), member)) // the command's startup would count as an outage
+	// API servers use the members in turn, so successful writes prove nothing while an earlier one may still hang.
+	const quiet = writeTimeout + 5*time.Second
+	noError(t, poll(t, time.Minute+quiet, "all writes to succeed", func() error {
+		if time.Since(start) < w.disturbedFor(start)+quiet {
+			return errors.New(w.end())
 		}
 		return nil
 	}))
-	testlog.Printf(t, "ten writes in a row succeeded %.0f s after the etcd %s lost power", time.Since(start).Seconds(),
-		role)
+	testlog.Printf(t, "the last failed or slow write ended %.1f s after the etcd %s lost power: %s",
+		w.disturbedFor(start).Seconds(), role, w.end())
+	w.more(t, 10)
 	o.machines(t, "start", member)
 	o.planEmpty(t)
 }
