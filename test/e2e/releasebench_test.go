@@ -13,15 +13,14 @@ import (
 const plansPerTurn = 7
 
 // BenchmarkAgainstRelease compares the program under test with the last release. In each round, both create a cluster
-// of five fresh machines from the same bundle, and make plans without changes.
+// of five fresh machines from the same bundle, make plans without changes, and change a kubelet setting.
 func BenchmarkAgainstRelease(b *testing.B) {
-	source := releasedSource(b, thirdRelease)
-	must(b, "make", "-C", source, "build") // a plain "go build" would send a larger agent to the hosts
+	released, _ := releasedProgram(b, fourthRelease)
 	f := newFixture(b, "release-bench")
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "").withKeyFile(b) // earlier releases lose an idle ssh-agent
-	turns := []struct{ name, program string }{{"released", filepath.Join(source, "bin/kubewright")},
-		{"current", kubewright}}
+	turns := []struct{ name, program string }{{"released", released}, {"current", kubewright}}
+	path, file := filepath.Join(o.dir, "cluster.yaml"), o.file(b, "")
 	series := map[string][]time.Duration{}
 	for b.Loop() {
 		for _, turn := range turns {
@@ -31,6 +30,7 @@ func BenchmarkAgainstRelease(b *testing.B) {
 			}
 			o.program = turn.program
 			f.machines(b, "reset", "--all")
+			o.write(b, path, file)
 			ready, done := o.built(b)
 			record("ready", ready)
 			record("done", done)
@@ -40,6 +40,11 @@ func BenchmarkAgainstRelease(b *testing.B) {
 				o.nothing(b, "after apply")
 				record("plan", time.Since(start))
 			}
+			o.write(b, path, file+morePods)
+			start := time.Now()
+			o.staged(b)
+			record("kubelet", time.Since(start))
+			o.eventually(b, "the new setting", podCapacities, "120 120 120 120 120")
 		}
 		testlog.Print(b, series)
 		slices.Reverse(turns) // a machine whose speed drifts must favor neither program

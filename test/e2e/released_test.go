@@ -1,9 +1,9 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,28 +15,35 @@ const (
 	firstRelease  = "ff9a89e"
 	secondRelease = "29dfc8f0"
 	thirdRelease  = "bae5648a"
+	fourthRelease = "8dd13e15"
 )
 
 // replanAdvice is part of the error for a saved plan that can no longer be applied.
 const replanAdvice = `run "kubewright plan" again`
 
-// releasedSource extracts a release from the history of this repository, and returns its directory.
-func releasedSource(t testing.TB, release string) string {
-	t.Helper()
-	source := t.TempDir()
-	must(t, "sh", "-c", "git -C ../.. archive "+release+" | tar -x -C "+source)
-	return source
-}
+// The setting morePods restarts every kubelet, and the command podCapacities shows its effect.
+const (
+	morePods      = "kubelet: {maxPods: 120}\n"
+	podCapacities = kubectl + "get nodes -o jsonpath='{.items[*].status.capacity.pods}'"
+)
 
-// releasedProgram builds a release. It returns the program and its source.
+// releasedProgram builds a release from the history of this repository, unless it is cached. It returns the program,
+// and the directory with its source.
 func releasedProgram(t testing.TB, release string) (program, source string) {
 	t.Helper()
-	source, program = releasedSource(t, release), filepath.Join(t.TempDir(), "kubewright")
-	build := exec.Command("go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", program, "./cmd/kubewright")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building kubewright at %s: %v\n%s", release, err, out)
+	cache, err := os.UserCacheDir()
+	noError(t, err)
+	source = filepath.Join(cache, "kubewright", "releases", release)
+	program = filepath.Join(source, "bin", "kubewright")
+	if _, err := os.Stat(program); err == nil {
+		return program, source
 	}
+	unfinished := source + ".unfinished"
+	noError(t, errors.Join(os.RemoveAll(source), os.RemoveAll(unfinished), os.MkdirAll(unfinished, 0o755)))
+	must(t, "sh", "-c", `git -C ../.. archive "$0" | tar -x -C "$1"`, release, unfinished)
+	// Early Makefiles lack the flag that lets all builds share compiled packages.
+	must(t, "env", "GOFLAGS=-buildvcs=false "+noDWARF, "MAKEFLAGS=", "make", "-C", unfinished, "build")
+	noError(t, os.Rename(unfinished, source))
 	return program, source
 }
 
@@ -48,13 +55,17 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // Operators have a separate home directory.
 		t.Setenv(name, strings.TrimSpace(must(t, "go", "env", name)))
 	}
-	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	cached, data := filepath.Join(source, "bin", "data"), t.TempDir()
+	t.Setenv("XDG_DATA_HOME", data)
 	f := newFixture(t, "released")
 	f.machines(t, "up", "--count", machines)
 	current = newOperator(t, f, "")
 	old = current.withKeyFile(t).withoutProxy() // these releases lose an idle ssh-agent
 	old.program = program
-	old.must(t, append([]string{"bundle", "build", "--distro", filepath.Join(source, "distro")}, buildFlags...)...)
+	// Only the release writes to the cached store, and it reuses the components that it has built.
+	old.withEnv("XDG_DATA_HOME="+cached).must(t,
+		append([]string{"bundle", "build", "--distro", filepath.Join(source, "distro")}, buildFlags...)...)
+	must(t, "cp", "-a", cached+"/.", data)
 	return old, current
 }
 
@@ -63,6 +74,7 @@ func TestReleased(t *testing.T) {
 	t.Run(firstRelease, takeOverFirstRelease)
 	t.Run(secondRelease, takeOverSecondRelease)
 	t.Run(thirdRelease, takeOverThirdRelease)
+	t.Run(fourthRelease, takeOverFourthRelease)
 }
 
 func takeOverFirstRelease(t *testing.T) {
@@ -158,6 +170,24 @@ manifests: [{name: web, path: manifest.yaml, namespace: default}]
 	o.kube(t, "-n default get configmap from-chart from-manifest")
 	o.must(t, "apply", "--yes")
 	checkObjects("after their removal from the restored cluster", "0")
+	o.planEmpty(t)
+	o.must(t, "reset", "--all", "--yes")
+}
+
+// takeOverFourthRelease rolls back to a revision that the release stored, although it had no rollback command.
+func takeOverFourthRelease(t *testing.T) {
+	old, o := releasedOperators(t, fourthRelease, "2")
+	first := o.fileOf(t, "m1", "m2")
+	o.writeFile(t, "cluster.yaml", first)
+	old.must(t, "apply", "--yes")
+	o.writeFile(t, "cluster.yaml", first+morePods)
+	old.must(t, "apply", "--yes")
+	o.takeOver(t, old, "m1", "m2")
+	o.eventually(t, "the release's setting", podCapacities, "120 120")
+
+	o.must(t, "rollback", "--revision", "1", "--yes")
+	o.eventually(t, "the first revision's setting", podCapacities, "110 110")
+	o.writeFile(t, "cluster.yaml", first)
 	o.planEmpty(t)
 	o.must(t, "reset", "--all", "--yes")
 }
