@@ -146,8 +146,16 @@ test-status: bin/long-tests ## print which long tests failed, and the age of eac
 	@bin/long-tests status
 
 .PHONY: test-gate
-test-gate: bin/long-tests ## run the long tests that a release must pass; resumes while the code is unchanged (root)
-	@bin/long-tests gate
+test-gate: bin/long-tests ## run the long tests that a release must pass; resumes while the code is unchanged; SHARD=2/4 runs a quarter (root)
+	@bin/long-tests gate $(SHARD)
+
+.PHONY: test-weekly
+test-weekly: bin/long-tests ## run fuzzing, the large simulations and the other weekly tests (root)
+	@bin/long-tests weekly
+
+.PHONY: test-bundles
+test-bundles: bin/long-tests ## build the bundles of test-gate and test-weekly (root)
+	@bin/long-tests bundles
 
 .PHONY: test-stale
 test-stale: bin/long-tests ## run the failed and then the oldest long tests for at most MINUTES=60 (root)

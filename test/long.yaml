@@ -46,7 +46,8 @@ setups:
 # run        a shell command, for a test that is not in test/e2e; it must run "go test" with -v
 # bundle     the setup that builds the test's bundles; tests with the same bundle run together
 # needs      other setups
-# gate       part of "make test-gate", which may take at most 3 hours
+# gate       part of "make test-gate"
+# weekly     part of "make test-weekly"
 # realTimes  use the released timings, because the test counts failed requests, reports times or needs the 12-second hold
 # maySkip    the command runs a whole suite, in which some tests skip themselves on some computers
 # timeout    default: 1h
@@ -61,6 +62,7 @@ tests:
     timeout: 2h
   # Each of these runs the scheduler thousands of times, which takes long.
   - name: race-explorations
+    weekly: true
     run: >-
       go test -v -race -count=1 -timeout 110m -run '^(TestFailures|TestSimulation|TestCommandSequences)$'
       ./internal/operation -one-in=1
@@ -74,10 +76,13 @@ tests:
       make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestWrongClusterFiles -mistakes=30" &&
       make test PACKAGES=./internal/component/all FLAGS="-v -count=1 -run TestUpgradeOfFleets -upgrades=200"
   - name: sequences
-    run: go test -v -count=1 -timeout 60m -run 'TestCommandSequences|InUse' ./internal/operation -sequences=200
+    run: >-
+      make test PACKAGES=./internal/operation
+      FLAGS="-v -count=1 -timeout 60m -run 'TestCommandSequences|InUse' -sequences=200"
   - name: sick-fleets
     run: make test PACKAGES=./internal/operation FLAGS="-v -count=1 -run TestLargeFleet -large-fleets=100"
   - name: simulation
+    weekly: true
     run: >-
       go test -v -count=1 -timeout 60m -run TestSimulation ./internal/operation -fleets=10000 &&
       go test -v -count=1 -timeout 60m -run TestUpgradeOfFleets ./internal/component/all -upgrades=10000
@@ -86,32 +91,38 @@ tests:
     run: make test PACKAGES=./internal/operation FLAGS="-v -count=1 -timeout 60m -run TestFailures -exhaustive"
   # The benchmark fails if 5,000 hosts need too much memory.
   - name: fleet-memory
+    weekly: true
     run: go test -v -count=1 -timeout 30m -run '^$' -bench BenchmarkScale -benchtime 1x ./internal/operation
   - name: fleet-pools
+    weekly: true
     run: go test -v -count=1 -run '^$' -bench BenchmarkPools -benchtime 1x ./internal/operation
   - name: fleet-drains
     run: hack/with-programs.sh ./internal/operation -run '^$' -bench BenchmarkDrains -benchtime 1x
     bundle: newest
   - name: fuzz
+    weekly: true
     run: hack/fuzz.sh 1m
   - name: settings
     gate: true
     run: make test-settings FLAGS=-v
     bundle: patches
   - name: calico-release
-    run: go test -v -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
+    gate: true
+    run: make test PACKAGES=./internal/component/network FLAGS="-v -count=1 -tags=programs -run TestBundledRelease"
     bundle: calico
   - name: add-on-releases
-    run: go test -v -count=1 -tags=programs ./internal/component/shared/addons -run TestUpstream
+    gate: true
+    run: make test PACKAGES=./internal/component/shared/addons FLAGS="-v -count=1 -tags=programs -run TestUpstream"
   - name: add-on-objects
     gate: true
     run: hack/with-programs.sh ./internal/component/all -run 'TestAddonsWithAPIServer|TestPatchedAddonsWithAPIServer'
     bundle: newest
   - name: cross-build
-    run: go test -v -count=1 -tags=programs ./internal/bundle/build -run TestCrossBuild
+    gate: true
+    run: make test PACKAGES=./internal/bundle/build FLAGS="-v -count=1 -tags=programs -run TestCrossBuild"
     needs: [cross-tools]
   - name: debian-packages
-    run: go test -v -count=1 -timeout 30m -tags=programs ./internal/bundle/build -run TestRealDebian
+    run: make test PACKAGES=./internal/bundle/build FLAGS="-v -count=1 -timeout 30m -tags=programs -run TestRealDebian"
   - name: scan
     gate: true
     run: make test PACKAGES=./internal/bundle/scan FLAGS="-v -count=1 -tags=programs -run TestReal"
@@ -133,26 +144,42 @@ tests:
     bundle: docker-registry
   - name: minio
     gate: true
-    run: go test -v -count=1 -tags=programs ./internal/client/backup -run TestMinIO -minio "$PWD/bin/minio/bin/minio"
+    run: >-
+      make test PACKAGES=./internal/client/backup
+      FLAGS="-v -count=1 -tags=programs -run TestMinIO -minio '$PWD/bin/minio/bin/minio'"
     needs: [minio]
   - name: sops
     gate: true
-    run: PATH="$PWD/bin/sops/bin:$PATH" go test -v -count=1 -tags=programs ./internal/cluster -run TestRealSOPS
+    run: >-
+      PATH="$PWD/bin/sops/bin:$PATH" make test PACKAGES=./internal/cluster
+      FLAGS="-v -count=1 -tags=programs -run TestRealSOPS"
     needs: [sops]
 
   # Local machines, SSH and packages
   - name: TestMachines
+    gate: true
   - name: TestNoPacketReachesUplink
+    gate: true
   - name: TestNoIPv6PacketReachesUplink
+    gate: true
   - name: TestMachinesIPv6
+    gate: true
   - name: TestMachinesDualStack
+    gate: true
   - name: TestTwoSets
+    gate: true
   - name: TestDiskIsFull
+    gate: true
   - name: TestKilled
+    gate: true
   - name: TestKilledSupervisor
+    gate: true
   - name: TestKilledBuild
+    gate: true
   - name: TestRefusals
+    gate: true
   - name: TestFailureIsReported
+    gate: true
   - name: TestSSH
     gate: true
   - name: TestManyLogins
@@ -160,33 +187,46 @@ tests:
   - name: TestKeyTrouble
     bundle: newest
   - name: TestLikeSSH
+    gate: true
   - name: TestAuthorize
+    gate: true
   - name: TestLaunch
+    gate: true
   - name: TestPackagesReplace
+    gate: true
     bundle: newest
   - name: TestPackageManagers
     bundle: newest
 
   # Bundles
   - name: TestBundles
+    gate: true
     bundle: patches
   - name: TestBundleIsReadByOthers
+    gate: true
     bundle: patches
   - name: TestImagesRunAsUpstreams
+    gate: true
     bundle: patches
   - name: TestExportedBundle
+    gate: true
     bundle: newest
   - name: TestBuildFailsWell
+    gate: true
     bundle: newest
   - name: TestKilledBundle
+    gate: true
     bundle: newest
   - name: TestBuildIsReproducible
     bundle: newest
   - name: TestProgramsOnAMachine
+    gate: true
     bundle: patches
   - name: TestPauseOnAMachine
+    gate: true
     bundle: newest
   - name: TestPackagesOnAMachine
+    gate: true
     bundle: newest
   - name: TestControlPlaneAnswers
     bundle: patches
@@ -228,6 +268,7 @@ tests:
     bundle: newest
     realTimes: true
   - name: TestPastIsTold
+    gate: true
     bundle: newest
   - name: TestHostsWithAPast
     bundle: newest
@@ -253,17 +294,21 @@ tests:
   - name: TestDisturbed
     bundle: newest
   - name: TestChaos
+    weekly: true
     bundle: newest
   - name: TestFullEtcd
     gate: true
     bundle: newest
   - name: TestEtcdElection
+    gate: true
     bundle: newest
   - name: TestEtcdLock
     bundle: newest
   - name: TestEtcdRollback
+    gate: true
     bundle: newest
   - name: TestEtcdWithUsers
+    gate: true
     bundle: newest
   - name: TestHostTrouble
     bundle: newest
@@ -379,6 +424,7 @@ tests:
   - name: TestSettings
     bundle: newest
   - name: TestSingleSignOn
+    gate: true
     bundle: newest
   - name: TestBadChanges
     gate: true
@@ -411,6 +457,7 @@ tests:
     gate: true
     bundle: newest
   - name: TestUntouched
+    weekly: true
     bundle: newest
   - name: TestRotation
     gate: true
@@ -443,7 +490,7 @@ tests:
   - name: TestReleased
     gate: true
     bundle: newest
-    timeout: 2h # it compiles the bundles of the releases
+    timeout: 2h # its first run compiles the releases and their bundles
   - name: TestOlderKubernetes
     bundle: oldest
   - name: TestMinorUpgrade

@@ -1,5 +1,5 @@
-# Runs govulncheck and the release gate, and creates a cluster from upstream's real downloads. The release workflow
-# calls it too.
+# Runs govulncheck, the release gate and the weekly tests, and creates a cluster from upstream's real downloads. The
+# release workflow calls it too.
 name: weekly
 
 on:
@@ -25,12 +25,39 @@ jobs:
         with: {go-version-file: go.mod}
       - run: make vulncheck
 
+  # The image is the gate's, because the compilers' versions are part of a component's cache key.
+  bundles:
+    runs-on: ubuntu-24.04
+    container:
+      image: golang:1.26-bookworm
+      volumes:
+        - /mnt/go:/go
+    timeout-minutes: 240
+    env:
+      GOTOOLCHAIN: auto
+      GOCACHE: /go/cache
+    steps:
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false}
+      - run: hack/ci/gate.sh
+        env:
+          TARGET: test-bundles
+      - uses: actions/upload-artifact@v5
+        with: {name: bundles, path: bin/bundles.tar, compression-level: 0, retention-days: 7, if-no-files-found: error}
+
   # GitHub ends a job after six hours, which the whole gate and its bundles can exceed.
   gate:
+    needs: bundles
     strategy:
       fail-fast: false
       matrix:
-        shard: [0, 1, 2, 3]
+        target:
+          - test-e2e
+          - test-gate SHARD=1/4
+          - test-gate SHARD=2/4
+          - test-gate SHARD=3/4
+          - test-gate SHARD=4/4
+          - test-weekly
     runs-on: ubuntu-24.04
     # Local test machines need Debian 12, cgroups and loop devices. Their disks and Go's caches need the space in /mnt.
     container:
@@ -51,14 +78,16 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false} # TestReleased builds earlier releases
       - uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - uses: actions/download-artifact@v6
+        with: {name: bundles, path: bin}
       - run: hack/ci/gate.sh
+        if: matrix.target != 'test-weekly' || github.event_name != 'push' # a release does not wait for them
         env:
-          SHARD: ${{ strategy.job-index }}
-          SHARDS: ${{ strategy.job-total }}
+          TARGET: ${{ matrix.target }}
       - uses: actions/upload-artifact@v5
         if: always()
         with:
-          name: gate-logs-${{ matrix.shard }}
+          name: gate-logs-${{ strategy.job-index }}
           path: |
             bin/long
             bin/journals

@@ -1,19 +1,22 @@
 #!/bin/bash
-# Runs one of SHARDS parts of the release gate, whatever the committed record says. SHARD counts from 0, and the first
-# part includes "make test-e2e".
+# Runs "make TARGET" in the container of the long tests. The target test-bundles packs the bundle store into
+# bundles.tar, and the others start from that file. Unlike an exported bundle, it includes the build records, with which
+# the tests' setups find their components already built.
 . hack/ci/common.bash || exit
-
-tests=$(awk -v shard="$SHARD" -v shards="$SHARDS" '
-	/^  - name:/ {name = $3}
-	/^    gate: true/ && n++ % shards == shard {printf "%s ", name}' test/long.yaml)
-[ -n "$tests" ] || fail "part $SHARD of $SHARDS has no tests; check the matrix in the workflow"
 
 # The checkout belongs to the runner's user, and the container runs as root.
 git config --global --add safe.directory '*'
+store=${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles
+mkdir -p bin "$store"
+
+if [ "$TARGET" = test-bundles ]; then
+	make test-bundles
+	tar -C "$store" -cf bin/bundles.tar .
+	exit
+fi
+
+tar -C "$store" -xf bin/bundles.tar
 # Local machines need br_netfilter, and the container's image has no modprobe to load it.
 hack/install-packages.sh kmod
-
-if [ "$SHARD" = 0 ]; then
-	make test-e2e
-fi
-make test-long TESTS="$tests"
+# shellcheck disable=SC2086 # a target and its variables
+make $TARGET

@@ -84,7 +84,7 @@ func newWorkflowRunner(t *testing.T) workflowRunner {
 		"echo 'runner ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/runner")
 	r.copyTo(t, "m1", "../../hack", runnerWorkspace+"/hack")
 	r.copyTo(t, "m1", "../../internal/bundle/scan/testdata", runnerWorkspace+"/advisories")
-	r.put(t, map[string]string{"bin/kubewright": kubewright, "test/long.yaml": "../long.yaml"})
+	r.put(t, map[string]string{"bin/kubewright": kubewright})
 	r.passes(t, workflowStep{Run: runnerImage}, "MIRROR="+mirror)
 	return r
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
-	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle/build"
@@ -52,36 +51,17 @@ func (r workflowRunner) testRefusal(t *testing.T) {
 	r.shell(t, "systemctl is-active containerd; command -v docker; grep -x old ~/.ssh/id_ed25519")
 }
 
-// testGate checks that the parts of the gate run each test once. Its Makefile only prints their names.
+// testGate checks that a shard of the gate gets the store that another job has built. Its Makefile is a stub.
 func (r workflowRunner) testGate(t *testing.T) {
-	var catalog struct {
-		Tests []struct {
-			Name string
-			Gate bool
-		}
-	}
-	if err := yaml.Unmarshal([]byte(must(t, "cat", "../long.yaml")), &catalog); err != nil {
-		t.Fatal(err)
-	}
-	want := []string{"e2e"}
-	for _, test := range catalog.Tests {
-		if test.Gate {
-			want = append(want, test.Name)
-		}
-	}
-	r.shell(t, `printf 'test-e2e:; @echo e2e\ntest-long:; @echo $(TESTS); exit $(CODE)\n' >Makefile`)
+	const record = "$(XDG_DATA_HOME)/kubewright/bundles/record"
+	r.shell(t, `printf 'test-bundles:; @echo built >`+record+`\ntest-gate:; @cat `+record+
+		`; echo $(SHARD); exit $(CODE)\n' >Makefile`)
 	gate := workflowScripts(t, "weekly", "gate")[0]
-	var got []string
-	for shard := range 4 {
-		got = append(got, strings.Fields(r.passes(t, gate, fmt.Sprint("SHARD=", shard), "SHARDS=4"))...)
-	}
-	slices.Sort(got)
-	slices.Sort(want)
-	if !slices.Equal(got, want) {
-		t.Errorf("the parts run %q, want %q", got, want)
-	}
-	r.fails(t, gate, "has no tests", "SHARD=4", "SHARDS=4")
-	r.fails(t, gate, "test-long", "SHARD=1", "SHARDS=4", "CODE=1")
+	gate.Env["TARGET"], gate.Env["XDG_DATA_HOME"] = "test-gate SHARD=2/4", runnerWorkspace+"/shard"
+	r.fails(t, gate, "bundles.tar")
+	r.passes(t, workflowScripts(t, "weekly", "bundles")[0], "XDG_DATA_HOME="+runnerWorkspace+"/builder")
+	mentions(t, r.passes(t, gate), "built", "2/4")
+	r.fails(t, gate, "test-gate", "CODE=1")
 }
 
 func (r workflowRunner) testBuild(t *testing.T) {

@@ -32,6 +32,7 @@ type test struct {
 	Needs     []string      `yaml:"needs"`
 	Bundle    string        `yaml:"bundle"`
 	Gate      bool          `yaml:"gate"`
+	Weekly    bool          `yaml:"weekly"`
 	RealTimes bool          `yaml:"realTimes"`
 	MaySkip   bool          `yaml:"maySkip"`
 	Timeout   time.Duration `yaml:"timeout"`

@@ -3,6 +3,9 @@
 //
 //	long status          print the failures, and the age of each pass
 //	long gate            run the gate's tests that have not passed with this code
+//	long gate 2/4        run all tests in the second of four shards of the gate
+//	long weekly          run the weekly tests
+//	long bundles         build the bundles of the gate and of the weekly tests
 //	long stale MINUTES   run the failed tests and then the oldest, within a time budget
 //	long run [TEST...]   run the named tests, or all
 package main
@@ -14,6 +17,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -54,6 +58,17 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 		done, left := selectGate(tests)
 		fmt.Fprintln(out, gateProgress(done, left))
 		return r.run(ctx, left)
+	case len(args) == 2 && args[0] == "gate":
+		if tests, err = selectShard(ctx, repo, slices.Concat(selectGate(tests)), args[1]); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "Shard %s of the gate takes %s.\n", args[1], totalTime(tests))
+		return r.run(ctx, tests)
+	case len(args) == 1 && args[0] == "weekly":
+		weekly, _ := partition(tests, func(a assessment) bool { return a.Weekly })
+		return r.run(ctx, weekly)
+	case len(args) == 1 && args[0] == "bundles":
+		return r.buildBundles(ctx)
 	case len(args) == 2 && args[0] == "stale":
 		minutes, err := strconv.Atoi(args[1])
 		if err != nil || minutes < 1 || minutes > maxMinutes {
@@ -69,5 +84,5 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 		}
 		return r.run(ctx, tests)
 	}
-	return errors.New("usage: long status | long gate | long stale MINUTES | long run [TEST...]")
+	return errors.New("usage: long status | gate [SHARD] | weekly | bundles | stale MINUTES | run [TEST...]")
 }

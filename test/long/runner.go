@@ -73,6 +73,23 @@ func (r runner) run(ctx context.Context, tests []assessment) (err error) {
 	return nil
 }
 
+// buildBundles builds the bundles of the gate and of the weekly tests, so that other computers can copy the store.
+func (r runner) buildBundles(ctx context.Context) (err error) {
+	c, err := newCheckout(ctx, r.repo, r.catalog.Setups)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.remove()) }()
+	for _, t := range r.catalog.Tests {
+		if t.Bundle != "" && (t.Gate || t.Weekly) {
+			if err := c.setUp(ctx, t.Bundle, r.out); err != nil {
+				return fmt.Errorf("setup %s failed: %w", t.Bundle, err)
+			}
+		}
+	}
+	return nil
+}
+
 // runAndRecord runs one test, and adds its result to the record and to the summary. A failed test is not an error.
 func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summary) error {
 	logFile := r.repo.path(filepath.Join(logDir, t.Name+".log"))

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// selectShard returns the tests of a shard such as "2/4", including those that have passed. It uses the committed
+// times, because each computer rewrites its own record, and all must divide the tests in the same way.
+func selectShard(ctx context.Context, repo repository, tests []assessment, shard string) ([]assessment, error) {
+	before, after, _ := strings.Cut(shard, "/")
+	number, _ := strconv.Atoi(before) // an invalid number is out of range
+	count, _ := strconv.Atoi(after)
+	if number < 1 || number > count || count > len(tests) {
+		return nil, fmt.Errorf("SHARD is %q; use 2/4 for the second of four computers, and at most %d computers", shard,
+			len(tests))
+	}
+	text, err := repo.git(ctx, "show", "HEAD:"+recordFile)
+	if err != nil {
+		return nil, err
+	}
+	committed, err := parseRecord(text)
+	if err != nil {
+		return nil, fmt.Errorf("the committed %s: %w", recordFile, err)
+	}
+	return divide(tests, committed, count)[number-1], nil
+}
+
+// divide gives each test, the longest first, to the shard that has the least work so far. The result does not depend on
+// the order of the tests.
+func divide(tests []assessment, times record, count int) [][]assessment {
+	expected := func(a assessment) time.Duration { return times.row(a.Name).expectedTime() }
+	shards, totals := make([][]assessment, count), make([]time.Duration, count)
+	for _, a := range slices.SortedFunc(slices.Values(tests), func(a, b assessment) int {
+		return cmp.Or(cmp.Compare(expected(b), expected(a)), cmp.Compare(a.Name, b.Name))
+	}) {
+		i := slices.Index(totals, slices.Min(totals))
+		shards[i], totals[i] = append(shards[i], a), totals[i]+expected(a)
+	}
+	return shards
+}
