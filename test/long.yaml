@@ -131,6 +131,10 @@ tests:
     gate: true
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     bundle: newest
+  - name: containerd-trial
+    gate: true
+    run: hack/with-programs.sh ./internal/operation/adopt -run TestTrialWithRealContainerd
+    bundle: newest
   - name: manifests-api
     gate: true
     run: hack/with-programs.sh ./internal/component/manifests -run TestRealAPIServer

@@ -105,7 +105,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	case claim:
 		r.Steps = w.claimSteps()
 	case backUp:
-		r.Steps, r.Then = w.backupSteps(), nil
+		r.Steps, r.Then = append(w.trialSteps(), w.backupSteps()...), nil
 	case certify:
 		r.Steps = w.certificateSteps()
 	case commit:

@@ -103,7 +103,7 @@ var resourceKinds, resourceTraits = register(
 			etcdmember.BackupTaken{},
 			reboot.Request{}, reboot.Reboot{},
 			takeover.Record{}, takeover.Archive{}, takeover.SavedObjects{}, takeover.PackagesHeld{},
-			takeover.TimersStopped{}, takeover.Owned{}, takeover.Closed{},
+			takeover.TimersStopped{}, takeover.Owned{}, takeover.Closed{}, takeover.ContainerdTrial{},
 		},
 	},
 	group{

@@ -1,0 +1,37 @@
+package adopt
+
+import (
+	"path"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/takeover"
+)
+
+// trialSteps returns the steps that test containerd's future configuration while the adoption can still be aborted.
+func (w *applyRound) trialSteps() (steps []plan.Step) {
+	for _, s := range w.Steps {
+		p, installs := lists.Find(resourcesOf[files.Program](s),
+			func(p files.Program) bool { return p.Name == v1alpha1.Containerd })
+		if !installs || s.Key() != runtime.Step {
+			continue
+		}
+		// The binary is placed next to its final path, because /var may be mounted with noexec.
+		p.Name, p.From, p.Path, p.Commands = p.Name+"-trial", p.Path, p.Path+"-trial", nil
+		trial := takeover.ContainerdTrial{Program: p, Dir: takeover.Dir, DropIns: map[string]string{},
+			DropInDir: path.Dir(container.ConfigPath) + "/conf.d"}
+		for _, f := range resourcesOf[files.File](s) {
+			if f.Path == container.ConfigPath {
+				trial.Config = string(f.Content)
+			} else if path.Dir(f.Path) == trial.DropInDir && path.Ext(f.Path) == ".toml" {
+				trial.DropIns[path.Base(f.Path)] = string(f.Content)
+			}
+		}
+		steps = append(steps, newStep(s.Host, "containerd trial", trial))
+	}
+	return steps
+}
