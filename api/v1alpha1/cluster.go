@@ -23,6 +23,9 @@ type Cluster struct {
 	// DeletionProtection makes every reset, and the removal of a host, chart, manifest or add-on, ask for the cluster's
 	// name; off by default. The cluster stores the value, so omitting the field keeps it, and only false turns it off.
 	DeletionProtection *bool `json:"deletionProtection,omitempty"`
+	// Adopted marks a cluster that kubeadm built; "kubewright import --running" sets it. CIDRs that overlap, contain
+	// hosts or have an unsuitable size are then warnings instead of errors.
+	Adopted bool `json:"adopted,omitempty"`
 	// SSH sets the user, port, key and bastion for all hosts. Omit it if ~/.ssh/config sets them.
 	SSH SSH `json:"ssh,omitempty"`
 	// Hosts lists the machines and their roles. Three control plane nodes tolerate the loss of one. A host that is

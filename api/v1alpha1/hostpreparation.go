@@ -62,7 +62,8 @@ type HostPreparation struct {
 	HostAliases []HostAlias `json:"hostAliases,omitempty"`
 	// TimeZone of hosts, such as Europe/Berlin; unchanged by default.
 	TimeZone string `json:"timeZone,omitempty"`
-	// JournalSize is the maximum disk space for the systemd journal, such as 1G (default).
+	// JournalSize is the maximum disk space for the systemd journal, such as 1G (default), or leave to keep the
+	// host's limit.
 	JournalSize string `json:"journalSize,omitempty"`
 }
 

@@ -26,8 +26,20 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 // ParseOn is like ParseWithWarnings, but also warns about the files, programs and environment variables that the
 // cluster file names and the workstation lacks. A nil workstation is not checked.
 func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
+	return new(validation).parse(w, name, content)
+}
+
+// ParseObserved is like Parse, but accepts any number of etcd members, and hosts that lack an IP family. It lets an
+// import examine a running cluster that has these faults. The result must not be applied.
+func ParseObserved(name string, content []byte) (*Cluster, error) {
+	c, _, err := (&validation{observed: true}).parse(nil, name, content)
+	return c, err
+}
+
+func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
 	d := decodeFile(name, content)
-	c, v := d.cluster, validation{document: d.document}
+	c := d.cluster
+	v.document = d.document
 	if d.root != nil {
 		if versionForm().MatchString("v" + c.KubernetesVersion) {
 			c.KubernetesVersion = "v" + c.KubernetesVersion

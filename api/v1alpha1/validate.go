@@ -27,6 +27,8 @@ type validation struct {
 	// hostsIncomplete is true if the names or roles of some hosts are unknown because of an error. Checks that look
 	// for a host are then skipped, because they would report a consequence of that error.
 	hostsIncomplete bool
+	// adopted is Cluster.Adopted, and observed is true for ParseObserved.
+	adopted, observed bool
 }
 
 // Patterns for names. The Kubernetes ones follow apimachinery's util/validation.
@@ -42,12 +44,13 @@ var (
 	moduleName   = lazyRegexp(`^[A-Za-z0-9_-]+$`)
 	sysctlName   = lazyRegexp(`^[a-z0-9_-]+([./][A-Za-z0-9_:*-]+)+$`)
 	octalMode    = lazyRegexp(`^(0o?)?[0-7]{3,4}$`)
-	journalBytes = lazyRegexp(`^[1-9][0-9]*[KMGT]$`)
+	journalBytes = lazyRegexp(`^([1-9][0-9]*[KMGT]|leave)$`)
 	registryHost = lazyRegexp(`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$`)
 	envName      = lazyRegexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
 
 func (v *validation) check(c *Cluster) {
+	v.adopted = c.Adopted
 	if c.APIVersion != APIVersion {
 		v.wrongOrMissing("apiVersion", c.APIVersion, APIVersion)
 	}
@@ -96,6 +99,16 @@ func (v *validation) wrongOrMissing(field, value, want string) {
 		v.reject(field, want, "it is missing")
 	case !v.rejected[field]:
 		v.reject(field, want, "it is empty")
+	}
+}
+
+// rejectIfNew is like reject, for a rule that keeps a mistake out of a new cluster. An adopted cluster already runs
+// that way, and gets a warning. Rules that protect data, keys or quorum, or that components rely on, must use reject.
+func (v *validation) rejectIfNew(field, want, wrong string, a ...any) {
+	if v.adopted {
+		v.warn(field, "", fmt.Sprintf(wrong, a...)+"; this is allowed only because the cluster is adopted")
+	} else {
+		v.reject(field, want, wrong, a...)
 	}
 }
 

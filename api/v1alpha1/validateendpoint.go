@@ -203,7 +203,7 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 	}
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(a.Unmap()) {
-			v.reject(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
+			v.rejectIfNew(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 				"%s is within %s", e.Address, r)
 		}
 	}

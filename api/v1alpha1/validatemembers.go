@@ -16,7 +16,7 @@ func (v *validation) checkMembers(c *Cluster) {
 		v.reject("hosts", "three for high availability, or one", "no host has the role %s", ControlPlane)
 	}
 	members := len(EtcdHosts(hosts, expandAll(c.Etcd.Events.Hosts)))
-	if c.Etcd.External.Wanted() || members == 0 {
+	if c.Etcd.External.Wanted() || members == 0 || v.observed {
 		return // with an external etcd, any number of control plane hosts is valid
 	}
 	role, want := Etcd, "1, 3, 5 or 7"

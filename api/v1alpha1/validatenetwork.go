@@ -42,7 +42,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 	for i, p := range pods {
 		for j, s := range services {
 			if p.IsValid() && s.IsValid() && p.Overlaps(s) {
-				v.reject(fmt.Sprintf("network.serviceRanges[%d]", j), "CIDRs that do not overlap",
+				v.rejectIfNew(fmt.Sprintf("network.serviceRanges[%d]", j), "CIDRs that do not overlap",
 					"%s overlaps with network.podRanges[%d] (%s)", s, i, p)
 			}
 		}
@@ -52,7 +52,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 		switch bits := s.Addr().BitLen() - s.Bits(); {
 		case !s.IsValid():
 		case bits > maxServiceBits:
-			v.reject(at, fmt.Sprintf("a /%d or smaller", s.Addr().BitLen()-maxServiceBits),
+			v.rejectIfNew(at, fmt.Sprintf("a /%d or smaller", s.Addr().BitLen()-maxServiceBits),
 				"%s has more than 2^%d addresses", s, maxServiceBits)
 		case bits < minServiceBits:
 			v.reject(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
@@ -65,7 +65,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 		}
 	}
 	v.checkHostAddresses(append(slices.Clone(pods), services...))
-	if podsOK {
+	if podsOK && !v.observed {
 		v.checkHostFamilies(c, pods)
 	}
 	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
@@ -187,7 +187,7 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 		for nodes > 1<<(mask-need) {
 			need--
 		}
-		v.reject(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
+		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
 			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
 	}
 	v.checkMaxPods(c, at, p)
@@ -230,7 +230,8 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 			for _, r := range ranges {
 				if r.IsValid() && r.Contains(a) {
 					reported[field] = true
-					v.reject(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
+					v.rejectIfNew(field,
+						"an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 						"address %s of host %s is within %s", a, h.Name, r)
 					return
 				}

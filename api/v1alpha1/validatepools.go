@@ -74,7 +74,7 @@ func (v *validation) checkPools(c *Cluster) {
 
 // below returns a validation that sees those of the fields that have a prefix as top-level fields.
 func (v *validation) below(prefix string, fields []string) *validation {
-	inner := &validation{document: newDocument(v.file), hosts: v.hosts}
+	inner := &validation{document: newDocument(v.file), hosts: v.hosts, adopted: v.adopted}
 	for _, field := range fields {
 		if rest, found := strings.CutPrefix(field, prefix); found {
 			inner.positions[rest] = inner.positions[""]

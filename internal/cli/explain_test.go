@@ -53,7 +53,7 @@ func TestExplain(t *testing.T) {
 		}
 	}
 	for field, want := range map[string]string{
-		"colour":               "the cluster file has no field colour; its fields are addons, apiServer,",
+		"colour":               "the cluster file has no field colour; its fields are addons, adopted, apiServer,",
 		"network.colour":       "network has no field colour; its fields are calico, dnsDomain,",
 		"kubelet.config.other": "kubelet.config has no documented nested fields",
 	} {

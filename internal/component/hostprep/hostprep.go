@@ -134,8 +134,11 @@ func timeZone(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 // writes log files.
 func journal(p v1alpha1.HostPreparation) []resource.Resource {
 	const dir = "/var/log/journal"
-	settings := files.NewFile("/etc/systemd/journald.conf.d/90-kubewright.conf", header("hostPreparation.journalSize")+
-		"[Journal]\nStorage=persistent\nSystemMaxUse="+p.JournalSize+"\n")
+	text := header("hostPreparation.journalSize") + "[Journal]\nStorage=persistent\n"
+	if p.JournalSize != string(v1alpha1.Leave) {
+		text += "SystemMaxUse=" + p.JournalSize + "\n"
+	}
+	settings := files.NewFile("/etc/systemd/journald.conf.d/90-kubewright.conf", text)
 	return []resource.Resource{
 		files.Directory{Path: dir, Mode: 0o755 | fs.ModeSetgid, Group: "systemd-journal", Purge: true},
 		settings,

@@ -136,6 +136,17 @@ var vipParameters = map[bool]parameter{
 		"Balancers listen at the address that wanders before their host holds it.", "C, of IPv4", "", "", false},
 }
 
+// TuningSysctls returns the kernel parameters that a cluster does not need, and whose values replace a host's own.
+// Limits are not among them, because they are only raised.
+func TuningSysctls() (names []string) {
+	for _, q := range parameters {
+		if q.harmless != "" && !q.limit {
+			names = append(names, q.name)
+		}
+	}
+	return names
+}
+
 // wanted returns the kernel parameters for a host, including those from the cluster file.
 func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 	p := c.PreparationOf(h)

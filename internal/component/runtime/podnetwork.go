@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -22,9 +23,10 @@ const (
 
 // podNetwork describes the interfaces, rules and routes that the Pod network may leave on a host. They are removed with
 // the runtime, once no Pod is running.
-func podNetwork(in component.Context) podnetwork.Leftovers {
+func podNetwork(in component.Context, h v1alpha1.Host) podnetwork.Leftovers {
 	n := podnetwork.Leftovers{
-		Ranges: in.Cluster.Network.PodRanges, // routes to other nodes
+		// These are the routes to other nodes. A host within the CIDR would lose the route to its own network.
+		Ranges: lists.Filter(in.Cluster.Network.PodRanges, func(r string) bool { return !cluster.HasAddressIn(h, r) }),
 		// Removes IPVS rules and ipsets.
 		Cleanup: []string{bundle.ProgramPath("kubernetes"), "kube-proxy", "--cleanup"},
 	}

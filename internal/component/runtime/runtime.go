@@ -102,7 +102,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
 		// how a reset must stop its Pods.
-		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
+		s.Resources = append(s.Resources, podNetwork(in, h), e.pods, crictlConfig(in.Runtime(h)))
 		steps = append(steps, s)
 		if transition.RuntimeUnproven(in, h) {
 			steps = append(steps, proofStep(in, h))

@@ -69,6 +69,9 @@ hosts:
 #    # enabled runs the cache; false by default. Pods started afterwards query the cache first, and fall back to the cluster DNS.
 #    enabled: false
 
+## adopted marks a cluster that kubeadm built; "kubewright import --running" sets it. CIDRs that overlap, contain hosts or have an unsuitable size are then warnings instead of errors.
+#adopted: false
+
 ## apiServer sets the port, additional certificate names, admission settings and flags of kube-apiserver.
 #apiServer:
 #  # eventRateLimit is the number of events per second that each API server accepts from one namespace, with a burst of ten times as many; 200 by default. It prevents a flood of events from filling etcd.
@@ -325,7 +328,7 @@ hosts:
 #  hostAliases: []
 #  # hostname sets each host's hostname to its name in this file; true by default. Turn it off if something else manages hostnames.
 #  hostname: true
-#  # journalSize is the maximum disk space for the systemd journal, such as 1G (default).
+#  # journalSize is the maximum disk space for the systemd journal, such as 1G (default), or leave to keep the host's limit.
 #  journalSize: "1G"
 #  # kernelModules are loaded in addition to the modules that Kubewright needs.
 #  kernelModules: []
