@@ -35,6 +35,13 @@ func asNumber(text string) any {
 	return text // validation rejects it
 }
 
+// addressAt returns a conversion that removes a port and the scheme http. Validation rejects what has others.
+func addressAt(port string) func(string) any {
+	return func(text string) any {
+		return strings.Trim(strings.TrimSuffix(strings.TrimPrefix(text, "http://"), ":"+port), "[]")
+	}
+}
+
 // networkFields holds the fields that other fields are validated against, and dedicatedFields all others.
 var (
 	networkFields = map[string]dedicatedField{
@@ -59,6 +66,9 @@ var (
 		keyOf(containerdConfig, "root"):                   {"runtime.root", nil},
 		keyOf(proxyConfig, "mode"):                        {"kubeProxy.mode", nil},
 		keyOf(dnsDeployment.String(), "spec", "replicas"): {"addons.coreDNS.replicas", nil},
+		keyOf(dnsService.String(), "spec", "clusterIP"):   {"addons.coreDNS.serviceAddress", nil},
+		keyOf(etcd, "--listen-metrics-urls"):              {"etcd.metricsAddress", addressAt("2381")},
+		keyOf(proxyConfig, "metricsBindAddress"):          {"kubeProxy.metricsAddress", addressAt("10249")},
 
 		keyOf(containerdConfig, "plugins", transferPlugin, downloads): {"runtime.maxConcurrentDownloads", nil},
 	}
@@ -72,7 +82,7 @@ func (f dedicatedField) edit(s setting) edit {
 }
 
 // editsFor returns the edits that carry lost settings into a cluster file. Validation may still reject them.
-// Kubelet flags, containerd's limits and its other settings without a field are collected in one file each.
+// Kubelet flags that extraArgs refuses, containerd's limits and its other settings are collected in one file each.
 func editsFor(lost []setting, packageManager string) (edits []edit) {
 	var flags, limits []string
 	var dropIn any
@@ -125,7 +135,8 @@ func fitsExtraArgs(s setting) bool {
 // overridesKubewright reports whether a setting is a kubelet flag that must have Kubewright's value.
 func overridesKubewright(s setting) bool {
 	return s.area == kubeletUnit && oneOf(s.flag(), "config kubeconfig bootstrap-kubeconfig cert-dir root-dir node-ip "+
-		"hostname-override tls-cert-file tls-private-key-file container-runtime-endpoint port healthz-port")
+		"hostname-override tls-cert-file tls-private-key-file container-runtime-endpoint port healthz-port "+
+		"image-service-endpoint")
 }
 
 // attachmentFor returns the edit for a setting whose value is stored outside the cluster file, or nil.
@@ -166,6 +177,9 @@ func fieldFor(s setting) *edit {
 		return new(setField(section+".extraArgs", s.value, s.flag()))
 	case section != "" && m.directory && m.HostPath == s.leaf():
 		return new(setField(section+".extraMounts", m.Writable, entryWith("path", m.HostPath), "writable"))
+	case s.area == kubeletUnit && fitsExtraArgs(s) && !slices.ContainsFunc(extraargs.Refused(extraargs.Kubelet),
+		func(f extraargs.Flag) bool { return strings.HasPrefix(s.flag(), strings.TrimSuffix(f.Name, "*")) }):
+		return new(setField("kubelet.extraArgs", s.value, s.flag()))
 	case s.area == apiCertificate:
 		return new(setField("apiServer.extraSANs", s.leaf(), entryOf(s.leaf())))
 	case s.area == kubeletConfig && oneOf(s.path[0], "maxPods clusterDNS systemReserved kubeReserved evictionHard"):

@@ -43,6 +43,7 @@ func (r *reader) containerd() {
 	for i := 0; i < len(queue); i++ {
 		config := r.document(queue[i], toml.Unmarshal)
 		r.addContainerd(config)
+		r.recordOrigins(queue[i], config)
 		for _, pattern := range stringsIn(config["imports"]) {
 			queue = lists.AppendNew(queue, r.glob(relativeTo(queue[i], pattern))...)
 		}
@@ -56,11 +57,37 @@ func (r *reader) containerd() {
 		case s.field() == runcOptions+"BinaryName" && path.Base(r.text(s.area, s.path...)) == "runc":
 			return true
 		}
-		return defaults.keeps(s) || !defaults.has(s.area, s.path...) && isZero(s.value)
+		return defaults.keeps(s) || isFormerDefault(s) || !defaults.has(s.area, s.path...) && isZero(s.value)
 	})
 	if s, set := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; set {
 		delete(r.settings, s.key())
 		r.set(containerdConfig, s.value, "plugins", transferPlugin, downloads)
+	}
+}
+
+// formerDefaults lists the defaults of containerd 1.6 and 1.7 that containerd 2 ignores, or has under other names.
+// They remain in config.toml when the package is upgraded. Former defaults that still have an effect are carried.
+const formerDefaults = `grpc.address="/run/containerd/containerd.sock" grpc.max_recv_message_size=16777216
+	grpc.max_send_message_size=16777216 runtime.v1.linux.runtime="runc" runtime.v1.linux.shim="containerd-shim"
+	internal.v1.restart.interval="10s" internal.v1.tracing.sampling_ratio=1
+	internal.v1.tracing.service_name="containerd"
+	transfer.v1.local.unpack_config=[{"differ":"","platform":"linux/amd64","snapshotter":"overlayfs"}]
+	transfer.v1.local.unpack_config=[{"differ":"","platform":"linux/arm64/v8","snapshotter":"overlayfs"}]`
+
+func isFormerDefault(s setting) bool {
+	return oneOf(strings.TrimPrefix(s.field(), "plugins.io.containerd.")+"="+encode(s.value), formerDefaults)
+}
+
+// recordOrigins records whether a configuration file sets the pause image or registry.mirrors.
+func (r *reader) recordOrigins(file string, config map[string]any) {
+	for _, name := range []string{"cri", criPlugin, imagesPlugin} {
+		plugin := objectAt(config, "plugins", name)
+		if plugin["sandbox_image"] != nil || objectAt(plugin, "pinned_images")["sandbox"] != nil {
+			r.pauseFile = file
+		}
+		if len(objectAt(plugin, "registry", "mirrors")) > 0 {
+			r.mirrorFiles = lists.AppendNew(r.mirrorFiles, file)
+		}
 	}
 }
 
@@ -86,7 +113,7 @@ func (all settings) addContainerd(config map[string]any) {
 			continue
 		case *last == "sandbox_mode":
 			*last = "sandboxer"
-		case oneOf(*last, "bin_dir bin_dirs"):
+		case oneOf(*last, "bin_dir bin_dirs") && slices.Contains(s.path, "cni"):
 			if isZero(s.value) {
 				continue
 			}

@@ -76,6 +76,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	c.externalEtcd()
 	if _, spec, err := c.draft.parse(c.File); err == nil {
 		c.endpoint(spec)
+		c.operatingSystem(spec)
 		c.keys()
 		c.authentication()
 	}
@@ -85,11 +86,10 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 		text, d, err = c.load()
 	}
 	r := &Result{File: c.File, Content: text, Attachments: c.draft.attachments, Findings: c.notes}
-	if invalid, is := errors.AsType[v1alpha1.InvalidError](err); is {
-		for _, p := range invalid.Problems {
-			r.Findings = append(r.Findings, obstacle("", p.String(), "Change the cluster accordingly, and import it "+
-				"again. The written file is incomplete, and other obstacles were not checked"))
-		}
+	r.Findings = append(r.Findings, validationFindings(c.File, text)...)
+	if _, is := errors.AsType[v1alpha1.InvalidError](err); is {
+		r.Findings = append(r.Findings,
+			plan.Finding{Message: "the written file is incomplete, and other obstacles were not checked"})
 		return r, nil
 	} else if err != nil {
 		return nil, err
@@ -105,15 +105,43 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	return r, nil
 }
 
+// validationFindings returns the errors in a cluster file as obstacles, followed by its warnings.
+func validationFindings(file, text string) (list []plan.Finding) {
+	_, warnings, err := v1alpha1.ParseWithWarnings(file, []byte(text))
+	invalid, _ := errors.AsType[v1alpha1.InvalidError](err)
+	for _, p := range invalid.Problems {
+		remedy := "Change the cluster accordingly"
+		switch {
+		case p.Field == "hosts":
+			remedy = "Use kubeadm to add or remove control plane nodes"
+		case strings.HasSuffix(p.Field, ".internalAddresses"):
+			remedy = "Set the Node's addresses with the kubelet's --node-ip"
+		}
+		list = append(list, obstacle("", p.String(), remedy+", and import the cluster again"))
+	}
+	for _, p := range warnings {
+		list = append(list, warning("", p.String(), ""))
+	}
+	return list
+}
+
 // version returns the newest supported patch of the running minor version, or the running version if that is newer.
 func (c *conversion) version() string {
-	running := imageVersion(c.reference.facts.Kubernetes.Manifests[apiServer+".yaml"])
+	image := c.reference.facts.Kubernetes.Manifests[apiServer+".yaml"]
+	if !strings.HasPrefix(image, "registry.k8s.io/") {
+		c.notes = append(c.notes, warning("", "images such as "+image+" are replaced by those in the bundle",
+			`If you cannot reach registry.k8s.io or GitHub, use "kubewright bundle pull --mirror"`))
+	}
+	running := imageVersion(image)
 	supported, found := lists.Find(c.Versions,
 		func(v string) bool { return semver.MajorMinor(v) == semver.MajorMinor(running) })
 	if !found {
 		c.notes = append(c.notes, obstacle("",
 			"Kubernetes "+cmp.Or(running, "of an unknown version")+" is not supported",
 			"Use kubeadm to upgrade to the minor version of one of "+strings.Join(c.Versions, ", ")))
+	} else if semver.Compare(running, supported) > 0 {
+		c.notes = append(c.notes, warning("", "Kubernetes "+running+" is newer than the tested "+supported,
+			`Get its bundle with "kubewright bundle pull --kubernetes `+running+`"`))
 	}
 	return slices.MaxFunc([]string{running, supported}, semver.Compare)
 }
@@ -122,7 +150,7 @@ func (c *conversion) version() string {
 func (c *conversion) begin(version string) {
 	current := c.reference.settings
 	name := strings.ReplaceAll(identifier(strings.ToLower(current.text(controllerManager, "--cluster-name"))), "_", "-")
-	edits := []edit{hostsEdit(c.listed, c.First.SSH), setField("deletionProtection", true),
+	edits := []edit{hostsEdit(c.listed, c.First.SSH), setField("deletionProtection", true), setField("adopted", true),
 		setField("kubernetesVersion", version), setField("network.plugin", v1alpha1.NoPlugin)}
 	if c.First.SSH != (v1alpha1.SSH{}) {
 		edits = append(edits, setField("ssh", c.First.SSH))
@@ -168,10 +196,21 @@ func (c *conversion) try(pool string, edits ...edit) bool {
 }
 
 // endpoint keeps the user's load balancer. Validation rejects a single host, and a name without a dot. The nodes then
-// get the default endpoint, and the old name stays in the certificates like any other SAN.
+// get the default endpoint, and the old name stays in the certificates like any other SAN. So does a name from
+// /etc/hosts, which new hosts could not resolve; the endpoint gets its address.
 func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 	u := endpointOf(c.reference.facts)
-	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", u.Hostname())}
+	address := u.Hostname()
+	switch listed := c.addressesOf(address); {
+	case len(listed) > 1:
+		return
+	case listed[0].IsValid():
+		if address = listed[0].String(); listed[0].IsGlobalUnicast() {
+			c.try("", setField("hostPreparation.hostAliases",
+				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{u.Hostname()}}}))
+		}
+	}
+	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", address)}
 	if port := asNumber(cmp.Or(u.Port(), "443")); port != spec.APIServer.Port {
 		edits = append(edits, setField("endpoint.port", port), setField("endpoint.local", true))
 	}

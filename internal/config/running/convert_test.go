@@ -62,7 +62,8 @@ func adoptable() []scenario {
 		{"kubelet flags", func(f *fixture) {
 			f.replace("w2", kubeletEnv, "--pod-infra", "--v 4 --root-dir=/data/kubelet --pod-infra")
 			f.write("w2", debianKubeletFlags, "KUBELET_EXTRA_ARGS=--node-ip=10.0.0.15 --max-pods=9\n")
-		}, []string{`pool1-kubelet.env:KUBELET_EXTRA_ARGS="--max-pods=9 --v=4"`, "rootDir: /data/kubelet"}},
+		}, []string{`pool1-kubelet.env:KUBELET_EXTRA_ARGS="--max-pods=9"`, `extraArgs: v: "4"`,
+			"rootDir: /data/kubelet"}},
 		{"another runtime and root", func(f *fixture) {
 			f.replace("w2", configTOML, `"/var/lib/containerd"`, `"/data/containerd"`)
 			f.replace("w2", configTOML, "imports = []", `imports = ["gpu/*.toml"]`)

@@ -140,7 +140,7 @@ func (d draft) parse(file string) (text string, _ *v1alpha1.Cluster, _ error) {
 			b.Write(section)
 		}
 	}
-	spec, err := v1alpha1.Parse(file, []byte(b.String()))
+	spec, err := v1alpha1.ParseObserved(file, []byte(b.String()))
 	return b.String(), spec, err
 }
 

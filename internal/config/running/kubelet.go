@@ -20,6 +20,10 @@ func (r *reader) kubelet() {
 		return oneOf(s.leaf(), "--pod-infra-container-image --node-labels --register-with-taints") ||
 			isContainerdSocket(s.value)
 	})
+	// Many guides set these. The first repeats the configuration, and no program reads the second.
+	r.remove(kubeletUnit, func(s setting) bool {
+		return s.flag() == "cgroup-driver" && s.value == "systemd" || s.field() == "Environment.KUBE_PROXY_MODE"
+	})
 	config := r.document(r.text(kubeletUnit, "--config"), unmarshalYAML)
 	r.flatten(kubeletConfig, config)
 	r.remove(kubeletConfig, func(s setting) bool {

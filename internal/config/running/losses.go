@@ -1,16 +1,20 @@
 package running
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
+
+const unmanaged = " stays on the host, but is not in the cluster file, so new hosts will not get it"
 
 // checkSettings refuses the settings that a host would lose. It warns about those that only survive because their
 // files stay on the host.
@@ -31,13 +35,21 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 				"Remove ExecStart from that file, and move its flags to the program's configuration")
 		}
 	}
-	const unmanaged = " stays on the host, but is not in the cluster file, so new hosts will not get it"
+	c.checkDropIns(h, adopted)
+	c.checkStaticPods(h, replacement)
+	c.checkOperatingSystem(h)
 	for _, s := range current.settings.sorted() {
 		switch {
 		case !adopted.keeps(s), !replacement.keeps(s) && overridesKubewright(s):
 			c.refuseLoss(h.Name, s)
 		case !replacement.keeps(s) && s.area != authentication: // its file is reported below
 			c.warn(h.Name, s.String()+unmanaged, "To manage it, add the file that sets it to files")
+		}
+	}
+	for _, file := range []string{debianKubeletFlags, rpmKubeletFlags} {
+		if len(c.file.KubeletOf(h).ExtraArgs) > 0 && replacement.files[file] == "" &&
+			strings.Contains(adopted.files[file], "--") {
+			c.warn(h.Name, "the flags in "+file+" override kubelet.extraArgs", "Remove them after the adoption")
 		}
 	}
 	if !isControlPlane(h) {
@@ -62,16 +74,24 @@ func (c *checker) remedy(s setting, packageManager string) string {
 	}
 	const remove = "remove it from the running cluster"
 	switch {
+	case s.area == apiServer && s.flag() == "bind-address" && c.differsBetweenHosts(s):
+		return "Remove the flag. If a load balancer needs the same port, first move it to other machines or " +
+			"another port"
+	case len(edits) > 0 && !edits[0].perPool() && c.accepts(edits[0]) && c.differsBetweenHosts(s):
+		return "Give it the same value on all hosts, or " + remove
 	case len(edits) > 0 && c.accepts(edits[0]):
 		return "Set it with " + dotted(edits[0].path) + " in the cluster file, or " + remove
 	case oneOf(s.leaf(), "SystemdCgroup cgroupDriver"):
 		return "Drain the node, and switch containerd and the kubelet to the systemd cgroup driver"
 	case isImmutable(s):
 		return "Keep managing this add-on yourself: set addons.coreDNS.disabled or kubeProxy.disabled to true"
+	case s.area == apiServer && s.flag() == "anonymous-auth":
+		return "Health checks need anonymous requests. Replace the flag with --authentication-config, and put this " +
+			"in its file: " + cluster.AnonymousSection
 	case s.flag() == "audit-log-path":
 		return "Change the path to " + controlplane.AuditLog + ", and enable audit in the cluster file"
 	case s.flag() == "listen-metrics-urls", s.leaf() == "metricsBindAddress":
-		return "Restore kubeadm's value; monitoring in the cluster file exposes the metrics instead"
+		return "Use one address, 0.0.0.0 or 127.0.0.1, with kubeadm's port"
 	case strings.Contains(s.flag(), "advertise"), strings.HasPrefix(s.flag(), "listen-"):
 		return "Use kubeadm's ports and the Node's internal address, which the kubelet's --node-ip selects"
 	case s.area == authentication:
@@ -89,6 +109,16 @@ func (c *checker) remedy(s setting, packageManager string) string {
 	return "The cluster file has no field for this value: restore the default, or " + remove
 }
 
+// differsBetweenHosts reports whether any host has another value for a setting.
+func (c *checker) differsBetweenHosts(s setting) bool {
+	for _, h := range c.hosts {
+		if other, set := h.settings[s.key()]; set && !reflect.DeepEqual(other.value, s.value) {
+			return true
+		}
+	}
+	return false
+}
+
 // accepts reports whether a cluster file with the same networks would be valid after an edit.
 func (c *checker) accepts(e edit) bool {
 	if _, known := c.accepted[e.id()]; !known {
@@ -97,7 +127,7 @@ func (c *checker) accepts(e edit) bool {
 			Roles: []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker}}
 		c.accepted[e.id()] = newDraft(c.file.Name, ".").with("", hostsEdit([]v1alpha1.Host{h}, h.SSH),
 			setField("network.plugin", v1alpha1.NoPlugin), setField("network.podRanges", n.PodRanges),
-			setField("network.serviceRanges", n.ServiceRanges), e).valid()
+			setField("network.serviceRanges", n.ServiceRanges), setField("adopted", true), e).valid()
 	}
 	return c.accepted[e.id()]
 }

@@ -1,6 +1,7 @@
 package running
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -10,6 +11,7 @@ import (
 var (
 	dnsDeployment  = systemObject("apps/v1", "Deployment", "coredns")
 	dnsConfigMap   = systemObject("v1", "ConfigMap", "coredns")
+	dnsService     = systemObject("v1", "Service", "kube-dns")
 	proxyDaemonSet = systemObject("apps/v1", "DaemonSet", "kube-proxy")
 	proxyConfigMap = systemObject("v1", "ConfigMap", "kube-proxy")
 
@@ -23,7 +25,7 @@ func systemObject(apiVersion, kind, name string) kube.Ref {
 // comparedObjects returns the objects that users edit and Kubewright overwrites.
 func comparedObjects() []kube.Ref {
 	return []kube.Ref{dnsDeployment, dnsConfigMap, proxyDaemonSet, proxyConfigMap,
-		systemObject("v1", "Service", "kube-dns"), systemObject("policy/v1", "PodDisruptionBudget", "coredns"),
+		dnsService, systemObject("policy/v1", "PodDisruptionBudget", "coredns"),
 		{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole", Name: "system:coredns"}}
 }
 
@@ -65,6 +67,9 @@ func (all settings) addProxyConfig(config map[string]any) {
 	all.setDefault(proxyConfig, v1alpha1.IPTables, "mode")
 	all.setDefault(proxyConfig, "0.0.0.0:10256", "healthzBindAddress")
 	all.setDefault(proxyConfig, "127.0.0.1:10249", "metricsBindAddress")
+	if a, err := netip.ParseAddr(all.text(proxyConfig, "metricsBindAddress")); err == nil { // the port is optional
+		all.set(proxyConfig, netip.AddrPortFrom(a, 10249).String(), "metricsBindAddress")
+	}
 }
 
 func (o *observed) exists(ref kube.Ref) bool { return o.Objects[ref.String()] != nil }

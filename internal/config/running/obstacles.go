@@ -40,6 +40,12 @@ func obstacle(host, message, remedy string) plan.Finding {
 		Remedy: kube.OneLineOf(remedy, maxMessage)}
 }
 
+func warning(host, message, remedy string) plan.Finding {
+	f := obstacle(host, message, remedy)
+	f.Blocks = false
+	return f
+}
+
 // checker compares a running cluster with a cluster file.
 type checker struct {
 	*observed
@@ -55,8 +61,7 @@ func (c *checker) refuse(host, message, remedy string) {
 }
 
 func (c *checker) warn(host, message, remedy string) {
-	c.refuse(host, message, remedy)
-	c.list[len(c.list)-1].Blocks = false
+	c.list = append(c.list, warning(host, message, remedy))
 }
 
 // findings returns all obstacles to adopting the cluster with a cluster file, and warnings.

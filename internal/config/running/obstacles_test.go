@@ -175,6 +175,7 @@ func TestOtherInstallersAreRefusedByName(t *testing.T) {
 	for installer, files := range map[string]string{
 		"k3s": "/var/lib/rancher/k3s/agent/a", "RKE2": "/var/lib/rancher/rke2/agent/a", "KubeKey": "/etc/hosts",
 		"Kubespray": "/etc/kubernetes/kubelet.env /etc/kubernetes/kubelet-config.yaml",
+		"sealos":    "/etc/systemd/system/image-cri-shim.service",
 	} {
 		f := newFixture(t, "cp1")
 		clear(f.files["cp1"])

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/survey"
 )
 
@@ -30,6 +31,10 @@ type reader struct {
 	invalid []string
 	// binaries holds the program that each unit starts, and startedBy the file that sets it.
 	binaries, startedBy map[string]string
+	// pauseFile is the containerd file that sets the pause image. mirrorFiles lists those whose registry.mirrors
+	// conflict with a config_path.
+	pauseFile   string
+	mirrorFiles []string
 }
 
 // servingCertificates holds the area of each certificate whose names must be kept, by its path without the extension.
@@ -43,6 +48,7 @@ func read(files map[string]string, details survey.Details) *reader {
 	for _, program := range []string{etcd, apiServer, controllerManager, scheduler} {
 		r.staticPod(program)
 	}
+	r.patterns = append(r.patterns, hostsPath, staticpod.Dir+"/[^.]*") // for the checks in surroundings.go
 	r.kubelet()
 	r.runtime()
 	for name, area := range servingCertificates {

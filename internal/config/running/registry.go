@@ -22,6 +22,9 @@ const registriesDir = "/etc/containerd/certs.d"
 func (r *reader) registries() {
 	r.take(containerdConfig, "plugins", transferPlugin, "config_path")
 	dirs := r.take(containerdConfig, "plugins", imagesPlugin, "registry", "config_path")
+	if dirs == "" {
+		r.mirrorFiles = nil
+	}
 	for _, s := range r.sorted() {
 		if s.area == containerdConfig && len(s.path) > 5 && s.path[1] == imagesPlugin && s.path[2] == "registry" {
 			r.legacyRegistry(s)

@@ -97,7 +97,7 @@ type DetailsReport struct {
 
 // Details is the result of a DetailsReport.
 type Details struct {
-	// Installer is k3s, RKE2, Kubespray or KubeKey, or empty if none of them set up the host.
+	// Installer is k3s, RKE2, Kubespray, KubeKey or sealos, or empty if none of them set up the host.
 	Installer string `json:"installer,omitempty"`
 	// ContainerdDefaults is the output of "containerd config default".
 	ContainerdDefaults string `json:"containerdDefaults,omitempty"`
@@ -157,6 +157,8 @@ func installer(env *resource.Env) string {
 		return "Kubespray"
 	case strings.Contains(string(hosts), "# kubekey hosts BEGIN"):
 		return "KubeKey"
+	case exists("/etc/systemd/system/image-cri-shim.service"):
+		return "sealos"
 	}
 	return ""
 }
