@@ -1028,6 +1028,26 @@ func TestRetries(t *testing.T) {
 }
 
 // TestEnsures checks that a step waits for its probes and reports why they fail.
+func TestRequestsDoNotWaitForAFailedControlPlane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l lab
+		plane, node := id("m1", "control plane"), plan.NodeStep("m1", "node", "m1")
+		unchanged := plan.Step{StepID: id("m1", "roles"), Order: plan.Order{Requires: after(plane)}}
+		l.steps, node.Requires = []plan.Step{unchanged}, after(unchanged.StepID)
+		l.step(plan.Step{StepID: plane}, adds)
+		l.step(node, adds)
+		l.apply = func(_ context.Context, s plan.StepID) error {
+			if s == plane {
+				return errors.New("unknown flag")
+			}
+			return resource.TransientError{Err: errors.New("no API server is ready")}
+		}
+		if r, _ := l.run(t, t.Context()); len(r.Failed) != 2 || time.Since(l.start) > time.Minute {
+			t.Errorf("got %v after %s", r.Failed, time.Since(l.start))
+		}
+	})
+}
+
 func TestWaitsEndWhenProgressDoes(t *testing.T) {
 	for want, progress := range map[int]func(minute int) int{
 		3:  func(minute int) int { return 100 - minute },

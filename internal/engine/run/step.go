@@ -66,7 +66,7 @@ func (e *execution) step(ctx context.Context, n *task) error {
 			if transient.IsZero() {
 				transient, pause = time.Now(), shortestRetry
 			}
-			if time.Since(transient) >= cmp.Or(n.Timeout, e.o.TransientFor) {
+			if time.Since(transient) >= e.retryTime(n) {
 				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
 			}
 		} else {
@@ -78,6 +78,15 @@ func (e *execution) step(ctx context.Context, n *task) error {
 		}
 		pause = min(2*pause, longestRetry)
 	}
+}
+
+// retryTime returns how long a step is retried after transient errors. If it needs the API and an indirect prerequisite
+// has failed, that is the likely cause, and waiting would only delay the rollback.
+func (e *execution) retryTime(n *task) time.Duration {
+	if n.upstreamFailure != nil && n.Scope() != plan.HostScope {
+		return longestRetry
+	}
+	return cmp.Or(n.Timeout, e.o.TransientFor)
 }
 
 // pause waits for a duration. It returns false if the step or the run is interrupted first.
