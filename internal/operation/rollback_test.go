@@ -51,7 +51,9 @@ func (o *operator) assets() map[string]string {
 func (o *operator) rollback(from *v1alpha1.Cluster) error {
 	a, before := o.applyOperation(), o.assets()
 	a.File, a.Rollback = []byte(o.file), true
-	o.gather()
+	if err := o.lock(o.input.Cluster.CoreHosts()); err != nil {
+		return err
+	}
 	r := rollback.Target{Spec: o.input.Cluster.Cluster, Latest: from}
 	if err := cmp.Or(r.CheckFile(from, ""), r.CheckPlan(o.input.Cluster, r.Log, o.planOf(a))); err != nil {
 		return err
