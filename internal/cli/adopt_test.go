@@ -51,3 +51,12 @@ func TestAdoptionPreviewHasTheJSONFieldsOfAPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyCreatesNoAdoptedCluster(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.editFile(t, "hosts:", "adopted: true\nhosts:")
+	if out, code := c.run("apply --yes"); code != exitFailed || !strings.Contains(out, "adopted: true") ||
+		c.belongsTo("prod") {
+		t.Errorf("apply exits with %d:\n%s", code, out)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -64,6 +65,22 @@ func UnfinishedAdoption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 		}
 	}
 	return nil
+}
+
+// NothingAdopted returns a blocking finding if a file with "adopted" would create a cluster, because validation has
+// then accepted CIDRs that it refuses for a new cluster.
+func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	if !c.Adopted {
+		return nil
+	}
+	for _, h := range c.Hosts {
+		f, reachable := hosts[h.Name]
+		if f.Kubernetes.Formed || f.Kubernetes.Joined || !reachable && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			return nil
+		}
+	}
+	return []plan.Finding{{Blocks: true, Message: "the cluster file has adopted: true, but its hosts run no cluster",
+		Remedy: "To create a cluster, remove that line, which relaxes the checks of CIDRs"}}
 }
 
 // InterruptedRecovery returns a blocking finding if an etcd recovery can be resumed, because its member would drop all
