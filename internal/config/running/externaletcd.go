@@ -6,6 +6,8 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/extraargs"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
 const etcdServers, etcdOverrides, etcdPrefix = "--etcd-servers", "--etcd-servers-overrides", "--etcd-prefix"
@@ -52,11 +54,17 @@ func (c *conversion) externalEtcd() {
 
 // checkExternalEtcd checks a control plane node that has no etcd Pod.
 func (c *checker) checkExternalEtcd(h v1alpha1.Host) {
-	switch e := c.file.Etcd.External; {
-	case !e.Wanted():
+	e := c.file.Etcd.External
+	if !e.Wanted() {
 		c.refuse(h.Name, "etcd does not run in a static Pod on this host, but the cluster file has no external etcd",
 			"Set etcd.external, or give all control plane nodes an etcd Pod")
-	case h.Name == c.file.With(v1alpha1.ControlPlane)[0].Name:
+		return
+	}
+	if c.hosts[h.Name].facts.Kubernetes.CAs[pki.Etcd].Key {
+		c.refuse(h.Name, "etcd is external, but Kubewright would copy "+credential.CAKeyPath(pki.Etcd)+
+			" to all control plane nodes, and delete it with them", "Move the key out of /etc/kubernetes")
+	}
+	if h.Name == c.file.With(v1alpha1.ControlPlane)[0].Name {
 		c.warn("", e.Key+" gives full access to etcd", "Encrypt it, or keep it out of version control")
 	}
 }

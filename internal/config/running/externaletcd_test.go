@@ -39,4 +39,6 @@ func TestImportKeepsExternalEtcds(t *testing.T) {
 	expect(t, describe(f.check(r, "v1.34.4"), true), "--etcd-prefix=/registry would be lost")
 	f.replace("cp1 cp2", manifestPath(apiServer), "e5:2379", "e5:2379,/pods#https://e6:2379")
 	expect(t, describe(f.imported().Findings, true), "/pods#https://e6:2379 would be lost")
+	f.facts["cp2"].Kubernetes.CAs[pki.Etcd] = f.facts["cp2"].Kubernetes.CAs[pki.Kubernetes]
+	expect(t, describe(f.imported().Findings, true), "would copy /etc/kubernetes/pki/etcd/ca.key")
 }

@@ -65,5 +65,6 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 	})
 	warn(true, "afterwards, removing a host deletes everything in /etc/kubernetes on it, and the data of its kubelet, "+
 		"container runtime and etcd, unless they are external")
+	warn(externalEtcd, "if etcd runs on a node, keep its certificates and data out of /etc/kubernetes")
 	return list
 }
