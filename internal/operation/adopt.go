@@ -40,19 +40,22 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 		return nil, ErrAlreadyManaged
 	}
 	findings := a.stages().Obstacles(v)
-	if adopt.Untouched(v) && len(v.Missing) == 0 {
+	plannable := adopt.Refusal(findings) == nil
+	if adopt.Untouched(v) {
 		found, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
 		if err != nil {
 			return nil, errors.Join(adopt.Refusal(findings), err)
 		}
-		findings = append(findings, found...)
+		// Unreachable hosts are already listed.
+		findings = append(findings,
+			lists.Filter(found, func(f plan.Finding) bool { return v.Missing[f.Host] == "" })...)
 	}
-	if err := adopt.Refusal(findings); err != nil {
-		return nil, err
+	if !plannable {
+		return nil, adopt.Refusal(findings)
 	}
 	p, err := s.Plan(ctx, a.stages().Preview())
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(adopt.Refusal(findings), err)
 	}
 	p.Problems = append(p.Problems, findings...)
 	return p, adopt.Refusal(adopt.PlanObstacles(v, p))
