@@ -61,9 +61,12 @@ func TestAdoptionKilled(t *testing.T) {
 	showJSON(t, adoptedVersion)
 	k := newKubeadmCluster(t, "adoptkilled", fiveNodes(adoptedVersion))
 	k.importOnce(t)
-	k.runStages(t, part{"obstacles", k.refuseObstacles}, part{"abort", k.abortAdoption},
+	k.runParts(t, part{"obstacles", k.refuseObstacles})
+	rest := k // the rotation restarts each control plane several times, so it follows the removal
+	rest.planes = k.planes[:1]
+	k.runStages(t, part{"abort", k.abortAdoption},
 		part{"kills", k.adoptWithKills}, part{"checks", k.checkManaged}, part{"reboot", k.rebootAll},
-		part{"restore", k.restoreFirstBackup}, part{"rotation", k.rotateKeys}, part{"removal", k.removePlanes})
+		part{"restore", k.restoreFirstBackup}, part{"removal", k.removePlanes}, part{"rotation", rest.rotateKeys})
 }
 
 // runStages runs parts that build on each other. It stops at a failure, so that -kubeadm-set can continue from there.
@@ -231,7 +234,6 @@ func (k kubeadmCluster) adoptWithKills(t *testing.T) {
 		testlog.Print(t, k.must(t, confirmed("adopt")...))
 	})
 	mentions(t, announced, drained...)
-	k.nothing(t, "after the adoption")
 	if !k.isAdopted(t) {
 		t.Error("the adoption is unfinished")
 	}

@@ -41,7 +41,9 @@ func (k kubeadmCluster) underLoad(t *testing.T, change func()) (cordoned []strin
 	var attempts []agentAttempt
 	stopSamples := repeat(t, func() { _ = w.sample(t.Context()) }) // the writer reports API outages
 	stopAttempts := repeat(t, func() {
-		attempts = append(attempts, k.tryAgent(t.Context(), k.nodes()[len(attempts)%len(k.nodes())]))
+		if len(k.workers) > 0 { // a single node is expected to have outages
+			attempts = append(attempts, k.tryAgent(t.Context(), k.nodes()[len(attempts)%len(k.nodes())]))
+		}
 	})
 	start := time.Now()
 	change()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -16,22 +17,25 @@ func TestAdoptFirstReference(t *testing.T) {
 	shape := oneNode(adoptedVersion)
 	shape.runtime, shape.externalEtcd, shape.calico, shape.spares = v1alpha1.CRIO, true, true, []string{spareWorker}
 	k := newKubeadmCluster(t, "adoptfirst", shape)
-	k.runStages(t, k.adoptInPlace(crioState, "NO BACKUP", "CRI-O on m1 stays yours"), part{"checks", k.checkManaged},
+	k.rehearse(t, k.previews("NO BACKUP", "CRI-O on m1 stays yours"), part{"obstacles", k.listsAllObstacles},
+		k.abortsAfter("objects before the adoption", crioState))
+	k.runStages(t, k.adoptInPlace(crioState), part{"checks", k.checkManaged},
 		k.addWorker(crioState), part{"etcd", k.checkEtcds}, part{"removal", k.removeCRIOWorker})
 }
 
-// TestAdoptThirdReference adopts a cluster with Docker and cri-dockerd behind HAProxy and keepalived, and adds a
-// worker.
+// TestAdoptThirdReference adopts a cluster with Docker and cri-dockerd behind HAProxy and keepalived. It then adds a
+// worker, and removes it.
 func TestAdoptThirdReference(t *testing.T) {
 	shape := oneNode(adoptedVersion)
 	shape.runtime, shape.keepalived, shape.spares = v1alpha1.Docker, true, []string{spareWorker}
 	k := newKubeadmCluster(t, "adoptthird", shape)
-	k.runStages(t, k.adoptInPlace(dockerState, "a backup is taken", "Docker on m1 stays yours"),
+	k.rehearse(t, k.previews("a backup is taken", "Docker on m1 stays yours"), k.abortsAfter("identity", dockerState))
+	k.runStages(t, k.adoptInPlace(dockerState),
 		part{"checks", k.checkManaged}, k.addWorker(dockerState), part{"services", func(t *testing.T) {
 			mentions(t, k.on(t, "m1", "pgrep -a cri-dockerd"), "/usr/local/bin/cri-dockerd")
 			k.on(t, "m1", "! systemctl is-enabled cri-docker.socket && ! systemctl is-active cri-docker.socket")
 			mentions(t, k.on(t, spareWorker, "ss -Htnp state established | grep kubelet"), k.endpoint(t)+":6443")
-		}})
+		}}, part{"removal", k.removeDockerWorker})
 }
 
 const (
@@ -53,14 +57,37 @@ func (k kubeadmCluster) keeps(t *testing.T, machine, script string, action func(
 	}
 }
 
+// rehearse imports the cluster, and runs parts that leave it unchanged. The test continues if they fail.
+func (k kubeadmCluster) rehearse(t *testing.T, parts ...part) {
+	if !k.isImported() {
+		k.importOnce(t)
+		k.changesNothing(t, func() { k.runParts(t, parts...) })
+	}
+}
+
+func (k kubeadmCluster) previews(warnings ...string) part {
+	return part{"preview", func(t *testing.T) { mentions(t, k.must(t, "adopt", "--dry-run"), warnings...) }}
+}
+
+// listsAllObstacles gives etcd a wrong port. The survey finds the changed flag, and the plan the failed connection.
+func (k kubeadmCluster) listsAllObstacles(t *testing.T) {
+	k.writeFile(t, "refused.yaml", must(t, "sed", "s/:2379/:2579/", filepath.Join(k.dir, "cluster.yaml")))
+	k.refuses(t, []string{"adopt", "refused.yaml", "--dry-run"}, "would be lost", "no member is reachable")
+}
+
+func (k kubeadmCluster) abortsAfter(step, runtime string) part {
+	return part{"abort", func(t *testing.T) {
+		k.keeps(t, "m1", runtime, func() {
+			k.killAdoptAt(t, event.StepDone, " "+step+":")
+			mentions(t, k.must(t, confirmed("adopt", "--abort")...), "Aborted")
+		})
+	}}
+}
+
 // adoptInPlace adopts a cluster whose runtime and workloads must not restart.
-func (k kubeadmCluster) adoptInPlace(runtime string, warnings ...string) part {
+func (k kubeadmCluster) adoptInPlace(runtime string) part {
 	const workloads = " && crictl ps -q --name '^(ledger|agent)$' | sort | grep ."
 	return part{"adoption", func(t *testing.T) {
-		if !k.isImported() {
-			k.importOnce(t)
-			k.changesNothing(t, func() { mentions(t, k.must(t, "adopt", "--dry-run"), warnings...) })
-		}
 		k.keeps(t, "m1", runtime+workloads, func() {
 			k.underLoad(t, func() { testlog.Print(t, k.must(t, confirmed("adopt")...)) })
 		})
@@ -86,11 +113,22 @@ func (k kubeadmCluster) addWorker(runtime string) part {
 }
 
 func (k kubeadmCluster) removeCRIOWorker(t *testing.T) {
-	const image = " && skopeo inspect --raw containers-storage:" + toolsImage
+	// skopeo could mount over the storage of the running containers.
+	k.removeWorker(t, crioState+" && grep -l "+toolsImage+" /var/lib/containers/storage/overlay-images/images.json")
+}
+
+// removeDockerWorker checks that a user's container keeps running, with its volume.
+func (k kubeadmCluster) removeDockerWorker(t *testing.T) {
+	k.on(t, spareWorker, "docker rm -f mine; docker run -di --name mine --network none -v mine:/data "+toolsImage+
+		" cat && echo kept >/var/lib/docker/volumes/mine/_data/file")
+	k.removeWorker(t, dockerState+" && docker inspect -f {{.State.Pid}} mine && docker exec mine cat /data/file")
+}
+
+func (k kubeadmCluster) removeWorker(t *testing.T, runtime string) {
 	if k.listsSpare(t) {
 		k.must(t, "node", "remove", spareWorker)
 	}
-	k.keeps(t, spareWorker, crioState+image, func() { k.must(t, confirmed("apply")...) })
+	k.keeps(t, spareWorker, runtime, func() { k.must(t, confirmed("apply")...) })
 	k.on(t, spareWorker, "! pgrep -l 'kubelet|kube-proxy|calico-node|testserver' && ! test -e /etc/kubernetes/pki")
 	omits(t, k.kube(t, "get nodes -o name"), spareWorker)
 	k.checkData(t)
