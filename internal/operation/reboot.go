@@ -150,8 +150,7 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 			if rollout.IsPureWorker(*v.Cluster.Host(name)) {
 				down = append(down, name)
 			}
-			add(fmt.Sprintf("%s is unreachable: %s. Bring it back, or remove it from the "+
-				"cluster file", name, strings.TrimPrefix(v.Missing[name], name+": ")))
+			add(v.Missing[name] + ". Bring the host back, or remove it from the cluster file")
 		case f.Reboot.UnderWay:
 			add(name + " is still shutting down. Run the command again when it has booted")
 		case r.Indispensable[name] != "" && !request.Rebooted(name, f):
