@@ -36,7 +36,7 @@ type EffectRule struct {
 // hosts are not listed, so that each new field in them needs a decision.
 func EffectRules() []EffectRule {
 	return []EffectRule{
-		{Live, "restarts nothing", strings.Fields(`include deletionProtection ssh hosts.labels pools.name pools.labels
+		{Live, "restarts nothing", strings.Fields(`include deletionProtection ssh pools.name
 			hostPreparation.sysctls network.routed backup upgrade rollout decryption hostPreparation.ulimits.nproc
 			charts.timeout charts.after charts.images manifests.timeout manifests.after manifests.images adopted`)},
 		{Restart, "can restart the components that use it", strings.Fields(`hosts.address hosts.internalAddresses
@@ -49,7 +49,7 @@ func EffectRules() []EffectRule {
 			monitoring addons addons.nodeLocalDNS patches manifests charts cloudProvider certificates.validity
 			kubeProxy.metricsAddress runtime.name runtime.handlers encryption.resources certificates.authorities
 			kubeProxy.mode endpoint.address endpoint.kind endpoint.local kubelet.kubeReserved kubelet.systemReserved
-			runtime.root runtime.docker registry.dataDir`)},
+			runtime.root runtime.docker registry.dataDir hosts.labels pools.labels hosts.taints pools.taints`)},
 		{Drain, "can evict or stop Pods", strings.Fields(`hosts.name hosts.roles hosts.pool hosts.taints pools.taints
 			runtime.name kubernetesVersion network.policy kubelet.config kubelet.kubeReserved kubelet.systemReserved
 			runtime.root`)},
