@@ -71,7 +71,9 @@ func (x *execution) repairSick(ctx context.Context) error {
 		err = x.observe(ctx)
 	}
 	if err == nil {
-		err = x.skip(ctx, lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers, x.repairs))
+		// A worker that has become unreachable stays an error, because the repair may have cut it off.
+		unrepaired := func(s facts.Skip) bool { return x.repairs(s) && s.Reason == facts.SkipNotReady }
+		err = x.skip(ctx, lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers, unrepaired))
 	}
 	if err == nil {
 		err = x.ask()

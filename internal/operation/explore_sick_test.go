@@ -210,6 +210,12 @@ func TestSkipping(t *testing.T) {
 			o.inject(injection{kind: hostIsLost, host: "w3", at: time.Second})
 			o.failsWith(o.apply(), "w3")
 		},
+		"a worker that is lost during its repair is an error": func(o *operator) {
+			o.edit(one, wholeCluster)
+			o.machines["w3"].inactive[systemd.KubeletUnit] = true
+			o.inject(injection{kind: hostIsLost, host: "w3", at: time.Second})
+			o.failsWith(o.apply(), "w3")
+		},
 		"a control plane is never skipped": func(o *operator) {
 			o.edit(one, wholeCluster)
 			o.machines["cp3"].gone = true
