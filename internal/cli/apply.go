@@ -191,7 +191,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	}
 	w.Close()
 	if automatic && obstacle == nil {
-		f.exclude = w.Fleet().Skipped().Hosts() // the former file may lack rollout.maxSkipped
+		f.skipped = w.Fleet().Skipped() // the former file may lack rollout.maxSkipped
 		return rollBackFailure(c, *f, in, r, full, err)
 	}
 	switch err = withTroubleshootingHints(ctx, f.output, in.file(), err); {

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -59,6 +60,8 @@ type clusterFlags struct {
 	limit []string
 	// exclude holds the terms of --exclude.
 	exclude []string
+	// skipped replaces exclude in an automatic rollback, which leaves out the same workers for the same reasons.
+	skipped facts.Skipped
 	// onlyHost names the only host to connect to. If it is empty, the command connects to all hosts.
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.

@@ -28,6 +28,8 @@ func (f *clusterFlags) addExclude(c *cobra.Command) {
 func (f *clusterFlags) skippedHosts(in input, hosts []v1alpha1.Host) (facts.Skipped, error) {
 	var skipped facts.Skipped
 	switch {
+	case f.skipped != nil:
+		skipped = f.skipped
 	case in.saved != nil && f.exclude != nil:
 		return nil, cmdline.Usagef("--exclude cannot be combined with a saved plan; pass it to \"kubewright plan\"")
 	case in.saved != nil:
