@@ -31,9 +31,8 @@ type Rollout struct {
 	AfterReady []string `json:"afterReady,omitempty"`
 	// CommandTimeout limits each run of beforeDrain and afterReady; 30m by default.
 	CommandTimeout string `json:"commandTimeout,omitempty"`
-	// MaxSkipped is how many workers may be unreachable or NotReady when a command starts, and are then left out: a
-	// number, or a percentage that is rounded down; 0 by default. If more are down, none is skipped. Pools cannot set
-	// it.
+	// MaxSkipped limits the unreachable or NotReady workers that a command skips: a number, or a percentage that is
+	// rounded down; 0 by default. If more are down when the command starts, none is skipped. Pools cannot set it.
 	MaxSkipped string `json:"maxSkipped,omitempty"`
 }
 
