@@ -529,7 +529,7 @@ hosts:
 #  commandTimeout: ""
 #  # drainTimeout limits the drain of a node, such as 1h. The default is 10m, or 30m for a reboot.
 #  drainTimeout: ""
-#  # maxSkipped is how many workers may be unreachable or NotReady when a command starts, and are then left out: a number, or a percentage that is rounded down; 0 by default. If more are down, none is skipped. Pools cannot set it.
+#  # maxSkipped limits the unreachable or NotReady workers that a command skips: a number, or a percentage that is rounded down; 0 by default. If more are down when the command starts, none is skipped. Pools cannot set it.
 #  maxSkipped: ""
 #  # maxUnavailable is how many workers are changed at a time after the canary: a number, or a percentage that is rounded down to no less than one worker; 10% by default. Hosts with other roles are always changed one at a time.
 #  maxUnavailable: ""
