@@ -479,13 +479,10 @@ tests:
     bundle: newest
 
   # Upgrades of Kubernetes and of Kubewright
-  - name: TestClusterAcrossPatches
-    gate: true
-    bundle: patches
-    realTimes: true
   - name: TestUpgrade
     bundle: patches
     realTimes: true
+    gate: true
   - name: TestUpgradeKilled
     bundle: patches
   - name: TestBrokenBundle

@@ -81,17 +81,6 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 // TestCluster covers the life cycle of a cluster on five fresh machines behind a bastion: creation, use, a no-op apply,
 // manual changes, a power failure, and reset.
 func TestCluster(t *testing.T) {
-	newest := versions(t)[0]
-	runClusterLifecycle(t, newest, newest)
-}
-
-// TestClusterAcrossPatches is TestCluster with a patch upgrade in the middle, which needs a second bundle.
-func TestClusterAcrossPatches(t *testing.T) {
-	older, newer := patches(t)
-	runClusterLifecycle(t, older, newer)
-}
-
-func runClusterLifecycle(t *testing.T, older, newer string) {
 	f, o := newHosts(t, "cluster", 5)
 	if err := os.Remove(filepath.Join(o.dir, "cluster.yaml")); err != nil {
 		t.Fatal(err)
@@ -100,15 +89,8 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 	o.useAgentAndSudo(t)
 	o.useBastion(t)
 	o.runFileCommands(t)
-	o.runBundleCommands(t, newer)
-	if older != newer {
-		o.setVersion(t, newer, older)
-	}
-	names := o.names(t)
-	before := map[string][]string{}
-	for _, m := range names {
-		before[m] = o.snapshot(t, m)
-	}
+	o.runBundleCommands(t, versions(t)[0])
+	names, before := o.names(t), o.snapshotAll(t)
 	o.checkInitLook(t)
 	o.checkPreflight(t)
 	o.checkPortConflict(t)
@@ -136,9 +118,6 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 	}
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
-	if older != newer {
-		o.changePatch(t, older, newer) // while the workloads are running
-	}
 	o.kube(t, "delete -f /root/workload.yaml --wait=false")
 	o.checkDrain(t)
 	o.checkUserAccess(t)
@@ -149,14 +128,33 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 	o.clusterDrift(t)
 	o.resetLiveWorker(t, "m5")
 
-	// After a power failure of all machines, the cluster recovers by itself.
-	f.machines(t, "kill", "--all")
-	f.machines(t, "start", "--all")
+	o.checkPowerFailureAndReset(t, before)
+	o.runAuthorize(t, "m5")
+	o.runMachineCommands(t, "m5")
+	o.checkEveryCommandRan(t)
+}
+
+// snapshotAll returns a snapshot of each machine.
+func (o operator) snapshotAll(t *testing.T) map[string][]string {
+	t.Helper()
+	all := map[string][]string{}
+	for _, m := range o.names(t) {
+		all[m] = o.snapshot(t, m)
+	}
+	return all
+}
+
+// checkPowerFailureAndReset checks that the cluster recovers by itself from a power failure of all machines, and that a
+// reset then returns them to their snapshots.
+func (o operator) checkPowerFailureAndReset(t *testing.T, before map[string][]string) {
+	t.Helper()
+	o.machines(t, "kill", "--all")
+	o.machines(t, "start", "--all")
 	o.ready(t)
 
 	o.must(t, "reset", "--all", "--yes")
-	o.on(t, "m1", "rm -r /root/.kube /root/workload.yaml") // created by the test
-	for _, m := range names {
+	o.on(t, "m1", "rm -rf /root/.kube /root/workload.yaml") // created by the test
+	for _, m := range o.names(t) {
 		after := o.snapshot(t, m)
 		for _, line := range difference(before[m], after) {
 			// the kubelet's unit activated this target, and it stays active
@@ -165,9 +163,6 @@ func runClusterLifecycle(t *testing.T, older, newer string) {
 			}
 		}
 	}
-	o.runAuthorize(t, "m5")
-	o.runMachineCommands(t, "m5")
-	o.checkEveryCommandRan(t)
 }
 
 // checkBackup takes a backup and runs a restore test on it.

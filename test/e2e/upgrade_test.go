@@ -63,13 +63,13 @@ func (o operator) changePatch(t *testing.T, from, to string) {
 }
 
 // TestUpgrade upgrades a cluster under load to another patch, rolls it back, and then upgrades only etcd. No Pod is
-// moved, no request fails, and no write is lost.
+// moved, no request fails, and no write is lost. A reset leaves nothing of either version.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	older, newer := patches(t)
-	newerEtcd := withEtcdOf(t, older, newer)
+	newerEtcd, fresh := withEtcdOf(t, older, newer), o.snapshotAll(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
@@ -88,6 +88,11 @@ func TestUpgrade(t *testing.T) {
 	l.unnoticed(t, "etcd alone")
 	o.eventually(t, "no member to be "+before, kubectl+members+" | xargs -n1 | grep -cvF "+before, "3")
 	l.end(t)
+
+	data := t.TempDir() // the plan is empty only with the new etcd's store
+	noError(t, os.Mkdir(filepath.Join(data, "kubewright"), 0o700))
+	noError(t, os.Symlink(newerEtcd, filepath.Join(data, "kubewright", "bundles")))
+	o.withEnv("XDG_DATA_HOME="+data).checkPowerFailureAndReset(t, fresh)
 }
 
 // withEtcdOf returns a store in which the bundle of an older patch has the etcd of the newest version.
