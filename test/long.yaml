@@ -492,8 +492,6 @@ tests:
     gate: true
     bundle: newest
     timeout: 2h # its first run compiles the releases and their bundles
-  - name: TestOlderKubernetes
-    bundle: oldest
   - name: TestMinorUpgrade
     gate: true
     bundle: older

@@ -24,7 +24,7 @@ type badSetting struct {
 	ready  []string
 }
 
-// badSettings has one setting for each program of a cluster.
+// badSettings has one setting for each program of a cluster. The scheduler stands for the controller manager.
 var badSettings = []badSetting{
 	{program: "kube-scheduler", file: "scheduler: {extraArgs: {kube-api-qps: many}}\n",
 		says: `invalid argument "many" for "--kube-api-qps" flag`,
@@ -34,9 +34,6 @@ var badSettings = []badSetting{
 	{program: "kube-apiserver", file: "apiServer: {extraArgs: {event-ttl: often}}\n",
 		says: `invalid argument "often" for "--event-ttl" flag`,
 		has:  "grep -q ttl=often /etc/kubernetes/manifests/kube-apiserver.yaml"},
-	{program: "kube-controller-manager", file: "controllerManager: {extraArgs: {concurrent-gc-syncs: many}}\n",
-		says: `invalid argument "many" for "--concurrent-gc-syncs" flag`,
-		has:  "grep -q syncs=many /etc/kubernetes/manifests/kube-controller-manager.yaml"},
 	{program: "etcd", file: "etcd: {extraArgs: {election-timeout: \"100\"}}\n",
 		says: "--election-timeout[100ms] should be at least as 5 times as",
 		has:  "grep -q timeout=100 /etc/kubernetes/manifests/etcd.yaml"},

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +25,18 @@ func minors(t testing.TB, apart int) (older, newer string) {
 	return all[apart], all[0]
 }
 
+// createAndUse creates a cluster of five machines with an older Kubernetes, and checks that workloads run on it.
+func (o operator) createAndUse(t *testing.T, version string) {
+	t.Helper()
+	o.writeFile(t, "cluster.yaml", o.file(t, "kubernetesVersion: "+version+"\n"))
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after apply")
+	o.ready(t)
+	o.upgradedTo(t, version)
+	o.workloads(t, "m4", "m5")
+	o.kube(t, "delete -f /root/workload.yaml --cascade=foreground")
+}
+
 // TestMinorUpgrade upgrades a cluster under load to the next minor version. The first attempt pauses once the control
 // planes have the new binaries, and is rolled back. No request fails and no write is lost. After the full upgrade,
 // Kubewright refuses a downgrade, and a rollback requires restoring the earlier backup.
@@ -34,9 +45,7 @@ func TestMinorUpgrade(t *testing.T) {
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	older, newer := minors(t, 1)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
-	o.must(t, "apply", "--yes")
-	o.ready(t)
+	o.createAndUse(t, older)
 	if said := o.must(t, "plan", "--to", newer); !strings.Contains(said,
 		older+" will be upgraded to "+newer+" in two stages") {
 		t.Errorf("plan --to %s says:\n%s", newer, said)
@@ -99,9 +108,7 @@ func TestTwoMinors(t *testing.T) {
 	o := newOperator(t, f, "")
 	oldest, newest := minors(t, 2)
 	between, _ := minors(t, 1)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+oldest+"\n"))
-	o.must(t, "apply", "--yes")
-	o.ready(t)
+	o.createAndUse(t, oldest)
 	o.planEmpty(t)
 	if said := o.must(t, "plan", "--to", newest); !strings.Contains(said, "→ "+between+" → "+newest) {
 		t.Errorf("plan --to %s says:\n%s", newest, said)
