@@ -231,7 +231,7 @@ func TestThirdReference(t *testing.T) {
 	first := o.holder(t, "m2", "m3")
 	second := map[string]string{"m2": "m3", "m3": "m2"}[first]
 	mentions(t, o.on(t, first, "ip address show dev eth0; date +%z; cat /etc/kubewright/keepalived.conf"),
-		"inet "+vip+"/32", "+0800", "advert_int 1\n")
+		"inet "+vip+"/32", "+0800", "advert_int 1 ")
 	mentions(t, o.fetch(t, "m1", first, "9999", "/"), " 401 ")
 	mentions(t, o.on(t, "m1", "docker info"), "https://127.0.0.1:5001")
 	u.mustPush(t, vip, "moved")
