@@ -435,7 +435,7 @@ func (o operator) fullDisk(t *testing.T) {
 	if got := o.on(t, "m5", "cat /etc/welcome"); got != "Welcome." {
 		t.Errorf("the full disk on m4 kept m5 from being repaired: its file contains %q", got)
 	}
-	if got := o.try(t, "m4", "ls -A /etc/.motd* /etc/welcome?* 2>/dev/null").Stdout; got != "" {
+	if got := o.try(t, "m4", "ls -A /etc/.welcome* /etc/welcome?* 2>/dev/null").Stdout; got != "" {
 		t.Errorf("temporary files remain on the full disk: %q", got)
 	}
 	o.on(t, "m4", "rm /fill /fill2")

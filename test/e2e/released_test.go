@@ -197,6 +197,7 @@ func takeOverFourthRelease(t *testing.T) {
 func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 	t.Helper()
 	o.must(t, "bundle", "verify")
+	o.prints(t, "apply e2e done", "runs") // so far, only the release has completed an apply
 	before := map[string]map[string]string{}
 	for _, m := range hosts {
 		before[m] = o.processes(t, m)
@@ -221,9 +222,6 @@ func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 		}
 	}
 	o.nothing(t, "after the cluster was taken over")
-	if got := o.must(t, "runs"); strings.Count(got, "apply") < 2 {
-		t.Errorf("the release's runs are missing from:\n%s", got)
-	}
 }
 
 // processes returns the IDs of the services and Pods that run on a machine, by name. An ID changes on a restart. A
