@@ -62,7 +62,8 @@ func TestPastIsTold(t *testing.T) {
 	_, o := newHosts(t, "told", 2)
 	file := o.fileOf(t, "m1", "m2")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
-	o.on(t, "m1", "systemd-run --unit=squatter --socket-property=ListenStream=6443 true")
+	// The plan connects to the port. A service that exits would reach its start limit, which closes the socket.
+	o.on(t, "m1", "systemd-run --unit=squatter --socket-property=ListenStream=6443 sleep 1h")
 	o.on(t, "m2", `set -e
 systemd-run --unit=k0sworker sleep 1h
 systemd-run --unit=snap.docker.dockerd.service sleep 1h
@@ -83,7 +84,7 @@ echo `+o.on(t, "m1", "cat /etc/machine-id")+" | tee /etc/machine-id /var/lib/dbu
 		o.on(t, m, "test ! -e /var/lib/kubewright/identity.json")
 	}
 
-	o.on(t, "m1", "systemctl stop squatter.socket")
+	o.on(t, "m1", "systemctl stop squatter.socket squatter.service")
 	o.on(t, "m2", "systemctl stop k0sworker snap.docker.dockerd.service docker.socket && "+
 		regexp.MustCompile(`rm [^,]*-setup`).FindString(strings.Join(strings.Fields(said), " ")))
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"network: {mtu: 1250}\n")
