@@ -107,11 +107,14 @@ func TestRuntime(t *testing.T) {
 
 	t.Run("another root", func(t *testing.T) {
 		// Outside /var/lib, local test machines have a file system from which containers cannot start.
-		before := o.containers(t, "m1") + o.containers(t, "m2")
+		before := o.containers(t, "m1") + "\n" + o.containers(t, "m2")
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"runtime: {root: /data/containerd}")
 		mentions(t, o.run(t, "apply", "--yes").stderr, "containers need overlay mounts")
-		if o.containers(t, "m1")+o.containers(t, "m2") != before {
-			t.Error("containers were stopped for a move that could not work")
+		now := o.containers(t, "m1") + "\n" + o.containers(t, "m2") // may include a terminating test Pod
+		for _, id := range strings.Fields(before) {
+			if !strings.Contains(now, id) {
+				t.Errorf("container %s was stopped for a move that could not work", id)
+			}
 		}
 
 		o.on(t, "m1", "systemctl stop registry") // images cannot be pulled again
