@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -38,7 +39,7 @@ func TestUnlucky(t *testing.T) {
 	r := o.run(t, "apply", "--yes")
 	left := r.lastError()
 	if r.code != 1 || !strings.Contains(left, "m5 (") || !strings.Contains(left, "unreachable") ||
-		strings.Contains(left, "m4") {
+		regexp.MustCompile(`m4|m\[\d-[45]\]`).MatchString(left) {
 		t.Errorf("with m5 down, apply exited with %d:\n%s", r.code, r.stderr)
 	}
 	if r := o.run(t, "plan"); r.code != 1 || !strings.Contains(r.stdout, "Problem: m5 (") ||
@@ -178,6 +179,9 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			s.stderr.String())
 	}
 	for _, m := range o.names(t) {
+		if strings.Contains(left, ", for example "+m+" (") {
+			t.Errorf("apply reports several hosts as unreachable, although only %s is down:\n%s", dying, left)
+		}
 		if m != dying && strings.Contains(left, "  "+m+" (") {
 			t.Errorf("apply reports %s as unhealthy although it is running:\n%s", m, left)
 		}
