@@ -28,6 +28,8 @@ type Finding struct {
 	Subject string           `json:"subject,omitempty"`
 	Peer    string           `json:"peer,omitempty"`
 	Message string           `json:"message,omitempty"`
+	// Brief, if set, replaces the host and the message in the text of status.
+	Brief string `json:"-"`
 
 	Remedy string `json:"remedy,omitempty"`
 	// Application names the user's application that the finding concerns, if any. Such a finding blocks only the

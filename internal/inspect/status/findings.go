@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
@@ -65,6 +66,9 @@ func (c *checker) addUnreachableFindings() {
 		if why := c.unreachable(h.Name); why != "" {
 			c.fail(condition.HostUnreachable, h.Name, why,
 				"Check that the host is running and reachable over SSH. Its services may still be healthy")
+			if cause := c.missing[h.Name]; cause != "" {
+				c.list[len(c.list)-1].Brief = hostrange.About(h.Name, cause).Text
+			}
 		}
 	}
 }

@@ -85,9 +85,13 @@ func showFindings(out io.Writer, s status.Status) error {
 	return nil
 }
 
+func findingLine(cluster string, f plan.Finding) string {
+	return cmp.Or(f.Brief, cmp.Or(f.Host, cluster)+": "+f.Message)
+}
+
 // showFinding prints a finding about a host or the cluster, with its fix on the next line.
 func showFinding(out io.Writer, cluster string, f plan.Finding) error {
-	text := fmt.Sprintf("%s: %s", cmp.Or(f.Host, cluster), f.Message)
+	text := findingLine(cluster, f)
 	if f.Remedy != "" {
 		text += "\n" + f.Remedy
 	}

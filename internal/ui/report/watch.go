@@ -2,7 +2,6 @@ package report
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -127,7 +126,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 	}
 	var withFixes, whole, short []ui.Row
 	for _, f := range s.Findings {
-		text, red := fmt.Sprintf("%s: %s", cmp.Or(f.Host, s.Cluster), f.Message), f.Severity == plan.SeverityError
+		text, red := findingLine(s.Cluster, f), f.Severity == plan.SeverityError
 		if !red {
 			text = "Warning: " + text
 		}
