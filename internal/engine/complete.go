@@ -208,7 +208,7 @@ func hasPermanentFailure(r run.Result) bool {
 // planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
 func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
 	c := next.Complete
-	in.Hosts, in.Untested, in.Missing = c.Hosts, c.Untested, map[string]string{}
+	in.Hosts, in.Untested, in.NotReady, in.Missing = c.Hosts, c.Untested, c.NotReady, map[string]string{}
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })

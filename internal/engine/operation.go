@@ -63,6 +63,8 @@ type Complete struct {
 	Hosts []string
 	// Untested lists the hosts that have not passed their test since a change.
 	Untested []string
+	// NotReady is true for the hosts whose node is known to be NotReady.
+	NotReady map[string]bool
 	// File is the cluster file that becomes a revision if the run changes anything. Restored holds the files of the
 	// backup, if the round completes a restore.
 	File     []byte

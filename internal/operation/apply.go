@@ -118,7 +118,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
-	whole := &engine.Complete{Hosts: coveredHosts(v, steps),
+	whole := &engine.Complete{Hosts: coveredHosts(v, steps), NotReady: rollout.NotReady(d.nodes),
 		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Inputs: a.inputs, Restored: a.backup}
 	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
 	var ofVersions []plan.Finding

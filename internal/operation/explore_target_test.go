@@ -227,6 +227,8 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 		v.Nodes = nodes
 	} else if c.Rollout.MaxSkipped != "" {
 		d.nodes, d.preflight = nodes, w.skewFindings(v, nodes)
+	} else if len(v.Skipped) > 0 {
+		d.nodes = nodes
 	}
 	v.Details = d
 	return v

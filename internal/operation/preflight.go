@@ -72,10 +72,10 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 }
 
 // checkPrerequisites returns the components that the user still has to install, and the Nodes. It queries the API only
-// if the cluster file leaves a component to the user, or lets sick workers be skipped.
+// if the cluster file leaves a component to the user, or if workers are or may be skipped.
 func (o observer) checkPrerequisites(ctx context.Context) ([]plan.Finding, []kubenode.NodeFound) {
 	left := component.Prerequisites(o.Cluster)
-	if !left.Any() && rollout.MaxSkipped(o.Cluster) == 0 {
+	if !left.Any() && rollout.MaxSkipped(o.Cluster)+len(o.Skipped) == 0 {
 		return nil, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)

@@ -113,6 +113,7 @@ type Input struct {
 	Pacing   Pacing
 	Problems []Finding
 	Skipped  facts.Skipped
+	NotReady map[string]bool       // by host: whether its node is known to be NotReady
 	Hosts    []string              // in display order
 	Found    map[string]Difference // by host: how it differs from the desired state
 	Untested []string              // hosts that have not passed their test since a change
@@ -203,7 +204,7 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
-	p.Problems = append(p.Problems, p.strandsExcluded()...)
+	p.Problems = append(p.Problems, p.strandsExcluded(in.NotReady)...)
 	return p, nil
 }
 

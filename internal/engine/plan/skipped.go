@@ -22,12 +22,12 @@ func (p *Plan) Unobserved() map[string]string {
 	return all
 }
 
-// strandsExcluded blocks a change that would break the Pods of excluded workers, which may be running.
-func (p *Plan) strandsExcluded() []Finding {
-	excluded := p.Skipped.Hosts(facts.SkipExcluded)
+// strandsExcluded blocks a change that would break the Pods of excluded workers, unless those are known to be down.
+func (p *Plan) strandsExcluded(notReady map[string]bool) []Finding {
+	excluded := lists.Filter(p.Skipped.Hosts(facts.SkipExcluded), func(h string) bool { return !notReady[h] })
 	for i := range p.Steps {
-		if s := &p.Steps[i]; excluded != nil && s.switchesTogether() {
-			return []Finding{{Blocks: true, Remedy: "Use rollout.maxSkipped instead, which skips only sick workers",
+		if s := &p.Steps[i]; len(excluded) > 0 && s.switchesTogether() {
+			return []Finding{{Blocks: true, Remedy: "Exclude only workers that are NotReady",
 				Message: fmt.Sprintf("--exclude leaves out %s, which must change together with %q",
 					hostrange.Format(excluded), s.Display())}}
 		}

@@ -26,10 +26,7 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 			workersOf[h.Pool]++
 		}
 	}
-	notReady := map[string]bool{}
-	for _, n := range v.Nodes {
-		notReady[n.Name] = !n.Ready
-	}
+	notReady := NotReady(v.Nodes)
 	// A command that fails also stops the hosts that have no settings.
 	pacesAll := len(stored.Turns) > 0 || hasHook(c.Rollout) ||
 		slices.ContainsFunc(c.Pools, func(p v1alpha1.Pool) bool { return hasHook(p.Rollout) })

@@ -68,6 +68,15 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 	return sick
 }
 
+// NotReady reports for each node whether it is NotReady.
+func NotReady(nodes []kubenode.NodeFound) map[string]bool {
+	notReady := map[string]bool{}
+	for _, n := range nodes {
+		notReady[n.Name] = !n.Ready
+	}
+	return notReady
+}
+
 // SkipFindings warns of the skipped workers, with the given remedy, and blocks a run that needs one of them.
 func SkipFindings(v engine.Snapshot, remedy string) (findings []plan.Finding) {
 	if len(v.Skipped) == 0 {
