@@ -86,8 +86,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
 		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
 			preflight.UnfinishedAdoption(c, v.Hosts))
-		undone = append(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
-			preflight.NothingAdopted(c, v.Hosts)...)
+		undone = slices.Concat(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
+			preflight.NothingAdopted(c, v.Hosts), preflight.OutgrownPodRanges(c, v.Hosts))
 		for _, warning := range v.History.Review(a.File, c.Cluster) {
 			undone = append(undone, plan.Finding{Warning: true, Message: warning})
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -81,6 +82,31 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 	}
 	return []plan.Finding{{Blocks: true, Message: "the cluster file has adopted: true, but its hosts run no cluster",
 		Remedy: "To create a cluster, remove that line, which relaxes the checks of CIDRs"}}
+}
+
+// OutgrownPodRanges blocks new nodes for which no Pod CIDR is left. Validation only warns an adopted cluster, which may
+// already have more nodes than that if its network plugin allocates addresses itself.
+func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	if !c.Adopted {
+		return nil
+	}
+	nodes := c.Nodes()
+	joined := lists.Count(nodes, func(h v1alpha1.Host) bool {
+		f, reachable := hosts[h.Name]
+		return !reachable || f.Kubernetes.Joined
+	})
+	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
+		mask := c.Network.NodeMask
+		if p.Addr().Is6() {
+			mask = c.Network.NodeMaskIPv6
+		}
+		if bits := mask - p.Bits(); bits >= 0 && joined <= 1<<bits && len(nodes) > 1<<bits {
+			return []plan.Finding{{Blocks: true, Remedy: "Remove the new nodes that do not fit from the cluster file",
+				Message: fmt.Sprintf("the Pod CIDR %s fits %d nodes with a /%d each, and there would be %d",
+					p, 1<<bits, mask, len(nodes))}}
+		}
+	}
+	return nil
 }
 
 // InterruptedRecovery returns a blocking finding if an etcd recovery can be resumed, because its member would drop all

@@ -23,3 +23,21 @@ func TestOnlyANewClusterMayNotBeAdopted(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptedClusterDoesNotOutgrowItsPodCIDR(t *testing.T) {
+	for _, tc := range []struct {
+		cidr    string
+		joined  int
+		blocked bool
+	}{{"10.244.0.0/16", 1, false}, {"10.244.0.0/24", 1, true}, {"10.244.0.0/24", 2, false}} {
+		c := clustertest.Addressed(t, "")
+		c.Adopted, c.Network.PodRanges = true, []string{tc.cidr}
+		hosts := map[string]facts.Host{}
+		for i, h := range c.Nodes() {
+			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: i < tc.joined}}
+		}
+		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked {
+			t.Errorf("%+v: got %v", tc, got)
+		}
+	}
+}
