@@ -3,10 +3,13 @@ package operation
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
@@ -141,8 +144,23 @@ func (o observer) movedDNSService(ctx context.Context) []plan.Finding {
 	defer cancel()
 	var current []string
 	host, api, err := readyAPI(o.Snapshot)
-	if err != nil || o.session.Fleet().Query(ctx, host, kubeapi.DNSServiceReport{API: api}, &current) != nil {
+	if err != nil { // the apply that repairs the API would also change the kubelets
+		current = o.lastHealthyDNSAddresses(ctx)
+	} else if o.session.Fleet().Query(ctx, host, kubeapi.DNSServiceReport{API: api}, &current) != nil {
 		return nil
 	}
 	return dns.GuardAddress(o.Cluster, current)
+}
+
+// lastHealthyDNSAddresses returns the DNS Service's addresses according to the last healthy cluster file, or nil.
+func (o observer) lastHealthyDNSAddresses(ctx context.Context) []string {
+	stored, err := LastHealthy(ctx, o.session)
+	if err != nil {
+		return nil
+	}
+	last, err := v1alpha1.Parse("", stored.File)
+	if err != nil || last.Addons.CoreDNS.Disabled || len(last.Kubelet.ClusterDNS) > 0 {
+		return nil
+	}
+	return lists.Map(last.DNSServiceAddresses(), netip.Addr.String)
 }

@@ -336,4 +336,15 @@ func TestFourthReference(t *testing.T) {
 	o.succeedsSoon(t, "m2", "pgrep --older 31 kube-proxy")
 	o.must(t, "apply", "--yes")
 	mentions(t, o.on(t, "m2", "nft list tables"), "kubewright_pods")
+	o.keepsDNSAddressWithoutAPI(t, file)
+}
+
+// keepsDNSAddressWithoutAPI stops the API server, and expects apply to refuse another address for the DNS Service.
+func (o operator) keepsDNSAddressWithoutAPI(t *testing.T, file string) {
+	address := strings.TrimSpace(o.kube(t, "-n kube-system get service kube-dns -o jsonpath={.spec.clusterIP}"))
+	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-apiserver.yaml; pkill -KILL -x kube-apiserver")
+	o.writeFile(t, "cluster.yaml", file+"addons: {coreDNS: {serviceAddress: "+address+"1}}\n")
+	r := o.run(t, "apply", "--yes")
+	mentions(t, r.stdout+r.stderr, "kube-dns cannot change from "+address)
+	o.on(t, "m1", "! grep -F "+address+"1 /var/lib/kubelet/config.yaml")
 }
