@@ -108,7 +108,7 @@ func (o operator) doctorNames(t *testing.T, cause, evidence string) {
 // checkPortConflict occupies a port that the cluster needs, and expects doctor to report it.
 func (o operator) checkPortConflict(t *testing.T) {
 	t.Helper()
-	o.on(t, "m3", "systemd-run --quiet --unit=squatter systemd-socket-activate --listen=10250 true")
+	o.on(t, "m3", "systemd-run --quiet --unit=squatter systemd-socket-activate --listen=10250 sleep 1h")
 	o.diagnosed(t, map[string]string{"ports are taken": "m3"})
 	o.on(t, "m3", "systemctl stop squatter; systemctl reset-failed squatter 2>/dev/null || true")
 }
