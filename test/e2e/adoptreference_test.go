@@ -20,7 +20,8 @@ func TestAdoptFirstReference(t *testing.T) {
 	k.rehearse(t, k.previews("NO BACKUP", "CRI-O on m1 stays yours"), part{"obstacles", k.listsAllObstacles},
 		k.abortsAfter("objects before the adoption", crioState))
 	k.runStages(t, k.adoptInPlace(crioState), part{"checks", k.checkManaged},
-		k.addWorker(crioState), part{"etcd", k.checkEtcds}, part{"removal", k.removeCRIOWorker})
+		k.addWorker(crioState), part{"etcd", k.checkEtcds}, part{"stopped CRI-O", k.stopCRIO},
+		part{"removal", k.removeCRIOWorker})
 }
 
 // TestAdoptThirdReference adopts a cluster with Docker and cri-dockerd behind HAProxy and keepalived. It then adds a
@@ -110,6 +111,21 @@ func (k kubeadmCluster) addWorker(runtime string) part {
 		k.checkNodes(t)
 		k.nothing(t, "with the new worker")
 	}}
+}
+
+// stopCRIO deletes the worker's unused images and stops its CRI-O. Apply may succeed only if CRI-O then runs.
+func (k kubeadmCluster) stopCRIO(t *testing.T) {
+	k.on(t, spareWorker, "crictl rmi --prune; systemctl stop crio")
+	r := k.run(t, "apply", "--yes")
+	testlog.Print(t, r.stdout+r.stderr)
+	if r.code == 0 {
+		k.on(t, spareWorker, "systemctl is-active crio")
+	} else {
+		mentions(t, r.stdout+r.stderr, "CRI-O is not responding")
+	}
+	k.on(t, spareWorker, "systemctl start crio")
+	k.must(t, "apply", "--yes")
+	k.planEmpty(t)
 }
 
 func (k kubeadmCluster) removeCRIOWorker(t *testing.T) {
