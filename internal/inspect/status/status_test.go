@@ -303,3 +303,13 @@ func TestStatusOfOneMoreComponent(t *testing.T) {
 		t.Errorf("status does not show its failed probe: %v", s.Findings)
 	}
 }
+
+func TestUnreachableHostHasABriefLineAndKeepsItsMessage(t *testing.T) {
+	w := newWorld(t)
+	w.makeUnreachable("w1")
+	const cause = "w1 (10.0.0.1:22): unreachable: no route to host"
+	w.missing["w1"] = cause
+	if f := w.look().Findings[0]; f.Brief != cause || f.Message != "the host is unreachable: "+cause {
+		t.Errorf("got %+v", f)
+	}
+}
