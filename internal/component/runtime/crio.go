@@ -36,7 +36,8 @@ func crioEngine(r v1alpha1.Runtime) engine {
 		findings:  crioFindings,
 		ensures: []resource.Probe{
 			systemd.UnitActive{Name: crioUnit},
-			container.RuntimeAnswers{Name: r.Name, Socket: facts.RuntimeNamed(r.Name).Endpoint()},
+			container.RuntimeAnswers{Name: r.Name, Socket: facts.RuntimeNamed(r.Name).Endpoint(),
+				External: r.External()},
 		},
 		images: func(_ component.Context, _ v1alpha1.Host, images []containerd.Image) resource.Resource {
 			return crio.Images{Images: images, Root: r.Root, Importer: bundle.ProgramPath("crio-import")}

@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
 const externalCRIO = "runtime: {name: cri-o, crio: {external: true}}\n"
@@ -50,6 +53,18 @@ func TestUnfitCRIO(t *testing.T) {
 			return f.Blocks == c.blocks && strings.Contains(f.Message, c.says)
 		}) {
 			t.Errorf("%s, blocks %v: got %+v", c.says, c.blocks, got)
+		}
+	}
+}
+
+func TestOnlyTheBundledCRIOIsRestarted(t *testing.T) {
+	for file, want := range map[string]bool{externalCRIO: false, "runtime: {name: cri-o}": true} {
+		restarts := slices.ContainsFunc(engineOf(load(t, file).Cluster.Runtime).ensures, func(p resource.Probe) bool {
+			answers, is := p.(container.RuntimeAnswers)
+			return is && answers.Escalation(condition.Condition{}).Fix != nil
+		})
+		if restarts != want {
+			t.Errorf("%s: restarts is %t", file, restarts)
 		}
 	}
 }

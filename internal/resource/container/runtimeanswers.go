@@ -22,6 +22,8 @@ type RuntimeAnswers struct {
 	Socket string `json:"socket"`
 	// OwnDocker is set if the endpoint is served by the bundle's Docker, which a restart then includes.
 	OwnDocker bool `json:"-"`
+	// External is set if the endpoint is served by a runtime that only the user may restart.
+	External bool `json:"-"`
 }
 
 // ID identifies the check by the runtime's name.
@@ -67,6 +69,9 @@ func (p RuntimeAnswers) pluginFailure(ctx context.Context, env *resource.Env, er
 // Escalation restarts the runtime, which leaves its containers running. A restart cannot repair a corrupt store, but
 // containerd's step rebuilds it.
 func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
+	if p.External {
+		return resource.Escalation{Advice: "Restart the host's own " + p.Name + " yourself"}
+	}
 	if c.Is(condition.CorruptStore) {
 		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
 	}
