@@ -16,7 +16,7 @@ type escalator struct {
 	change *plan.StepChange
 	// failingSince holds, for each failing probe, the time at which it began to fail or its fix was last tried.
 	failingSince map[resource.ID]time.Time
-	// applied holds the fixes that have changed the host.
+	// applied holds, for each fix that was tried, whether it changed the host.
 	applied map[resource.ID]bool
 }
 
@@ -54,9 +54,9 @@ func (s *escalator) tried(p resource.Probe, fix resource.Resource, changed bool,
 //
 // A restart waits for its turn in the step's group and for the admission of its outages. The turn ends with the
 // restart, not with the step: of three hung etcd members, the first becomes healthy only after the second restarts.
-func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Probe, x resource.Escalation) (
-	changed bool, err error,
-) {
+func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Probe, x resource.Escalation,
+	repeated bool,
+) (changed bool, err error) {
 	if !x.Routine {
 		if g := e.groups[n.Group]; g != nil {
 			select {
@@ -75,8 +75,10 @@ func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Pr
 		if unhealthy, err := h.Check(ctx, []resource.Probe{p}); err != nil || len(unhealthy) == 0 {
 			return false, err
 		}
-		e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
-			Message: p.ID().String() + " is still unhealthy: " + x.Action})
+		if !repeated {
+			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
+				Message: p.ID().String() + " is still unhealthy: " + x.Action})
+		}
 	}
 	progress := e.progress(n)
 	err = h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: []resource.Resource{x.Fix}}, func(v agent.Progress) {

@@ -95,3 +95,22 @@ func TestEscalationObeysOutages(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedEscalationIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := systemd.Restart("a.service")
+		probe := systemd.HTTPAnswers{Name: "a", Recovery: systemd.Recovery{Restart: x}}
+		l := lab{inVain: true}
+		l.step(plan.Step{StepID: id("m1", "a"), Health: plan.Health{Ensures: []resource.Probe{probe}}},
+			plan.StepChange{Unhealthy: []plan.Remark{{Resource: probe.ID(), Text: "hangs"}},
+				Escalations: []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}})
+		l.check = func(plan.StepID) (map[string]string, error) {
+			return map[string]string{probe.ID().String(): "hangs"}, nil
+		}
+		_, err := l.run(t, t.Context())
+		log := strings.Join(l.log, "\n")
+		if err != nil || strings.Count(log, " begin ") < 2 || strings.Count(log, x.Action) != 1 {
+			t.Errorf("want several attempts and one report: %v\n%s", err, log)
+		}
+	})
+}

@@ -81,7 +81,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		}
 		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
 			x, start := p.Escalation(unhealthy[p.ID().String()]), time.Now()
-			changed, err := e.escalate(ctx, h, n, p, x)
+			_, repeated := escalations.applied[x.Fix.ID()]
+			changed, err := e.escalate(ctx, h, n, p, x, repeated)
 			if err != nil {
 				return err
 			}

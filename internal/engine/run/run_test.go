@@ -35,6 +35,8 @@ type lab struct {
 
 	// apply is called to execute each step. If it is nil, each step takes one second.
 	apply func(ctx context.Context, step plan.StepID) error
+	// inVain makes steps succeed without changing anything.
+	inVain bool
 	// partly, if not nil, returns a resource that a step changes before it fails.
 	partly func() resource.ID
 	// check, if not nil, returns the failing probes of a step.
@@ -182,7 +184,7 @@ func (h *host) Apply(ctx context.Context, s plan.Step, progress func(agent.Progr
 		did = l.partly()
 	}
 	if err == nil || l.partly != nil {
-		progress(agent.Progress{Resource: did, Phase: agent.End, Changed: true})
+		progress(agent.Progress{Resource: did, Phase: agent.End, Changed: !l.inVain})
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
