@@ -142,22 +142,35 @@ func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
 func (o observer) movedDNSService(ctx context.Context) []plan.Finding {
 	ctx, cancel := context.WithTimeout(ctx, previewTime)
 	defer cancel()
-	var current []string
 	host, api, err := readyAPI(o.Snapshot)
 	if err != nil { // the apply that repairs the API would also change the kubelets
-		current = o.lastHealthyDNSAddresses(ctx)
-	} else if o.session.Fleet().Query(ctx, host, kubeapi.DNSServiceReport{API: api}, &current) != nil {
+		return o.movedSinceStoredFiles(ctx)
+	}
+	var current []string
+	if o.session.Fleet().Query(ctx, host, kubeapi.DNSServiceReport{API: api}, &current) != nil {
 		return nil
 	}
 	return dns.GuardAddress(o.Cluster, current)
 }
 
-// lastHealthyDNSAddresses returns the DNS Service's addresses according to the last healthy cluster file, or nil.
-func (o observer) lastHealthyDNSAddresses(ctx context.Context) []string {
-	stored, err := LastHealthy(ctx, o.session)
-	if err != nil {
-		return nil
+// movedSinceStoredFiles guards the address of the cluster DNS without the API. During a deliberate move, it accepts the
+// addresses of both the last healthy and the last applied file.
+func (o observer) movedSinceStoredFiles(ctx context.Context) []plan.Finding {
+	var found []plan.Finding
+	for _, healthy := range []bool{true, false} {
+		stored, err := newestStoredConfig(ctx, o.session, healthy)
+		if err != nil {
+			break
+		}
+		if found = dns.GuardAddress(o.Cluster, dnsAddresses(stored)); len(found) == 0 {
+			break
+		}
 	}
+	return found
+}
+
+// dnsAddresses returns the DNS Service's addresses according to a stored cluster file, or nil.
+func dnsAddresses(stored StoredConfig) []string {
 	last, err := v1alpha1.Parse("", stored.File)
 	if err != nil || last.Addons.CoreDNS.Disabled || len(last.Kubelet.ClusterDNS) > 0 {
 		return nil

@@ -29,13 +29,17 @@ type StoredConfig struct {
 	Inventory facts.Inventory
 }
 
-// LastHealthy returns the cluster file of the last run that left the cluster healthy. It takes the newest copy on the
-// control planes, because one that was unreachable during that run has an older one.
+// LastHealthy returns the cluster file of the last run that left the cluster healthy.
 func LastHealthy(ctx context.Context, s *engine.Session) (StoredConfig, error) {
+	return newestStoredConfig(ctx, s, true)
+}
+
+// newestStoredConfig asks all control planes, because one that was unreachable during a run has an older copy.
+func newestStoredConfig(ctx context.Context, s *engine.Session, healthy bool) (StoredConfig, error) {
 	var newest StoredConfig
 	var why []error
 	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
-		r, err := ReadStoredConfig(ctx, s, h.Name, true)
+		r, err := ReadStoredConfig(ctx, s, h.Name, healthy)
 		if err != nil {
 			why = append(why, err)
 		} else if r.Written.After(newest.Written) {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -347,4 +348,11 @@ func (o operator) keepsDNSAddressWithoutAPI(t *testing.T, file string) {
 	r := o.run(t, "apply", "--yes")
 	mentions(t, r.stdout+r.stderr, "kube-dns cannot change from "+address)
 	o.on(t, "m1", "! grep -F "+address+"1 /var/lib/kubelet/config.yaml")
+
+	// A run that failed during a deliberate move has stored its file, and must be repairable.
+	o.on(t, "m1", "echo 'addons: {coreDNS: {serviceAddress: "+address+"1}}' >>"+files.ClusterFilePath)
+	r = o.run(t, "plan")
+	if mentions(t, r.stdout, "kube-apiserver"); strings.Contains(r.stdout+r.stderr, "kube-dns cannot change") {
+		t.Errorf("the last applied address was refused:\n%s%s", r.stdout, r.stderr)
+	}
 }
