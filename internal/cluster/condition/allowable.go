@@ -15,6 +15,7 @@ const (
 	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
 	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
 	PluginChange  Reason = "PluginChange"  // the network plugin changes to or from Calico
+	PodCIDRFull   Reason = "PodCIDRFull"   // no Pod CIDR is left for a new node of an adopted cluster
 
 	ProviderRemoval Reason = "ProviderRemoval" // the file drops the entry of a network plugin or cloud controller
 )
@@ -22,8 +23,8 @@ const (
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd,
-		HandlerInUse, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodsRejected, PortInUse, PortUnreachable,
-		ProviderRemoval, Regression, RuntimeDown}
+		HandlerInUse, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull, PodsRejected, PortInUse,
+		PortUnreachable, ProviderRemoval, Regression, RuntimeDown}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.

@@ -87,21 +87,24 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 // OutgrownPodRanges blocks new nodes for which no Pod CIDR is left. Validation only warns an adopted cluster, which may
 // already have more nodes than that if its network plugin allocates addresses itself.
 func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	if !c.Adopted {
+	nodes := c.Nodes()
+	joining := slices.ContainsFunc(nodes, func(h v1alpha1.Host) bool {
+		f, reachable := hosts[h.Name]
+		return reachable && !f.Kubernetes.Joined
+	})
+	if !c.Adopted || !joining {
 		return nil
 	}
-	nodes := c.Nodes()
-	joined := lists.Count(nodes, func(h v1alpha1.Host) bool {
-		f, reachable := hosts[h.Name]
-		return !reachable || f.Kubernetes.Joined
-	})
+	joined := lists.Count(nodes, func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Joined })
 	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
 		mask := c.Network.NodeMask
 		if p.Addr().Is6() {
 			mask = c.Network.NodeMaskIPv6
 		}
 		if bits := mask - p.Bits(); bits >= 0 && joined <= 1<<bits && len(nodes) > 1<<bits {
-			return []plan.Finding{{Blocks: true, Remedy: "Remove the new nodes that do not fit from the cluster file",
+			return []plan.Finding{{Blocks: true, Reason: condition.PodCIDRFull,
+				Remedy: "Remove the new nodes that do not fit from the cluster file",
+				Loss:   "those nodes run no Pods, unless the network plugin allocates addresses itself",
 				Message: fmt.Sprintf("the Pod CIDR %s fits %d nodes with a /%d each, and there would be %d",
 					p, 1<<bits, mask, len(nodes))}}
 		}

@@ -27,16 +27,22 @@ func TestOnlyANewClusterMayNotBeAdopted(t *testing.T) {
 func TestAdoptedClusterDoesNotOutgrowItsPodCIDR(t *testing.T) {
 	for _, tc := range []struct {
 		cidr    string
-		joined  int
+		joined  []bool // the remaining nodes are unreachable
 		blocked bool
-	}{{"10.244.0.0/16", 1, false}, {"10.244.0.0/24", 1, true}, {"10.244.0.0/24", 2, false}} {
+	}{
+		{"10.244.0.0/16", []bool{true, false, false}, false},
+		{"10.244.0.0/24", []bool{true, false, false}, true},
+		{"10.244.0.0/24", []bool{true, false}, true},
+		{"10.244.0.0/24", []bool{true}, false},
+		{"10.244.0.0/24", []bool{true, true, false}, false},
+	} {
 		c := clustertest.Addressed(t, "")
 		c.Adopted, c.Network.PodRanges = true, []string{tc.cidr}
 		hosts := map[string]facts.Host{}
-		for i, h := range c.Nodes() {
-			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: i < tc.joined}}
+		for i, h := range c.Nodes()[:len(tc.joined)] {
+			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: tc.joined[i]}}
 		}
-		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked {
+		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked || tc.blocked && got[0].Loss == "" {
 			t.Errorf("%+v: got %v", tc, got)
 		}
 	}
