@@ -204,7 +204,7 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
-	p.Problems = append(p.Problems, p.strandsExcluded(in.NotReady)...)
+	p.Problems = append(p.Problems, p.strandsSkipped(in.NotReady)...)
 	return p, nil
 }
 

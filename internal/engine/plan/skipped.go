@@ -22,14 +22,20 @@ func (p *Plan) Unobserved() map[string]string {
 	return all
 }
 
-// strandsExcluded blocks a change that would break the Pods of excluded workers, unless those are known to be down.
-func (p *Plan) strandsExcluded(notReady map[string]bool) []Finding {
-	excluded := lists.Filter(p.Skipped.Hosts(facts.SkipExcluded), func(h string) bool { return !notReady[h] })
+// strandsSkipped blocks a change that would break the Pods of skipped workers that are Ready. A worker whose Node is
+// unknown counts as down, unless it is only excluded.
+func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
+	var live []string
+	for _, s := range p.Skipped {
+		if down, known := notReady[s.Host]; !down && (known || s.Reason == facts.SkipExcluded) {
+			live = append(live, s.Host)
+		}
+	}
 	for i := range p.Steps {
-		if s := &p.Steps[i]; len(excluded) > 0 && s.switchesTogether() {
-			return []Finding{{Blocks: true, Remedy: "Exclude only workers that are NotReady",
-				Message: fmt.Sprintf("--exclude leaves out %s, which must change together with %q",
-					hostrange.Format(excluded), s.Display())}}
+		if s := &p.Steps[i]; len(live) > 0 && s.switchesTogether() {
+			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
+				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
+					hostrange.Format(live), s.Display())}}
 		}
 	}
 	return nil

@@ -211,7 +211,8 @@ func TestMostly(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := l.at("begin cp1 kube-proxy"); got != c.begins {
-				t.Errorf("%d of %d failed: the dependent step started after %d s; want %d", c.fail, c.hosts, got, c.begins)
+				t.Errorf("%d of %d failed: the dependent step started after %d s; want %d",
+					c.fail, c.hosts, got, c.begins)
 			}
 		})
 	}
