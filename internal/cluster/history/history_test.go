@@ -141,3 +141,12 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestPreviousPassesOverALimitedRun(t *testing.T) {
+	l := Log{Revisions: []Revision{{Number: 1, File: "a", Inputs: &Inputs{}}, {Number: 2, File: "b"},
+		{Number: 3, File: "c", Inputs: &Inputs{}}}}
+	l.Revisions[1].Result = Succeeded
+	if got := l.Previous(); got != 1 {
+		t.Errorf("got revision %d", got)
+	}
+}

@@ -21,32 +21,27 @@ func (l Log) WithInputs(file []byte, inputs *Inputs) Log {
 	return l
 }
 
-// LastHealthy returns the last revision in which a file left the cluster healthy, or the zero Revision. The result of
-// a run counts only if no revision has inputs, because a run with --limit succeeds too.
-func (l Log) LastHealthy(file []byte) (succeeded Revision) {
+// LastHealthy returns the last revision in which a file left the cluster healthy, or the zero Revision.
+func (l Log) LastHealthy(file []byte) Revision {
 	name := FileName(file)
+	return l.lastHealthyOf(func(r Revision) bool { return r.File == name })
+}
+
+// Previous returns the number of the last healthy revision with another file than the latest, or 0.
+func (l Log) Previous() int {
+	return l.lastHealthyOf(func(r Revision) bool { return r.File != l.Latest().File }).Number
+}
+
+// lastHealthyOf uses the result of a run only if no revision has inputs, because a run with --limit succeeds too.
+func (l Log) lastHealthyOf(selected func(Revision) bool) (succeeded Revision) {
 	for _, r := range slices.Backward(l.Revisions) {
 		switch {
-		case r.File != name:
+		case !selected(r):
 		case r.Inputs != nil:
 			return r
-		case succeeded.Number == 0 && r.worked():
+		case succeeded.Number == 0 && (r.Result == Succeeded || r.Result == Imported):
 			succeeded = r
 		}
 	}
 	return succeeded
-}
-
-// Previous returns the number of the last revision that worked with another file than the latest, or 0.
-func (l Log) Previous() int {
-	for _, r := range slices.Backward(l.Revisions) {
-		if r.File != l.Latest().File && r.worked() {
-			return r.Number
-		}
-	}
-	return 0
-}
-
-func (r Revision) worked() bool {
-	return r.Inputs != nil || r.Result == Succeeded || r.Result == Imported
 }
