@@ -126,7 +126,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		return err
 	}
 	defer w.Close()
-	w.apply.Rollback = f.rollback != nil && f.rollback.Healthy
+	w.apply.Rollback = f.rollback != nil && f.rollback.LiftsHolds()
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
@@ -191,7 +191,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	}
 	w.Close()
 	if automatic && obstacle == nil {
-		f.skipped = w.Fleet().Skipped() // the former file may lack rollout.maxSkipped
+		f.skipped = w.Fleet().Skipped() // a host that the apply broke must not be skipped
 		return rollBackFailure(c, *f, in, r, full, err)
 	}
 	switch err = withTroubleshootingHints(ctx, f.output, in.file(), err); {

@@ -50,8 +50,8 @@ type clusterFlags struct {
 	// rollback is set if an apply returns to an earlier file.
 	rollback          *rollback.Target
 	rollbackOnFailure bool
-	// localHosts overrides the SSH settings of an earlier file, which may no longer work.
-	localHosts []v1alpha1.Host
+	// local is the local cluster file during a rollback.
+	local *v1alpha1.Cluster
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error
 	// fetchCharts downloads the remote charts that the store lacks.

@@ -86,7 +86,7 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 	if err != nil {
 		return nil, err
 	}
-	if revision == 0 && r.Current() {
+	if revision == 0 && !r.Superseded() {
 		advice := "No earlier file has worked"
 		if n := r.Log.Previous(); n != 0 {
 			advice = fmt.Sprintf(`To undo it, run "kubewright rollback%s --revision %d"`, repeatedFile(local.file()), n)
@@ -103,7 +103,7 @@ func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target,
 	if err != nil {
 		return err
 	}
-	f.rollback, f.localHosts, f.kubernetes = r, spec.Hosts, cmp.Or(f.kubernetes, r.Kubernetes())
+	f.rollback, f.local, f.kubernetes = r, spec, cmp.Or(f.kubernetes, r.Kubernetes())
 	if f.output == "text" && !r.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/journal"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -86,10 +87,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if err != nil {
 		return nil, err
 	}
-	for _, local := range f.localHosts {
-		if i := slices.IndexFunc(spec.Hosts, func(h v1alpha1.Host) bool { return h.Name == local.Name }); i >= 0 {
-			spec.Hosts[i].SSH = local.SSH
-		}
+	if f.local != nil {
+		rollback.KeepLocal(spec, f.local)
 	}
 	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
 	begun := &clusterSession{consent: f.consent, spec: spec}

@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +54,7 @@ func TestBadChanges(t *testing.T) {
 			o.must(t, "apply", "--yes")
 			o.stopsAtOneHost(t, pooled, badChange{setting: "  kubelet: {config: {podPidsLimit: 1}}", step: "kubelet",
 				received: "grep 'podPidsLimit: 1$' /var/lib/kubelet/config.yaml", cause: "FailedCreatePodSandBox"})
+			o.undoesChangeOfSkippedPool(t, pooled)
 			o.writeFile(t, "cluster.yaml", good)
 			o.must(t, "apply", "--yes")
 		}},
@@ -131,6 +135,36 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 	o.statusRecovers(t)
 	if hosts, objects := changed(), o.kube(t, testObjects); len(hosts) > 0 || objects != "" {
 		t.Errorf("after the rollback, the change is on %v, and these test objects remain: %s", hosts, objects)
+	}
+}
+
+// undoesChangeOfSkippedPool makes a bad file the last healthy one, by skipping the pool that it breaks. A rollback to
+// that file must not spread it. The rollback to the file before must run the command that only the bad file has.
+func (o operator) undoesChangeOfSkippedPool(t *testing.T, pooled string) {
+	changed := func() []string {
+		return slices.DeleteFunc([]string{"m4", "m5"}, func(m string) bool {
+			return o.try(t, m, "grep 'podPidsLimit: 1$' /var/lib/kubelet/config.yaml").ExitCode != 0
+		})
+	}
+	o.writeFile(t, "cluster.yaml",
+		pooled+"  kubelet: {config: {podPidsLimit: 1}}\n  rollout: {afterReady: [touch, back-in-service]}\n")
+	o.must(t, "apply", "--yes", "--exclude", "apps")
+	var output string
+	for _, command := range []string{"apply", "rollback"} {
+		r := o.run(t, command, "--yes")
+		output = r.stdout + r.stderr
+		if testlog.Print(t, output); r.code != 1 || len(changed()) != 1 {
+			t.Errorf("%s exits with %d, and the change is on %v", command, r.code, changed())
+		}
+	}
+	advice := regexp.MustCompile(`--revision (\d+)"`).FindStringSubmatch(output)
+	if advice == nil {
+		t.Error("the rollback does not name the revision before")
+		return
+	}
+	o.must(t, "rollback", "--yes", "--revision", advice[1])
+	if _, err := os.Stat(filepath.Join(o.dir, "back-in-service")); err != nil || len(changed()) > 0 {
+		t.Errorf("after the rollback, the change is on %v; afterReady: %v", changed(), err)
 	}
 }
 

@@ -4,6 +4,7 @@ package rollback
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -35,6 +36,17 @@ func (r *Target) String() string {
 
 // Current reports whether no run has changed the cluster since the revision.
 func (r *Target) Current() bool { return r.Revision == r.Log.Latest().Number }
+
+// Superseded reports whether a later run applied another file.
+func (r *Target) Superseded() bool {
+	name := history.FileName(r.File)
+	return slices.ContainsFunc(r.Log.Revisions,
+		func(later history.Revision) bool { return later.Number > r.Revision && later.File != name })
+}
+
+// LiftsHolds reports whether the file may pass hosts that stay broken. If no other file has followed, it may be what
+// broke them: they could have been skipped when it became the last healthy one.
+func (r *Target) LiftsHolds() bool { return r.Healthy && r.Superseded() }
 
 // Kubernetes returns the version to return to, or "" if it is unknown.
 func (r *Target) Kubernetes() string {
