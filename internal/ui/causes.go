@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -60,7 +61,7 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 }
 
 // release returns an event for each different cause that the final error does not contain.
-func (h *heldCauses) release(final string) (printed []event.Event) {
+func (h *heldCauses) release(final string) []event.Event {
 	cause := func(v event.Event) hostrange.Message {
 		return hostrange.Message{Host: h.steps.Step(stepOf(v)).Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
 	}
@@ -68,7 +69,7 @@ func (h *heldCauses) release(final string) (printed []event.Event) {
 		first, rest, _ := strings.Cut(cause(v).Text, ": ")
 		return strings.Contains(final, first) && strings.Contains(final, rest)
 	}
-	var failures []hostrange.Message
+	var failures, skipped []hostrange.Message
 	for _, similar := range lists.Group(h.events, func(v event.Event) string { return cause(v).Cause() }) {
 		if slices.ContainsFunc(similar, stated) {
 			continue
@@ -80,14 +81,14 @@ func (h *heldCauses) release(final string) (printed []event.Event) {
 			case v.Kind == event.StepFailed:
 				m.Text = h.steps.Step(stepOf(v)).Title() + " failed earlier: " + m.Text
 				failures = append(failures, m)
-			case i == 0:
-				printed = append(printed, v)
+			case i == 0 && !stepname.IsBookkeeping(v.Step): // the run may have repaired the cause since
+				m.Text = h.steps.Step(stepOf(v)).Title() + " was skipped earlier: " + m.Text
+				skipped = append(skipped, m)
 			}
 		}
 	}
-	printed = append(lists.Map(hostrange.Merge(failures), func(line string) event.Event {
-		return event.Event{Kind: event.Note, Message: line}
-	}), printed...)
 	h.events = nil
-	return printed
+	return lists.Map(hostrange.Merge(append(failures, skipped...)), func(line string) event.Event {
+		return event.Event{Kind: event.Note, Message: line}
+	})
 }
