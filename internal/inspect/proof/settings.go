@@ -32,6 +32,9 @@ func (p *Prover) Planned(whole *plan.Plan) {
 
 // settingsOf returns the resources of a host's steps that a pending proof names as settings.
 func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resource.Resource) {
+	if len(pending.Settings) == 0 && pending.Failure.Reason == condition.Reverted { // a record of an earlier release
+		pending.Settings = pending.Resources
+	}
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			if slices.Contains(pending.Settings, r.ID().String()) {
