@@ -68,6 +68,8 @@ type subject struct {
 	passed time.Time
 	// skipsPods is true during a test that does not wait for unready Pods.
 	skipsPods bool
+	// revertAccepted is true once this command has accepted that a setting changed back.
+	revertAccepted bool
 	// warned holds the checks that the user knows to be unproven.
 	warned []facts.ProofCheck
 }
@@ -259,8 +261,13 @@ func (p *Prover) after(ctx context.Context, s *subject, settings []resource.Reso
 				Message: "a test Pod works as before the change"})
 		}
 	}
-	if p.allow.AcceptsRegression(host) {
-		s.unverified = nil
+	// Every round applies a reverted setting again, so accepting that each time would never end.
+	reverted := failure != nil && o.Reason == condition.Reverted
+	if reverted {
+		failure.recurs = s.revertAccepted
+	}
+	if p.allow.AcceptsRegression(host) && (failure == nil || !failure.recurs) {
+		s.unverified, s.revertAccepted = nil, s.revertAccepted || reverted
 	} else if failure != nil {
 		p.store(ctx, host, &failure.PendingProof)
 		return false, failure

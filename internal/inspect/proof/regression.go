@@ -23,11 +23,16 @@ type RegressionError struct {
 	Check facts.ProofCheck
 	// lost is set if the host is unreachable now.
 	lost error
+	// recurs is true if a setting has changed back again after the user accepted that.
+	recurs bool
 }
 
 func (e *RegressionError) Error() string {
 	if errors.Is(e.lost, errNotTheHost) {
 		return e.summary() + "\n    Check this workstation's keys, network and bastion, then run the command again"
+	}
+	if e.recurs {
+		return e.summary() + "\n    Remove the setting from the cluster file, or from the other program"
 	}
 	lines := []string{e.summary()}
 	if len(e.Resources) > 0 {
