@@ -80,6 +80,8 @@ type proof struct {
 	remedies []*task
 	// yields is true if the other hosts go first after all, because the remedies depend on them.
 	yields bool
+	// testsFirst is true if the host's steps wait for its test; see mixesChanges.
+	testsFirst bool
 }
 
 // proofEnd is the result of testing a host.
@@ -246,6 +248,18 @@ func (e *execution) endProof(end proofEnd) {
 	e.event(event.Event{Kind: event.StepFailed, Host: h.name, Step: ProofStep, Error: err.Error()})
 }
 
+// corrects reports whether a remedy that has not started repeats a step of the suspect change.
+func (p *proof) corrects(n *task) bool {
+	return n.state < running && n.until == nil && len(n.change.Changes) > 0 && slices.Contains(p.steps, n.Key())
+}
+
+// mixesChanges reports whether a step would bring a new change to a healthy host that still awaits a correction. The
+// host's test waits for that correction, which may wait for other hosts, so they would get the new change untested.
+func (p *proof) mixesChanges(n *task) bool {
+	return n.state == ready && n.needsSlot() && n.until == nil && !n.target.suspect() &&
+		!slices.Contains(p.steps, n.Key()) && slices.ContainsFunc(p.remedies, p.corrects)
+}
+
 // unblockProofs handles an inherited proof whose remedies cannot start, and reports whether there was one. If a remedy
 // repeats a step of the suspect change, the cluster file has changed since, and other hosts may receive it first.
 // Otherwise the host is tested as it is.
@@ -255,11 +269,8 @@ func (e *execution) unblockProofs() bool {
 		if !p.awaitsRemedies() {
 			continue
 		}
-		corrects := func(n *task) bool {
-			return n.state < running && n.until == nil && len(n.change.Changes) > 0 &&
-				slices.Contains(p.steps, n.Key())
-		}
-		if !p.yields && slices.ContainsFunc(p.remedies, corrects) {
+		p.testsFirst = slices.ContainsFunc(p.remedies, p.mixesChanges)
+		if !p.testsFirst && !p.yields && slices.ContainsFunc(p.remedies, p.corrects) {
 			p.yields = true
 		} else {
 			p.remedies = nil

@@ -18,6 +18,7 @@ func startRules() []rule {
 	return []rule{
 		// Tests after a change
 		uncordonFollowsTest,
+		newChangeFollowsTest,
 		suspectChangeIsHeld,
 		// Disruption groups
 		inEachGroup(failuresStopDisruptions),
@@ -75,6 +76,13 @@ func beforeTurn(r rule) rule {
 func uncordonFollowsTest(_ *execution, n *task) string {
 	if p := n.target.proof; p != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && p.undecided() {
 		return n.TargetHost() + " has not passed its test"
+	}
+	return ""
+}
+
+func newChangeFollowsTest(_ *execution, n *task) string {
+	if p := n.target.proof; p != nil && (p.mixesChanges(n) || p.testsFirst && !p.failed && n.needsSlot()) {
+		return "an earlier change to " + n.TargetHost() + " has not been tested"
 	}
 	return ""
 }
