@@ -166,6 +166,29 @@ func TestKnownSequences(t *testing.T) {
 			o.succeeds(o.reboot("w2"))
 			o.stopsAt(o.apply("w2"), "w1")
 		}},
+		"accepting a setting that changes back ends the run": {small, func(o *operator) {
+			o.edit(changesBack, mixedPool)
+			o.stopsAt(o.apply("w1"), "w1")
+			o.accept()
+			o.failsWith(o.apply("w1"), "Remove the setting")
+		}},
+		"an old record keeps a setting that changed back": {small, func(o *operator) {
+			o.edit(harmlessSysctl, wholeCluster)
+			o.succeeds(o.apply())
+			o.edit(changesBack, mixedPool)
+			o.stopsAt(o.apply(), "cp3", "w1")
+			o.ageRecords()
+			o.stopsAt(o.apply(), "cp3", "w1")
+		}},
+		"an untested host passes no new change on": {fleetShape{3, 2, wholeCluster}, func(o *operator) {
+			o.edit(harmlessKubelet, wholeCluster)
+			o.inject(injection{kind: runIsInterrupted, at: 26 * time.Second})
+			o.stopsAt(o.apply("w1"))
+			o.edit(changesBack, wholeCluster)
+			for range 2 {
+				o.stopsAt(o.apply(), "w1")
+			}
+		}},
 		"accepting one regression accepts no other": {large, func(o *operator) {
 			o.edit(breaksApplication, restPool)
 			o.stopsAt(o.apply(), "w3")
