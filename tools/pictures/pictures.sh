@@ -4,7 +4,7 @@
 #   tools/pictures/pictures.sh DIR/cluster.yaml
 #
 # The script applies the file to its running cluster. To get a plan with changes, edit the file first: for example, add
-# apiServer: {extraArgs: {v: "2"}}. If DIR/home exists, as it does after "make demo", host keys are read from there.
+# kubelet: {maxPods: 200}. If DIR/home exists, as it does after "make demo", host keys are read from there.
 # APPLY_FRAME selects the frame of apply to show, as a fraction of all frames: 0.5 is the middle. If a command fails,
 # its output is printed and no picture is replaced.
 set -eu
