@@ -314,7 +314,7 @@ tests:
   - name: TestEtcdWithUsers
     gate: true
     bundle: newest
-  - name: TestHostTrouble
+  - name: TestTroubleshooting
     bundle: newest
   - name: TestAPITrouble
     bundle: older
@@ -332,8 +332,6 @@ tests:
     bundle: newest
     needs: [opentofu]
   - name: TestNodeTrouble
-    bundle: newest
-  - name: TestControlLoops
     bundle: newest
   - name: TestRepairs
     bundle: newest
@@ -393,8 +391,6 @@ tests:
 
   # Container runtimes and the registry
   - name: TestRuntime
-    bundle: newest
-  - name: TestNodeState
     bundle: newest
   - name: TestDocker
     bundle: docker
@@ -473,8 +469,6 @@ tests:
     bundle: newest
   - name: TestEncryptionChanges
     bundle: newest
-  - name: TestSingleKeys
-    bundle: newest
   - name: TestRotationRestored
     bundle: newest
 
@@ -517,16 +511,15 @@ tests:
   - name: TestAdoptThirdReference
     bundle: docker
   - name: TestAdoptionGuide
-    bundle: newest
+    bundle: older
     realTimes: true
+    timeout: 90m
   - name: TestAdoptionKilled
     bundle: newest
     timeout: 2h
   - name: TestAdoptionRefusesOlderKubernetes
     bundle: older
     needs: [kubeadm]
-  - name: TestAdoptedClusterUpgrades
-    bundle: older
 
   # Virtual machines
   - name: TestOtherControlGroups

@@ -26,30 +26,22 @@ func confirmed(args ...string) []string { return append(args, "--yes", "--cluste
 // TestAdoptOneHost follows the guide on a cluster from a plain kubeadm init.
 func TestAdoptOneHost(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	newKubeadmCluster(t, "adoptone", oneNode(adoptedVersion)).adoptByGuide(t)
+	newKubeadmCluster(t, "adoptone", oneNode(adoptedVersion)).adoptByGuide(t, adoptedVersion)
 }
 
 // TestAdoptOlderPatch follows the guide on a cluster that the adoption also brings to the newest patch.
 func TestAdoptOlderPatch(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	newKubeadmCluster(t, "adoptpatch", oneNode(olderPatch)).adoptByGuide(t)
+	newKubeadmCluster(t, "adoptpatch", oneNode(olderPatch)).adoptByGuide(t, adoptedVersion)
 }
 
-// TestAdoptionGuide follows the guide on five nodes, without interruptions. Its RESULT lines measure an adoption.
+// TestAdoptionGuide follows the guide on five nodes, without interruptions, and then upgrades them to the next minor
+// version. Its RESULT lines measure both.
 func TestAdoptionGuide(t *testing.T) {
 	showJSON(t, adoptedVersion)
-	newKubeadmCluster(t, "adoptguide", fiveNodes(adoptedVersion)).adoptByGuide(t)
-}
-
-// TestAdoptedClusterUpgrades upgrades an adopted cluster to the next minor version.
-func TestAdoptedClusterUpgrades(t *testing.T) {
-	showJSON(t, adoptedVersion)
-	k := newKubeadmCluster(t, "adoptupgrade", fiveNodes(olderMinor))
-	k.importOnce(t)
-	if !k.isAdopted(t) {
-		k.must(t, confirmed("adopt")...)
-	}
-	k.runParts(t, part{"upgrade", func(t *testing.T) {
+	k := newKubeadmCluster(t, "adoptguide", fiveNodes(olderMinor))
+	guide := func(t *testing.T) { k.adoptByGuide(t, olderMinor) }
+	k.runStages(t, part{"guide", guide}, part{"upgrade", func(t *testing.T) {
 		k.writeWithVersion(t, "cluster.yaml", adoptedVersion)
 		k.underLoad(t, func() { k.staged(t) })
 		k.checkManaged(t)
@@ -131,8 +123,8 @@ func (k kubeadmCluster) writeWithVersion(t *testing.T, file, version string) {
 		filepath.Join(k.dir, "cluster.yaml")))
 }
 
-// adoptByGuide runs the guide's commands, and checks the result.
-func (k kubeadmCluster) adoptByGuide(t *testing.T) {
+// adoptByGuide runs the guide's commands, and checks that the cluster is then managed, and has the version.
+func (k kubeadmCluster) adoptByGuide(t *testing.T, version string) {
 	page := readTutorial(t, "install/adopt.md", strings.TrimSuffix(k.address(t, "m1"), "11"))
 	if k.isImported() {
 		page.sections = page.sections[1:]
@@ -149,7 +141,9 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 					t.Fatalf("%s: exit code %d\n%s%s", c.line, r.code, r.lastError(),
 						k.try(t, "m1", describeApplications).Stdout)
 				}
-				mentions(t, r.stdout+r.stderr, c.prints...)
+				for _, text := range c.prints {
+					mentions(t, r.stdout+r.stderr, strings.ReplaceAll(text, adoptedVersion, version))
+				}
 			}
 			switch {
 			case args[0] == "bundle": // needs the internet; the store has a built bundle instead
@@ -169,7 +163,7 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T) {
 			}
 		}
 	}
-	k.checkManaged(t)
+	k.runParts(t, k.managedAt(version)...)
 }
 
 // refuseObstacles adds settings that an adoption would lose. Both commands must list all of them.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,15 +18,8 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// TestControlLoops breaks Kubernetes through its API, mostly while all processes keep running. Each time, status must
-// name the cause, and its advice must lead back to a healthy cluster.
-func TestControlLoops(t *testing.T) {
-	_, o := newHosts(t, "loops", 2)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
-	o.must(t, "apply", "--yes")
-	if s, printed := o.statusNow(t); !passesAllChecks(s) {
-		t.Fatalf("status of a new cluster:\n%s", printed)
-	}
+// breakControlLoops breaks Kubernetes through its API, mostly while all processes keep running.
+func (o operator) breakControlLoops(t *testing.T) {
 	o.inSequence(t,
 		part{"quota", o.quotaIsNoOutage}, part{"webhook on Pods", o.webhookRejectsPods},
 		part{"missing ServiceAccount", o.deleteSystemAccount}, part{"cordons", o.cordonOnlyWorker},

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,12 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 )
 
-// TestHostTrouble gives a worker its own configuration that conflicts with the cluster's.
-func TestHostTrouble(t *testing.T) {
-	_, o := newHosts(t, "hosttrouble", 2)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
-	o.must(t, "apply", "--yes")
-	o.nothing(t, "after apply")
+// misconfigureWorker gives a worker its own configuration that conflicts with the cluster's.
+func (o operator) misconfigureWorker(t *testing.T) {
 	o.inSequence(t, part{"overlaps", o.overlapCIDRs}, part{"kernel parameters", o.overrideForwarding},
 		part{"cause unknown", o.failWithoutEvidence})
 }

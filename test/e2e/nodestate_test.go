@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,11 +17,8 @@ const (
 	snapshotterDir = containerdRoot + "/io.containerd.snapshotter.v1.overlayfs"
 )
 
-// TestNodeState damages the state that nodes keep on disk, and follows the advice of status to a healthy cluster.
-func TestNodeState(t *testing.T) {
-	_, o := newHosts(t, "state", 2)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
-	o.must(t, "apply", "--yes")
+// damageNodeState damages the state that nodes keep on disk.
+func (o operator) damageNodeState(t *testing.T) {
 	o.testserver(t, "m2")
 	o.createOnWorker(t, "older")
 	o.awaitStarted(t, "older")

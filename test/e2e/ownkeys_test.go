@@ -107,20 +107,14 @@ func TestEncryptionChanges(t *testing.T) {
 	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
 }
 
-// TestSingleKeys rotates some keys of a cluster and checks that the others are unchanged.
-func TestSingleKeys(t *testing.T) {
-	s := newSmall(t, "keys")
-	s.applyWith(t, "")
-	s.inSequence(t, part{"service account key", s.rotateTokenKey}, part{"expired CAs", s.recoverExpiredCAs})
-}
-
 // rotateTokenKey rotates only the service account key. The rotation waits for kubelets to renew their tokens, until
 // distrust forces them to.
 func (s small) rotateTokenKey(t *testing.T) {
+	checkRotated := s.expectRotation(t, "service-accounts")
 	s.must(t, "certificates", "rotate", "--service-accounts")
 	mentions(t, s.applyRotation(t, 0), "Pods with old tokens: kube-flannel/")
 	s.must(t, "certificates", "distrust", "--service-accounts", "--apply", "--yes")
-	s.checkRotated(t, 1, "service-accounts 2 done")
+	checkRotated()
 	for _, m := range s.names(t) {
 		s.on(t, m, "for f in /var/lib/kubelet/pods/*/volumes/*projected/*/token; do kubectl --kubeconfig=/dev/null "+
 			"--certificate-authority="+pkiDir+"ca.crt --server=https://"+s.address(t, "m1")+":6443 --token=$(cat $f) "+
@@ -131,6 +125,7 @@ func (s small) rotateTokenKey(t *testing.T) {
 
 // recoverExpiredCAs recovers a cluster whose CAs have expired.
 func (s small) recoverExpiredCAs(t *testing.T) {
+	checkRotated := s.expectRotation(t, "kubernetes", "etcd", "front-proxy")
 	for _, name := range pki.CAs() {
 		both := []byte(s.on(t, "m1", "cat "+pkiDir+name+".{crt,key}"))
 		pair, err := tls.X509KeyPair(both, both)
@@ -152,6 +147,6 @@ func (s small) recoverExpiredCAs(t *testing.T) {
 	mentions(t, s.run(t, "status").stdout, "kubewright certificates rotate")
 	s.run(t, "certificates", "rotate", "--ca", "kubernetes", "--ca", "etcd", "--ca", "front-proxy")
 	s.applyRotation(t, 0)
-	s.checkRotated(t, 2, "encryption 1 done")
+	checkRotated()
 	s.must(t, "status")
 }

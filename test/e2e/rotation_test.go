@@ -31,15 +31,42 @@ func (o operator) applyRotation(t *testing.T, code int) (waits string) {
 	return waits
 }
 
-// unfinished returns the keys that have not completed the rotation to generation, with their stages.
-func (o operator) unfinished(t *testing.T, generation int) (list []string) {
+func (o operator) keyStatuses(t *testing.T) []status.KeyStatus {
 	t.Helper()
 	var found struct{ Keys []status.KeyStatus }
 	if err := json.Unmarshal([]byte(o.run(t, "certificates", "-o", "json").stdout), &found); err != nil ||
 		len(found.Keys) == 0 {
 		t.Fatalf("no keys are listed: %v", err)
 	}
-	for _, k := range found.Keys {
+	return found.Keys
+}
+
+// expectRotation returns a check that the named keys, or all, have completed their next generation, and that the
+// others are unchanged.
+func (o operator) expectRotation(t *testing.T, names ...string) (check func()) {
+	t.Helper()
+	var want []string
+	for _, k := range o.keyStatuses(t) {
+		if k.Generation == 0 {
+			continue
+		}
+		if len(names) == 0 || slices.Contains(names, string(k.Name)) {
+			k.Generation++
+		}
+		want = append(want, fmt.Sprintf("%s %d done", k.Name, k.Generation))
+	}
+	return func() {
+		t.Helper()
+		if got := o.unfinished(t, 0); !slices.Equal(got, want) {
+			t.Fatalf("the keys are %q; want %q", got, want)
+		}
+	}
+}
+
+// unfinished returns the keys that have not completed the rotation to generation, with their stages.
+func (o operator) unfinished(t *testing.T, generation int) (list []string) {
+	t.Helper()
+	for _, k := range o.keyStatuses(t) {
 		if k.Generation > 0 && (k.Generation != generation || k.Stage != "done") {
 			list = append(list, fmt.Sprintf("%s %d %s", k.Name, k.Generation, k.Stage))
 		}
@@ -168,13 +195,19 @@ func TestRotationKilled(t *testing.T) {
 	o.must(t, "status")
 }
 
-// TestRotationRestored takes a backup in each rotation stage, and restores each one after the old keys have been
-// retired.
+// TestRotationRestored rotates single keys of a small cluster, and then restores backups of a whole rotation.
 func TestRotationRestored(t *testing.T) {
-	_, o := newHosts(t, "rotationrestored", 2)
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
-	o.must(t, "apply", "--yes")
-	stolen := o.stealKeys(t)
+	s := newSmall(t, "rotationrestored")
+	s.applyWith(t, "")
+	s.checkRotated(t, 1)
+	s.inSequence(t, part{"service account key", s.rotateTokenKey}, part{"expired CAs", s.recoverExpiredCAs},
+		part{"restores", s.restoreRotationStages})
+}
+
+// restoreRotationStages takes a backup in each rotation stage, and restores each one after the old keys have been
+// retired.
+func (o operator) restoreRotationStages(t *testing.T) {
+	stolen, checkRotated := o.stealKeys(t), o.expectRotation(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	var saved []string
 	for ended := (*output)(nil); ended == nil; {
@@ -188,14 +221,14 @@ func TestRotationRestored(t *testing.T) {
 			return v.Kind == event.ResourceDone && v.Step == "key record"
 		})
 	}
-	o.checkRotated(t, 2)
+	checkRotated()
 	restore := func(i int, more ...string) {
 		t.Helper()
 		o.must(t, append([]string{"restore", saved[i], "--yes", "--cluster", "e2e"}, more...)...)
 		if got := o.kube(t, "get secrets -o name"); len(strings.Fields(got)) != i+1 {
 			t.Errorf("after the restore of %s there are %s", saved[i], got)
 		}
-		o.checkRotated(t, 2)
+		checkRotated()
 		stolen.checkAccess(t)
 	}
 	for i := range saved {

@@ -32,3 +32,17 @@ func TestNodeTrouble(t *testing.T) {
 	o.inSequence(t, part{"Pod network", o.breakPodNetwork}, part{"changes by hand", o.changeNodesByHand},
 		part{"renamed hosts", o.renameHosts})
 }
+
+// TestTroubleshooting breaks a cluster of two hosts in many ways. Each time, Kubewright must name the cause, and its
+// advice must restore a healthy cluster.
+func TestTroubleshooting(t *testing.T) {
+	_, o := newHosts(t, "troubleshooting", 2)
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after apply")
+	if s, printed := o.statusNow(t); !passesAllChecks(s) {
+		t.Fatalf("status of a new cluster:\n%s", printed)
+	}
+	o.inSequence(t, part{"host settings", o.misconfigureWorker}, part{"control loops", o.breakControlLoops},
+		part{"node state", o.damageNodeState})
+}
