@@ -210,11 +210,11 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	return fmt.Errorf("%w\nTo return to %s, run \"kubewright rollback%s\"", err, r, arguments)
 }
 
-// rollbackMayHelp reports whether a step or a test failed, and an earlier healthy file is stored.
+// rollbackMayHelp reports whether a step or a test failed. A rollback does not help with unreachable hosts.
 func rollbackMayHelp(err error) bool {
 	left, incomplete := errors.AsType[*engine.IncompleteError](err)
-	pods, network := errors.AsType[*status.PodNetworkError](err)
-	return incomplete && left.CanRollBack && len(left.Result.Failed) > 0 || network && pods.CanRollBack
+	_, network := errors.AsType[*status.PodNetworkError](err)
+	return incomplete && len(left.Result.Failed) > 0 || network
 }
 
 // withTroubleshootingHints suggests doctor after a failed apply. It adds nothing to JSON output or after an interrupt.

@@ -105,8 +105,7 @@ func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
 	}
 }
 
-// A failed apply suggests a rollback only if a healthy cluster file is stored and a step failed. A rollback does not
-// help with unreachable hosts.
+// A failed apply suggests a rollback only if a step failed.
 func TestWayBack(t *testing.T) {
 	failed := run.Result{Failed: []run.Failure{{Step: plan.StepID{Host: "cp1", Name: "control plane"},
 		Err: errors.New("no")}}}
@@ -114,16 +113,15 @@ func TestWayBack(t *testing.T) {
 		of   engine.IncompleteError
 		says bool
 	}{
-		{engine.IncompleteError{Result: failed, CanRollBack: true}, true},
-		{engine.IncompleteError{Result: failed}, false},
-		{engine.IncompleteError{CanRollBack: true}, false},
+		{engine.IncompleteError{Result: failed}, true},
+		{engine.IncompleteError{}, false},
 	} {
 		c.of.Plan = &plan.Plan{}
 		if got := rollbackMayHelp(&c.of); got != c.says {
 			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
-	if !rollbackMayHelp(&status.PodNetworkError{Why: "no", CanRollBack: true}) {
+	if !rollbackMayHelp(&status.PodNetworkError{Why: "no"}) {
 		t.Error("no rollback hint for a broken Pod network")
 	}
 }

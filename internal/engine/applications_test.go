@@ -333,7 +333,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 						shown = len(p.Steps) - len(p.WithoutApplications().Steps)
 						return nil
 					},
-					Verify: func(context.Context, map[string]bool, bool) error {
+					Verify: func(context.Context, map[string]bool) error {
 						c.cluster.log = append(c.cluster.log, "verify")
 						return c.verify
 					},

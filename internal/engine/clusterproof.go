@@ -57,5 +57,5 @@ func (x *execution) verifyCluster(ctx context.Context) error {
 		return err
 	}
 	failure := run.Failure{Step: plan.StepID{Host: "cluster", Name: run.ProofStep}, Err: err}
-	return &IncompleteError{&plan.Plan{}, run.Result{Failed: []run.Failure{failure}}, x.latest.canRollBack}
+	return &IncompleteError{&plan.Plan{}, run.Result{Failed: []run.Failure{failure}}}
 }

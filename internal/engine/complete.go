@@ -127,7 +127,7 @@ func (x *execution) verify(ctx context.Context) error {
 // verifyHosts calls Hooks.Verify, if it is set.
 func (x *execution) verifyHosts(ctx context.Context) (err error) {
 	if x.loop.Verify != nil {
-		err = x.loop.Verify(ctx, x.changed, x.latest.canRollBack)
+		err = x.loop.Verify(ctx, x.changed)
 	}
 	x.onlyUnhealthy = err != nil
 	return err
@@ -141,7 +141,7 @@ func (x *execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Sna
 	}
 	if x.result.Done == 0 || hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced)) {
 		x.onlyUnhealthy = onlyChecksFailed(p, x.result)
-		return &IncompleteError{p, x.result, x.latest.canRollBack}
+		return &IncompleteError{p, x.result}
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (x *execution) nothingLeft() error {
 	if p.Empty() {
 		return nil
 	}
-	return &IncompleteError{p, x.result, x.latest.canRollBack}
+	return &IncompleteError{p, x.result}
 }
 
 // hasPermanentFailure reports whether a step failed in a way that planning and running again would only repeat. Some
@@ -223,7 +223,6 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 		return err
 	}
 	next.replacesHealthy = deferSuccess(next.plan)
-	next.canRollBack = next.replacesHealthy && c.Reversible
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
 	}

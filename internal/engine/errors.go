@@ -22,8 +22,6 @@ const maxCauses = 10
 type IncompleteError struct {
 	Plan   *plan.Plan
 	Result run.Result
-	// CanRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
-	CanRollBack bool
 }
 
 func (e *IncompleteError) Error() string {

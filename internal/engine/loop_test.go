@@ -248,7 +248,7 @@ func TestLoopRules(t *testing.T) {
 							confirmations++
 							return c.confirm
 						},
-						Verify: func(context.Context, map[string]bool, bool) error {
+						Verify: func(context.Context, map[string]bool) error {
 							target.log = append(target.log, "verify")
 							return c.verify
 						},

@@ -73,8 +73,6 @@ type Complete struct {
 	Versions history.Versions
 	// Inputs is recorded in the revision if the cluster ends healthy. It may be nil.
 	Inputs *history.Inputs
-	// Reversible is true if applying what plan.SuccessPhase recorded earlier rolls the change back.
-	Reversible bool
 	// OnlyKeys restricts the round to plan.KeysPhase.
 	OnlyKeys bool
 	// Limit, if not nil, restricts the round to some hosts.
@@ -103,8 +101,8 @@ type Hooks struct {
 	// Turns serves the rounds that have Pacing.
 	Turns run.Turns
 	// Verify is called when a complete round has no changes left, with the hosts that the operation changed. An error
-	// fails the run. canRollBack is true if an earlier healthy state is on record and can be applied.
-	Verify func(ctx context.Context, changed map[string]bool, canRollBack bool) error
+	// fails the run.
+	Verify func(ctx context.Context, changed map[string]bool) error
 }
 
 // Target is the cluster that a loop acts on. Session implements it for real hosts.

@@ -20,8 +20,6 @@ type plannedRound struct {
 	// held holds the application steps and findings, which Round and plan omit.
 	held heldBack
 	plan *plan.Plan
-	// canRollBack is true if an earlier healthy state is on record and can be applied.
-	canRollBack bool
 	// replacesHealthy is true if the cluster file differs from the last healthy one.
 	replacesHealthy bool
 }

@@ -3,7 +3,6 @@ package operation
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -119,7 +118,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), NotReady: rollout.NotReady(d.nodes),
-		Reversible: !upgrade.ChangesMinor(c, v.Hosts), File: a.File, Inputs: a.inputs, Restored: a.backup}
+		File: a.File, Inputs: a.inputs, Restored: a.backup}
 	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
 	var ofVersions []plan.Finding
 	whole.Versions, ofVersions = a.checkVersions(v)
@@ -227,14 +226,14 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 	return engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.Rollback,
 		Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
-		Verify: func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
-			if err := verifyHosts(prover)(ctx, changed, canRollBack); err != nil {
+		Verify: func(ctx context.Context, changed map[string]bool) error {
+			if err := verifyHosts(prover)(ctx, changed); err != nil {
 				return err
 			}
-			if err := verifyPodNetwork(s)(ctx, changed, canRollBack); err != nil {
+			if err := verifyPodNetwork(s)(ctx, changed); err != nil {
 				return err
 			}
-			return a.verifyProvidedNetwork(ctx, s, changed, canRollBack)
+			return a.verifyProvidedNetwork(ctx, s, changed)
 		}}
 }
 
@@ -252,23 +251,19 @@ func newProver(s *engine.Session) *proof.Prover {
 }
 
 // verifyHosts returns a hook that tests the hosts which have not passed since they were changed.
-func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool, bool) error {
-	return func(ctx context.Context, _ map[string]bool, canRollBack bool) error {
+func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool) error {
+	return func(ctx context.Context, _ map[string]bool) error {
 		if failed := prover.Settle(ctx); len(failed) > 0 {
 			return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
-				Result: run.Result{Failed: failed}, CanRollBack: canRollBack})
+				Result: run.Result{Failed: failed}})
 		}
 		return nil
 	}
 }
 
 // verifyPodNetwork returns a hook that tests the Pod network.
-func verifyPodNetwork(s *engine.Session) func(context.Context, map[string]bool, bool) error {
-	return func(ctx context.Context, changed map[string]bool, canRollBack bool) error {
-		err := status.AwaitPodNetwork(ctx, s, changed)
-		if broken, ok := errors.AsType[*status.PodNetworkError](err); ok {
-			broken.CanRollBack = canRollBack
-		}
-		return err
+func verifyPodNetwork(s *engine.Session) func(context.Context, map[string]bool) error {
+	return func(ctx context.Context, changed map[string]bool) error {
+		return status.AwaitPodNetwork(ctx, s, changed)
 	}
 }

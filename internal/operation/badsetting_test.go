@@ -53,8 +53,8 @@ func TestBadSetting(t *testing.T) {
 		for _, id := range []string{"second", "third"} {
 			runs = id == "second"
 			s, err := apply(id, 2, bad)
-			incomplete, ok := errors.AsType[*engine.IncompleteError](err)
-			if !ok || !incomplete.CanRollBack || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
+			_, ok := errors.AsType[*engine.IncompleteError](err)
+			if !ok || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 				t.Errorf("the %s run returned %v", id, err)
 			}
 			healthy(s, "good")

@@ -22,8 +22,7 @@ const maxTestedNodes = 5
 
 // verifyProvidedNetwork tests a network from a manifest or chart with new Pods. A wrong value can leave its agents
 // ready, and the existing Pods connected.
-func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, changed map[string]bool,
-	canRollBack bool) error {
+func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	hosts, _ := s.FileHosts()
 	c := inventory.WithInternalAddresses(s.Cluster(), hosts)
 	nodes := a.nodesToTest(c, hosts, changed, s.Revisions().Log().Latest().Result)
@@ -49,7 +48,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 	if len(failed) == 0 {
 		return nil
 	}
-	return &status.PodNetworkError{Findings: failed, Waited: timing.Recovery, CanRollBack: canRollBack}
+	return &status.PodNetworkError{Findings: failed, Waited: timing.Recovery}
 }
 
 // nodesToTest returns the nodes for verifyProvidedNetwork, preferring the changed ones. The latest revision is

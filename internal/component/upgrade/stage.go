@@ -251,13 +251,6 @@ func (w State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
 		Remedy: "Import the bundle that the cluster was last applied with"}}
 }
 
-// ChangesMinor reports whether a minor upgrade has started and is not finished. Whether the previous cluster file can
-// still roll it back depends on the stage, which the plan explains.
-func ChangesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
-	w := State{Cluster: c, Hosts: hosts}
-	return slices.ContainsFunc(w.Servers(), func(s Server) bool { return w.olderKubelet(Minor(s.Version)) != "" })
-}
-
 // olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
 func (w State) olderKubelet(than int) string {
 	for _, h := range w.Cluster.Hosts {

@@ -129,19 +129,6 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	}
 }
 
-// After a failure, apply must not suggest a cluster file that it would then refuse.
-func TestChangesMinor(t *testing.T) {
-	for server, want := range map[string]bool{"v1.36.4": false, "v1.36.8": false, "v1.37.3": true} {
-		w := alltest.InputFor(t, clustertest.PlanesFile, func(_ string, f *facts.Host) {
-			f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: "v1.36.4",
-				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + server}}
-		})
-		if got := upgrade.ChangesMinor(w.Cluster, w.Hosts); got != want {
-			t.Errorf("with API servers at %s: got %v", server, got)
-		}
-	}
-}
-
 // A pulled bundle of the running version would replace every binary of a cluster that was built from source.
 func TestMissingBundleIsCreatedLikeTheWantedOne(t *testing.T) {
 	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")

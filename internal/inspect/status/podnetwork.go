@@ -104,8 +104,6 @@ type PodNetworkError struct {
 	Why string
 	// Waited is how long the network had to start working.
 	Waited time.Duration
-	// CanRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
-	CanRollBack bool
 }
 
 func (e *PodNetworkError) Error() string {

@@ -120,7 +120,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 		r = w.hostRound(*v.Cluster.Host(s.host))
 		r.Then = s.adoption.at(choose)
 	case applyRest:
-		w.Then, w.Complete.Reversible = r.Then, false
+		w.Then = r.Then
 		return w.Round, nil
 	case transferOwnership:
 		r.Steps, err = w.ownershipSteps()
