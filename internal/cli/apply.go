@@ -126,7 +126,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		return err
 	}
 	defer w.Close()
-	w.apply.Rollback = f.rollback != nil && f.rollback.LiftsHolds()
+	w.apply.RollingBack, w.apply.LiftsHolds = f.rollback != nil, f.rollback != nil && f.rollback.LiftsHolds()
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()

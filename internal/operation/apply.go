@@ -44,8 +44,10 @@ type Apply struct {
 	Dir string
 	// Limit, if not nil, names the only hosts to change. Nothing is removed then.
 	Limit []string
-	// Rollback is true if File is the last healthy one, and earlier failures must not hold the run up.
-	Rollback bool
+	// RollingBack is true if File is an earlier revision to which a rollback returns.
+	RollingBack bool
+	// LiftsHolds is true if File is also the last healthy one, and earlier failures must not hold the run up.
+	LiftsHolds bool
 
 	inputs *history.Inputs
 
@@ -99,7 +101,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 		var more []plan.Step
 		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
 			External: d.external, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
-			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep})
+			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack})
 		steps = append(steps, more...)
 	}
 	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption
@@ -223,7 +225,7 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	prover := newProver(s)
-	return engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.Rollback,
+	return engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.LiftsHolds,
 		Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool) error {
@@ -238,7 +240,7 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 }
 
 func (a Apply) hostProver(p *proof.Prover) run.Prover {
-	if a.Rollback {
+	if a.LiftsHolds {
 		return p.ForRollback()
 	}
 	return p

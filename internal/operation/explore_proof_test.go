@@ -48,7 +48,7 @@ func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
 	switch op := op.(type) {
 	case Apply:
 		return engine.Hooks{Prover: slowProver{op.hostProver(prover)}, Turns: modelTurns{prover, w},
-			Rollback: op.Rollback, Verify: verifyHosts(prover), Cluster: prover.Cluster()}
+			Rollback: op.LiftsHolds, Verify: verifyHosts(prover), Cluster: prover.Cluster()}
 	case adopt.Stage, Reboot:
 		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
 	case CancelReboot:

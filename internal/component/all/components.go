@@ -31,6 +31,8 @@ type Input struct {
 	Restore *component.Restore
 	// Restored describes a restore from a backup that has progressed far enough for the API servers to run again.
 	Restored *component.Restored
+	// RollingBack is true if the cluster file is an earlier one to which a rollback returns.
+	RollingBack bool
 	// External is the observed state of the external etcd.
 	External etcd.External
 	// Bundles lists all available release bundles, newest first. Hosts of other platforms get their bundles from it,
@@ -59,7 +61,8 @@ func Hosts(b *bundle.Bundle) Components {
 
 // upgrade returns the part of the input that determines the stage of an upgrade.
 func (w Input) upgrade() upgrade.State {
-	return upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles, Restoring: w.Restore != nil}
+	return upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles, Restoring: w.Restore != nil,
+		RollingBack: w.RollingBack}
 }
 
 // context returns the context that components receive, and findings about the upgrade path to the desired Kubernetes

@@ -28,6 +28,8 @@ type State struct {
 	Bundles []*bundle.Bundle
 	// Restoring is true during a restore from a backup.
 	Restoring bool
+	// RollingBack is true during a rollback, which never ends the reversible stage of a minor upgrade.
+	RollingBack bool
 }
 
 // Stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
@@ -288,6 +290,10 @@ func (w State) newestEtcd() (version, host string) {
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.
 func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []plan.Finding {
+	if w.RollingBack {
+		return []plan.Finding{{Message: "the upgrade is waiting, because a rollback does not continue it",
+			Remedy: `To finish it, run "kubewright apply"`}}
+	}
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +

@@ -129,6 +129,23 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	}
 }
 
+func TestRollbackNeverEndsEmulation(t *testing.T) {
+	w := alltest.InputFor(t, clustertest.PlanesFile+"kubernetesVersion: v1.37.3\nupgrade: {soak: 30m}\n",
+		func(_ string, f *facts.Host) {
+			f.Kubernetes = facts.Kubernetes{Formed: true, Unchanged: time.Hour,
+				Settings:  map[string]string{facts.Emulated: "1.36"},
+				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.3"}}
+		})
+	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.37.3"), clustertest.EverythingOf("v1.36.8")}
+	state := stateOf(w)
+	for _, state.RollingBack = range []bool{false, true} {
+		got, findings := state.Stage(w.Bundles[0])
+		if emulates := got.NextBundle != nil; emulates != state.RollingBack || clustertest.Blocking(findings) != nil {
+			t.Errorf("rolling back: %t; emulates: %t, with the findings %v", state.RollingBack, emulates, findings)
+		}
+	}
+}
+
 // A pulled bundle of the running version would replace every binary of a cluster that was built from source.
 func TestMissingBundleIsCreatedLikeTheWantedOne(t *testing.T) {
 	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
