@@ -128,6 +128,13 @@ func TestKnownSequences(t *testing.T) {
 			o.edit(breaksNetwork, wholeCluster)
 			o.stopsAt(o.apply(), "cp1")
 		}},
+		"a rollback does not spread a bad secret, which it keeps": {small, func(o *operator) {
+			o.edit(breaksNewPods, wholeCluster)
+			o.stopsAt(o.apply(), "cp1")
+			for range 2 {
+				o.stopsAt(o.rollback(o.input.Cluster.Cluster), "cp1")
+			}
+		}},
 		"all roles share the limit of a pool with hooks": {hooked, func(o *operator) {
 			o.edit(harmlessSysctl, mixedPool)
 			o.succeeds(o.apply())

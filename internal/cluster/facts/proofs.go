@@ -81,6 +81,8 @@ type PendingProof struct {
 	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
 	Failure condition.Condition `json:"failure,omitzero"`
 	Pods    []string            `json:"pods,omitempty"`
+	// Corrected lists the steps that have changed the host since the failure.
+	Corrected []string `json:"corrected,omitempty"`
 	// Tested is true if the running command has already seen the host fail.
 	Tested bool `json:"-"`
 }

@@ -74,6 +74,8 @@ type proof struct {
 	inherited bool
 	// regressed is true if that run found a regression. Otherwise unhealthy hosts need not wait with their repairs.
 	regressed bool
+	// corrected lists the steps that had changed the host since the regression, before this plan.
+	corrected []string
 	// tested is true if that run was an earlier round of this command.
 	tested bool
 	// remedies lists the host's steps in this plan, which may undo the change or await its effect.
@@ -116,7 +118,8 @@ func (e *execution) inheritProofs() {
 // inherit gives a host the proof that a stored record describes.
 func (e *execution) inherit(h *hostState, stored facts.PendingProof) *proof {
 	e.setProof(h, &proof{steps: lists.Map(stored.Steps, func(step string) plan.Key { return plan.Key(step) }),
-		canary: stored.Canary, inherited: true, regressed: stored.Failure.Failed(), tested: stored.Tested})
+		canary: stored.Canary, inherited: true, regressed: stored.Failure.Failed(), corrected: stored.Corrected,
+		tested: stored.Tested})
 	return h.proof
 }
 
@@ -251,6 +254,16 @@ func (e *execution) endProof(end proofEnd) {
 // corrects reports whether a remedy that has not started repeats a step of the suspect change.
 func (p *proof) corrects(n *task) bool {
 	return n.state < running && n.until == nil && len(n.change.Changes) > 0 && slices.Contains(p.steps, n.Key())
+}
+
+// failedWithSame reports whether a host is known to have failed with what a step applies. A rollback keeps secrets, so
+// it can carry the very change that broke the host.
+func (h *hostState) failedWithSame(n *task) bool {
+	differs := func(own *task) bool {
+		return own.Key() == n.Key() && own.change != nil && len(own.change.Changes)+len(own.change.Unknown) > 0
+	}
+	corrected := slices.Contains(h.proof.corrected, string(n.Key())) || slices.ContainsFunc(h.steps, differs)
+	return !corrected && !h.outOfReach
 }
 
 // mixesChanges reports whether a step would bring a new change to a healthy host that still awaits a correction. The

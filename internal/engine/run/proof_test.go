@@ -284,3 +284,24 @@ func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 		checkLines(t, "steps", steps, want...)
 	}
 }
+
+func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		corrected []string
+		missing   map[string]string
+		want      []string
+	}{
+		"the host has nothing to undo": {},
+		"another step was undone":      {corrected: []string{"b"}},
+		"an earlier run has undone it": {corrected: []string{"a"}, want: []string{"c1 a"}},
+		"the host cannot be asked":     {missing: map[string]string{"w1": "no route to host"}, want: []string{"c1 a"}},
+	} {
+		l, p := provenLab(func(host string) bool { return host == "w1" })
+		p.pending["w1"] = facts.PendingProof{Steps: []string{"a", "b"}, Corrected: c.corrected, Canary: true,
+			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
+		l.options.Rollback, l.missing = true, c.missing
+		l.turn("c1", "a", disrupts)
+		steps, _ := l.begun(t)
+		checkLines(t, name, steps, c.want...)
+	}
+}

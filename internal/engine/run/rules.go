@@ -102,7 +102,7 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 	limit := len(e.doubted) + 1
 	for _, h := range e.doubted {
 		p := h.proof
-		if e.staysBroken(h.name) {
+		if e.staysBroken(h.name) && !h.failedWithSame(n) {
 			continue
 		}
 		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)

@@ -138,6 +138,9 @@ func (p *Prover) Before(ctx context.Context, host string, change run.Change) {
 		s.unverified = nil
 	}
 	pending.Canary = pending.Canary || change.Canary
+	if pending.Failure.Failed() {
+		pending.Corrected = lists.AppendNew(slices.Clip(pending.Corrected), string(change.Step))
+	}
 	pending.Steps = lists.AppendNew(slices.Clip(pending.Steps), string(change.Step))
 	pending.Resources = union(pending.Resources, change.Resources, maxStored)
 	pending.Settings = union(pending.Settings, change.Settings, maxSettings)
