@@ -36,8 +36,10 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 	if err = cmp.Or(err, latestErr); err != nil {
 		return nil, err
 	}
+	hosts, _ := s.FileHosts()
 	r := &rollback.Target{File: target.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
-		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number}
+		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number,
+		Servers: upgrade.State{Cluster: s.Cluster(), Hosts: hosts}.Servers()}
 	r.Spec, err = v1alpha1.Parse(r.String(), r.File)
 	r.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
 	return r, cmp.Or(err, latestErr)

@@ -27,7 +27,7 @@ import (
 
 // CheckFile refuses a rollback before any of its inputs is loaded. The local cluster file is in dir.
 func (r *Target) CheckFile(local *v1alpha1.Cluster, dir string) error {
-	return r.refuse(irreversible(r.Spec, r.Latest), unreviewed(r.Spec, local), r.changedFiles(dir))
+	return r.refuse(r.irreversible(r.Latest), unreviewed(r.Spec, local), r.changedFiles(dir))
 }
 
 // CheckPlan refuses a rollback once its own apply holds the locks and has a plan.
@@ -48,7 +48,7 @@ func (r *Target) CheckUndo(a Change) error {
 }
 
 func (r *Target) obstacles(a Change) []string {
-	return slices.Concat(irreversible(r.Spec, a.Cluster.Cluster), unreviewed(r.Spec, a.Cluster.Cluster),
+	return slices.Concat(r.irreversible(a.Cluster.Cluster), unreviewed(r.Spec, a.Cluster.Cluster),
 		r.changedFiles(a.Dir), r.changedApplications(a.Cluster), r.versionObstacles(a))
 }
 
@@ -61,11 +61,9 @@ func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
 		if server.EffectiveMinor != upgrade.Minor(a.Bundle.Kubernetes) {
 			return errors.New("a minor upgrade cannot be rolled back automatically")
 		}
-		if server.Version != a.Bundle.Kubernetes && r.Kubernetes() == "" {
-			return fmt.Errorf("%s does not record its Kubernetes version", r)
-		}
 	}
-	return r.refuse(r.obstacles(a), losses(p))
+	return r.refuse(r.obstacles(a), losses(p), lists.Map(p.Overridden(),
+		func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() }))
 }
 
 // CheckProtection returns an error if the rollback of a plan may remove an add-on, and would need the cluster's name.
@@ -101,20 +99,28 @@ func (r *Target) refuse(reasons ...[]string) error {
 	return nil
 }
 
-// irreversible describes the differences between two cluster files that a rollback never undoes.
-func irreversible(target, current *v1alpha1.Cluster) (reasons []string) {
+// irreversible describes the differences from the current cluster file that a rollback never undoes.
+func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
+	// Replacing a runtime deletes all its data. One from a change that never succeeded holds none of the user's.
+	runtimesUsed := r.followedBy(func(later history.Revision) bool {
+		return later.Result == history.Succeeded && later.File != history.FileName(r.File)
+	})
 	parts := func(c *v1alpha1.Cluster) map[string]any {
-		hosts := map[string]string{}
+		hosts, runtimes := map[string]string{}, map[string]string{}
 		for _, h := range c.Hosts {
 			hosts[h.Name] = fmt.Sprint(h.Address, h.InternalAddresses, slices.Sorted(slices.Values(h.Roles)))
+			if name := c.RuntimeOf(h).Name; runtimesUsed && name != v1alpha1.Containerd {
+				runtimes[h.Name] = name
+			}
 		}
 		return map[string]any{"the cluster names": c.Name, "the hosts, their roles or their addresses": hosts,
+			"the container runtimes":  runtimes,
 			"the etcd clusters":       fmt.Sprint(c.Etcd.Events.Hosts, c.Etcd.External.Wanted()),
 			"the manifests or charts": []any{c.Manifests, c.Charts},
 			"the keys or their generations": []any{c.Certificates.Authorities, c.Certificates.ServiceAccounts,
 				c.Encryption}}
 	}
-	before, after := parts(target), parts(current)
+	before, after := parts(r.Spec), parts(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if !reflect.DeepEqual(before[name], after[name]) {
 			reasons = append(reasons, name+" differ")
@@ -174,6 +180,9 @@ func blockers(findings []plan.Finding) []string {
 
 // versionObstacles describes why the cluster cannot return to the earlier versions with the bundles of an apply.
 func (r *Target) versionObstacles(a Change) []string {
+	if r.Kubernetes() == "" && changesVersion(a) {
+		return []string{"it does not record its Kubernetes version"}
+	}
 	spec := *r.Spec
 	spec.KubernetesVersion = cmp.Or(r.Kubernetes(), a.Bundle.Kubernetes)
 	b, found := lists.Find(a.Bundles, func(b *bundle.Bundle) bool {
@@ -186,4 +195,13 @@ func (r *Target) versionObstacles(a Change) []string {
 	_, ofStage := a.Stage(b)
 	_, ofVersions := a.CheckVersions(b, nil)
 	return blockers(append(ofStage, ofVersions...))
+}
+
+// changesVersion reports whether a reachable API server or kubelet lacks the Kubernetes version of an apply.
+func changesVersion(a Change) bool {
+	versions := lists.Map(a.Servers(), func(s upgrade.Server) string { return s.Version })
+	for _, h := range a.Hosts {
+		versions = append(versions, h.Kubernetes.KubeletVersion)
+	}
+	return slices.ContainsFunc(versions, func(v string) bool { return v != "" && v != a.Bundle.Kubernetes })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/application"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
@@ -43,6 +44,41 @@ func TestRollbackRefusesFiles(t *testing.T) {
 		err := r.CheckFile(r.Latest, "")
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("from %q to %q: got %v, want %q", c.current, c.target, err, c.want)
+		}
+	}
+}
+
+func TestRollbackUndoesOnlyAFailedChangeOfRuntime(t *testing.T) {
+	for result, refused := range map[history.Result]bool{history.Succeeded: true, history.Failed: false} {
+		r := &Target{Spec: parse(t, ""), Latest: parse(t, "runtime: {name: docker}"), Revision: 1,
+			Log: history.Log{Revisions: []history.Revision{{Number: 2, File: "docker", Result: result}}}}
+		if err := r.CheckFile(r.Latest, ""); (err != nil) != refused {
+			t.Errorf("after a change that has %s: got %v", result, err)
+		}
+	}
+}
+
+func TestUnattendedApplyRefusesOverrides(t *testing.T) {
+	b := &bundle.Bundle{Kubernetes: "v1.37.3"}
+	r := &Target{Spec: parse(t, "")}
+	a := Change{Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec}, Bundles: []*bundle.Bundle{b}}}
+	for loss, refused := range map[string]bool{"": false, "all Pods restart": true} {
+		p := &plan.Plan{Problems: []plan.Finding{{Warning: true, Reason: condition.PluginChange, Loss: loss}}}
+		if err := r.CheckUnattended(a, p); (err != nil) != refused {
+			t.Errorf("with the loss %q: got %v", loss, err)
+		}
+	}
+}
+
+func TestNoRollbackIsSuggestedToAnUnknownVersion(t *testing.T) {
+	b := &bundle.Bundle{Kubernetes: "v1.37.3"}
+	r := &Target{Spec: parse(t, ""), Log: history.Log{Revisions: []history.Revision{{Number: 2}}}}
+	for kubelet, refused := range map[string]bool{"v1.37.3": false, "v1.37.1": true} {
+		a := Change{File: []byte("edited"), Bundle: b, State: upgrade.State{
+			Cluster: &cluster.Cluster{Cluster: r.Spec}, Bundles: []*bundle.Bundle{b},
+			Hosts: map[string]facts.Host{"c1": {Kubernetes: facts.Kubernetes{KubeletVersion: kubelet}}}}}
+		if err := r.CheckUndo(a); (err != nil) != refused {
+			t.Errorf("with a kubelet at %s: got %v", kubelet, err)
 		}
 	}
 }

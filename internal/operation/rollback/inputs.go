@@ -50,6 +50,10 @@ func (r *Target) Warnings(c *cluster.Cluster) (warnings []string) {
 		warnings = append(warnings,
 			r.String()+" has no digests, so these files may have changed: "+words.List(public, 10))
 	}
+	if r.Kubernetes() == "" && r.Latest != nil && r.Latest.KubernetesVersion != "" {
+		warnings = append(warnings, r.String()+" does not record its Kubernetes version; to return to an earlier one, "+
+			"pass --kubernetes")
+	}
 	for _, field := range slices.Sorted(maps.Values(clusterfile.CommandsAndVariables(r.Spec))) {
 		if !strings.Contains(field, "rollout.") && field != "decryption.command" {
 			secret = append(secret, field)

@@ -25,6 +25,8 @@ type Target struct {
 	Spec, Latest *v1alpha1.Cluster
 	// Inputs is nil if none were recorded.
 	Inputs *history.Inputs
+	// Servers lists the API servers that the reachable control planes have now.
+	Servers []upgrade.Server
 }
 
 func (r *Target) String() string {
@@ -37,11 +39,18 @@ func (r *Target) String() string {
 // Current reports whether no run has changed the cluster since the revision.
 func (r *Target) Current() bool { return r.Revision == r.Log.Latest().Number }
 
-// Superseded reports whether a later run applied another file.
+// Superseded reports whether a later run applied another file, or another Kubernetes version.
 func (r *Target) Superseded() bool {
 	name := history.FileName(r.File)
+	return r.followedBy(func(later history.Revision) bool { return later.File != name }) ||
+		r.Kubernetes() != "" && slices.ContainsFunc(r.Servers, func(s upgrade.Server) bool {
+			return s.Version != r.Kubernetes()
+		})
+}
+
+func (r *Target) followedBy(matches func(history.Revision) bool) bool {
 	return slices.ContainsFunc(r.Log.Revisions,
-		func(later history.Revision) bool { return later.Number > r.Revision && later.File != name })
+		func(later history.Revision) bool { return later.Number > r.Revision && matches(later) })
 }
 
 // LiftsHolds reports whether the file may pass hosts that stay broken. If no other file has followed, it may be what
