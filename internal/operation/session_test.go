@@ -680,7 +680,7 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 	})
 }
 
-// A skipped worker has no facts, so key rotations and removals wait for it as for any unreachable host.
+// A skipped worker has no facts, so key rotations wait for it as for any unreachable host.
 func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		worker := f.names[len(f.names)-1]

@@ -177,5 +177,18 @@ func stop(in component.Context, name, leaves string, after ...plan.Prerequisite)
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}
 	s.Resources = []resource.Resource{staticpod.Stopped{Names: component.ControlPlanePods(), Dir: staticpod.Dir}}
+	if replacesAllBackends(in) {
+		s.Disconnects = s.Resources[0].ID()
+	}
 	return s
+}
+
+// replacesAllBackends reports whether none of the API servers in the workers' own load balancers stays.
+func replacesAllBackends(in component.Context) bool {
+	stays := func(h v1alpha1.Host) bool {
+		f, reachable := in.Hosts[h.Name]
+		return !reachable || component.HasAPIServer(f)
+	}
+	return !slices.ContainsFunc(in.Cluster.With(v1alpha1.ControlPlane), stays) &&
+		slices.ContainsFunc(in.Cluster.Hosts, in.Cluster.LocalBalancer)
 }

@@ -166,3 +166,25 @@ careful true: w1: is no longer a control plane node: its API server will be stop
 		})
 	}
 }
+
+func TestOnlyTheLastKnownAPIServerDisconnectsWorkers(t *testing.T) {
+	const hosts = `
+- {name: cp2, address: 10.0.0.12, roles: [control-plane]}
+- {name: w1, address: 10.0.0.21, roles: [worker]}
+`
+	for name, c := range map[string]struct {
+		cp2      facts.Host
+		settings string
+		want     bool
+	}{
+		"its successor is new":              {want: true},
+		"another one stays":                 {cp2: *plane("cp2").Host},
+		"workers use another load balancer": {settings: "endpoint: {kind: external, address: 10.0.0.100}\n"},
+	} {
+		s := stop(component.Context{Cluster: load(t, hosts+c.settings), Hosts: map[string]facts.Host{"cp2": c.cp2}},
+			"cp1", "cp1")
+		if got := s.Disconnects == s.Resources[0].ID(); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -24,6 +25,9 @@ import (
 
 // Step is the name of the step on each host.
 const Step = "endpoint"
+
+// hostsBlock names the lines of /etc/hosts that hold the endpoint's address.
+const hostsBlock = "endpoint"
 
 // Steps returns a step for each reachable host that runs or uses a load balancer, and the findings that block the
 // virtual IP. In a new cluster the steps do not check that an API server responds, because none is running yet.
@@ -54,6 +58,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if in.Cluster.UsesLoadBalancer(h) {
 			s.Resources = append(s.Resources, endpointHosts(in, h)...)
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
+			if !transition.StopsAPIServer(in, h.Name) { // a worker's new address means that the former one may go away
+				s.Disconnects = files.Block{Name: hostsBlock, Path: "/etc/hosts"}.ID()
+			}
 		}
 		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), keyuse.Goal(in, h))
 		steps = append(steps, s)
@@ -72,7 +79,7 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 	for _, a := range addresses {
 		fmt.Fprintf(&text, "%s %s\n", a, c.Endpoint.Name)
 	}
-	b, first, at := files.Block{Name: "endpoint", Text: text.String()}, "", c.PublicAddress()
+	b, first, at := files.Block{Name: hostsBlock, Text: text.String()}, "", c.PublicAddress()
 	if len(addresses) > 0 {
 		first, at = addresses[0], net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
 	}

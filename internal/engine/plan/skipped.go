@@ -31,14 +31,32 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 			live = append(live, s.Host)
 		}
 	}
+	if live == nil {
+		return nil
+	}
+	// If some host needs no such change, the others only repair a manual edit or catch up.
+	changed, spared := map[StepID]bool{}, map[resource.ID]bool{}
 	for i := range p.Steps {
-		if s := &p.Steps[i]; len(live) > 0 && s.switchesTogether() {
+		changed[p.Steps[i].StepID] = p.Steps[i].changes(p.Steps[i].Disconnects)
+	}
+	for i := range p.Graph {
+		if s := &p.Graph[i]; !changed[s.StepID] {
+			spared[s.Disconnects] = true
+		}
+	}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.switchesTogether() || s.disconnects() && !spared[s.Disconnects] {
 			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
 				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
 					hostrange.Format(live), s.Display())}}
 		}
 	}
 	return nil
+}
+
+func (s *StepChange) disconnects() bool {
+	return slices.ContainsFunc(s.Changes,
+		func(c ResourceChange) bool { return c.Resource == s.Disconnects && c.Action != Create })
 }
 
 // RepairsOf returns the plan with the steps that some hosts can take without a drain, and without waiting for other

@@ -28,3 +28,19 @@ func TestJointChangeSkipsOnlyWorkersThatAreDown(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedWorkerIsNotDisconnected(t *testing.T) {
+	address := resource.ID{Kind: "block", Name: "endpoint"}
+	for action, blocked := range map[Verb]bool{Update: true, Create: false} {
+		p := &Plan{Skipped: facts.Skipped{{Host: "m2", Reason: facts.SkipExcluded}}, Steps: []StepChange{{
+			Step:    Step{Disruption: Disruption{Disconnects: address}},
+			Changes: []ResourceChange{{Resource: address, Action: action}}}}}
+		if found := p.strandsSkipped(nil); (found != nil) != blocked {
+			t.Errorf("%s: got %v", action, found)
+		}
+		p.Graph = []Step{{StepID: StepID{Host: "m3"}, Disruption: Disruption{Disconnects: address}}}
+		if found := p.strandsSkipped(nil); found != nil {
+			t.Errorf("%s beside a worker that has the address: got %v", action, found)
+		}
+	}
+}

@@ -74,6 +74,8 @@ type Disruption struct {
 	Target string
 	// Together names a resource that hosts must change together to keep working. The step does not roll if it changes.
 	Together resource.ID
+	// Disconnects names a resource whose change takes the API away from the workers that are not reconfigured too.
+	Disconnects resource.ID
 	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
 	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
