@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
@@ -58,11 +59,40 @@ func (x *execution) skip(ctx context.Context, workers facts.Skipped) error {
 
 // repairSick runs the steps of the sick workers before all others, and skips the workers that stay sick. They are not
 // tested and take no turns, because a stored failure would hold up the healthy hosts.
+//
+// A worker first gets only what cannot harm it. Even the last healthy file may hold a change that no host has tested,
+// because its pool was skipped, and a worker that recovers without that change can be its canary.
 func (x *execution) repairSick(ctx context.Context) error {
 	if len(x.repairing) == 0 {
 		return nil
 	}
-	p, usual := x.latest.plan.RepairsOf(x.repairing, !x.latest.replacesHealthy), x.loop
+	rounds := []bool{!x.latest.replacesHealthy}
+	changes := func(proven bool) int { return countChanges(x.latest.plan.RepairsOf(x.repairing, proven)) }
+	if rounds[0] && !x.loop.Rollback && changes(true) > changes(false) {
+		rounds = []bool{false, true}
+	}
+	for i, proven := range rounds {
+		unrepaired, err := x.tryRepairs(ctx, proven)
+		if x.repairing = unrepaired.Hosts(); err == nil && i == len(rounds)-1 {
+			err = x.skip(ctx, unrepaired)
+		}
+		if err == nil {
+			err = x.ask()
+		}
+		if err == nil {
+			err = x.plan(ctx)
+		}
+		if err != nil || len(unrepaired) == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryRepairs runs one round of repairs, and returns the workers that are still NotReady. A worker that has become
+// unreachable stays an error, because the repair may have cut it off.
+func (x *execution) tryRepairs(ctx context.Context, proven bool) (facts.Skipped, error) {
+	p, usual := x.latest.plan.RepairsOf(x.repairing, proven), x.loop
 	x.loop.Hooks, x.loop.Steps.HealthyWithin, x.loop.Steps.TransientFor = Hooks{}, timing.Recovery, timing.Recovery
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
 	err := x.runSteps(ctx, p)
@@ -70,18 +100,18 @@ func (x *execution) repairSick(ctx context.Context) error {
 	if err == nil {
 		err = x.observe(ctx)
 	}
-	if err == nil {
-		// A worker that has become unreachable stays an error, because the repair may have cut it off.
-		unrepaired := func(s facts.Skip) bool { return x.repairs(s) && s.Reason == facts.SkipNotReady }
-		err = x.skip(ctx, lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers, unrepaired))
-	}
-	if err == nil {
-		err = x.ask()
-	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return x.plan(ctx)
+	return lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers,
+		func(s facts.Skip) bool { return x.repairs(s) && s.Reason == facts.SkipNotReady }), nil
+}
+
+func countChanges(p *plan.Plan) (n int) {
+	for i := range p.Steps {
+		n += len(p.Steps[i].Changes)
+	}
+	return n
 }
 
 // Skip implements Target.

@@ -205,6 +205,16 @@ func TestSkipping(t *testing.T) {
 			o.machines["w3"].inactive[systemd.KubeletUnit], o.machines["w4"].inactive[systemd.KubeletUnit] = true, true
 			o.failsWith(o.apply(), "a new Pod does not start")
 		},
+		"a change that its pool has missed is tested when the workers return": func(o *operator) {
+			o.succeeds(o.apply())
+			o.edit(crashesKubelet, restPool)
+			o.input.Cluster.Rollout.MaxSkipped, o.excluded = "2", []string{"w3", "w4"}
+			o.succeeds(o.apply())
+			o.machines["w3"].inactive[systemd.KubeletUnit], o.machines["w4"].inactive[systemd.KubeletUnit] = true, true
+			a := o.applyOperation() // o.apply would object that the file is stored as healthy
+			a.File, o.excluded = []byte(o.file), nil
+			o.stopsAt(o.lockAndRun(a), "w3")
+		},
 		"a worker that is lost during the run is an error": func(o *operator) {
 			o.edit(one+harmlessKubelet, wholeCluster)
 			o.inject(injection{kind: hostIsLost, host: "w3", at: time.Second})
