@@ -267,6 +267,21 @@ func TestSkipping(t *testing.T) {
 	}
 }
 
+func TestRebootResumesWithoutAWorkerThatCannotBeDrained(t *testing.T) {
+	shape := fleetShape{1, 4, ""}
+	shape.operate(t, shape.scenario(t), func(o *operator) {
+		o.machines["w3"].blocked = func() bool { return true }
+		o.failsWith(o.reboot("w3", "w4"), "w3")
+		o.excluded = []string{"w3"}
+		o.succeeds(o.reboot("w3", "w4"))
+		if o.machines["w3"].reboots != 0 || o.machines["w4"].reboots != 1 {
+			o.violation("w3 has rebooted, or w4 has not")
+		}
+		o.excluded, o.machines["w3"].blocked = nil, nil
+		o.succeeds(o.reboot("w3"))
+	})
+}
+
 func TestBlockedDrainsAreTriedLast(t *testing.T) {
 	hosts := []string{"w3", "w4", "w5", "w6", "w7", "w8"}
 	for name, c := range map[string]struct {
@@ -276,6 +291,8 @@ func TestBlockedDrainsAreTriedLast(t *testing.T) {
 		"the canary's budget is full until the others are done": {"w3", true, true},
 		"its budget stays full":                                 {"w3", true, false},
 		"a drain times out once":                                {"w4", false, true},
+		"the canary's drain times out once":                     {"w3", false, true},
+		"the canary's drain times out twice":                    {"w3", false, false},
 		"a drain times out twice":                               {"w4", false, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,11 +9,12 @@ import (
 )
 
 // A blocked drain holds up no other host. If it is blocked before it starts, it is postponed, and its node stays in
-// service. If it times out, it is parked: its node stays cordoned, so it keeps its slot. Both get one more try when
-// nothing else can run.
+// service. If it times out, it is parked: its node stays cordoned, so it keeps its slot, but another host becomes the
+// canary. Both get one more try when nothing else can run.
 
 // parkedDrain is a step whose goroutine waits to learn whether to try again.
 type parkedDrain struct {
+	step  *task
 	retry chan bool
 	// done is Result.Done at the time of the timeout.
 	done int
@@ -55,10 +56,20 @@ func (e *execution) stepOrPark(ctx context.Context, n *task) error {
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 		Message: "the drain timed out; if other hosts can go on meanwhile, it is tried again after them"})
 	retry := make(chan bool)
-	if e.drains.parks <- retry; !<-retry {
+	e.drains.parks <- parkedDrain{step: n, retry: retry}
+	if !<-retry {
 		return err
 	}
 	return e.step(ctx, n)
+}
+
+func (e *execution) park(p parkedDrain) {
+	p.done, p.step.eviction.parked = e.result.Done, true
+	e.drains.parked = append(e.drains.parked, p)
+	for _, g := range p.step.slotGroups() {
+		g.parked++
+		g.trials.end(p.step.Key(), g.Name)
+	}
 }
 
 // resumeParked wakes the parked drains, and returns their number. One that no other step has followed fails at once,
@@ -67,6 +78,11 @@ func (e *execution) resumeParked() int {
 	parked := e.drains.parked
 	e.drains.parked = nil
 	for _, p := range parked {
+		p.step.eviction.parked = false
+		for _, g := range p.step.slotGroups() {
+			g.parked--
+			g.trials.begin(p.step.Key(), g.Name)
+		}
 		p.retry <- !e.stopping && len(e.result.Failed) == 0 && e.result.Done > p.done
 	}
 	return len(parked)

@@ -39,6 +39,8 @@ type eviction struct {
 	hold     Hold
 	// postponed is true while the other drains go first, and wasPostponed from then on.
 	postponed, wasPostponed bool
+	// parked is true from a timeout until the next try.
+	parked bool
 }
 
 // drainQueue holds the steps that evict Pods. They are checked one at a time, so that each check knows all earlier
@@ -52,7 +54,7 @@ type drainQueue struct {
 	// busy is true during a check, and queued once the nodes are tainted.
 	busy, queued bool
 	ends         chan checkEnd
-	parks        chan chan bool
+	parks        chan parkedDrain
 	parked       []parkedDrain
 }
 

@@ -76,7 +76,8 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
 		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd),
-		drains: drainQueue{ends: make(chan checkEnd), parks: make(chan chan bool), skipped: p.Skipped.Hosts()}}
+		drains: drainQueue{ends: make(chan checkEnd), parks: make(chan parkedDrain),
+			skipped: p.Skipped.Hosts()}}
 	e.addSteps(p)
 	e.linkSteps()
 	e.addGroups(p)

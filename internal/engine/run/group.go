@@ -14,6 +14,8 @@ type group struct {
 	unhealthy map[string]map[plan.Key]bool
 	// occupied and disrupted count the hosts for which hostState.occupies and hostState.disruptedIn are true.
 	occupied, disrupted int
+	// parked counts the occupying hosts whose drain has timed out, and waits for the others.
+	parked int
 	// failed holds the group's hosts that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
 	succeeded bool              // whether any host in the group has recovered from a disruption

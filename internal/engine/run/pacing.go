@@ -100,8 +100,9 @@ func (e *execution) countTurns() {
 	for _, h := range e.inTurn {
 		counts, stops := turnEffect(h)
 		if p.stopped = max(p.stopped, stops); counts { // max makes the choice repeatable
-			p.inTurn.add(h.name, h.pace, h.turn.canary)
-			p.withDrained.add(h.name, h.pace, h.turn.canary)
+			canary := h.turn.canary && (h.drain == nil || !h.drain.eviction.parked)
+			p.inTurn.add(h.name, h.pace, canary)
+			p.withDrained.add(h.name, h.pace, canary)
 		}
 	}
 	for _, h := range p.drained {

@@ -144,7 +144,7 @@ func (e *execution) beginChange(n *task) (before func(context.Context)) {
 	p.canary = p.canary || !n.groups[0].passed[n.Key()] && !n.target.suspect()
 	p.restart()
 	p.running, p.steps = append(p.running, n), append(p.steps, n.Key())
-	c := Change{Step: n.Key(), Canary: p.canary}
+	c := Change{Step: n.Key(), Canary: p.canary && n.until == nil} // a drain tries no change
 	for _, r := range n.change.Changes {
 		c.Resources = append(c.Resources, r.Resource.String())
 	}

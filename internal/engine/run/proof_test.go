@@ -305,3 +305,18 @@ func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 		checkLines(t, name, steps, c.want...)
 	}
 }
+
+func TestNodesThatAreDrainedTogetherHaveOneCanary(t *testing.T) {
+	l, _ := provenLab(func(host string) bool { return host != "w1" })
+	for i, change := range []string{"good", "bad", "bad"} {
+		host := fmt.Sprint("w", i+1)
+		l.step(plan.Step{StepID: id(host, "drain"),
+			Disruption: plan.Disruption{Group: "w", Until: id(host, "uncordon")}}, disrupts)
+		l.turn(host, change, disrupts, id(host, "drain"))
+		l.step(plan.Step{StepID: id(host, "uncordon"), Order: plan.Order{Requires: after(id(host, change))}}, adds)
+	}
+	steps, _ := l.begun(t)
+	if !slices.Contains(steps, "w3 drain") || slices.Contains(steps, "w2 bad") == slices.Contains(steps, "w3 bad") {
+		t.Errorf("both nodes must be drained, and only one changed: %q", steps)
+	}
+}

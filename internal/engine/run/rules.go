@@ -212,11 +212,14 @@ func groupIsFull(g *group) string {
 	return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
 }
 
-// groupHasOneCanary lets the first host of a group, and the first with each change, finish alone.
+// groupHasOneCanary lets the first host of a group, and the first with each change, finish alone. One parked drain
+// makes way; a second suggests that all would time out.
 func groupHasOneCanary(_ *execution, n *task, g *group) string {
-	firstHost := !g.succeeded && g.occupied > 0 && !n.target.occupies(g)
+	firstHost := !g.succeeded && g.occupied > min(g.parked, 1) && !n.target.occupies(g)
 	firstChange := !g.passed[n.Key()] && g.trials.running[n.Key()][g.Name] > 0
-	if g.Canary && (firstHost || firstChange) && n.queuesIn(g) {
+	drained := n.until == nil && n.stopsService() && !n.repairs() &&
+		slices.ContainsFunc(n.target.slots, func(s slot) bool { return s.step.until != nil })
+	if g.Canary && ((firstHost || firstChange) && n.queuesIn(g) || firstChange && drained) {
 		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
 	}
 	return ""

@@ -128,9 +128,9 @@ func (e *execution) run(ctx context.Context) error {
 			active--
 			e.endDrainCheck(end)
 			changed = true
-		case retry := <-e.drains.parks:
+		case p := <-e.drains.parks:
 			active--
-			e.drains.parked = append(e.drains.parked, parkedDrain{retry, e.result.Done})
+			e.park(p)
 		case end := <-e.turnEnds:
 			active--
 			e.endTurn(end)

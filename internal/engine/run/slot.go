@@ -1,6 +1,10 @@
 package run
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+)
 
 // takeSlots counts the host of a step that starts against the limits of its groups.
 func (e *execution) takeSlots(n *task) {
@@ -24,6 +28,11 @@ func (e *execution) takeSlots(n *task) {
 
 func (n *task) holdsSlot() bool {
 	return slices.ContainsFunc(n.target.slots, func(s slot) bool { return s.step == n })
+}
+
+// slotGroups returns the groups in which a step holds a slot.
+func (n *task) slotGroups() []*group {
+	return lists.Filter(n.groups, func(g *group) bool { return slices.Contains(n.target.slots, slot{n, g}) })
 }
 
 // releaseSlots records that a step's disruption ended, and whether its host became healthy again.
