@@ -101,3 +101,19 @@ func TestJoinTokenIsRenewedForALateKubelet(t *testing.T) {
 		}
 	})
 }
+
+// hookOverNetwork loses the network while its first hook runs.
+type hookOverNetwork struct {
+	*turnKeeper
+	network *lostNetwork
+}
+
+func (k hookOverNetwork) RunHook(context.Context, string, plan.Hook) error { return k.network.cut() }
+
+func TestHookRunsAgainAfterAPause(t *testing.T) {
+	k, n := pacedLab(withHooks, "p1"), &lostNetwork{}
+	k.options.Network, k.options.Turns = n, hookOverNetwork{k, n}
+	if steps, r := k.begun(t); len(r.Failed) > 0 || r.Done != 1 {
+		t.Errorf("the steps were %q, and the failures %q", steps, failures(r.Failed))
+	}
+}

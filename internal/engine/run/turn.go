@@ -232,5 +232,6 @@ func (e *execution) runHook(host string, h plan.Hook) error {
 		return nil
 	}
 	e.event(event.Event{Kind: event.Note, Host: host, Message: "running rollout." + h.Name})
-	return e.o.Turns.RunHook(e.connecting, host, h)
+	// A rerun repeats a failed hook too, so hooks must be idempotent.
+	return AcrossPauses(e.connecting, e.o.Network, func() error { return e.o.Turns.RunHook(e.connecting, host, h) })
 }
