@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -31,7 +32,7 @@ func (v Preview) Findings() []plan.Finding {
 	ending, reports := map[string]kubeapi.EndingAPI{}, v.Reports()
 	for _, h := range v.Cluster.Hosts {
 		if why := v.Lost[h.Name]; why != "" {
-			list = append(list, previewFailed(h.Name, why))
+			list = append(list, v.previewFailed(h.Name, why, reports[h.Name]...))
 			continue
 		}
 		var (
@@ -48,7 +49,7 @@ func (v Preview) Findings() []plan.Finding {
 		}
 		for _, r := range reports[h.Name] {
 			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
-				list = append(list, previewFailed(h.Name, why))
+				list = append(list, v.previewFailed(h.Name, why, r))
 			}
 		}
 		for _, a := range apis {
@@ -160,8 +161,15 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 	return list
 }
 
-// previewFailed returns the warning for a host whose pre-upgrade reports failed.
-func previewFailed(host, why string) plan.Finding {
+// previewFailed returns the warning for a host whose pre-upgrade reports failed. It blocks the first stage if the
+// versions of skipped kubelets are unknown.
+func (v Preview) previewFailed(host, why string, failed ...resource.Report) plan.Finding {
+	listsNodes := func(r resource.Report) bool { return r.ID().Kind == kubenode.NodesReport{}.ID().Kind }
+	begins := !slices.ContainsFunc(v.Servers(), func(s Server) bool { return Minor(s.Version) == Minor(v.To) })
+	if len(v.Skipped) > 0 && begins && slices.ContainsFunc(failed, listsNodes) {
+		return plan.Finding{Blocks: true, Remedy: `Check the API with "kubewright status", and apply again`,
+			Message: "cannot check the version skew of the skipped workers: " + host + ": " + why}
+	}
 	return plan.Finding{Host: host, Warning: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 

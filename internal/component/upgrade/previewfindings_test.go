@@ -8,7 +8,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
+	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -72,6 +74,16 @@ func TestPreview(t *testing.T) {
 		if c.says == "" && len(got) > 0 ||
 			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
 			t.Errorf("%s: got %+v; want %q", c.name, got, c.says)
+		}
+	}
+}
+
+func TestUnknownSkewOfASkippedWorkerBlocks(t *testing.T) {
+	for _, skipped := range []facts.Skipped{nil, {{Host: "w1", Reason: facts.SkipExcluded}}} {
+		v := upgrade.Preview{State: stateOf(runningAt(t, "v1.36.8", "")), To: "v1.37.3", Skipped: skipped,
+			Lost: map[string]string{"cp1": "it timed out"}}
+		if got := clustertest.Blocking(v.Findings()); (len(got) > 0) != (skipped != nil) {
+			t.Errorf("with the skipped workers %v: got %q", skipped, got)
 		}
 	}
 }
