@@ -42,6 +42,7 @@ func (e *nodeEdit) add(c *cobra.Command) {
 	}
 	c.Flags().BoolVar(&e.full, "full", false, full)
 	e.f.add(c, "o")
+	e.f.addExclude(c)
 	e.f.addClusterName(c)
 	e.f.addLockTimeout(c)
 }
@@ -69,6 +70,9 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	}
 	if e.f.consent.yes && !e.apply {
 		return cmdline.Usagef("--yes requires --apply")
+	}
+	if e.f.exclude != nil && !e.apply && !e.plans {
+		return cmdline.Usagef("--exclude requires --apply")
 	}
 	if e.f.consent.name != "" && !e.f.consent.yes {
 		return cmdline.Usagef("--cluster requires --apply and --yes")
