@@ -81,9 +81,6 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	e.addSteps(p)
 	e.linkSteps()
 	e.addGroups(p)
-	for name := range p.Unobserved() {
-		e.host(name).outOfReach = true
-	}
 	for _, n := range e.order {
 		e.addDisruption(n)
 		e.addEviction(n)

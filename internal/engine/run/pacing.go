@@ -71,6 +71,9 @@ func (e *execution) initPacer(p *plan.Plan) {
 			n.target.outOfReach = true
 		}
 	}
+	for name := range p.Unobserved() {
+		e.host(name).outOfReach = true
+	}
 	for _, name := range slices.Sorted(maps.Keys(open)) {
 		e.setTurn(e.host(name), &hostTurn{canary: open[name].Canary, inherited: true, awaitsSteps: true,
 			recorded: true, begin: noHook})

@@ -258,12 +258,10 @@ func (p *proof) corrects(n *task) bool {
 
 // failedWithSame reports whether a host is known to have failed with what a step applies. A rollback keeps secrets, so
 // it can carry the very change that broke the host.
-func (h *hostState) failedWithSame(n *task) bool {
-	differs := func(own *task) bool {
-		return own.Key() == n.Key() && own.change != nil && len(own.change.Changes)+len(own.change.Unknown) > 0
-	}
-	corrected := slices.Contains(h.proof.corrected, string(n.Key())) || slices.ContainsFunc(h.steps, differs)
-	return !corrected && !h.outOfReach
+func (e *execution) failedWithSame(h *hostState, n *task) bool {
+	own := e.tasks[plan.StepID{Host: h.name, Name: n.Name}]
+	unchanged := own != nil && own.change == nil && own.state != failed
+	return unchanged && n.until == nil && !slices.Contains(h.proof.corrected, string(n.Key()))
 }
 
 // mixesChanges reports whether a step would bring a new change to a healthy host that still awaits a correction. The

@@ -287,22 +287,26 @@ func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 
 func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 	for name, c := range map[string]struct {
+		own       plan.StepChange
 		corrected []string
 		missing   map[string]string
-		want      []string
+		passes    bool
 	}{
 		"the host has nothing to undo": {},
 		"another step was undone":      {corrected: []string{"b"}},
-		"an earlier run has undone it": {corrected: []string{"a"}, want: []string{"c1 a"}},
-		"the host cannot be asked":     {missing: map[string]string{"w1": "no route to host"}, want: []string{"c1 a"}},
+		"an earlier run has undone it": {corrected: []string{"a"}, passes: true},
+		"the host is unreachable":      {missing: map[string]string{"w1": "no route to host"}, passes: true},
+		"the step cannot be observed":  {own: plan.StepChange{Unknown: []plan.Remark{{}}}, passes: true},
 	} {
 		l, p := provenLab(func(host string) bool { return host == "w1" })
 		p.pending["w1"] = facts.PendingProof{Steps: []string{"a", "b"}, Corrected: c.corrected, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
 		l.options.Rollback, l.missing = true, c.missing
+		l.turn("w1", "a", c.own)
 		l.turn("c1", "a", disrupts)
-		steps, _ := l.begun(t)
-		checkLines(t, name, steps, c.want...)
+		if steps, _ := l.begun(t); slices.Contains(steps, "c1 a") != c.passes {
+			t.Errorf("%s: the steps were %q", name, steps)
+		}
 	}
 }
 

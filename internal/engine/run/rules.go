@@ -102,7 +102,7 @@ func suspectChangeIsHeld(e *execution, n *task) string {
 	limit := len(e.doubted) + 1
 	for _, h := range e.doubted {
 		p := h.proof
-		if e.staysBroken(h.name) && !h.failedWithSame(n) {
+		if e.staysBroken(h.name) && !e.failedWithSame(h, n) {
 			continue
 		}
 		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
@@ -212,8 +212,8 @@ func groupIsFull(g *group) string {
 	return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
 }
 
-// groupHasOneCanary lets the first host of a group, and the first with each change, finish alone. One parked drain
-// makes way; a second suggests that all would time out.
+// groupHasOneCanary lets the first host of a group, and the first with each change, finish alone. That includes nodes
+// that were drained together. If one drain times out, another host becomes the canary; if two do, no further one does.
 func groupHasOneCanary(_ *execution, n *task, g *group) string {
 	firstHost := !g.succeeded && g.occupied > min(g.parked, 1) && !n.target.occupies(g)
 	firstChange := !g.passed[n.Key()] && g.trials.running[n.Key()][g.Name] > 0
