@@ -152,6 +152,11 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *
 func possibleRollback(ctx context.Context, w *clusterSession) (*rollback.Target, error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a lost host must not delay the error
 	defer cancel()
+	if w.apply.Change(w.Session).UpgradesMinor() { // the failed round may have ended the emulation
+		if err := w.Refresh(ctx); err != nil {
+			return nil, err
+		}
+	}
 	r, err := operation.FindRollback(ctx, w.Session, 0)
 	if err != nil {
 		return nil, err

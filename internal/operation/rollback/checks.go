@@ -57,10 +57,8 @@ func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
 	if !r.Current() {
 		return errors.New(`the cluster has changed since it was last healthy; run "kubewright rollback" first`)
 	}
-	for _, server := range a.Servers() {
-		if server.EffectiveMinor != upgrade.Minor(a.Bundle.Kubernetes) {
-			return errors.New("a minor upgrade cannot be rolled back automatically")
-		}
+	if a.UpgradesMinor() {
+		return errors.New("a minor upgrade cannot be rolled back automatically")
 	}
 	return r.refuse(r.obstacles(a), losses(p), lists.Map(p.Overridden(),
 		func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() }))

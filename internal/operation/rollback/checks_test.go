@@ -61,7 +61,8 @@ func TestRollbackUndoesOnlyAFailedChangeOfRuntime(t *testing.T) {
 func TestUnattendedApplyRefusesOverrides(t *testing.T) {
 	b := &bundle.Bundle{Kubernetes: "v1.37.3"}
 	r := &Target{Spec: parse(t, "")}
-	a := Change{Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec}, Bundles: []*bundle.Bundle{b}}}
+	a := Change{Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec},
+		Bundles: []*bundle.Bundle{b}}}
 	for loss, refused := range map[string]bool{"": false, "all Pods restart": true} {
 		p := &plan.Plan{Problems: []plan.Finding{{Warning: true, Reason: condition.PluginChange, Loss: loss}}}
 		if err := r.CheckUnattended(a, p); (err != nil) != refused {

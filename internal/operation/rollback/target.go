@@ -73,3 +73,9 @@ type Change struct {
 	Dir    string
 	Bundle *bundle.Bundle
 }
+
+// UpgradesMinor reports whether an API server still runs as another minor version than that of the apply.
+func (a Change) UpgradesMinor() bool {
+	return a.Bundle != nil && slices.ContainsFunc(a.Servers(),
+		func(s upgrade.Server) bool { return s.EffectiveMinor != upgrade.Minor(a.Bundle.Kubernetes) })
+}
