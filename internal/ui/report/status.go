@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
@@ -30,13 +33,25 @@ func Status(out io.Writer, s status.Status) error {
 	}
 	if s.Capacity != nil && len(s.Capacity.Hints) > 0 {
 		fmt.Fprint(out, "\nHints:\n")
-		for _, hint := range s.Capacity.Hints {
+		for _, hint := range mergeIdleHints(s.Capacity.Hints) {
 			if err := showFinding(out, s.Cluster, hint); err != nil {
 				return err
 			}
 		}
 	}
 	return showFindings(out, s)
+}
+
+// mergeIdleHints names more than three idle workers in one hint.
+func mergeIdleHints(hints []plan.Finding) []plan.Finding {
+	isIdle := func(f plan.Finding) bool { return f.Reason == condition.WorkerIdle }
+	idle := lists.Map(lists.Filter(hints, isIdle), func(f plan.Finding) string { return f.Host })
+	if len(idle) <= 3 {
+		return hints
+	}
+	return append(slices.DeleteFunc(slices.Clone(hints), isIdle), plan.Finding{Host: hostrange.Format(idle),
+		Message: "these workers are idle, and the others have space for their Pods",
+		Remedy:  `"kubewright node remove HOST --apply" drains and removes one`})
 }
 
 // statusSummary returns the summary lines of a status, one for each topic.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -55,5 +57,16 @@ func compareGolden(t *testing.T, name, got string) {
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
 			strings.Join(resource.DiffLines(string(want), got), "\n"))
+	}
+}
+
+func TestManyIdleWorkersShareOneHint(t *testing.T) {
+	hints := []plan.Finding{{Reason: condition.TooFewWorkers}}
+	for _, host := range []string{"w4", "w2", "w3", "w1"} {
+		hints = append(hints, plan.Finding{Reason: condition.WorkerIdle, Host: host})
+	}
+	got := mergeIdleHints(hints)
+	if len(got) != 2 || got[0].Reason != condition.TooFewWorkers || got[1].Host != "w[1-4]" {
+		t.Errorf("got %+v", got)
 	}
 }
