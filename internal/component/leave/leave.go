@@ -183,12 +183,9 @@ func stop(in component.Context, name, leaves string, after ...plan.Prerequisite)
 	return s
 }
 
-// replacesAllBackends reports whether none of the API servers in the workers' own load balancers stays.
+// replacesAllBackends reports whether none of the API servers in the workers' own load balancers is known to stay.
 func replacesAllBackends(in component.Context) bool {
-	stays := func(h v1alpha1.Host) bool {
-		f, reachable := in.Hosts[h.Name]
-		return !reachable || component.HasAPIServer(f)
-	}
+	stays := func(h v1alpha1.Host) bool { return component.HasAPIServer(in.Hosts[h.Name]) }
 	return !slices.ContainsFunc(in.Cluster.With(v1alpha1.ControlPlane), stays) &&
 		slices.ContainsFunc(in.Cluster.Hosts, in.Cluster.LocalBalancer)
 }

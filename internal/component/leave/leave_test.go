@@ -173,16 +173,20 @@ func TestOnlyTheLastKnownAPIServerDisconnectsWorkers(t *testing.T) {
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 `
 	for name, c := range map[string]struct {
-		cp2      facts.Host
+		cp2      *facts.Host
 		settings string
 		want     bool
 	}{
-		"its successor is new":              {want: true},
-		"another one stays":                 {cp2: *plane("cp2").Host},
+		"its successor is new":              {cp2: &facts.Host{}, want: true},
+		"the other one is unreachable":      {want: true},
+		"another one stays":                 {cp2: plane("cp2").Host},
 		"workers use another load balancer": {settings: "endpoint: {kind: external, address: 10.0.0.100}\n"},
 	} {
-		s := stop(component.Context{Cluster: load(t, hosts+c.settings), Hosts: map[string]facts.Host{"cp2": c.cp2}},
-			"cp1", "cp1")
+		in := component.Context{Cluster: load(t, hosts+c.settings), Hosts: map[string]facts.Host{}}
+		if c.cp2 != nil {
+			in.Hosts["cp2"] = *c.cp2
+		}
+		s := stop(in, "cp1", "cp1")
 		if got := s.Disconnects == s.Resources[0].ID(); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
