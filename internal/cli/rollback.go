@@ -130,7 +130,7 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *
 		for _, warning := range f.rollback.Warnings(w.cluster) {
 			w.event(event.Event{Kind: event.Warning, Message: warning})
 		}
-		return f.rollback.CheckPlan(w.cluster, w.Revisions().Log(), p)
+		return f.rollback.CheckPlan(w.apply.Change(w.Session), w.Revisions().Log(), p)
 	}
 	if !f.rollbackOnFailure || p.Empty() {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
@@ -55,7 +56,8 @@ func (o *operator) rollback(from *v1alpha1.Cluster) error {
 		return err
 	}
 	r := rollback.Target{Spec: o.input.Cluster.Cluster, Latest: from}
-	if err := cmp.Or(r.CheckFile(from, ""), r.CheckPlan(o.input.Cluster, r.Log, o.planOf(a))); err != nil {
+	change := rollback.Change{State: upgrade.State{Cluster: o.input.Cluster}}
+	if err := cmp.Or(r.CheckFile(from, ""), r.CheckPlan(change, r.Log, o.planOf(a))); err != nil {
 		return err
 	}
 	err := o.do("rollback", func() error { return o.lockAndRun(a) })

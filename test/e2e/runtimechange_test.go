@@ -59,6 +59,10 @@ func TestRuntimeChange(t *testing.T) {
 	has("docker", "containerd")
 	l.unnoticed(t, "one worker")
 	o.on(t, "m5", "crictl inspecti short:1 && ! pgrep dockerd && ! ip link show docker0 && ! ls /var/lib/docker")
+	if r := o.run(t, "rollback", "--revision", "1", "--yes"); r.code == 0 ||
+		!strings.Contains(r.stderr, "the container runtime of m5 has changed") {
+		t.Fatalf("a rollback of the finished change exits with %d:\n%s", r.code, r.stderr)
+	}
 
 	wants("containerd", "containerd")
 	s := o.start(t, "apply", "--yes", "--output", "json")

@@ -1,5 +1,7 @@
 package facts
 
+import "slices"
+
 // ContainerRuntime holds the name, socket and units of a container runtime.
 type ContainerRuntime struct {
 	// Name is the name in the cluster file, for example "cri-o".
@@ -35,6 +37,18 @@ func RuntimeNamed(name string) ContainerRuntime {
 		}
 	}
 	return ContainerRuntimes()[0]
+}
+
+// HasFormerRuntime reports whether the host has another runtime than the kubelet's. A change of runtime removes the
+// former one last.
+func (h Host) HasFormerRuntime() bool {
+	return slices.ContainsFunc(ContainerRuntimes(), func(r ContainerRuntime) bool {
+		if r.Name == "containerd" && h.Docker.External { // a user-installed Docker needs containerd
+			return false
+		}
+		return r.Name != h.Kubernetes.Runtime &&
+			(slices.Contains(h.Carries, r.Unit) || r.Name == "docker" && h.Docker.Bundled)
+	})
 }
 
 // CNIDir holds the CNI configurations, and FirstCNI is Kubewright's. Runtimes use the file whose name sorts first, so

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -31,12 +32,12 @@ func (r *Target) CheckFile(local *v1alpha1.Cluster, dir string) error {
 }
 
 // CheckPlan refuses a rollback once its own apply holds the locks and has a plan.
-func (r *Target) CheckPlan(c *cluster.Cluster, log history.Log, p *plan.Plan) error {
+func (r *Target) CheckPlan(a Change, log history.Log, p *plan.Plan) error {
 	if now := log.Latest(); now.Number != r.Log.Latest().Number {
 		return fmt.Errorf(`nothing was rolled back, because %s has changed the cluster; see "kubewright history"`,
 			now.Run)
 	}
-	return r.refuse(r.changedApplications(c), losses(p), blockers(p.Problems))
+	return r.refuse(r.changedApplications(a.Cluster), r.changedRuntimes(a), losses(p), blockers(p.Problems))
 }
 
 // CheckUndo returns an error if the rollback could not undo a failed apply.
@@ -49,7 +50,7 @@ func (r *Target) CheckUndo(a Change) error {
 
 func (r *Target) obstacles(a Change) []string {
 	return slices.Concat(r.irreversible(a.Cluster.Cluster), unreviewed(r.Spec, a.Cluster.Cluster),
-		r.changedFiles(a.Dir), r.changedApplications(a.Cluster), r.versionObstacles(a))
+		r.changedFiles(a.Dir), r.changedApplications(a.Cluster), r.changedRuntimes(a), r.versionObstacles(a))
 }
 
 // CheckUnattended is like CheckUndo, for an apply that has not started and is to be rolled back automatically.
@@ -99,20 +100,12 @@ func (r *Target) refuse(reasons ...[]string) error {
 
 // irreversible describes the differences from the current cluster file that a rollback never undoes.
 func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
-	// Replacing a runtime deletes all its data. One from a change that never succeeded holds none of the user's.
-	runtimesUsed := r.followedBy(func(later history.Revision) bool {
-		return later.Result == history.Succeeded && later.File != history.FileName(r.File)
-	})
 	parts := func(c *v1alpha1.Cluster) map[string]any {
-		hosts, runtimes := map[string]string{}, map[string]string{}
+		hosts := map[string]string{}
 		for _, h := range c.Hosts {
 			hosts[h.Name] = fmt.Sprint(h.Address, h.InternalAddresses, slices.Sorted(slices.Values(h.Roles)))
-			if name := c.RuntimeOf(h).Name; runtimesUsed && name != v1alpha1.Containerd {
-				runtimes[h.Name] = name
-			}
 		}
 		return map[string]any{"the cluster names": c.Name, "the hosts, their roles or their addresses": hosts,
-			"the container runtimes":  runtimes,
 			"the etcd clusters":       fmt.Sprint(c.Etcd.Events.Hosts, c.Etcd.External.Wanted()),
 			"the manifests or charts": []any{c.Manifests, c.Charts},
 			"the keys or their generations": []any{c.Certificates.Authorities, c.Certificates.ServiceAccounts,
@@ -125,6 +118,25 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 		}
 	}
 	return reasons
+}
+
+// changedRuntimes names the hosts that have finished a change of runtime. Going back would delete the new runtime's
+// data, which may be the user's by now. The history cannot tell: an apply that failed elsewhere may have changed them.
+func (r *Target) changedRuntimes(a Change) []string {
+	var hosts []string
+	for _, h := range r.Spec.Hosts {
+		f := a.Hosts[h.Name]
+		now := f.Kubernetes.Runtime
+		stays := now == v1alpha1.Docker && f.Docker.External
+		if now != "" && now != r.Spec.RuntimeOf(h).Name && !stays && !f.HasFormerRuntime() {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	if hosts == nil {
+		return nil
+	}
+	return []string{"the container runtime of " + hostrange.Format(hosts) +
+		" has changed, and its images, containers and volumes would be deleted"}
 }
 
 // unreviewed describes what a stored file would use on this workstation although the local file does not. A

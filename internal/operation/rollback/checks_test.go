@@ -48,12 +48,32 @@ func TestRollbackRefusesFiles(t *testing.T) {
 	}
 }
 
-func TestRollbackUndoesOnlyAFailedChangeOfRuntime(t *testing.T) {
-	for result, refused := range map[history.Result]bool{history.Succeeded: true, history.Failed: false} {
-		r := &Target{Spec: parse(t, ""), Latest: parse(t, "runtime: {name: docker}"), Revision: 1,
-			Log: history.Log{Revisions: []history.Revision{{Number: 2, File: "docker", Result: result}}}}
-		if err := r.CheckFile(r.Latest, ""); (err != nil) != refused {
-			t.Errorf("after a change that has %s: got %v", result, err)
+func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
+	bundled, containerd := facts.Docker{Bundled: true}, []string{"containerd.service"}
+	for name, c := range map[string]struct {
+		target, runtime string
+		docker          facts.Docker
+		units           []string
+		refused         bool
+	}{
+		"Docker has not started":       {"containerd", "containerd", bundled, containerd, false},
+		"Docker is on trial":           {"containerd", "docker", bundled, containerd, false},
+		"Docker has taken over":        {"containerd", "docker", bundled, nil, true},
+		"the host's own Docker stays":  {"containerd", "docker", facts.Docker{External: true}, containerd, false},
+		"containerd is on trial":       {"docker", "containerd", bundled, containerd, false},
+		"containerd has taken over":    {"docker", "containerd", facts.Docker{}, containerd, true},
+		"the host has no runtime left": {"docker", "", facts.Docker{}, nil, false},
+	} {
+		r := &Target{Spec: parse(t, "runtime: {name: "+c.target+"}"), Revision: 1,
+			Log: history.Log{Revisions: []history.Revision{{Number: 2, Result: history.Failed}}}}
+		host := facts.Host{Kubernetes: facts.Kubernetes{Runtime: c.runtime}, Docker: c.docker, Carries: c.units}
+		b := &bundle.Bundle{Kubernetes: "v1.37.3"}
+		a := Change{File: []byte("edited"), Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec},
+			Bundles: []*bundle.Bundle{b}, Hosts: map[string]facts.Host{"c1": host}}}
+		for _, err := range []error{r.CheckPlan(a, r.Log, &plan.Plan{}), r.CheckUndo(a)} {
+			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "runtime of c1") {
+				t.Errorf("%s: got %v", name, err)
+			}
 		}
 	}
 }

@@ -42,15 +42,11 @@ func (r *Target) Current() bool { return r.Revision == r.Log.Latest().Number }
 // Superseded reports whether a later run applied another file, or another Kubernetes version.
 func (r *Target) Superseded() bool {
 	name := history.FileName(r.File)
-	return r.followedBy(func(later history.Revision) bool { return later.File != name }) ||
+	otherFile := func(later history.Revision) bool { return later.Number > r.Revision && later.File != name }
+	return slices.ContainsFunc(r.Log.Revisions, otherFile) ||
 		r.Kubernetes() != "" && slices.ContainsFunc(r.Servers, func(s upgrade.Server) bool {
 			return s.Version != r.Kubernetes()
 		})
-}
-
-func (r *Target) followedBy(matches func(history.Revision) bool) bool {
-	return slices.ContainsFunc(r.Log.Revisions,
-		func(later history.Revision) bool { return later.Number > r.Revision && matches(later) })
 }
 
 // LiftsHolds reports whether the file may pass hosts that stay broken. If no other file has followed, it may be what

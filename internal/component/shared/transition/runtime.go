@@ -1,10 +1,7 @@
 package transition
 
 import (
-	"slices"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 )
 
@@ -23,13 +20,7 @@ func ChangesRuntimeLast(c component.Context, h v1alpha1.Host) bool {
 // RuntimeUnproven reports whether a node has switched to a new container runtime but still has the old runtime
 // installed, because an apply stopped halfway.
 func RuntimeUnproven(c component.Context, h v1alpha1.Host) bool {
-	f, name := c.Hosts[h.Name], c.Runtime(h).Name
-	former := func(r facts.ContainerRuntime) bool {
-		if r.Name == v1alpha1.Containerd && f.Docker.External { // a user-installed Docker needs containerd
-			return false
-		}
-		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)
-	}
-	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) &&
-		c.Restore == nil && !OlderKubelet(c, h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
+	f := c.Hosts[h.Name]
+	return f.Kubernetes.Runtime == c.Runtime(h).Name && f.Kubernetes.Joined && c.Cluster.IsNode(h) &&
+		c.Restore == nil && !OlderKubelet(c, h) && f.HasFormerRuntime()
 }
