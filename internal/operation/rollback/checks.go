@@ -122,21 +122,38 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 
 // changedRuntimes names the hosts that have finished a change of runtime. Going back would delete the new runtime's
 // data, which may be the user's by now. The history cannot tell: an apply that failed elsewhere may have changed them.
-func (r *Target) changedRuntimes(a Change) []string {
-	var hosts []string
+// So a host that was not read counts as changed if the latest file asks for that.
+func (r *Target) changedRuntimes(a Change) (reasons []string) {
+	var changed, unread []string
 	for _, h := range r.Spec.Hosts {
-		f := a.Hosts[h.Name]
-		now := f.Kubernetes.Runtime
+		f, read := a.Hosts[h.Name]
+		now, former := f.Kubernetes.Runtime, r.Spec.RuntimeOf(h).Name
 		stays := now == v1alpha1.Docker && f.Docker.External
-		if now != "" && now != r.Spec.RuntimeOf(h).Name && !stays && !f.HasFormerRuntime() {
-			hosts = append(hosts, h.Name)
+		switch {
+		case !read && r.latestRuntime(h) != former:
+			unread = append(unread, h.Name)
+		case now != "" && now != former && !stays && !f.HasFormerRuntime():
+			changed = append(changed, h.Name)
 		}
 	}
-	if hosts == nil {
-		return nil
+	if changed != nil {
+		reasons = append(reasons, "the container runtime of "+hostrange.Format(changed)+
+			" has changed, and its images, containers and volumes would be deleted")
 	}
-	return []string{"the container runtime of " + hostrange.Format(hosts) +
-		" has changed, and its images, containers and volumes would be deleted"}
+	if unread != nil {
+		reasons = append(reasons, "the container runtime of "+hostrange.Format(unread)+
+			" may have changed, and cannot be checked")
+	}
+	return reasons
+}
+
+// latestRuntime returns the runtime that the latest revision gives a host of the target.
+func (r *Target) latestRuntime(h v1alpha1.Host) string {
+	latest := cmp.Or(r.Latest, r.Spec)
+	if same, found := lists.Find(latest.Hosts, func(o v1alpha1.Host) bool { return o.Name == h.Name }); found {
+		h = same
+	}
+	return latest.RuntimeOf(h).Name
 }
 
 // unreviewed describes what a stored file would use on this workstation although the local file does not. A

@@ -78,6 +78,17 @@ func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
 	}
 }
 
+func TestRollbackAssumesThatAnUnreadHostChangedItsRuntime(t *testing.T) {
+	for latest, refused := range map[string]bool{"containerd": false, "docker": true} {
+		r := &Target{Spec: parse(t, ""), Latest: parse(t, "runtime: {name: "+latest+"}"), Revision: 1}
+		a := Change{State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec}}}
+		err := r.CheckPlan(a, r.Log, &plan.Plan{})
+		if (err != nil) != refused || err != nil && !strings.Contains(err.Error(), "may have changed") {
+			t.Errorf("after a file with %s: got %v", latest, err)
+		}
+	}
+}
+
 func TestUnattendedApplyRefusesOverrides(t *testing.T) {
 	b := &bundle.Bundle{Kubernetes: "v1.37.3"}
 	r := &Target{Spec: parse(t, "")}
