@@ -35,8 +35,9 @@ applies it. Failed hosts go first. It works while the Kubernetes API is down.
 The local cluster file (default cluster.yaml) names the control plane nodes, and relative paths start at its
 directory. It is not changed: rollback shows how it differs, so that you can correct it.
 
-A rollback never removes a host or data. It is refused if hosts, keys, container runtimes, manifests, charts or
-referenced files have changed, or after a minor upgrade. Secrets and values files are not rolled back.
+A rollback never removes a host. It is refused if hosts, keys, container runtimes, manifests, charts or referenced
+files have changed, or after a minor upgrade. Secrets and values files are not rolled back. It deletes data only
+when it undoes an unfinished change of runtime: the new runtime's images, containers and volumes on that host.
 
 If the cluster already has the last healthy file, rollback also names the revision before it.`,
 		Example: "  kubewright rollback\n  kubewright rollback prod.yaml --revision 7 --yes",
