@@ -504,11 +504,12 @@ func (o operator) interrupted(t *testing.T) {
 	o.nothing(t, "after an interrupt")
 }
 
-// snapshot describes, one item per line, all the state of a machine that a reset must restore.
-func (o operator) snapshot(t testing.TB, machine string) []string {
+// snapshot describes, one item per line, all the state of a machine that a reset must restore. Further scripts add
+// their lines.
+func (o operator) snapshot(t testing.TB, machine string, scripts ...string) []string {
 	t.Helper()
 	o.on(t, machine, "sudo -u admin sudo true") // sudo creates its state directories at its first use
-	return snapshotOf(o.on(t, machine, snapshotScript))
+	return snapshotOf(o.on(t, machine, snapshotScript+strings.Join(scripts, "")))
 }
 
 // snapshotScript prints the state of a machine. On an emulated machine, listing unit files can exceed systemctl's

@@ -208,7 +208,7 @@ func (c ipCluster) snapshots(t *testing.T) map[string][]string {
 				"! ip -6 address show dev eth0 tentative | grep inet6 && ip -6 route show default | grep default")
 			return err
 		})
-		all[m] = snapshotOf(c.on(t, m, snapshotScript+routingScript))
+		all[m] = c.snapshot(t, m, routingScript)
 	}
 	return all
 }
