@@ -65,7 +65,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 		}
 		b := showJSON(t, v)
 		arguments := map[string]string{"containerd-shim-runc-v2": "-v", "etcdctl": "version", "etcdutl": "version",
-			"kubectl": "version --client", "kubeadm": "version"}
+			"kubectl": "version --client", "kubeadm": "version", "helm": "version"}
 		for _, p := range b.Parts {
 			for _, blob := range p.Blobs {
 				if p.Kind != bundle.Programs {
