@@ -128,10 +128,11 @@ func recoverCommand(r *rollback.Target, local input) string {
 // checkRollback refuses the first plan of a rollback, or of an apply that could not be rolled back as requested.
 func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, p *plan.Plan) error {
 	if f.rollback != nil {
-		for _, warning := range f.rollback.Warnings(w.cluster) {
+		change := w.apply.Change(w.Session)
+		for _, warning := range f.rollback.Warnings(change) {
 			w.event(event.Event{Kind: event.Warning, Message: warning})
 		}
-		return f.rollback.CheckPlan(w.apply.Change(w.Session), w.Revisions().Log(), p)
+		return f.rollback.CheckPlan(change, w.Revisions().Log(), p)
 	}
 	if !f.rollbackOnFailure || p.Empty() {
 		return nil

@@ -42,6 +42,7 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 		Servers: upgrade.State{Cluster: s.Cluster(), Hosts: hosts}.Servers()}
 	r.Spec, err = v1alpha1.Parse(r.String(), r.File)
 	r.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
+	r.ReadLater(func(name string) ([]byte, error) { return s.Revisions().File(ctx, name) })
 	return r, cmp.Or(err, latestErr)
 }
 

@@ -63,6 +63,11 @@ func TestRuntimeChange(t *testing.T) {
 		!strings.Contains(r.stderr, "the container runtime of m5 has changed") {
 		t.Fatalf("a rollback of the finished change exits with %d:\n%s", r.code, r.stderr)
 	}
+	if r := o.run(t, "rollback", "--revision", "1", "--yes", "--exclude", "m5"); r.code != 0 ||
+		!mentionsAll(r, "the container runtime of m5 may have changed") {
+		t.Errorf("a rollback without m5 exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	o.on(t, "m5", "crictl inspecti short:1 && ! pgrep dockerd")
 
 	wants("containerd", "containerd")
 	s := o.start(t, "apply", "--yes", "--output", "json")

@@ -122,38 +122,47 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 
 // changedRuntimes names the hosts that have finished a change of runtime. Going back would delete the new runtime's
 // data, which may be the user's by now. The history cannot tell: an apply that failed elsewhere may have changed them.
-// So a host that was not read counts as changed if the latest file asks for that.
-func (r *Target) changedRuntimes(a Change) (reasons []string) {
-	var changed, unread []string
+func (r *Target) changedRuntimes(a Change) []string {
+	var changed []string
 	for _, h := range r.Spec.Hosts {
-		f, read := a.Hosts[h.Name]
-		now, former := f.Kubernetes.Runtime, r.Spec.RuntimeOf(h).Name
+		f := a.Hosts[h.Name]
+		now := f.Kubernetes.Runtime
 		stays := now == v1alpha1.Docker && f.Docker.External
-		switch {
-		case !read && r.latestRuntime(h) != former:
-			unread = append(unread, h.Name)
-		case now != "" && now != former && !stays && !f.HasFormerRuntime():
+		if now != "" && now != r.Spec.RuntimeOf(h).Name && !stays && !f.HasFormerRuntime() {
 			changed = append(changed, h.Name)
 		}
 	}
-	if changed != nil {
-		reasons = append(reasons, "the container runtime of "+hostrange.Format(changed)+
-			" has changed, and its images, containers and volumes would be deleted")
+	if changed == nil {
+		return nil
 	}
-	if unread != nil {
-		reasons = append(reasons, "the container runtime of "+hostrange.Format(unread)+
-			" may have changed, and cannot be checked")
-	}
-	return reasons
+	return []string{"the container runtime of " + hostrange.Format(changed) +
+		" has changed, and its images, containers and volumes would be deleted"}
 }
 
-// latestRuntime returns the runtime that the latest revision gives a host of the target.
-func (r *Target) latestRuntime(h v1alpha1.Host) string {
-	latest := cmp.Or(r.Latest, r.Spec)
-	if same, found := lists.Find(latest.Hosts, func(o v1alpha1.Host) bool { return o.Name == h.Name }); found {
-		h = same
+// unknownRuntimes warns about the unreachable and skipped hosts to which a later revision gave another runtime. They
+// do not block the rollback: if one returns during the run, the engine refuses the unannounced change of its runtime.
+func (r *Target) unknownRuntimes(a Change) []string {
+	unread := map[string]string{}
+	for _, h := range r.Spec.Hosts {
+		if _, read := a.Hosts[h.Name]; !read {
+			unread[h.Name] = r.Spec.RuntimeOf(h).Name
+		}
 	}
-	return latest.RuntimeOf(h).Name
+	var hosts []string
+	for _, later := range r.Later {
+		for _, h := range later.Hosts {
+			if former, found := unread[h.Name]; found && later.RuntimeOf(h).Name != former {
+				hosts = append(hosts, h.Name)
+				delete(unread, h.Name)
+			}
+		}
+	}
+	if hosts == nil {
+		return nil
+	}
+	return []string{"the container runtime of " + hostrange.Format(hosts) + " may have changed, and is not rolled " +
+		"back. A later apply of this file would delete the new runtime's images, containers and volumes there; " +
+		`run "kubewright plan" first`}
 }
 
 // unreviewed describes what a stored file would use on this workstation although the local file does not. A

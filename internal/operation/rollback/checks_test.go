@@ -78,13 +78,35 @@ func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
 	}
 }
 
-func TestRollbackAssumesThatAnUnreadHostChangedItsRuntime(t *testing.T) {
-	for latest, refused := range map[string]bool{"containerd": false, "docker": true} {
-		r := &Target{Spec: parse(t, ""), Latest: parse(t, "runtime: {name: "+latest+"}"), Revision: 1}
-		a := Change{State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec}}}
-		err := r.CheckPlan(a, r.Log, &plan.Plan{})
-		if (err != nil) != refused || err != nil && !strings.Contains(err.Error(), "may have changed") {
-			t.Errorf("after a file with %s: got %v", latest, err)
+func TestRollbackWarnsThatAnUnreadHostMayHaveChangedItsRuntime(t *testing.T) {
+	read := func(runtime string) ([]byte, error) {
+		if runtime == "lost" {
+			return nil, os.ErrNotExist
+		}
+		return clusterFile("runtime: {name: " + runtime + "}"), nil
+	}
+	for name, c := range map[string]struct {
+		later []string
+		hosts map[string]facts.Host
+		warns bool
+	}{
+		"only an earlier file had Docker": {later: []string{"containerd"}},
+		"the latest file has Docker":      {later: []string{"docker"}, warns: true},
+		"a file in between had Docker":    {later: []string{"docker", "cri-o", "containerd"}, warns: true},
+		"other files cannot be read":      {later: []string{"lost", "invalid", "docker"}, warns: true},
+		"the host was read":               {later: []string{"docker"}, hosts: map[string]facts.Host{"c1": {}}},
+	} {
+		r := &Target{Spec: parse(t, ""), Revision: 2}
+		for i, runtime := range append([]string{"docker", "containerd"}, c.later...) {
+			r.Log.Revisions = append(r.Log.Revisions, history.Revision{Number: i + 1, File: runtime})
+		}
+		r.ReadLater(read)
+		a := Change{State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec}, Hosts: c.hosts}}
+		if err := r.CheckPlan(a, r.Log, &plan.Plan{}); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if got := fmt.Sprint(r.Warnings(a)); strings.Contains(got, "runtime of c1 may have changed") != c.warns {
+			t.Errorf("%s: got the warnings %s", name, got)
 		}
 	}
 }
@@ -131,9 +153,13 @@ func TestRollbackRefusesLosses(t *testing.T) {
 	}
 }
 
+func clusterFile(more string) []byte {
+	return []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\nhosts:\n" +
+		"- {name: c1, address: 10.0.0.1, roles: [control-plane]}\n" + more)
+}
+
 func parse(t *testing.T, more string) *v1alpha1.Cluster {
-	spec, err := v1alpha1.Parse("", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\nhosts:\n"+
-		"- {name: c1, address: 10.0.0.1, roles: [control-plane]}\n"+more))
+	spec, err := v1alpha1.Parse("", clusterFile(more))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +218,7 @@ func TestSecretsAreNamedButNotHashed(t *testing.T) {
 		t.Error("a changed ConfigMap is accepted")
 	}
 	for _, name := range []string{"ca.pem", "secret.yaml", "sops.yaml", "values.yaml"} {
-		if got := fmt.Sprint(r.Warnings(c)); !strings.Contains(got, name) {
+		if got := fmt.Sprint(r.Warnings(Change{State: upgrade.State{Cluster: c}})); !strings.Contains(got, name) {
 			t.Errorf("%s is missing from %s", name, got)
 		}
 	}

@@ -41,8 +41,9 @@ func (r *Target) changedApplications(c *cluster.Cluster) []string {
 	return nil
 }
 
-// Warnings names the inputs that the rollback uses as they are now, without knowing whether they have changed.
-func (r *Target) Warnings(c *cluster.Cluster) (warnings []string) {
+// Warnings names the runtimes and inputs that the rollback keeps, without knowing whether they have changed.
+func (r *Target) Warnings(a Change) []string {
+	warnings := r.unknownRuntimes(a)
 	public, secret := inputFiles(r.Spec)
 	public = append(public,
 		lists.Map(namedfiles.OfApplications(r.Spec), func(f namedfiles.File) string { return f.Path })...)
@@ -59,7 +60,7 @@ func (r *Target) Warnings(c *cluster.Cluster) (warnings []string) {
 			secret = append(secret, field)
 		}
 	}
-	_, ofApplications := withoutSecrets(c.Applications)
+	_, ofApplications := withoutSecrets(a.Cluster.Applications)
 	if secret = append(secret, ofApplications...); len(secret) > 0 {
 		warnings = append(warnings, "secrets and values files are not rolled back: "+words.List(secret, 10))
 	}

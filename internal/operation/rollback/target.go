@@ -23,6 +23,8 @@ type Target struct {
 	Log history.Log
 	// Spec is the parsed File, and Latest the file of the latest revision.
 	Spec, Latest *v1alpha1.Cluster
+	// Later holds the distinct files of the revisions after this one, as far as they can still be read.
+	Later []*v1alpha1.Cluster
 	// Inputs is nil if none were recorded.
 	Inputs *history.Inputs
 	// Servers lists the API servers that the reachable control planes have now.
@@ -34,6 +36,24 @@ func (r *Target) String() string {
 		return "the last healthy file"
 	}
 	return fmt.Sprint("revision ", r.Revision)
+}
+
+// ReadLater sets Later. It omits a file that is lost or invalid, which must not block the way back.
+func (r *Target) ReadLater(read func(name string) ([]byte, error)) {
+	tried := map[string]bool{}
+	for _, later := range r.Log.Revisions {
+		if later.Number <= r.Revision || tried[later.File] {
+			continue
+		}
+		tried[later.File] = true
+		content, err := read(later.File)
+		if err != nil {
+			continue
+		}
+		if spec, err := v1alpha1.Parse(later.File, content); err == nil {
+			r.Later = append(r.Later, spec)
+		}
+	}
 }
 
 // Current reports whether no run has changed the cluster since the revision.
