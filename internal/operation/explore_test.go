@@ -135,7 +135,9 @@ func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 		synctest.Test(t, func(t *testing.T) {
 			w = newModel(t, s, c)
 			s.command.try(w)
-			if testing.Verbose() && !t.Failed() {
+			// The gate also uses -v, and the events of all cases take a gigabyte.
+			selected := strings.Contains(flag.Lookup("test.run").Value.String(), "/")
+			if testing.Verbose() && selected && !t.Failed() {
 				t.Log("\n" + w.history())
 			}
 		})
