@@ -109,10 +109,17 @@ func TestBrokenBundle(t *testing.T) {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
 		mentions(t, said, "To roll back, set kubernetesVersion: "+good, "kubewright rollback")
-		images := o.kube(t,
-			"get pods -n kube-system -l component=kube-apiserver -o jsonpath={.items[*].spec.containers[0].image}")
-		if n := strings.Count(images, good); n < 2 {
-			t.Errorf("after %s, the API server images are %s", what, images)
+		// Any control plane can go first, and kubectl on it uses its own API server.
+		var broken []string
+		for _, m := range []string{"m1", "m2", "m3"} {
+			if strings.Contains(o.on(t, m, "cat /etc/kubernetes/manifests/kube-apiserver.yaml"), brokenVersion) {
+				broken = append(broken, m)
+			} else {
+				o.on(t, m, kubectl+"get --raw /readyz")
+			}
+		}
+		if len(broken) != 1 {
+			t.Errorf("after %s, %v have the broken API server, want one host", what, broken)
 		}
 	}
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kube-apiserver") {
