@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kubewright/kubewright/internal/base/durations"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
@@ -25,7 +26,7 @@ func (d *document) expandShorthand(n *yaml.Node, field string, t reflect.Type) *
 		key, value, _ := strings.Cut(rest, "=")
 		return collectionAt(n, yaml.MappingNode, "key", key, "value", value, "effect", effect)
 	case strings.Contains(n.Value, "d") && durationField().MatchString(withoutPool(field)):
-		return stringAt(n, daysToHours(n.Value))
+		return stringAt(n, durations.DaysToHours(n.Value))
 	}
 	return n
 }

@@ -138,6 +138,7 @@ Exit codes:
 	walk(root, addFileFlag)
 	walk(root, countFileFlag)
 	walk(root, explainArguments)
+	walk(root, acceptDays)
 	if deps.goos != "" && deps.goos != "linux" {
 		rejectLinuxCommands(root, deps.goos)
 	}
