@@ -48,7 +48,11 @@ func collectionAt(n *yaml.Node, kind yaml.Kind, content ...string) *yaml.Node {
 // expandPatchText parses "patch: |" in an entry of patches. As in Kustomize, a list in that text is a JSON patch.
 func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 	expanded := *entry
-	expanded.Content = slices.Clone(entry.Content)
+	expanded.Content = nil
+	keys, values := d.pairs(entry, field, 0) // the text may come from a merge key
+	for _, key := range keys {
+		expanded.Content = append(expanded.Content, key, values[key.Value])
+	}
 	for pair := range slices.Chunk(expanded.Content, 2) {
 		key, text := pair[0], kubeyaml.Dereference(pair[1])
 		if key.Value != "patch" || text.Tag != "!!str" || !d.visit(text) {

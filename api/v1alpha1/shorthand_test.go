@@ -13,6 +13,8 @@ func TestShorthandsEqualTheirLongForms(t *testing.T) {
 	for _, c := range [][2]string{
 		{"include: a", patch + "patch: {spec: {replicas: 3}}"},
 		{patch + "patch: |-\n    - op: remove\n      path: /a", patch + "jsonPatch: [{op: remove, path: /a}]"},
+		{"patches:\n- &p {target: {kind: A, name: a}, patch: 'b: 1'}\n- {<<: *p, target: {kind: A, name: b}}",
+			"patches:\n- {target: {kind: A, name: a}, patch: {b: 1}}\n- {target: {kind: A, name: b}, patch: {b: 1}}"},
 		{"  taints: [a.b/c=true:NoSchedule, d:NoExecute]",
 			"  taints: [{key: a.b/c, value: true, effect: NoSchedule}, {key: d, effect: NoExecute}]"},
 		{"certificates: {validity: 365d, authorityValidity: 3650d}", ""},
