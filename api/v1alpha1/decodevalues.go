@@ -24,7 +24,7 @@ func (d *document) decodeChartValues(n *yaml.Node, field string) map[string]any 
 		d.positions[field] = position{mistake.Line, 1}
 		d.reject(field, "", "%s", mistake.Message)
 	} else {
-		d.inspectValues(n, field, isMergePatch(field))
+		d.inspectValues(n, field, patchContent().MatchString(field))
 	}
 	d.warnAboutInlinePasswords(field, value)
 	values, _ := value.(map[string]any)
