@@ -2,6 +2,8 @@ package v1alpha1
 
 import (
 	"fmt"
+	"io"
+	"io/fs"
 	"path"
 	"path/filepath"
 	"slices"
@@ -40,23 +42,18 @@ func (v *validation) warnAboutCommands(w Workstation) {
 	}
 }
 
-// warnAboutProgram searches for a program as exec.LookPath would in the directory of the cluster file.
+// warnAboutProgram warns if a program cannot be found or started.
 func (v *validation) warnAboutProgram(w Workstation, field, program string) {
-	isExecutable := func(name string) bool {
-		info, err := w.Stat(name)
-		return err == nil && !info.IsDir() && info.Mode()&0o111 != 0
-	}
-	isPath := strings.Contains(program, "/")
-	searched, _ := w.LookupEnv("PATH")
-	if isPath && isExecutable(program) || !isPath && slices.ContainsFunc(filepath.SplitList(searched),
-		func(dir string) bool { return path.IsAbs(dir) && isExecutable(path.Join(dir, program)) }) {
-		return
-	}
 	const fails = "the command cannot run: "
 	subject := fails + "the program"
 	if !strings.HasSuffix(field, ".passwordCommand") {
 		subject += fmt.Sprintf(" %q", program)
 	}
+	if file, found := findProgram(w, program); found {
+		v.warnAboutScript(w, field, file, subject)
+		return
+	}
+	isPath := strings.Contains(program, "/")
 	switch _, err := w.Stat(program); {
 	case isPath && err == nil:
 		v.warn(field, "a file with execute permission (chmod +x)", subject+" is not executable")
@@ -67,4 +64,59 @@ func (v *validation) warnAboutProgram(w Workstation, field, program string) {
 	default:
 		v.warn(field, "an installed program, or a path that starts with ./", subject+" is not in PATH")
 	}
+}
+
+// findProgram searches for a program as exec.LookPath would in the directory of the cluster file.
+func findProgram(w Workstation, program string) (file string, found bool) {
+	isExecutable := func(name string) bool {
+		info, err := w.Stat(name)
+		return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+	}
+	if strings.Contains(program, "/") {
+		return program, isExecutable(program)
+	}
+	searched, _ := w.LookupEnv("PATH")
+	for _, dir := range filepath.SplitList(searched) {
+		if file := path.Join(dir, program); path.IsAbs(dir) && isExecutable(file) {
+			return file, true
+		}
+	}
+	return "", false
+}
+
+// warnAboutScript warns about a script that the kernel cannot start. A shell runs a script without #! by itself, so the
+// user's own trial of it succeeds.
+func (v *validation) warnAboutScript(w Workstation, field, file, subject string) {
+	start, readable := startOf(w, file)
+	if !readable || strings.Contains(start, "\x00") { // the header of every binary format has a zero byte
+		return
+	}
+	line, _, _ := strings.Cut(start, "\n")
+	line, named := strings.CutPrefix(line, "#!")
+	switch words := strings.Fields(line); {
+	case !named || len(words) == 0:
+		v.warn(field, "a first line such as #!/bin/sh", subject+" does not start with #! and an interpreter")
+	case strings.HasSuffix(line, "\r"):
+		v.warn(field, "Unix line endings (dos2unix)", subject+" has Windows line endings")
+	default:
+		if _, err := w.Stat(words[0]); err != nil {
+			v.warn(field, "the path of an installed interpreter after #!",
+				fmt.Sprintf("%s needs %q, which does not exist", subject, words[0]))
+		}
+	}
+}
+
+// startOf returns as much of a file as Linux reads to decide how to run it.
+func startOf(w Workstation, file string) (start string, readable bool) {
+	files, canOpen := w.(fs.FS)
+	if !canOpen {
+		return "", false
+	}
+	f, err := files.Open(file)
+	if err != nil {
+		return "", false
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	content, err := io.ReadAll(io.LimitReader(f, 256))
+	return string(content), err == nil
 }

@@ -15,9 +15,20 @@ func (shellWorkstation) LookupEnv(name string) (string, bool) {
 	return "/sbin:/bin", name == "PATH" || name == "DOMAIN"
 }
 
-func (shellWorkstation) Stat(name string) (fs.FileInfo, error) {
-	files := fstest.MapFS{"bin/sh": {Mode: 0o755}, "a.sh": {Mode: 0o700}, "a b": {Mode: 0o700}, "plain": {}}
-	return files.Stat(path.Join(".", name))
+func (w shellWorkstation) Stat(name string) (fs.FileInfo, error) {
+	f, err := w.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	return f.Stat()
+}
+
+func (shellWorkstation) Open(name string) (fs.File, error) {
+	program := func(text string) *fstest.MapFile { return &fstest.MapFile{Mode: 0o700, Data: []byte(text)} }
+	files := fstest.MapFS{"bin/sh": program("\x7fELF\x02\x01\x01\x00"), "a.sh": program("#!/bin/sh\n"),
+		"a b": program("#! /bin/sh -e\necho \r\n"), "plain": {}, "bin/bare": program("echo\n"), "empty": program(""),
+		"crlf": program("#!/bin/sh\r\n"), "bom": program("\ufeff#!/bin/sh\n"), "zsh": program("#!/bin/zsh\n")}
+	return files.Open(path.Join(".", name))
 }
 
 func TestWarningsThatDependOnOtherFiles(t *testing.T) {
@@ -32,6 +43,12 @@ func TestWarningsThatDependOnOtherFiles(t *testing.T) {
 		{hook("./b.sh"), `"./b.sh" does not exist`},
 		{hook("a.sh"), "not in PATH"},
 		{hook("./plain"), "not executable"},
+		{hook("bare"), "does not start with #!"},
+		{hook("./empty"), "does not start with #!"},
+		{hook("./bom"), "does not start with #!"},
+		{hook("./crlf"), "Windows line endings"},
+		{hook("./zsh"), `needs "/bin/zsh"`},
+		{hook("sh, ./crlf"), ""},
 		{hook("./a.sh, ./b.sh"), "only the first script"},
 		{hook("./a.sh, '${KUBEWRIGHT_HOST}'"), "not expanded"},
 		{"  pool: a\npools: [{name: a, rollout: {beforeDrain: [x]}}]", "pools[0].rollout.beforeDrain"},

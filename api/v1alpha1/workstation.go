@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Workstation gives access to what a cluster file names on the computer that runs Kubewright.
+// Workstation gives access to what a cluster file names on the computer that runs Kubewright. If it also has the
+// method Open(path string) (fs.File, error), the first lines of scripts are checked.
 type Workstation interface {
 	// Stat describes a file. The path is absolute, relative to the cluster file, or starts with ~/.
 	Stat(path string) (fs.FileInfo, error)

@@ -14,4 +14,6 @@ func (w workstation) Stat(path string) (fs.FileInfo, error) {
 	return os.Stat(cluster.Resolve(w.dir, path))
 }
 
+func (w workstation) Open(path string) (fs.File, error) { return os.Open(cluster.Resolve(w.dir, path)) }
+
 func (workstation) LookupEnv(name string) (string, bool) { return os.LookupEnv(name) }
