@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,10 +101,11 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 
 // rollBack applies an earlier file in place of the local one, and then shows how they differ.
 func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target, full bool) error {
-	spec, err := v1alpha1.Parse(local.file(), local.content)
+	spec, warnings, err := v1alpha1.ParseOn(workstation{local.dir}, local.file(), local.content)
 	if err != nil {
 		return err
 	}
+	warn(c, slices.DeleteFunc(warnings, isOutsideRollout)) // the local file's commands may run too
 	f.rollback, f.local, f.kubernetes = r, spec, cmp.Or(f.kubernetes, r.Kubernetes())
 	if f.output == "text" && !r.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)

@@ -110,3 +110,18 @@ func TestRollbackLogsInWithTheLocalSettings(t *testing.T) {
 	c.mustRun(t, "apply --yes")
 	c.mustRun(t, "rollback --yes --revision 1")
 }
+
+func TestRollbackWarnsOnceAboutACommandOfTheLocalFile(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	c.editFile(t, "hosts:", "rollout: {afterReady: [./bare.sh]}\nhosts:")
+	if err := os.WriteFile("bare.sh", []byte("true\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	// The command is in the local file only, and then in the stored one too.
+	for _, line := range []string{"rollback --revision 1", "apply", "rollback --revision 2"} {
+		if out, _ := c.run(line + " --yes"); strings.Count(out, "does not start with #!") != 1 {
+			t.Errorf("%s printed\n%s", line, out)
+		}
+	}
+}

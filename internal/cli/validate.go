@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/kustomize"
 	"github.com/kubewright/kubewright/internal/config/appcheck"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -147,9 +148,13 @@ var plannedField = regexp.MustCompile(`^registries\[\d+\]\.mirrors\[|^hostPrepar
 // more exact, because it is based on the hosts and the bundle.
 func planRepeats(warning v1alpha1.Problem) bool { return plannedField.MatchString(warning.Field) }
 
-// warn prints cluster file warnings to standard error.
+// warn prints cluster file warnings to standard error, each once, even if the command reads the file again.
 func warn(c *cobra.Command, warnings []v1alpha1.Problem) {
+	log := warningsOf(c)
+	earlier := log.all()
 	for _, w := range warnings {
-		warningsOf(c).warn(fmt.Sprint(w))
+		if message := fmt.Sprint(w); !slices.Contains(earlier, plan.Warning{Message: message}) {
+			log.warn(message)
+		}
 	}
 }
