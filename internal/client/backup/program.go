@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -35,10 +36,35 @@ func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, 
 	return c, output
 }
 
+// startChild starts a command, and returns a channel for the result of its Wait. The kernel kills the child when the
+// thread that started it ends, and the agent ends threads that enter a Pod's network. So each child has its own thread.
+func startChild(c *exec.Cmd) (<-chan error, error) {
+	started, exited := make(chan error), make(chan error, 1)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := c.Start()
+		started <- err
+		if err == nil {
+			exited <- c.Wait()
+		}
+	}()
+	return exited, <-started
+}
+
+// runChild is like startChild, and waits for the command to exit.
+func runChild(c *exec.Cmd) error {
+	exited, err := startChild(c)
+	if err != nil {
+		return err
+	}
+	return <-exited
+}
+
 // runProgram runs a host binary and waits for it to exit.
 func runProgram(ctx context.Context, dir, name string, args ...string) error {
 	c, output := command(ctx, dir, name, args...)
-	if err := c.Run(); err != nil {
+	if err := runChild(c); err != nil {
 		return output.explain(name, err)
 	}
 	return nil
@@ -53,7 +79,8 @@ type program struct {
 // start starts a server process in the background.
 func (p *Opened) start(name string, args ...string) error {
 	c, output := command(context.Background(), p.dir, name, args...)
-	if err := c.Start(); err != nil {
+	exited, err := startChild(c)
+	if err != nil {
 		return output.explain(name, err)
 	}
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // best effort
@@ -61,7 +88,7 @@ func (p *Opened) start(name string, args ...string) error {
 	p.processes = append(p.processes, running)
 	go func() {
 		defer close(running.done)
-		err := c.Wait()
+		err := <-exited
 		if err == nil {
 			err = errors.New("exited unexpectedly")
 		}
@@ -99,11 +126,16 @@ func (w *outputTail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// explain returns the error for a process that failed. A binary that cannot be run says nothing about the backup.
+// explain returns the error for a process that failed. A binary that cannot be run, or that another process kills, says
+// nothing about the backup.
 func (w *outputTail) explain(name string, err error) error {
 	if cannotRun(err) {
 		return inconclusiveError{fmt.Errorf("%s is missing on this host or cannot be run (%w); \"kubewright plan\" "+
 			"shows how to install it", name, err)}
+	}
+	if wasKilled(err) {
+		return inconclusiveError{fmt.Errorf("the temporary %s was stopped (%w); check that the host has free memory, "+
+			"and try again", name, err)}
 	}
 	return fmt.Errorf("%s failed (%w): %s", name, err, w.last())
 }
@@ -116,6 +148,16 @@ func cannotRun(err error) bool {
 	}
 	_, failed := errors.AsType[*fs.PathError](err)
 	return failed
+}
+
+// wasKilled reports whether a process ended on a signal from outside, such as that of the out-of-memory killer.
+func wasKilled(err error) bool {
+	exit, ran := errors.AsType[*exec.ExitError](err)
+	if !ran {
+		return false
+	}
+	status, _ := exit.Sys().(syscall.WaitStatus)
+	return status.Signaled() && (status.Signal() == syscall.SIGKILL || status.Signal() == syscall.SIGTERM)
 }
 
 // last returns the last lines of the output, joined into one line.

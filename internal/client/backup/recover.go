@@ -169,7 +169,7 @@ func kubectl(ctx context.Context, dir, kubeconfig string, stdin []byte, args ...
 	c, stderr := command(ctx, dir, "kubectl", append([]string{"--kubeconfig=" + kubeconfig}, args...)...)
 	var out bytes.Buffer
 	c.Stdin, c.Stdout = bytes.NewReader(stdin), &out
-	if err := c.Run(); err != nil {
+	if err := runChild(c); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
