@@ -189,8 +189,13 @@ func (k kubeadmCluster) installSoftware(t *testing.T) {
 	network := regexp.MustCompile(`(docker\.io/calico|ghcr\.io/flannel-io)/[\w:.-]+`).
 		FindAllString(k.networkManifest(t), -1)
 	own := lists.AppendNew([]string{toolsImage}, network...)
-	for _, image := range slices.Concat(images, own) {
+	for _, image := range images {
 		k.publish(t, source, built, image)
+	}
+	// The network manifests are those of the newest bundle, and probe paths that an older flannel does not serve.
+	newest := showJSON(t, adoptedVersion)
+	for _, image := range own {
+		k.publish(t, newest, built, image)
 	}
 
 	pause := images[slices.IndexFunc(images, func(image string) bool { return strings.Contains(image, "/pause:") })]
