@@ -39,6 +39,8 @@ func (o operator) checkDNSCache(t *testing.T) {
 	}
 	o.on(t, "m2", "nft delete table inet kubewright_dns && ip address delete "+cacheAddress+"/32 dev lo")
 	o.must(t, "apply", "--yes")
+	// The node was tested before its repair too, and those queries were tracked. conntrack fails if it finds none.
+	o.try(t, "m2", "/opt/kubewright/bin/conntrack -D -d "+cacheAddress)
 	o.checkCachedLookups(t, "after a repair")
 
 	o.machines(t, "kill", "m2")
