@@ -178,6 +178,7 @@ type Systemd interface {
 	DaemonReload(ctx context.Context) error
 	// Start, Stop, Restart and Reload wait until the job has finished. Their errors include the unit's last log lines.
 	Start(ctx context.Context, name string) error
+	// Stop succeeds for a unit that systemd does not know.
 	Stop(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
 	// ForceRestart restarts a service that hangs, without waiting for its stop timeout.

@@ -180,8 +180,8 @@ func oddNames() []string {
 	return names
 }
 
-// setUpUsedHost makes this computer resemble a used server: swap configured in three ways, a firewall with user rules,
-// and a time daemon.
+// setUpUsedHost makes this computer resemble a used server: three swap files that are configured in different ways, a
+// swap device with a unit for each of its names, a firewall with user rules, and a time daemon.
 func setUpUsedHost(t *testing.T) {
 	t.Helper()
 	shell(t, `set -e
@@ -189,12 +189,20 @@ for n in 1 2 3; do
 	fallocate -l ${n}6M /swap$n && chmod 600 /swap$n && mkswap -q /swap$n
 done
 echo '/swap1 none swap sw,pri=5 0 0' >>/etc/fstab
+fallocate -l 16M /swapdisk
+device=$(losetup --find --show /swapdisk)
+mkswap -q -L spare "$device"
+udevadm trigger --settle "$device"
+uuid=$(blkid -s UUID -o value "$device")
+echo "UUID=$uuid none swap sw,pri=3 0 0" >>/etc/fstab
 printf '[Swap]\nWhat=/swap2\n[Install]\nWantedBy=swap.target\n' >/usr/lib/systemd/system/swap2.swap
 printf '[Swap]\nWhat=/swap3\n[Install]\nWantedBy=swap.target\n' >/etc/systemd/system/swap3.swap
 systemctl daemon-reload
 systemctl enable -q swap2.swap swap3.swap
 systemctl start swap1.swap && systemctl start swap2.swap && systemctl start swap3.swap # one after the other, since that decides on their order
-[ $(wc -l </proc/swaps) = 4 ]
+systemctl start "$(systemd-escape --path --suffix=swap "/dev/disk/by-uuid/$uuid")"
+[ $(wc -l </proc/swaps) = 5 ]
+systemctl is-active -q 'dev-disk-by\x2dlabel-spare.swap'
 systemctl enable -q --now systemd-timesyncd
 printf '%s\n' `+strings.Join(oddParameters, " ")+` >>/etc/sysctl.conf
 ln -sf ../sysctl.conf /etc/sysctl.d/99-sysctl.conf
@@ -245,8 +253,8 @@ func firewallAllows(t *testing.T, port string) bool {
 func checkSwapIsOff(t *testing.T, when string) {
 	t.Helper()
 	expect(t, when, "",
-		"tail -n +2 /proc/swaps; systemctl list-units --plain --no-legend --state=active '*.swap'; grep '^/swap' "+
-			"/etc/fstab || true")
+		"tail -n +2 /proc/swaps; systemctl list-units --plain --no-legend --state=active '*.swap'; "+
+			"grep '^[^#].* swap ' /etc/fstab || true")
 	expect(t, when, "masked disabled", "systemctl show --value --property=UnitFileState swap2.swap swap3.swap")
 }
 

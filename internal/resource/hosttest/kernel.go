@@ -56,6 +56,7 @@ func (m *Machine) SetSwaps(areas ...resource.SwapArea) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.swaps = areas
+	m.syncSwapUnits()
 }
 
 // SetShared sets whether the machine is a container with a shared kernel.
@@ -65,12 +66,44 @@ func (m *Machine) SetShared(shared bool) {
 	m.shared = shared
 }
 
+// DeclareSwapDevice gives a swap device one unit for each of its names. Unless DeclareUnit also creates it, such a unit
+// exists only while the device is in use.
+func (m *Machine) DeclareSwapDevice(device string, units ...string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, name := range units {
+		m.unit(name).swapDevice = device
+	}
+	m.syncSwapUnits()
+}
+
+// swapsTo reports whether a swap area is in use.
+func (m *Machine) swapsTo(area string) bool {
+	return slices.ContainsFunc(m.swaps, func(a resource.SwapArea) bool { return a.Path == area })
+}
+
+// syncSwapUnits starts and stops the units of swap devices, as systemd does when /proc/swaps changes.
+func (m *Machine) syncSwapUnits() {
+	for name, u := range m.units {
+		switch {
+		case u.swapDevice == "":
+		case m.swapsTo(u.swapDevice):
+			m.started(name, u)
+		default:
+			u.active = "inactive"
+			u.sub = "dead"
+		}
+	}
+}
+
 // swapUnitStopped disables the swap area of a unit.
 func (m *Machine) swapUnitStopped(name string) {
 	if area, ok := strings.CutSuffix(name, ".swap"); ok {
 		m.swaps = slices.DeleteFunc(slices.Clone(m.swaps), func(a resource.SwapArea) bool {
-			return strings.ReplaceAll(strings.TrimPrefix(a.Path, "/"), "/", "-") == area
+			return a.Path == m.unit(name).swapDevice ||
+				strings.ReplaceAll(strings.TrimPrefix(a.Path, "/"), "/", "-") == area
 		})
+		m.syncSwapUnits()
 	}
 }
 
@@ -180,6 +213,7 @@ func (k kernel) SwapOff(name string) error {
 	k.m.mu.Lock()
 	defer k.m.mu.Unlock()
 	k.m.swaps = slices.DeleteFunc(slices.Clone(k.m.swaps), func(a resource.SwapArea) bool { return a.Path == name })
+	k.m.syncSwapUnits()
 	return nil
 }
 
@@ -197,6 +231,7 @@ func (k kernel) SwapOn(a resource.SwapArea) error {
 		}
 	}
 	k.m.swaps = append(slices.Clone(k.m.swaps), a)
+	k.m.syncSwapUnits()
 	return nil
 }
 

@@ -27,6 +27,7 @@ type unit struct {
 	starts, resets int
 	reloads        int
 	service        resource.ServiceState
+	swapDevice     string // the device, if the unit is one of its names
 }
 
 func (m *Machine) unit(name string) *unit {
@@ -44,6 +45,8 @@ func (m *Machine) load(name string, u *unit) string {
 	case u.masked:
 		return "masked"
 	case u.declared || u.read != nil || m.nodes[path.Join(unitDir, name)] != nil:
+		return "loaded"
+	case u.swapDevice != "" && m.swapsTo(u.swapDevice):
 		return "loaded"
 	}
 	return "not-found"

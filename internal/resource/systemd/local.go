@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
+	godbus "github.com/godbus/dbus/v5"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -218,9 +219,17 @@ func (l *Local) Start(ctx context.Context, name string) error {
 	return l.job(ctx, "starting", name, (*dbus.Conn).StartUnitContext)
 }
 
-// Stop stops a unit.
+// noSuchUnit is the name of systemd's D-Bus error for a unit that is neither running nor defined by a file.
+const noSuchUnit = "org.freedesktop.systemd1.NoSuchUnit"
+
+// Stop stops a unit. It succeeds if systemd does not know the unit, because a unit without a file can vanish at any
+// time: a swap device has one for each of its names, and stopping the first removes them all.
 func (l *Local) Stop(ctx context.Context, name string) error {
-	return l.job(ctx, "stopping", name, (*dbus.Conn).StopUnitContext)
+	err := l.job(ctx, "stopping", name, (*dbus.Conn).StopUnitContext)
+	if refusal, ok := errors.AsType[godbus.Error](err); ok && refusal.Name == noSuchUnit {
+		return nil
+	}
+	return err
 }
 
 // Restart restarts a unit, or starts it if it is not running.
