@@ -32,7 +32,14 @@ type applicationRun struct {
 	// failures describes the failed steps, and err is the error that stopped the rounds of applications.
 	failures []string
 	err      error
+	// blocked is true if a finding kept an entry from being applied.
+	blocked bool
 }
+
+// unreadyError is the failure of a step that had nothing to change.
+type unreadyError struct{ error }
+
+func (e unreadyError) Unwrap() error { return e.error }
 
 // convergeWithApplications runs the rounds of the cluster and of the user's manifests and charts. These follow the
 // cluster's own steps, except for the providers: the entries that some of those steps require. Each entry is observed
@@ -53,7 +60,21 @@ func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, a
 		return clusterErr, r.err
 	}
 	clusterDone := clusterErr == nil && r.err == nil && len(x.latest.plan.Missing) == 0
-	return clusterErr, errors.Join(&ApplicationsError{Failures: r.failures, ClusterDone: clusterDone}, r.err)
+	failed := &ApplicationsError{Failures: r.failures, ClusterDone: clusterDone, onlyUnready: r.onlyUnready()}
+	return clusterErr, errors.Join(failed, r.err)
+}
+
+// onlyUnready reports whether all entries are known to match the cluster file, and the cluster needs none that failed.
+func (r *applicationRun) onlyUnready() bool {
+	if r.err != nil || r.blocked || len(r.failedByProviders()) > 0 {
+		return false
+	}
+	for _, err := range r.ended {
+		if _, unready := errors.AsType[unreadyError](err); err != nil && !unready {
+			return false
+		}
+	}
+	return true
 }
 
 // mayRun reports whether applications can run after the cluster's rounds have ended with clusterErr, which may be nil.
@@ -123,6 +144,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 			return describeFailures(p, ended), ErrInterrupted
 		}
 		if !lost || !mayMove {
+			r.blocked = p.Blocked()
 			maps.Copy(ended, blockedSteps(p, x.latest.plan))
 			next, err := r.nextRound(p)
 			if next == nil {
@@ -162,6 +184,11 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 	for _, s := range p.Steps {
 		// A corrected entry may have repaired the cluster even if its own workloads are not ready yet.
 		r.corrected = r.corrected || r.started[s.StepID]
+
+		unchanged := len(s.Changes) == 0 && !isStuck(&s)
+		if err := ended[s.StepID]; err != nil && unchanged {
+			ended[s.StepID] = unreadyError{err}
+		}
 	}
 	return lost
 }
@@ -194,6 +221,22 @@ type ApplicationsError struct {
 	Failures []string
 	// ClusterDone is true if the cluster itself is up to date.
 	ClusterDone bool
+	// onlyUnready is true if the entries that failed had no changes, and the cluster does not depend on them.
+	onlyUnready bool
+}
+
+func isOnlyUnready(err error) bool {
+	e, failed := errors.AsType[*ApplicationsError](err)
+	return failed && e.onlyUnready
+}
+
+// LeftHealthy reports whether a run that returned err brought the whole cluster up to date. Manifests and charts that
+// it did not change may be unready.
+func LeftHealthy(err error) bool {
+	if e, failed := errors.AsType[*ApplicationsError](err); failed {
+		return e.ClusterDone && e.onlyUnready
+	}
+	return err == nil
 }
 
 func (e *ApplicationsError) Error() string {

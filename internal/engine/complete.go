@@ -17,7 +17,8 @@ import (
 // maxRounds limits how often one operation is planned and run. Operations that need many rounds make progress in each.
 const maxRounds = 70
 
-// runComplete brings the cluster and the applications up to date, and records success if both succeed.
+// runComplete brings the cluster and the applications up to date, and then records success. An unchanged application
+// that is not ready fails the run, but does not prevent that record.
 func (x *execution) runComplete(ctx context.Context) error {
 	var err, applicationsErr error
 	if x.applications == nil {
@@ -28,13 +29,15 @@ func (x *execution) runComplete(ctx context.Context) error {
 	if p := x.latest.plan; err == nil && p != nil && p.MissesHosts() { // a host was lost meanwhile
 		err = &IncompleteError{Plan: p}
 	}
-	if applicationsErr != nil {
-		return errors.Join(err, applicationsErr)
-	}
-	if x.last != nil {
+
+	applied := applicationsErr == nil || isOnlyUnready(applicationsErr)
+	if applied && x.last != nil {
 		if err := x.recordSuccess(ctx, x.last); err != nil {
 			return err
 		}
+	}
+	if applicationsErr != nil {
+		return errors.Join(err, applicationsErr)
 	}
 	return err
 }
