@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -34,6 +35,8 @@ type lockoutRisk struct {
 	certificates bool // clients with a certificate from the old Kubernetes CA
 	tokens       bool // clients with a token signed by the old key
 	copies       bool // clients that trust only an old CA
+	// kubelets that missed a stage of the kubelet CA: they reject the API servers, and still accept the old CA
+	kubelets bool
 }
 
 func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
@@ -48,8 +51,12 @@ func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
 		certificates: m.Name == rotation.Kubernetes && m.To == rotation.Retiring,
 		tokens:       m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring,
 		copies:       m.Name == rotation.Kubernetes && m.To == rotation.Issuing && k.Bridge == "",
+		kubelets:     m.Name == rotation.Kubelet && m.To.Reached(rotation.Issuing),
 	}
 }
+
+// needsReports reports whether the clients at risk can be found only by querying the hosts.
+func (c lockoutRisk) needsReports() bool { return c.certificates || c.tokens || c.copies }
 
 // reports returns the queries for clients of old keys that each host must run before key rotations advance. The result
 // is usually empty.
@@ -67,7 +74,7 @@ func (r rotations) reports() map[string][]resource.Report {
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
 		c, k := r.lockoutRisk(m), r.keys.State.Key(name)
-		if !wanted || c == (lockoutRisk{}) || asks == "" {
+		if !wanted || !c.needsReports() || asks == "" {
 			continue
 		}
 		holders.API.Servers = r.cluster.APIServers(asks)
@@ -113,7 +120,7 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 // blockers returns the reasons why a key rotation cannot advance to its next stage yet. A failed query for clients that
 // still use the old key is also such a reason.
 func (r rotations) blockers(m rotation.Move) []plan.Finding {
-	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
+	const back = "Bring the hosts back or remove them from the cluster file, then apply without skipping them"
 	w := &rotationBlockers{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
 	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
@@ -134,9 +141,15 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	if w.all != nil || c == (lockoutRisk{}) {
 		return w.all
 	}
-	w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
-	r.addOldKeyUsers(w, c)
-	if n := len(w.all); n > 0 && !m.Forgets() {
+	if c.kubelets {
+		w.add("unreachable hosts", r.unreachable(lists.Filter(r.cluster.Hosts, r.cluster.HasKubelet)), back)
+	}
+	if c.needsReports() {
+		w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
+		r.addOldKeyUsers(w, c)
+	}
+	canDistrust := !m.Forgets() && m.Generation > 1 // the first kubelet CA has no predecessor
+	if n := len(w.all); n > 0 && canDistrust {
 		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
 			"\""
 	}
