@@ -20,12 +20,14 @@ func CommandFields(spec *v1alpha1.Cluster) (paths []string) {
 	return paths
 }
 
-// CommandsAndVariables maps each command and environment variable that a file uses on the workstation to a field that
-// has it.
-func CommandsAndVariables(spec *v1alpha1.Cluster) map[string]string {
+// SecretSources maps each command and environment variable with which a file reads or decrypts secrets on the
+// workstation to a field that has it.
+func SecretSources(spec *v1alpha1.Cluster) map[string]string {
 	fields := map[string]string{}
 	visitSources("", reflect.ValueOf(spec), func(path string, v reflect.Value) {
-		fields[fmt.Sprintf("%s %q", filepath.Ext(path), v)] = path
+		if !strings.Contains(path, "rollout.") {
+			fields[fmt.Sprintf("%s %q", filepath.Ext(path), v)] = path
+		}
 	})
 	return fields
 }

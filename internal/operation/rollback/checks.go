@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -18,17 +17,16 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
-	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 )
 
 // CheckFile refuses a rollback before any of its inputs is loaded. The local cluster file is in dir.
 func (r *Target) CheckFile(local *v1alpha1.Cluster, dir string) error {
-	return r.refuse(r.irreversible(r.Latest), unreviewed(r.Spec, local), r.changedFiles(dir))
+	return r.refuse(r.irreversible(r.Latest), r.unreviewed(local, dir), r.changedFiles(dir))
 }
 
 // CheckPlan refuses a rollback once its own apply holds the locks and has a plan.
@@ -40,34 +38,83 @@ func (r *Target) CheckPlan(a Change, log history.Log, p *plan.Plan) error {
 	return r.refuse(r.changedApplications(a.Cluster), r.changedRuntimes(a), losses(p), blockers(p.Problems))
 }
 
-// CheckUndo returns an error if the rollback could not undo a failed apply.
-func (r *Target) CheckUndo(a Change) error {
-	if r.Current() || bytes.Equal(r.File, a.File) && (r.Kubernetes() == "" || r.Kubernetes() == a.Bundle.Kubernetes) {
-		return errors.New("the cluster already has the last healthy file")
-	}
-	return r.refuse(r.obstacles(a))
+// CheckWithoutPlan refuses a rollback for all reasons that are known without its plan. The facts, bundles and
+// applications are those of another apply.
+func (r *Target) CheckWithoutPlan(local *v1alpha1.Cluster, a Change) error {
+	return r.refuse(r.obstacles(r.Latest, local, a))
 }
 
-func (r *Target) obstacles(a Change) []string {
-	return slices.Concat(r.irreversible(a.Cluster.Cluster), unreviewed(r.Spec, a.Cluster.Cluster),
-		r.changedFiles(a.Dir), r.changedApplications(a.Cluster), r.changedRuntimes(a), r.versionObstacles(a))
+// CheckUndo returns an error if the rollback could not undo a failed apply.
+func (r *Target) CheckUndo(a Change) error {
+	if r.Current() || r.isAppliedBy(a) {
+		return errors.New("the cluster already has the last healthy file")
+	}
+	return r.refuse(r.obstacles(a.Cluster.Cluster, a.Cluster.Cluster, a))
+}
+
+// isAppliedBy reports whether an apply has the same file and Kubernetes version as the rollback.
+func (r *Target) isAppliedBy(a Change) bool {
+	return bytes.Equal(r.File, a.File) && (r.Kubernetes() == "" || r.Kubernetes() == a.Bundle.Kubernetes)
+}
+
+// obstacles describes why a cluster that has the file latest cannot be rolled back with the file local.
+func (r *Target) obstacles(latest, local *v1alpha1.Cluster, a Change) []string {
+	return slices.Concat(r.irreversible(latest), r.unreviewed(local, a.Dir), r.changedFiles(a.Dir),
+		r.changedApplications(a.Cluster), r.changedRuntimes(a), r.versionObstacles(a))
 }
 
 // CheckUnattended is like CheckUndo, for an apply that has not started and is to be rolled back automatically.
 func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
+	spec := a.Cluster.Cluster
 	if !r.Current() {
-		return errors.New(`the cluster has changed since it was last healthy; run "kubewright rollback" first`)
+		const changed = "the cluster has changed since it was last healthy"
+		if r.Superseded() && r.CheckWithoutPlan(spec, a) == nil {
+			return errors.New(changed + `; run "kubewright rollback" first`)
+		}
+		return errors.New(changed)
 	}
 	if a.UpgradesMinor() {
 		return errors.New("a minor upgrade cannot be rolled back automatically")
 	}
-	return r.refuse(r.obstacles(a), losses(p), lists.Map(p.Overridden(),
-		func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() }))
+
+	overrides := lists.Map(p.Overridden(), func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() })
+	if err := r.refuse(r.obstacles(spec, spec, a), r.replacedRuntimes(spec), losses(p), overrides); err != nil {
+		return err
+	}
+	if r.isAppliedBy(a) && slices.ContainsFunc(p.Steps, changesCluster) {
+		return fmt.Errorf("a rollback could not undo this run, because the cluster file is the same as in %s, the "+
+			"last healthy one", r)
+	}
+	return nil
+}
+
+// changesCluster reports whether a step changes more than Kubewright's own records.
+func changesCluster(s plan.StepChange) bool {
+	return len(s.Changes) > 0 && !stepname.IsBookkeeping(s.Name)
+}
+
+// replacedRuntimes names the hosts to which the next file gives another runtime. See changedRuntimes.
+func (r *Target) replacedRuntimes(next *v1alpha1.Cluster) []string {
+	former := map[string]string{}
+	for _, h := range r.Spec.Hosts {
+		former[h.Name] = r.Spec.RuntimeOf(h).Name
+	}
+
+	var hosts []string
+	for _, h := range next.Hosts {
+		if runtime, found := former[h.Name]; found && runtime != next.RuntimeOf(h).Name {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	if hosts == nil {
+		return nil
+	}
+	return []string{"the container runtime of " + hostrange.Format(hosts) + " would change"}
 }
 
 // CheckProtection returns an error if the rollback of a plan may remove an add-on, and would need the cluster's name.
 func (r *Target) CheckProtection(c *v1alpha1.Cluster, p *plan.Plan) error {
-	if !r.Log.DeletionProtection && (c.DeletionProtection == nil || !*c.DeletionProtection) {
+	if !r.Log.DeletionProtection && !isProtected(c) {
 		return nil
 	}
 	for _, s := range p.Steps {
@@ -163,31 +210,6 @@ func (r *Target) unknownRuntimes(a Change) []string {
 	return []string{"the container runtime of " + hostrange.Format(hosts) + " may have changed, and is not rolled " +
 		"back. A later apply of this file would delete the new runtime's images, containers and volumes there; " +
 		`run "kubewright plan" first`}
-}
-
-// unreviewed describes what a stored file would use on this workstation although the local file does not. A
-// compromised control plane could have added it. Visible files below the cluster file's directory are accepted.
-func unreviewed(stored, local *v1alpha1.Cluster) (reasons []string) {
-	uses := func(c *v1alpha1.Cluster) map[string]string {
-		fields := clusterfile.CommandsAndVariables(c)
-		for _, f := range namedfiles.All(c) {
-			path := filepath.Clean(f.Path)
-			if f.Field != "ssh.key" && (strings.ContainsAny(path[:1], "/~.") || strings.Contains(path, "/.")) {
-				fields["file "+path] = f.Field
-			}
-		}
-		for _, h := range c.Hosts {
-			fields["host "+h.Address] = "the address of " + h.Name
-		}
-		return fields
-	}
-	known := uses(local)
-	for value, field := range uses(stored) {
-		if known[value] == "" {
-			reasons = append(reasons, field+" needs your review, because the local cluster file lacks its value")
-		}
-	}
-	return slices.Sorted(slices.Values(reasons))
 }
 
 // losses describes what a plan removes that another apply cannot bring back.

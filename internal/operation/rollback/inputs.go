@@ -44,7 +44,7 @@ func (r *Target) changedApplications(c *cluster.Cluster) []string {
 // Warnings names the runtimes and inputs that the rollback keeps, without knowing whether they have changed.
 func (r *Target) Warnings(a Change) []string {
 	warnings := r.unknownRuntimes(a)
-	public, secret := inputFiles(r.Spec)
+	public, _ := inputFiles(r.Spec)
 	public = append(public,
 		lists.Map(namedfiles.OfApplications(r.Spec), func(f namedfiles.File) string { return f.Path })...)
 	if r.Inputs == nil && len(public) > 0 {
@@ -55,17 +55,26 @@ func (r *Target) Warnings(a Change) []string {
 		warnings = append(warnings, r.String()+" does not record its Kubernetes version; to return to an earlier one, "+
 			"pass --kubernetes")
 	}
-	for _, field := range slices.Sorted(maps.Values(clusterfile.CommandsAndVariables(r.Spec))) {
-		if !strings.Contains(field, "rollout.") && field != "decryption.command" {
-			secret = append(secret, field)
-		}
-	}
-	_, ofApplications := withoutSecrets(a.Cluster.Applications)
-	if secret = append(secret, ofApplications...); len(secret) > 0 {
-		warnings = append(warnings, "secrets and values files are not rolled back: "+words.List(secret, 10))
+	if secrets := r.secrets(a); len(secrets) > 0 {
+		warnings = append(warnings, "secrets and values files are not rolled back: "+words.List(secrets, 10))
 	}
 	return warnings
 }
+
+// secrets names the inputs that have no digests, so that a change of them goes unnoticed.
+func (r *Target) secrets(a Change) []string {
+	_, names := inputFiles(r.Spec)
+	for _, field := range slices.Sorted(maps.Values(clusterfile.SecretSources(r.Spec))) {
+		if field != "decryption.command" {
+			names = append(names, field)
+		}
+	}
+	_, ofApplications := withoutSecrets(a.Cluster.Applications)
+	return append(names, ofApplications...)
+}
+
+// HasSecrets reports whether the file has inputs that may have changed unnoticed.
+func (r *Target) HasSecrets(a Change) bool { return len(r.secrets(a)) > 0 }
 
 // inputFiles returns the paths in a cluster file, except for SSH keys, manifests and charts. An entry of files is
 // public if every user of a host can read it.
@@ -78,10 +87,10 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 	}
 	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
 	applications := namedfiles.OfApplications(spec)
-	for _, f := range namedfiles.All(spec) {
+	for _, f := range uploads(spec) {
 		if readable[f.Path] && strings.HasSuffix(f.Field, ".source") || publicField.MatchString(f.Field) {
 			public = lists.AppendNew(public, f.Path)
-		} else if f.Field != "ssh.key" && !slices.Contains(applications, f) {
+		} else if !slices.Contains(applications, f) {
 			secret = lists.AppendNew(secret, f.Path)
 		}
 	}

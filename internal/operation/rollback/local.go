@@ -1,41 +1,43 @@
 package rollback
 
 import (
-	"cmp"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
-// KeepLocal copies the settings that a run needs today into an earlier cluster file: how to log in, how many workers
-// to skip, and the rollout commands that the earlier file lacks.
+// KeepLocal replaces the settings of an earlier cluster file that control the run itself with those of the local file:
+// ssh, rollout and deletionProtection. The protection can only be turned on.
 func KeepLocal(earlier, local *v1alpha1.Cluster) {
-	hosts := map[string]*v1alpha1.Host{}
-	for i := range local.Hosts {
-		hosts[local.Hosts[i].Name] = &local.Hosts[i]
+	hosts := map[string]v1alpha1.Host{}
+	for _, h := range local.Hosts {
+		hosts[h.Name] = h
 	}
-	for i := range earlier.Hosts {
-		if h := hosts[earlier.Hosts[i].Name]; h != nil {
-			earlier.Hosts[i].SSH = h.SSH
+	// renamed holds, for each earlier pool, the rollout settings that one of its hosts has now.
+	renamed := map[string]v1alpha1.Rollout{}
+	for i, h := range earlier.Hosts {
+		if now, found := hosts[h.Name]; found {
+			earlier.Hosts[i].SSH = now.SSH
+			renamed[h.Pool] = local.RolloutOf(now)
 		}
 	}
-	keepRollout(&earlier.Rollout, local.Rollout)
+
+	earlier.Rollout = local.Rollout
 	for i := range earlier.Pools {
-		p := &earlier.Pools[i]
-		if same, found := lists.Find(local.Pools, func(l v1alpha1.Pool) bool { return l.Name == p.Name }); found {
-			keepRollout(&p.Rollout, same.Rollout)
-		} else {
-			keepRollout(&p.Rollout, local.Rollout)
+		pool := &earlier.Pools[i]
+		pool.Rollout = local.Rollout
+		if same, found := lists.Find(local.Pools, func(p v1alpha1.Pool) bool { return p.Name == pool.Name }); found {
+			pool.Rollout = same.Rollout
+		} else if rollout, found := renamed[pool.Name]; found {
+			pool.Rollout = rollout
 		}
+	}
+
+	earlier.DeletionProtection = nil
+	if isProtected(local) {
+		earlier.DeletionProtection = local.DeletionProtection
 	}
 }
 
-func keepRollout(earlier *v1alpha1.Rollout, local v1alpha1.Rollout) {
-	earlier.MaxSkipped = cmp.Or(local.MaxSkipped, earlier.MaxSkipped)
-	if len(earlier.BeforeDrain) == 0 {
-		earlier.BeforeDrain = local.BeforeDrain
-	}
-	if len(earlier.AfterReady) == 0 {
-		earlier.AfterReady = local.AfterReady
-	}
+func isProtected(c *v1alpha1.Cluster) bool {
+	return c.DeletionProtection != nil && *c.DeletionProtection
 }
