@@ -48,7 +48,8 @@ With --limit, apply changes only the selected hosts, and lists what is left. It 
 manifests and charts.
 
 With --rollback-on-failure, apply runs "kubewright rollback" if the first changed host or the cluster fails its test,
-and exits with 1. It refuses beforehand a change that it could not roll back.
+and exits with 1. It refuses beforehand a run that it could not undo, such as one that changes hosts although the
+cluster file is already the last healthy one.
 
 Some plans are refused, because they lose data or may break a host. If the refusal mentions --allow REASON, that flag
 overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster name (in scripts, pass
@@ -126,14 +127,13 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		return err
 	}
 	defer w.Close()
-	w.apply.RollingBack, w.apply.LiftsHolds = f.rollback != nil, f.rollback != nil && f.rollback.LiftsHolds()
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
 		if err := checkSaved(p, in.saved); err != nil {
 			return err
 		}
-		if err := f.checkRollback(c.Context(), w, p); err != nil {
+		if err := f.checkRollback(c.Context(), w, in, p); err != nil {
 			return err
 		}
 		if f.output == "json" {
@@ -185,6 +185,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	if automatic || f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err) {
 		r, obstacle = possibleRollback(ctx, w)
 	}
+	previews := r != nil && obstacle == nil && f.reopensQuickly(w)
 	w.end(err)
 	if left, incomplete := errors.AsType[*engine.IncompleteError](err); incomplete {
 		err = w.withSkipAdvice(err, left.Plan)
@@ -194,12 +195,24 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 		f.skipped = w.Fleet().Skipped() // a host that the apply broke must not be skipped
 		return rollBackFailure(c, *f, in, r, full, err)
 	}
-	switch err = withTroubleshootingHints(ctx, f.output, in.file(), err); {
-	case automatic:
+
+	err = withTroubleshootingHints(ctx, f.output, in.file(), err)
+	if automatic {
 		return failedError{fmt.Errorf("%w\nNothing was rolled back: %w", err, obstacle)}
-	case r == nil || obstacle != nil:
+	}
+	if r == nil {
 		return err
 	}
+	if previews {
+		obstacle = f.previewRollback(ctx, w, in, r)
+	}
+	if refusal, refused := errors.AsType[*rollback.Refusal](obstacle); refused {
+		return fmt.Errorf("%w\nFix the cause and apply again. Kubewright %w", err, refusal)
+	}
+	if obstacle != nil {
+		return err
+	}
+
 	arguments := repeatedFile(in.file())
 	if c.Flags().Changed("store") {
 		arguments += " --store " + f.store

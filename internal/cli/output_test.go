@@ -33,6 +33,10 @@ type memoryCluster struct {
 	connect  fleet.Connect
 	arch     string // the architecture that the host reports
 	env      *resource.Env
+	// components, if not nil, replaces steps and findings.
+	components all.Components
+	// addFacts, if not nil, completes the facts that the host reports.
+	addFacts func(*facts.Host)
 }
 
 func newMemoryCluster(t *testing.T) *memoryCluster {
@@ -111,6 +115,9 @@ func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host,
 		}
 	}
 	host.Identity.Machine = "machine of c1"
+	if c.addFacts != nil {
+		c.addFacts(&host)
+	}
 	stage, err := takeover.ReadStage(env)
 	host.Kubernetes.Adoption = stage
 	return host, err
@@ -123,6 +130,9 @@ func (c *memoryCluster) run(line string) (output string, code int) {
 
 func (c *memoryCluster) runWithInput(in io.Reader, line string) (output string, code int) {
 	components := func(*bundle.Bundle) all.Components {
+		if c.components != nil {
+			return c.components
+		}
 		return func(all.Input) ([]plan.Step, []plan.Finding) { return c.steps, c.findings }
 	}
 	root := newRoot(dependencies{components: components, connect: c.connect})

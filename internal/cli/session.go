@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
@@ -79,6 +80,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	ctx := c.Context()
 	name := in.file()
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, name, in.content)
+	if f.local != nil { // The rollout settings of an earlier file are not used.
+		warnings = lists.Filter(warnings, isOutsideRollout)
+	}
 	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
 	} else if f.changes {
@@ -124,6 +128,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		Version: versionFromBuildInfo(debug.ReadBuildInfo()).Version, AllowOlder: f.allowOlder}
 	w.apply.File = in.content
 	w.apply.Dir = in.dir
+	if f.rollback != nil {
+		w.apply.RollingBack = true
+		w.apply.LiftsHolds = f.rollback.LiftsHolds()
+	}
 	if w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts); err != nil {
 		return nil, err
 	}

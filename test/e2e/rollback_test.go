@@ -64,4 +64,16 @@ func TestRollback(t *testing.T) {
 		o.writeFile(t, "site.yaml", site)
 		o.planEmpty(t)
 	})
+	t.Run("failing hook", func(t *testing.T) {
+		const hook = "rollout: {afterReady: [test, '!', -e, alert]}\n"
+		o.writeFile(t, "cluster.yaml", good+hook)
+		o.must(t, "apply", "--yes")
+		o.writeFile(t, "alert", "")
+		o.writeFile(t, "cluster.yaml", good+hook+"kubelet: {maxPods: 50}\n")
+		expect(t, "apply --yes", 1, "rollout.afterReady failed")
+
+		o.writeFile(t, "cluster.yaml", good)
+		expect(t, "rollback --yes", 0)
+		o.on(t, "m1", "! grep -x 'maxPods: 50' /var/lib/kubelet/config.yaml")
+	})
 }
