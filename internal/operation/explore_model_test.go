@@ -79,6 +79,8 @@ type clusterModel struct {
 	lockHosts []v1alpha1.Host
 	round     round
 	log       []string
+	// trace is nil unless an operator runs the commands.
+	trace *trace
 	// healed is true once the faults are removed, and started counts the steps that have started.
 	healed  bool
 	started int

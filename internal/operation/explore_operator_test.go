@@ -93,20 +93,29 @@ type operator struct {
 }
 
 // operate runs commands on a healthy cluster, and then requires that the original file repairs it.
-func (f fleetShape) operate(t *testing.T, s *scenario, commands func(*operator)) {
-	original := s.input.Cluster
+func (f fleetShape) operate(t *testing.T, s *scenario, commands func(*operator)) *trace {
+	original, events := s.input.Cluster, &trace{}
 	defer func() { s.input.Cluster = original }()
 	synctest.Test(t, func(t *testing.T) {
 		o := &operator{clusterModel: newModel(t, s, trial{}), shape: f}
 		o.healed = true
+		o.trace = events
 		o.edit("", "")
 		commands(o)
 		o.goBack()
 	})
+	return events
+}
+
+// announce records an action of the operator.
+func (o *operator) announce(format string, args ...any) {
+	action := fmt.Sprintf(format, args...)
+	o.note("OPERATOR: %s", action)
+	o.trace.addHeading("> " + action)
 }
 
 func (o *operator) edit(s setting, in scope) {
-	o.note("OPERATOR: the file has %q for %q", s, in)
+	o.announce("the file has %q for %q", s, in)
 	// If the file also undoes a setting, another control plane can be the canary of the same step, and pass.
 	if o.canaries = 1; o.setting != "" && in == mixedPool {
 		o.canaries = 2
@@ -121,15 +130,16 @@ func (o *operator) edit(s setting, in scope) {
 
 // inject adds a fault to the next command. Its time counts from the command's first step.
 func (o *operator) inject(f injection) {
-	o.note("OPERATOR: %s", f)
+	o.announce("%s", f)
 	f.at += time.Since(o.start) + time.Minute
 	o.faults = append(o.faults, f)
 }
 
 func (o *operator) do(name string, command func() error) error {
-	o.note("OPERATOR: %s", name)
+	o.announce("%s", name)
 	start := time.Now()
 	err := command()
+	o.trace.addResult(err)
 	if time.Since(start) > 2*time.Hour {
 		o.violation("the command took %s", time.Since(start))
 	}
@@ -175,12 +185,12 @@ func (o *operator) cancelReboot() error {
 
 // accept lets the next command accept the regressions of the hosts that are harmed now.
 func (o *operator) accept() {
-	o.note("OPERATOR: accepts %v", o.harmed())
+	o.announce("accepts %v", o.harmed())
 	o.allow.RegressionsOn, o.accepted = o.harmed(), append(o.accepted, o.harmed()...)
 }
 
 func (o *operator) deletePods() {
-	o.note("OPERATOR: deletes the Pods of the failed hosts")
+	o.announce("deletes the Pods of the failed hosts")
 	for host, p := range o.storedProofs().Pending {
 		if p.Failure.Failed() && !o.oldRecords {
 			o.machines[host].deletedPods++
@@ -190,7 +200,7 @@ func (o *operator) deletePods() {
 
 // ageRecords reduces the stored regressions to the fields of the record's first version.
 func (o *operator) ageRecords() {
-	o.note("OPERATOR: an earlier release wrote the record")
+	o.announce("an earlier release wrote the record")
 	for _, m := range o.machines {
 		for host, p := range m.facts.Proofs.Pending {
 			if p.Failure.Failed() && o.machines[host].deletedPods == 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
+	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 )
 
 var sequenceSeeds = flag.Int("sequences", 20, "number of seeds that TestCommandSequences tries on each small cluster")
@@ -111,7 +113,8 @@ func (o *operator) stopsAt(err error, hosts ...string) {
 	}
 }
 
-// TestKnownSequences holds sequences that must be tried whatever the seeds are.
+// TestKnownSequences holds sequences that must be tried whatever the seeds are. Their traces in testdata/sequences show
+// the order in which a rollout works.
 func TestKnownSequences(t *testing.T) {
 	small, hooked, large := fleetShape{3, 2, ""}, fleetShape{3, 2, mixedPool}, fleetShape{3, 42, ""}
 	for name, c := range map[string]struct {
@@ -203,7 +206,10 @@ func TestKnownSequences(t *testing.T) {
 			o.stopsAt(o.apply(), "w3", "w4")
 		}},
 	} {
-		t.Run(name, func(t *testing.T) { c.shape.operate(t, c.shape.scenario(t), c.commands) })
+		t.Run(name, func(t *testing.T) {
+			trace := c.shape.operate(t, c.shape.scenario(t), c.commands)
+			plantest.GoldenText(t, "sequences/"+strings.NewReplacer(" ", "-", ",", "").Replace(name), trace.String())
+		})
 	}
 }
 

@@ -289,5 +289,6 @@ func (w *clusterModel) record(v event.Event) {
 	case event.StepFailed, event.StepSkipped:
 		w.round.failed[id] = true
 	}
+	w.trace.addEvent(v)
 	w.note("%s %s %s%s", v.Kind, id, v.Message, v.Error)
 }

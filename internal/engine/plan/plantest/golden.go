@@ -28,8 +28,13 @@ func Updating() bool { return *update }
 // Golden compares steps and problems with testdata/NAME.golden.
 func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Finding) {
 	t.Helper()
+	GoldenText(t, name, Render(t, steps, problems))
+}
+
+// GoldenText compares a text with testdata/NAME.golden.
+func GoldenText(t *testing.T, name, got string) {
+	t.Helper()
 	file := filepath.Join("testdata", name+".golden")
-	got := Render(t, steps, problems)
 	if *update {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
