@@ -11,6 +11,7 @@ const (
 	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
 	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries
 	HandlerInUse  Reason = "HandlerInUse"  // a host would lose a runtime handler that its Pods use
+	ImagesSkipped Reason = "ImagesSkipped" // add-ons get new images that a skipped, running worker lacks
 	KernelTooOld  Reason = "KernelTooOld"  // a kernel is too old for kube-proxy's mode
 	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
 	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
@@ -18,13 +19,14 @@ const (
 	PodCIDRFull   Reason = "PodCIDRFull"   // no Pod CIDR is left for a new node of an adopted cluster
 
 	ProviderRemoval Reason = "ProviderRemoval" // the file drops the entry of a network plugin or cloud controller
+	WorkerStranded  Reason = "WorkerStranded"  // a skipped worker would know none of the remaining API servers
 )
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd,
-		HandlerInUse, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull, PodsRejected, PortInUse,
-		PortUnreachable, ProviderRemoval, Regression, RuntimeDown}
+		HandlerInUse, ImagesSkipped, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull, PodsRejected,
+		PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown, WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
