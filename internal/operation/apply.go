@@ -146,6 +146,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 			whole.Reminders = append(whole.Reminders, f.String())
 		}
 	}
+	v.Nodes = d.nodes
 	if d.keys.Compromised {
 		hurryRotation(r, v)
 		if len(v.Skipped) > 0 {
@@ -153,11 +154,12 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 				Message: "no host can be skipped while a compromised key is replaced"})
 		}
 	} else if a.restoring == nil && a.restored == nil {
-		v.Nodes = d.nodes
 		rollout.Pace(&r, v, a.leavesOut)
 	}
 	if a.Limit != nil {
 		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
+	} else { // a limited apply changes no add-on
+		r.Findings = append(r.Findings, rollout.GuardImages(v, a.Kubernetes, a.RollingBack)...)
 	}
 	return r, nil
 }

@@ -28,6 +28,8 @@ type Change struct {
 	Reverts []string `json:"reverts,omitempty"`
 	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
+	// NewImage is set if the change makes a workload start Pods from an image that it did not use before.
+	NewImage bool `json:"-"`
 	// Sentence, if set, replaces What, Old and New in the warnings of a plan's text.
 	Sentence string `json:"-"`
 }

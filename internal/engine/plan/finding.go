@@ -36,6 +36,9 @@ type Finding struct {
 	// steps of that entry.
 	Application string `json:"application,omitempty"`
 
+	// OnlyWithNewImages marks a finding that Make drops unless the plan gives a workload a new image.
+	OnlyWithNewImages bool `json:"-"`
+
 	// Blocks, if true, prevents the plan from changing the host, or from changing anything if the finding concerns the
 	// whole cluster.
 	Blocks bool `json:"blocks,omitempty"`

@@ -204,6 +204,9 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
+	if !slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.addsImages() }) {
+		p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool { return f.OnlyWithNewImages })
+	}
 	p.Problems = append(p.Problems, p.strandsSkipped(in.NotReady)...)
 	return p, nil
 }

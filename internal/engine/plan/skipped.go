@@ -54,6 +54,13 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 	return nil
 }
 
+// addsImages reports whether the step gives a workload a new image.
+func (s *StepChange) addsImages() bool {
+	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+		return slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.NewImage })
+	})
+}
+
 func (s *StepChange) disconnects() bool {
 	return slices.ContainsFunc(s.Changes,
 		func(c ResourceChange) bool { return c.Resource == s.Disconnects && c.Action != Create })

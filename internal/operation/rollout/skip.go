@@ -6,12 +6,14 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -90,6 +92,52 @@ func SkipFindings(v engine.Snapshot, remedy string) (findings []plan.Finding) {
 		}
 	}
 	return append(findings, plan.Finding{Warning: true, Message: "skipped: " + v.Skipped.String(), Remedy: remedy})
+}
+
+// GuardImages refuses to give Pods new images while a skipped worker is running, because Kubernetes would start those
+// Pods there too. The version is the desired one of Kubernetes. A rollback is only warned: the worker had its images.
+func GuardImages(v engine.Snapshot, version string, rollingBack bool) []plan.Finding {
+	running := runningSkipped(v)
+	if len(running) == 0 {
+		return nil
+	}
+
+	// A minor upgrade changes the add-ons only in its last stage, when there is no way back.
+	isBehind := func(s upgrade.Server) bool { return s.EffectiveMinor < upgrade.Minor(version) }
+	servers := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts}.Servers()
+	laterStage := len(v.Nodes) > 0 && slices.ContainsFunc(servers, isBehind)
+
+	names := hostrange.Format(running)
+	f := plan.Finding{Reason: condition.ImagesSkipped, OnlyWithNewImages: !laterStage,
+		Message: "this run changes the images of kube-proxy or other add-ons, but does not load them on skipped " +
+			"workers that still run Pods: " + names}
+	if rollingBack {
+		f.Warning = true
+		return []plan.Finding{f}
+	}
+	f.Blocks = true
+	f.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until they are " +
+		"NotReady"
+	f.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their Services " +
+		"go stale"
+	return []plan.Finding{f}
+}
+
+// runningSkipped returns the skipped workers whose Node is Ready. If the Nodes could not be listed, it returns the
+// excluded workers that have joined.
+func runningSkipped(v engine.Snapshot) []string {
+	if len(v.Nodes) == 0 {
+		members := inventory.Merged(v.Hosts)
+		hasJoined := func(host string) bool { return members[host].Machine != "" }
+		return lists.Filter(v.Skipped.Hosts(facts.SkipExcluded), hasJoined)
+	}
+	var running []string
+	for _, n := range v.Nodes {
+		if n.Ready && v.Skipped.Has(n.Name) {
+			running = append(running, n.Name)
+		}
+	}
+	return running
 }
 
 // SickInPlan returns the skippable workers that a plan found unreachable or NotReady.

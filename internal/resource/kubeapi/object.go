@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -153,7 +154,9 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 // Diff lists each field that changes. Changes to a Pod template are disruptive because they replace the Pods.
 func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{resource.Creation()}
+		creation := resource.Creation()
+		creation.NewImage = slices.Contains([]string{"DaemonSet", "Deployment"}, k.meta().Kind)
+		return []resource.Change{creation}
 	}
 	if o.Value(deletedValue) != "" {
 		return []resource.Change{{What: resource.WhatPresent, Old: "being deleted", New: "present",

@@ -280,6 +280,7 @@ func (s secrets) masked(path string, v any) any {
 // change describes the difference. A change to a Pod template is disruptive.
 func (f fieldDiff) change() resource.Change {
 	c := resource.Change{What: f.Path, Disturbs: f.inPodTemplate(), Reverts: f.Reverts}
+	c.NewImage = c.Disturbs && f.addsImage()
 	switch {
 	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
 		c.Lines = resource.DiffLines(f.Old, f.New)
@@ -290,6 +291,25 @@ func (f fieldDiff) change() resource.Change {
 		c.Old, c.New = quoteEmpty(f.Old, f.InOld), quoteEmpty(f.New, f.InNew)
 	}
 	return c
+}
+
+// addsImage reports whether the new value names an image that the old one lacks.
+func (f fieldDiff) addsImage() bool {
+	if strings.HasSuffix(f.Path, ".image") {
+		return f.InNew
+	}
+	return !imagesIn(f.Old).IsSuperset(imagesIn(f.New))
+}
+
+// imagesIn returns the values of the image fields in a text from yamlOf.
+func imagesIn(text string) sets.Set[string] {
+	images := sets.New[string]()
+	for line := range strings.Lines(text) {
+		if image, ok := strings.CutPrefix(strings.Trim(line, " -\n"), "image: "); ok {
+			images.Insert(image)
+		}
+	}
+	return images
 }
 
 // quoteEmpty distinguishes an empty value from a missing one.
