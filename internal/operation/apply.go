@@ -138,7 +138,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
 	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts),
-		preflight.PendingSettings(c, v.Hosts),
+		preflight.PendingSettings(c, v.Hosts), rollout.GuardAPIServers(v, steps),
 		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
 			"name only it in --limit"))
 	for _, f := range r.Findings {

@@ -8,6 +8,8 @@ type EndpointServices struct {
 	Balancer bool `json:"balancer,omitempty"`
 	// Ports lists, sorted, the TCP ports on which the load balancer is configured to serve other hosts.
 	Ports []int `json:"ports,omitempty"`
+	// APIServers lists the API servers in the load balancer's configuration, as "address:port".
+	APIServers []string `json:"apiServers,omitempty"`
 	// Address reports whether the host can hold the virtual IP (see AddressUnit).
 	Address bool `json:"address,omitempty"`
 	// Packaged reports whether one of these units runs a binary from a distribution package rather than from a host

@@ -253,6 +253,9 @@ type InventoryHost struct {
 	Roles             []string `json:"roles"`
 	Key               string   `json:"key,omitempty"`
 	Machine           string   `json:"machine,omitempty"` // empty if the host was never reached
+	// APIServers lists, sorted, the cluster's API servers that the host's own load balancer is known to have, as
+	// "address:port". It is empty if the host has no such load balancer, or if none is known.
+	APIServers []string `json:"apiServers,omitempty"`
 	// Left marks a host that was removed from the cluster without a reset, because it was unreachable. It is no longer
 	// a member, whatever is still installed on it.
 	Left bool `json:"left,omitempty"`

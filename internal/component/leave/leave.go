@@ -177,15 +177,5 @@ func stop(in component.Context, name, leaves string, after ...plan.Prerequisite)
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}
 	s.Resources = []resource.Resource{staticpod.Stopped{Names: component.ControlPlanePods(), Dir: staticpod.Dir}}
-	if replacesAllBackends(in) {
-		s.Disconnects = s.Resources[0].ID()
-	}
 	return s
-}
-
-// replacesAllBackends reports whether none of the API servers in the workers' own load balancers is known to stay.
-func replacesAllBackends(in component.Context) bool {
-	stays := func(h v1alpha1.Host) bool { return component.HasAPIServer(in.Hosts[h.Name]) }
-	return !slices.ContainsFunc(in.Cluster.With(v1alpha1.ControlPlane), stays) &&
-		slices.ContainsFunc(in.Cluster.Hosts, in.Cluster.LocalBalancer)
 }

@@ -166,29 +166,3 @@ careful true: w1: is no longer a control plane node: its API server will be stop
 		})
 	}
 }
-
-func TestOnlyTheLastKnownAPIServerDisconnectsWorkers(t *testing.T) {
-	const hosts = `
-- {name: cp2, address: 10.0.0.12, roles: [control-plane]}
-- {name: w1, address: 10.0.0.21, roles: [worker]}
-`
-	for name, c := range map[string]struct {
-		cp2      *facts.Host
-		settings string
-		want     bool
-	}{
-		"its successor is new":              {cp2: &facts.Host{}, want: true},
-		"the other one is unreachable":      {want: true},
-		"another one stays":                 {cp2: plane("cp2").Host},
-		"workers use another load balancer": {settings: "endpoint: {kind: external, address: 10.0.0.100}\n"},
-	} {
-		in := component.Context{Cluster: load(t, hosts+c.settings), Hosts: map[string]facts.Host{}}
-		if c.cp2 != nil {
-			in.Hosts["cp2"] = *c.cp2
-		}
-		s := stop(in, "cp1", "cp1")
-		if got := s.Disconnects == s.Resources[0].ID(); got != c.want {
-			t.Errorf("%s: got %t", name, got)
-		}
-	}
-}

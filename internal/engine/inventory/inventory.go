@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -48,12 +49,19 @@ func Host(h facts.InventoryHost) v1alpha1.Host {
 func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) (facts.Inventory, []plan.Finding) {
 	machines := NewMachineIDs(c, hosts)
+	stored := Merged(hosts)
+	servers := slices.Sorted(slices.Values(lists.Map(c.With(v1alpha1.ControlPlane), c.APIServer)))
 	var problems []plan.Finding
 	var all facts.Inventory
 	for _, h := range c.Hosts {
 		i := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
 			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
 			InternalAddresses: h.InternalAddresses, Machine: machines.effectiveID(h)}
+		if f, reachable := hosts[h.Name]; !reachable {
+			i.APIServers = common(servers, stored[h.Name].APIServers)
+		} else if c.LocalBalancer(h) {
+			i.APIServers = configuredServers(f, servers)
+		}
 		for _, r := range h.Roles {
 			i.Roles = append(i.Roles, string(r))
 		}
@@ -86,6 +94,20 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 	}
 	slices.SortFunc(all.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
 	return all, problems
+}
+
+// configuredServers returns the given API servers that a host's load balancer has. A load balancer that is not
+// configured yet will have all of them.
+func configuredServers(f facts.Host, servers []string) []string {
+	if len(f.EndpointServices.APIServers) == 0 {
+		return servers
+	}
+	return common(servers, f.EndpointServices.APIServers)
+}
+
+// common returns the elements of a that are also in b.
+func common(a, b []string) []string {
+	return lists.Filter(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
 // Steps returns steps that write the inventory (the cluster's host list) to the control planes. They run after

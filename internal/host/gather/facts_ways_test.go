@@ -21,6 +21,10 @@ func TestWays(t *testing.T) {
 		{"load balancer for other hosts", map[string]string{unit: "", address: "", facts.BalancerConfig: own +
 			"    bind [fd00::10]:16443\nfrontend statistics\n    bind 10.0.0.11:9000\n"},
 			facts.EndpointServices{Balancer: true, Address: true, Ports: []int{9000, 16443}}},
+		{"backends", map[string]string{unit: "", facts.BalancerConfig: own + "\nbackend apiservers\n" +
+			"    default-server check check-ssl\n    server cp1 10.0.0.11:6443\n    server cp2 [fd00::12]:6443\n" +
+			"\nbackend registries\n    server cp1 10.0.0.11:5000\n"},
+			facts.EndpointServices{Balancer: true, APIServers: []string{"10.0.0.11:6443", "[fd00::12]:6443"}}},
 		{"a configuration without a unit", map[string]string{facts.BalancerConfig: "    bind 10.0.0.10:16443\n"},
 			facts.EndpointServices{}},
 		{"a unit without a configuration", map[string]string{unit: ""}, facts.EndpointServices{Balancer: true}},

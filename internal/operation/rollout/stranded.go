@@ -1,0 +1,54 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/leave"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// GuardAPIServers refuses a run unless each skipped worker keeps an API server that its own load balancer is known to
+// have. If the inventory records none for a worker, any API server that the steps stop may be its last.
+func GuardAPIServers(v engine.Snapshot, steps []plan.Step) []plan.Finding {
+	if len(v.Skipped) == 0 {
+		return nil
+	}
+
+	// An API server that is unreachable or yet to be installed cannot take over from one that is stopped.
+	stopsOne := slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Name == leave.Stop })
+	remaining := map[string]bool{}
+	for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
+		remaining[v.Cluster.APIServer(h)] = !stopsOne || component.HasAPIServer(v.Hosts[h.Name])
+	}
+
+	members := inventory.Merged(v.Hosts)
+	isStranded := func(h v1alpha1.Host) bool {
+		known := members[h.Name].APIServers
+		if len(known) > 0 {
+			return !slices.ContainsFunc(known, func(server string) bool { return remaining[server] })
+		}
+		neverReached := len(members) > 0 && members[h.Name].Machine == ""
+		return stopsOne && v.Cluster.LocalBalancer(h) && !neverReached
+	}
+	var stranded []string
+	for _, h := range v.Cluster.Hosts {
+		if v.Skipped.Has(h.Name) && isStranded(h) {
+			stranded = append(stranded, h.Name)
+		}
+	}
+	if len(stranded) == 0 {
+		return nil
+	}
+
+	return []plan.Finding{{Blocks: true, Reason: condition.WorkerStranded,
+		Message: "none of the remaining API servers is known to be in the load balancers of these skipped workers: " +
+			hostrange.Format(stranded),
+		Remedy: "Bring those workers back and apply without --exclude, or remove them from the cluster file",
+		Loss:   `each of those workers may be unable to reach the API until you run "kubewright apply --limit HOST"`}}
+}
