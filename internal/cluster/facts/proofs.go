@@ -100,6 +100,7 @@ const (
 	CheckPeerIPv6  ProofCheck = "peer-ipv6"
 	CheckInbound   ProofCheck = "inbound"
 	CheckService   ProofCheck = "service"
+	CheckNodePort  ProofCheck = "node-port"
 	CheckDNS       ProofCheck = "dns"
 	CheckLog       ProofCheck = "log"
 	CheckReadyPods ProofCheck = "ready-pods"

@@ -46,6 +46,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error(),
 			Remedy: "Correct kubeProxy.config in the cluster file"})
 	}
+	problems = append(problems, checkNodePorts(in, configuration)...)
 	kubeconfig := kubeconfig(in.Cluster)
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"configuration": configuration,

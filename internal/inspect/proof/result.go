@@ -13,7 +13,7 @@ import (
 func checks() []facts.ProofCheck {
 	return []facts.ProofCheck{facts.CheckLogin, facts.CheckNode, facts.CheckPressure, facts.CheckStart,
 		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService, facts.CheckDNS,
-		facts.CheckLog, facts.CheckReadyPods}
+		facts.CheckNodePort, facts.CheckLog, facts.CheckReadyPods}
 }
 
 // Result holds the outcome of each check that was made. The zero condition means that it passed.

@@ -2,12 +2,14 @@ package proof
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/kubeproxy"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
@@ -106,7 +108,8 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	}()
 	var server testpod.Started
 	if err := t.queryAPI(ctx, "", 2*podTime, &server, func(api kubeapi.API) resource.Report {
-		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods}
+		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
+			NodePort: !t.cluster.KubeProxy.Disabled}
 	}); err != nil {
 		server.Failure = notChecked(err)
 	}
@@ -118,7 +121,8 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	if client.Failure.Failed() {
 		return Result{facts.CheckStart: client.Failure}
 	}
-	connect := testpod.Connect{Name: name, Server: server, Client: client.UID, Resolve: hasClusterDNS(t.cluster)}
+	connect := testpod.Connect{Name: name, Server: server, Client: client.UID, Resolve: hasClusterDNS(t.cluster),
+		NodePorts: t.nodePorts(s.node, server)}
 	var got testpod.Connected
 	if err := t.query(ctx, s.node, podTime, connect, &got); err != nil {
 		return Result{facts.CheckStart: notChecked(err)}
@@ -137,7 +141,21 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	if connect.Resolve {
 		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", got.Lookup)
 	}
+	if len(connect.NodePorts) > 0 && got.Service == "" {
+		r[facts.CheckNodePort] = outcome(condition.ServicesUnreachable, "reach the NodePort of", got.NodePort)
+	}
 	return r
+}
+
+// nodePorts returns the addresses of a node at which kube-proxy should serve the Service's NodePort, if it has one.
+func (t *Tester) nodePorts(node string, server testpod.Started) []netip.AddrPort {
+	port := server.NodePort.Port
+	if port == 0 {
+		return nil
+	}
+	addresses := kubeproxy.NodePortAddresses(server.NodePort.Proxy, *t.cluster.Host(node), t.hosts[node],
+		server.Service.Is6())
+	return lists.Map(addresses, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, port) })
 }
 
 // mayFilter reports whether a NetworkPolicy, or a network plugin's own kind of policy, may isolate the test Pods.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -53,7 +55,11 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 		}
 	}
 	if s.Cluster = "untested"; len(nodes) > 0 {
-		s.addCluster(t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {}))
+		v := t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {})
+		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) { // without a baseline, a closed port may be intended
+			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
+		}
+		s.addCluster(v)
 	}
 	return s
 }

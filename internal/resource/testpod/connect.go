@@ -26,12 +26,16 @@ type Connect struct {
 	Client string `json:"client"`
 	// Resolve selects a lookup of the Service's name.
 	Resolve bool `json:"resolve,omitempty"`
+	// NodePorts lists the addresses of the node at which the Service must be reached too.
+	NodePorts []netip.AddrPort `json:"nodePorts,omitempty"`
 }
 
 // Connected holds the reasons why parts of Connect failed. Those of the others are empty.
 type Connected struct {
 	Service string `json:"service,omitempty"`
 	Lookup  string `json:"lookup,omitempty"`
+	// NodePort is tried only if the Service is reached.
+	NodePort string `json:"nodePort,omitempty"`
 	// Direct is the result of a connection that bypasses the Service. It is made only after a failure.
 	Direct string `json:"direct,omitempty"`
 }
@@ -66,7 +70,11 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if result.Service = connectionFailure(reached[0], listener); c.Resolve {
 			result.Lookup = lookupFailure(reached[1:])
 		}
-		return cmp.Or(result.Service, result.Lookup), nil
+		result.NodePort = ""
+		if result.Service == "" {
+			result.NodePort, err = c.nodePortFailure(ctx, env, client, listener)
+		}
+		return cmp.Or(result.Service, result.Lookup, result.NodePort), err
 	})
 	if why == "" {
 		return result, err
@@ -76,6 +84,21 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		result.Direct = connectionFailure(reached[0], listener)
 	}
 	return result, err
+}
+
+// nodePortFailure tries one address after another, so that the listener shows which connection arrives.
+func (c Connect) nodePortFailure(ctx context.Context, env *resource.Env, client string, listener *net.TCPListener,
+) (string, error) {
+	for _, at := range c.NodePorts {
+		reached, err := env.Measure.Reach(ctx, client, []measure.Target{{At: at}})
+		if err != nil {
+			return "", err
+		}
+		if why := connectionFailure(reached[0], listener); why != "" {
+			return at.String() + ": " + why, nil
+		}
+	}
+	return "", nil
 }
 
 // connectionFailure returns why a connection did not arrive at the listener. A target also counts as reached if it

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -35,6 +36,27 @@ type Deploy struct {
 	Image string `json:"image"`
 	// MaxPods is the number of Pods that the node accepts.
 	MaxPods int64 `json:"maxPods"`
+	// NodePort selects a NodePort Service, if kube-proxy is installed and the API grants one.
+	NodePort bool `json:"nodePort,omitempty"`
+}
+
+// NodePort describes the NodePort of a test Service.
+type NodePort struct {
+	Port uint16 `json:"port"`
+	// Proxy holds the settings that kube-proxy has now. Before a change, they differ from the cluster file's.
+	Proxy ProxySettings `json:"proxy"`
+}
+
+// ProxySettings holds the part of a KubeProxyConfiguration that restricts NodePorts.
+type ProxySettings struct {
+	NodePortAddresses []string `json:"nodePortAddresses,omitempty"`
+}
+
+// ParseProxySettings reads a KubeProxyConfiguration.
+func ParseProxySettings(config string) (ProxySettings, error) {
+	var s ProxySettings
+	err := yaml.Unmarshal([]byte(config), &s)
+	return s, err
 }
 
 // ID is named after the Deployment.
@@ -53,7 +75,8 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if int64(pods) >= d.MaxPods { // the scheduler might preempt a Pod
 		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
 	}
-	if err := d.create(ctx, c); err != nil {
+	proxy, err := d.create(ctx, c)
+	if err != nil {
 		return rejected("a new Deployment or Service", err)
 	}
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
@@ -64,6 +87,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 			return "", err
 		}
 		started, subject = now, ref
+		started.NodePort.Proxy = proxy
 		if now.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
 			return now.Failure.Message, nil
 		}
@@ -100,8 +124,28 @@ func (d Deploy) awaitPruned(ctx context.Context, env *resource.Env, c *kube.Clie
 	return count, err
 }
 
-// create selects the node as a DaemonSet does, so that the scheduler binds the Pod even if the node is cordoned.
-func (d Deploy) create(ctx context.Context, c *kube.Client) error {
+// create creates the objects, and returns kube-proxy's settings if the Service has a NodePort. It does without one
+// after any error, because a quota, a policy or a full port range must not prevent the rest of the test.
+func (d Deploy) create(ctx context.Context, c *kube.Client) (ProxySettings, error) {
+	if d.NodePort {
+		proxy, err := readProxySettings(ctx, c)
+		if err == nil && d.createAs(ctx, c, corev1.ServiceTypeNodePort) == nil {
+			return proxy, nil
+		}
+	}
+	return ProxySettings{}, d.createAs(ctx, c, corev1.ServiceTypeClusterIP)
+}
+
+func readProxySettings(ctx context.Context, c *kube.Client) (ProxySettings, error) {
+	config, err := c.ConfigMap(ctx, metav1.NamespaceSystem, "kube-proxy")
+	if err != nil {
+		return ProxySettings{}, err
+	}
+	return ParseProxySettings(config.Data["config.conf"])
+}
+
+// createAs selects the node as a DaemonSet does, so that the scheduler binds the Pod even if the node is cordoned.
+func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1.ServiceType) error {
 	type fields = map[string]any
 	s := Start{Name: d.Name, Node: d.Node, Image: d.Image}
 	spec, labels := s.podSpec(), fields{Label: "true", instanceLabel: d.Name}
@@ -111,7 +155,8 @@ func (d Deploy) create(ctx context.Context, c *kube.Client) error {
 	spec["affinity"] = fields{"nodeAffinity": fields{
 		"requiredDuringSchedulingIgnoredDuringExecution": fields{"nodeSelectorTerms": []any{onNode}}}}
 	return s.createExpiring(ctx, c,
-		object(serviceRef(d.Name), fields{"selector": labels, "ports": []any{fields{"port": int64(port)}}}),
+		object(serviceRef(d.Name), fields{"type": string(serviceType), "selector": labels,
+			"ports": []any{fields{"port": int64(port)}}}),
 		object(deploymentRef(d.Name), fields{"selector": fields{"matchLabels": labels},
 			"template": fields{"metadata": fields{"labels": labels}, "spec": spec}}))
 }
@@ -135,6 +180,9 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject
 		return s, subject, err
 	}
 	s.UID = string(pod.UID)
+	for _, p := range service.Spec.Ports {
+		s.NodePort.Port = uint16(p.NodePort)
+	}
 	s.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
 	for _, ip := range pod.Status.PodIPs {
 		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == s.Service.Is6() {

@@ -44,6 +44,8 @@ type Started struct {
 	Address netip.Addr          `json:"address,omitzero"`
 	// Service is the address of the Service that Deploy created. Address has the same IP family.
 	Service netip.Addr `json:"service,omitzero"`
+	// NodePort is set if that Service has one.
+	NodePort NodePort `json:"nodePort,omitzero"`
 	// Log is the reason why the API server cannot read the Pod's log.
 	Log condition.Condition `json:"log,omitzero"`
 }
