@@ -14,8 +14,7 @@ import (
 func (c *checker) addAddonFindings() {
 	for _, a := range c.parts.Addons {
 		if a.State == Unhealthy {
-			name := fmt.Sprintf("%s %s/%s", a.Kind, a.Namespace, a.Name)
-			c.failWith("", a.about(name, name+": "), c.addonRemedy(a))
+			c.failWith("", a.about(a.Title(), a.Title()+": "), c.addonRemedy(a))
 		}
 	}
 	c.addCSRFindings(c.parts.Requests)
@@ -52,6 +51,9 @@ type AddonStatus struct {
 	Name      string `json:"name"`
 	Result
 }
+
+// Title returns the subject of the add-on's finding.
+func (a AddonStatus) Title() string { return a.Kind + " " + a.Namespace + "/" + a.Name }
 
 func (v *statusData) workloads() []AddonStatus {
 	list := []AddonStatus{}

@@ -105,11 +105,15 @@ type checker struct {
 	unchecked reasonGroups
 	// conclusive holds the only findings to show, once a check has found a fault that explains all later ones.
 	conclusive []plan.Finding
+	// problems implements Status.Problems, and attributed holds the same findings.
+	problems   map[string][]plan.Finding
+	attributed map[plan.Finding]bool
 }
 
 func (v *statusData) newChecker(parts Status) *checker {
 	c := &checker{statusData: v, findingList: findingList{[]plan.Finding{}}, parts: parts,
-		readyNodes: map[string]bool{}, blamed: map[webhookConfiguration]bool{}}
+		readyNodes: map[string]bool{}, blamed: map[webhookConfiguration]bool{},
+		problems: map[string][]plan.Finding{}, attributed: map[plan.Finding]bool{}}
 	nodes := v.apiNodes()
 	// Until the user installs the prerequisites, no node can run ordinary Pods.
 	if !component.Prerequisites(v.cluster).Missing(nodes).Any() {
@@ -136,11 +140,23 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 		} else if c.conclusive == nil {
 			k.evaluate()
 		}
+		c.attributeErrors(k.name)
 	}
 	if c.conclusive != nil {
 		return results, c.conclusive
 	}
 	return results, c.sorted()
+}
+
+// attributeErrors records the check that has added the latest errors. Later checks may change their remedies.
+func (c *checker) attributeErrors(name string) {
+	for _, f := range c.list {
+		f.Remedy = ""
+		if f.Severity == plan.SeverityError && !c.attributed[f] {
+			c.attributed[f] = true
+			c.problems[name] = append(c.problems[name], f)
+		}
+	}
 }
 
 // runWithReport evaluates a check, unless its report has failed.

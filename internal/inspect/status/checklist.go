@@ -8,6 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
+// The names of the checks that other packages refer to.
+const CheckAddons, CheckKubelets, CheckScheduling, CheckServices = "addons", "kubelets", "scheduling", "services"
+
 // A check turns collected data into findings.
 type check struct {
 	// evaluate adds the findings, with checker.fail and checker.warn. It does no I/O.
@@ -16,7 +19,8 @@ type check struct {
 	// evaluated. For data from every host, use the facts, or declare a report or a probe in a component instead.
 	report resource.Report
 	result any
-	// A check with a report has a name for Status.Checks, and a subject that completes "could not check".
+	// The name is stored, and appears in Status.Checks if there is a report. A run may not break a check that has a
+	// name. The subject of a check with a report completes "could not check".
 	name, subject string
 }
 
@@ -24,24 +28,24 @@ type check struct {
 func (c *checker) checkList(api kubeapi.API) []check {
 	return []check{
 		{evaluate: c.addUnreachableFindings},
-		{evaluate: func() { c.add(mounts.Findings(c.cluster, c.hosts)...) }},
-		{evaluate: c.addClusterFindings},
-		{evaluate: c.addGuardFindings},
-		{evaluate: func() { c.add(preflight.EnvironmentFindings(c.cluster, c.environment)...) }},
-		{evaluate: c.addEtcdFindings},
-		{evaluate: c.addAPIFindings},
-		{evaluate: c.addStaleDataFindings},
-		{evaluate: c.addManifestFindings},
-		{evaluate: c.addControllerFindings},
-		{evaluate: c.addProbeFindings},
+		{evaluate: func() { c.add(mounts.Findings(c.cluster, c.hosts)...) }, name: "mounts"},
+		{evaluate: c.addClusterFindings, name: "cluster"},
+		{evaluate: c.addGuardFindings, name: "guards"},
+		{evaluate: func() { c.add(preflight.EnvironmentFindings(c.cluster, c.environment)...) }, name: "environment"},
+		{evaluate: c.addEtcdFindings, name: "etcd"},
+		{evaluate: c.addAPIFindings, name: "controlPlane"},
+		{evaluate: c.addStaleDataFindings, name: "staleData"},
+		{evaluate: c.addManifestFindings, name: "manifests"},
+		{evaluate: c.addControllerFindings, name: "controllers"},
+		{evaluate: c.addProbeFindings, name: CheckServices},
 		{evaluate: c.addAuditFindings},
 		{evaluate: c.addPrerequisiteFindings},
 		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
 		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},
-		{evaluate: func() { c.add(preflight.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }},
-		{evaluate: c.addNodeFindings},
-		{evaluate: c.addEndpointFindings},
-		{evaluate: c.addSchedulableFinding},
+		{evaluate: func() { c.add(preflight.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }, name: "overlap"},
+		{evaluate: c.addNodeFindings, name: "nodes"},
+		{evaluate: c.addEndpointFindings, name: "endpoint"},
+		{evaluate: c.addSchedulableFinding, name: CheckScheduling},
 		{evaluate: c.addLeaseFindings, name: "leases", subject: "leader Leases",
 			report: c.leasesReport(api), result: &c.leases},
 		{evaluate: c.addAdmissionFindings, name: "admission", subject: "Pod admission",
@@ -58,18 +62,18 @@ func (c *checker) checkList(api kubeapi.API) []check {
 			report: kubehealth.APIServicesReport{API: api}, result: &c.apiServices},
 		{evaluate: c.addNamespaceFindings, name: "namespaces", subject: "terminating namespaces",
 			report: kubehealth.NamespacesReport{API: api}, result: &c.namespaces},
-		{evaluate: c.addAddonFindings},
-		{evaluate: c.addForwardingFindings},
+		{evaluate: c.addAddonFindings, name: CheckAddons},
+		{evaluate: c.addForwardingFindings, name: "forwarding"},
 		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
 		{evaluate: func() { c.add(preflight.Unenforced(c.cluster.Network, c.probes.targets)...) }},
-		{evaluate: c.addKubeletFindings},
+		{evaluate: c.addKubeletFindings, name: CheckKubelets},
 		{evaluate: c.addProofFindings},
 		{evaluate: c.addBackupFindings},
 		{evaluate: c.addUpgradeFindings},
 		{evaluate: c.addKeyFindings},
-		{evaluate: c.addVersionFindings},
-		{evaluate: c.addCertificateFindings},
-		{evaluate: c.addNodeStateFindings},
+		{evaluate: c.addVersionFindings, name: "versions"},
+		{evaluate: c.addCertificateFindings, name: "certificates"},
+		{evaluate: c.addNodeStateFindings, name: "nodeState"},
 		{evaluate: c.addLoadBalancerFindings},
 		{evaluate: c.addApplicationFindings},
 		{evaluate: c.addUncheckedFindings}, // keep this last

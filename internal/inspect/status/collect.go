@@ -72,11 +72,27 @@ func Collect(ctx context.Context, s *engine.Session) (Status, error) {
 	return v.status(), ctx.Err()
 }
 
+// CollectFor is like Collect for the given cluster file and facts, but does not probe the Pod network.
+func CollectFor(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map[string]facts.Host,
+) (Status, error) {
+	v, err := query(ctx, s, c, hosts, func(*statusData) error { return nil })
+	if err != nil {
+		return Status{}, err
+	}
+	return v.status(), ctx.Err()
+}
+
 func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
+	hosts, _ := s.Facts()
+	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error { return probePodNetwork(ctx, s, v, nil) })
+}
+
+// query collects the reports of the hosts and of the API. It calls meanwhile during the last of them.
+func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map[string]facts.Host,
+	meanwhile func(*statusData) error) (*statusData, error) {
 	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]condition.Set{},
-		lost: map[string]string{}, all: all.Declared()}
-	v.hosts, v.missing = s.Facts()
-	v.cluster = withRuntimesInUse(s.Cluster(), v.hosts)
+		lost: map[string]string{}, all: all.Declared(), hosts: hosts, cluster: withRuntimesInUse(c, hosts)}
+	_, v.missing = s.Facts()
 	var mu sync.Mutex
 	err := s.Fleet().Each(ctx, func(name string) {
 		h := v.cluster.Host(name)
@@ -105,7 +121,7 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	checking.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
 	checking.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
-	err = probePodNetwork(ctx, s, &v, nil)
+	err = meanwhile(&v)
 	checking.Wait()
 	return &v, err
 }

@@ -144,7 +144,7 @@ func TestSampledNodes(t *testing.T) {
 	seen := map[string]bool{}
 	for turn := range 100 {
 		got := sampleNodes(nodes, first, turn)
-		if len(got) != maxProbedNodes || len(slices.Compact(slices.Sorted(slices.Values(got)))) != maxProbedNodes ||
+		if len(got) != MaxProbedNodes || len(slices.Compact(slices.Sorted(slices.Values(got)))) != MaxProbedNodes ||
 			!slices.Equal(got[:2], []string{"n17", "n4999"}) {
 			t.Fatalf("turn %d samples %v", turn, got)
 		}
@@ -158,7 +158,7 @@ func TestSampledNodes(t *testing.T) {
 	for _, n := range nodes {
 		first[n] = true
 	}
-	if got := sampleNodes(nodes, first, 0); !slices.Equal(got, nodes[:maxProbedNodes]) {
+	if got := sampleNodes(nodes, first, 0); !slices.Equal(got, nodes[:MaxProbedNodes]) {
 		t.Errorf("with all nodes preferred, the sample is %v", got)
 	}
 }

@@ -92,9 +92,9 @@ type target struct {
 }
 
 const (
-	// maxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
+	// MaxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
 	// in a sample, and the next probe picks different nodes.
-	maxProbedNodes = 64
+	MaxProbedNodes = 64
 	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
 	maxPodTargets = 2
 	// apiServicePort is the port of the Service default/kubernetes, which the API servers create.
@@ -105,18 +105,18 @@ const (
 // sampleNodes returns the nodes to probe: all nodes or, in a large cluster, the preferred nodes followed by others
 // spread evenly over the list. The last argument shifts which of the other nodes are picked.
 func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
-	if len(nodes) <= maxProbedNodes {
+	if len(nodes) <= MaxProbedNodes {
 		return nodes
 	}
 	var list, others []string
 	for _, n := range nodes {
-		if first[n] && len(list) < maxProbedNodes {
+		if first[n] && len(list) < MaxProbedNodes {
 			list = append(list, n)
 		} else {
 			others = append(others, n)
 		}
 	}
-	room := maxProbedNodes - len(list)
+	room := MaxProbedNodes - len(list)
 	for i := range room {
 		list = append(list, others[(turn+i*len(others)/room)%len(others)])
 	}

@@ -92,6 +92,8 @@ type Status struct {
 	Applications []ApplicationStatus `json:"applications,omitempty"`
 	// Probe counts the nodes that passed the test with a Pod. It is nil unless that test was requested.
 	Probe *proof.Survey `json:"probe,omitempty"`
+	// Problems holds the errors among the findings, without their remedies, by the name of their check.
+	Problems map[string][]plan.Finding `json:"-"`
 }
 
 // status computes the Status from the collected data. It has no side effects.
@@ -124,7 +126,9 @@ func (v *statusData) status() Status {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
 	s.Leases = v.leaseStatuses()
-	s.Checks, s.Findings = v.newChecker(s).run()
+	c := v.newChecker(s)
+	s.Checks, s.Findings = c.run()
+	s.Problems = c.problems
 	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
 	return s
 }
