@@ -227,7 +227,7 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	prover := newProver(s)
-	return engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.LiftsHolds,
+	return a.withGate(s, prover, engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.LiftsHolds,
 		Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
 		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool) error {
@@ -238,7 +238,7 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 				return err
 			}
 			return a.verifyProvidedNetwork(ctx, s, changed)
-		}}
+		}})
 }
 
 func (a Apply) hostProver(p *proof.Prover) run.Prover {

@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/gate"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 )
@@ -41,8 +42,9 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		return nil, err
 	}
 	prover := newProver(s)
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: ask, Prover: prover, LeaseHolders: prover.LeaseHolders,
-		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
+	final := newGate(s, prover, r.File)
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, final, ask), Prover: prover,
+		LeaseHolders: prover.LeaseHolders, Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +62,9 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		}
 	}
 	if err := status.AwaitPodNetwork(ctx, s, rebooted); err != nil {
+		return nil, explainReboot(err)
+	}
+	if err := final.Check(ctx, gate.Scope{Partial: true, Hosts: hostsOf(request, last.Skipped)}); err != nil {
 		return nil, explainReboot(err)
 	}
 	_, err = s.Run(ctx, closeReboot{}, engine.Hooks{})

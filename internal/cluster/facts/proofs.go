@@ -21,6 +21,8 @@ type Proofs struct {
 	Turns map[string]OpenTurn `json:"turns,omitempty"`
 	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed and Failure.
 	Cluster *PendingProof `json:"cluster,omitempty"`
+	// Status is the baseline of the final check of status, until that check has passed.
+	Status *StatusBaseline `json:"status,omitempty"`
 }
 
 // Evictions describes the workloads that a drain disturbs. It is stored before the first eviction.

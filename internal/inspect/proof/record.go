@@ -37,7 +37,7 @@ func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host s
 		}
 	}
 	return facts.Proofs{Serial: newest.Serial, Pending: only(newest.Pending, keep), Turns: only(newest.Turns, keep),
-		Evictions: only(newest.Evictions, keep), Cluster: newest.Cluster}
+		Evictions: only(newest.Evictions, keep), Cluster: newest.Cluster, Status: newest.Status}
 }
 
 func only[T any](byHost map[string]T, keep func(host string) bool) map[string]T {
@@ -69,7 +69,8 @@ func (r *record) current() facts.Proofs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return facts.Proofs{Serial: r.proofs.Serial, Pending: maps.Clone(r.proofs.Pending),
-		Turns: maps.Clone(r.proofs.Turns), Evictions: maps.Clone(r.proofs.Evictions), Cluster: r.proofs.Cluster}
+		Turns: maps.Clone(r.proofs.Turns), Evictions: maps.Clone(r.proofs.Evictions), Cluster: r.proofs.Cluster,
+		Status: r.proofs.Status}
 }
 
 // set stores a host's pending proof, or removes it if p is nil. It fails if no host took the record.

@@ -1,0 +1,295 @@
+// Package gate keeps a run from succeeding with a change that makes status fail. It records which checks pass before
+// the change, and requires them to pass at the end. It knows no particular fault, and changes nothing but its record.
+package gate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// baselineTime limits the checks before a change, which may be an urgent repair.
+	baselineTime = 45 * time.Second
+	// grace is how long a new problem must last. Clients of the API back off for up to a minute.
+	grace = time.Minute
+	// retryPause is the pause before failed checks are repeated.
+	retryPause = 2 * time.Second
+	// maxListed limits the problems that an error names.
+	maxListed = 5
+)
+
+// Record stores the baseline. It is implemented by proof.Prover.
+type Record interface {
+	StatusBaseline() *facts.StatusBaseline
+	StoreStatusBaseline(context.Context, *facts.StatusBaseline) error
+}
+
+// Gate serves one command. It is not safe for concurrent use.
+type Gate struct {
+	target target
+	record Record
+	allow  condition.Allowed
+	// begun is true once the command has announced a change.
+	begun bool
+}
+
+// New returns the gate of a session that holds the locks. The function lastHealthy returns the last healthy cluster
+// file, or nil if that is unknown or the command's own.
+func New(s *engine.Session, r Record, lastHealthy func(context.Context) *v1alpha1.Cluster) *Gate {
+	return &Gate{target: session{s, lastHealthy}, record: r, allow: s.Allowed()}
+}
+
+// BeforeChange must precede each change, with the hosts that it affects. The first call stores the baseline. The
+// baseline of an unfinished command stays in force, so that a kill or a rerun erases no regression.
+func (g *Gate) BeforeChange(ctx context.Context, hosts []string) {
+	isFirst := !g.begun
+	g.begun = true
+
+	var b baseline
+	stored := g.record.StatusBaseline()
+	switch {
+	case stored != nil:
+		b = decode(*stored)
+	case !isFirst:
+		return
+	default:
+		var taken bool
+		b, taken = g.takeBaseline(ctx)
+		if !taken {
+			return
+		}
+	}
+
+	known := len(b.changed)
+	for _, host := range hosts {
+		b.changed[host] = true
+	}
+	if stored == nil || len(b.changed) > known {
+		g.store(ctx, b.encode())
+	}
+}
+
+// takeBaseline reports false if no cluster works yet, as during a creation or an outage.
+func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
+	if !g.target.hasAPI() {
+		return baseline{}, false
+	}
+	limited, cancel := context.WithTimeout(ctx, baselineTime)
+	defer cancel()
+	before, err := g.target.observe(limited, nil)
+	if err != nil && ctx.Err() == nil {
+		g.warn("status cannot be compared after the change, because it could not be read before: " + err.Error())
+	}
+	if err != nil || !before.hasWorkingNode() {
+		return baseline{}, false
+	}
+
+	b := baseline{changed: map[string]bool{}, excused: before.notPassed()}
+	b.unapplied = g.findUnapplied(limited, before)
+	maps.DeleteFunc(b.excused, func(k check, _ bool) bool { return b.unapplied[k] })
+	return b, true
+}
+
+// findUnapplied returns the checks of the cluster that fail only with the new cluster file. Status tries some settings
+// before they are applied, such as name servers, and that must not make their faults look old.
+func (g *Gate) findUnapplied(ctx context.Context, before observation) checkSet {
+	failing := checkSet{}
+	for k := range before.problems() {
+		if k.host == "" {
+			failing[k] = true
+		}
+	}
+	if len(failing) == 0 {
+		return nil
+	}
+
+	file := g.target.lastHealthy(ctx)
+	if file == nil {
+		return nil
+	}
+	former, err := g.target.observe(ctx, file)
+	if err != nil || !former.hasWorkingNode() {
+		return nil
+	}
+	old := former.notPassed()
+	maps.DeleteFunc(failing, func(k check, _ bool) bool { return old.covers(k) })
+	return failing
+}
+
+// Scope states which regressions a command is responsible for. The others stay on record.
+type Scope struct {
+	// Partial is true if the command does not apply the whole cluster file. It then acts only on Hosts.
+	Partial bool
+	Hosts   []string
+	// Undoes is true for a return to the last healthy file, which does not wait for checks that cannot be made.
+	Undoes bool
+}
+
+func (s Scope) includes(k check, b baseline, now observation) bool {
+	switch {
+	case s.Undoes && now.unknown().covers(k):
+		return false
+	case !s.Partial:
+		return true
+	case k.host == "":
+		return !b.unapplied[k]
+	}
+	return slices.Contains(s.Hosts, k.host)
+}
+
+// Check returns an *Error if a check that passed in the baseline still fails after the grace period. Otherwise it
+// removes the baseline. Without a baseline, it makes no request.
+func (g *Gate) Check(ctx context.Context, scope Scope) error {
+	stored := g.record.StatusBaseline()
+	if stored == nil {
+		return nil
+	}
+	b := decode(*stored)
+	v, err := g.await(ctx, b, scope)
+	if err != nil {
+		return err
+	}
+
+	for _, f := range v.accepted {
+		g.warn("continuing although status has a new problem: " + describe(f))
+	}
+	if len(v.failed) == 0 && len(v.outside) == 0 {
+		g.store(ctx, nil)
+		return nil
+	}
+
+	maps.DeleteFunc(b.failed, func(k check, _ bool) bool { return !v.outside[k] })
+	var findings []plan.Finding
+	for _, k := range v.failed.sorted() {
+		b.failed[k] = true
+		findings = append(findings, v.findings[k])
+	}
+	g.store(ctx, b.encode())
+	if len(findings) == 0 {
+		return nil
+	}
+	return &Error{Findings: findings}
+}
+
+// verdict sorts the regressions of one observation.
+type verdict struct {
+	findings map[check]plan.Finding
+	// failed holds the regressions that fail the command, and outside those that are outside its scope.
+	failed, outside checkSet
+	accepted        []plan.Finding
+}
+
+func (g *Gate) judge(b baseline, now observation, scope Scope) verdict {
+	v := verdict{findings: b.regressions(now), failed: checkSet{}, outside: checkSet{}}
+	for k, f := range v.findings {
+		switch {
+		case !scope.includes(k, b, now):
+			v.outside[k] = true
+		case g.allow.AcceptsRegression(k.host):
+			v.accepted = append(v.accepted, f)
+		default:
+			v.failed[k] = true
+		}
+	}
+
+	// Only a command that applies the whole file removes the hosts that the file omits.
+	for k := range b.failed {
+		if scope.Partial && k.host != "" && now.cluster.Host(k.host) == nil {
+			v.outside[k] = true
+		}
+	}
+	return v
+}
+
+// await repeats the checks until none fails, or one has failed for the whole grace period. Problems that keep replacing
+// each other get twice that time.
+func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, error) {
+	resumed := g.target.watchPauses()
+	start := time.Now()
+	since := map[check]time.Time{}
+	for attempt := 0; ; attempt++ {
+		observed := time.Now()
+		now, err := g.target.observe(ctx, nil)
+		if err != nil {
+			return verdict{}, err
+		}
+		v := g.judge(b, now, scope)
+		if len(v.failed) == 0 {
+			return v, nil
+		}
+
+		if resumed(ctx) { // the workstation was offline
+			clear(since)
+			start = time.Now()
+			observed = start
+		}
+		maps.DeleteFunc(since, func(k check, _ time.Time) bool { return !v.failed[k] })
+		for k := range v.failed {
+			if since[k].IsZero() {
+				since[k] = observed
+			}
+			hadItsTime := b.failed[k] && !g.begun && !scope.Undoes
+			if hadItsTime || observed.Sub(since[k]) >= grace || observed.Sub(start) >= 2*grace {
+				return v, nil
+			}
+		}
+
+		failing := v.failed.sorted()
+		if attempt == 0 {
+			g.target.event(event.Event{Kind: event.Note,
+				Message: "waiting for status to be as before the change: " + describe(v.findings[failing[0]])})
+		}
+		if err := resource.Sleep(ctx, retryPause); err != nil {
+			return verdict{}, err
+		}
+		if err := g.target.refresh(ctx, lists.Map(failing, func(k check) string { return k.host })); err != nil {
+			return verdict{}, err
+		}
+	}
+}
+
+// store only warns of a failure, because a full disk must not prevent repairs.
+func (g *Gate) store(ctx context.Context, b *facts.StatusBaseline) {
+	if err := g.record.StoreStatusBaseline(ctx, b); err != nil {
+		g.warn("a later run will not know whether this change made status fail: " + err.Error())
+	}
+}
+
+func (g *Gate) warn(message string) {
+	g.target.event(event.Event{Kind: event.Warning, Message: message})
+}
+
+// Error reports the problems that status did not have before a change.
+type Error struct{ Findings []plan.Finding }
+
+func (e *Error) Error() string {
+	problems := lists.Map(e.Findings, func(f plan.Finding) string { return f.String() })
+	flag := condition.Regression.Flag()
+	host := e.Findings[0].Host
+	if host != "" && !slices.ContainsFunc(e.Findings, func(f plan.Finding) bool { return f.Host != host }) {
+		flag = condition.RegressionFlag(host)
+	}
+	return fmt.Sprintf("since the change, status reports %s:\n    %s\n    If the change is not the cause, continue "+
+		"with %s", words.Count(len(problems), "new problem"),
+		strings.Join(words.Truncate(problems, maxListed), "\n    "), flag)
+}
+
+// describe returns a finding's text without its remedy.
+func describe(f plan.Finding) string {
+	f.Remedy = ""
+	return f.String()
+}
