@@ -56,7 +56,7 @@ func (a Apply) Change(s *engine.Session) rollback.Change {
 // BlamesChange reports whether an apply failed at a canary or at a test of the cluster. Users' Pods, drains, rollout
 // commands and lost hosts do not count.
 func BlamesChange(ctx context.Context, s *engine.Session, err error) bool {
-	if _, network := errors.AsType[*status.PodNetworkError](err); network {
+	if _, network := errors.AsType[*status.PodNetworkError](err); network || failedGate(err) {
 		return true
 	}
 	left, incomplete := errors.AsType[*engine.IncompleteError](err)
