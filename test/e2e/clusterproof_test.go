@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// TestClusterProof applies changes that leave all Pods ready, and break only new lookups, Services or image pulls.
+// TestClusterProof applies changes that leave all Pods ready, and break only lookups, new Services or image pulls.
 func TestClusterProof(t *testing.T) {
 	_, o := newHosts(t, "proof", 1)
 	registry := o.address(t, "m1") + ":5000"
@@ -46,6 +46,39 @@ func TestClusterProof(t *testing.T) {
 		if fixed := good + fmt.Sprintf(hosts, `fallthrough\n`); apply(t, fixed, 0, passes) {
 			good = fixed
 		}
+	})
+	t.Run("upstream", func(t *testing.T) {
+		const section = "addons: {coreDNS: {"
+		upstream := section + "upstream: [" + o.address(t, "m1") + "]" // the host runs no name server
+		bad := good + upstream + "}}\n"
+		if strings.Contains(good, section) {
+			bad = strings.Replace(good, section, upstream+", ", 1)
+		}
+		o.writeFile(t, "cluster.yaml", bad)
+		expect(t, "apply --yes --rollback-on-failure", 1, "status reports 1 new problem",
+			"Pods cannot resolve external names", "was rolled back to")
+		if healthy := o.must(t, "recover-config", "--last-healthy"); healthy != good {
+			t.Errorf("the last healthy file is:\n%s", healthy)
+		}
+		apply(t, good, 0, "nothing to do")
+		expect(t, "status", 0)
+	})
+	t.Run("NodePorts", func(t *testing.T) {
+		o.writeFile(t, "cluster.yaml", good+"kubeProxy: {config: {nodePortAddresses: [192.0.2.0/24]}}\n")
+		expect(t, "plan", 0, "NodePorts are closed on all nodes")
+		o.writeFile(t, "cluster.yaml", good)
+
+		o.on(t, "m1", "nft 'add table inet closed; "+
+			"add chain inet closed early { type filter hook prerouting priority -300; }; "+
+			"add rule inet closed early ip daddr "+o.address(t, "m1")+" tcp dport 30000-32767 tcp flags == syn drop'")
+		expect(t, "status --probe", 1, "cannot reach the NodePort")
+		o.kube(t, "-n kube-system create quota no-node-ports --hard=services.nodeports=0")
+		o.eventually(t, "the quota to apply",
+			kubectl+"-n kube-system create service nodeport x --tcp=80 --dry-run=server 2>&1; true", "exceeded quota")
+		expect(t, "status --probe", 0, "Test Service: passed")
+		o.kube(t, "-n kube-system delete quota no-node-ports")
+		o.on(t, "m1", "nft delete table inet closed")
+		expect(t, "status --probe", 0, "Test Service: passed")
 	})
 	t.Run("no kube-proxy", func(t *testing.T) {
 		apply(t, good+"kubeProxy: {disabled: true}\n", 1, "cannot reach a new Service")
