@@ -99,6 +99,14 @@ tests:
   - name: fleet-drains
     run: hack/with-programs.sh ./internal/operation -run '^$' -bench BenchmarkDrains -benchtime 1x
     bundle: newest
+  - name: rollouts
+    gate: true
+    run: hack/with-programs.sh ./test/rollouts -tags=programs,quick
+    bundle: newest
+  - name: rollout-seeds
+    weekly: true
+    run: hack/with-programs.sh ./test/rollouts -tags=programs,quick -timeout 50m -run TestSeeds -seeds=300
+    bundle: newest
   - name: fuzz
     weekly: true
     run: hack/fuzz.sh 1m
