@@ -56,7 +56,7 @@ the cluster, except for restore and etcd recover.`,
 	}
 	f.add(c, "o")
 	f.addLockTimeout(c)
-	f.addAllowFor(c, condition.KernelTooOld, condition.Regression)
+	f.addAllowFor(c, condition.Interruption, condition.KernelTooOld, condition.Regression)
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation; also requires --cluster")
 	c.Flags().StringVar(&f.consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the obstacles or the plan, and change nothing")

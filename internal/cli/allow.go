@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -20,25 +21,33 @@ func (f *clusterFlags) addAllow(c *cobra.Command) {
 			"hosts; prefer --allow")
 }
 
-// addAllowFor adds --allow, which accepts the given reasons. They must include Regression.
+// addAllowFor adds --allow, which accepts the given reasons. They must include Interruption and Regression.
 func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason) {
 	names := lists.Map(reasons, func(r condition.Reason) string { return string(r) })
-	oneHost := string(condition.Regression) + "="
-	valid := strings.Join(names, ", ") + ", or " + oneHost + "HOST for one host"
+	valid := strings.Join(names, ", ") + ", Interruption=NAMESPACE/NAME for one workload, or Regression=HOST for one host"
+
 	c.Flags().Func("allow", "override refusals with this `reason`; may be repeated: "+valid, func(list string) error {
-		for name := range strings.SplitSeq(list, ",") {
-			if host, found := strings.CutPrefix(name, oneHost); found && host != "" {
-				f.allow.RegressionsOn = append(f.allow.RegressionsOn, host)
-				continue
-			}
-			if !slices.Contains(names, name) {
+		for item := range strings.SplitSeq(list, ",") {
+			name, subject, narrowed := strings.Cut(item, "=")
+			switch reason := condition.Reason(name); {
+			case !narrowed && slices.Contains(reasons, reason):
+				f.allow.Reasons = append(f.allow.Reasons, reason)
+			case reason == condition.Regression && subject != "":
+				f.allow.RegressionsOn = append(f.allow.RegressionsOn, subject)
+			case reason == condition.Interruption && isNamespacedName(subject):
+				f.allow.InterruptionsOf = append(f.allow.InterruptionsOf, subject)
+			default:
 				return fmt.Errorf("expected one of %s", valid)
 			}
-			f.allow.Reasons = append(f.allow.Reasons, condition.Reason(name))
 		}
 		return nil
 	})
 	_ = c.RegisterFlagCompletionFunc("allow", offer(true, fixedChoices(names...))) // the flag exists
+}
+
+func isNamespacedName(text string) bool {
+	namespace, name, _ := strings.Cut(text, "/")
+	return len(validation.IsDNS1123Label(namespace)) == 0 && len(validation.IsDNS1123Subdomain(name)) == 0
 }
 
 // allowFlags returns the flags that apply needs for a plan, each after a space.

@@ -43,9 +43,9 @@ etcd hosts go first, then control planes, load balancers and registries, one at 
 others are healthy. Workers go last: the first one alone, then 10% at a time. The plan warns if a reboot causes an
 outage, as with a single control plane. The rollout settings of the cluster file apply, including their commands.
 
-If a command fails or a host does not come back, no further host is started, and the node stays cordoned. After a
-failure or an interrupt, run the same command again: it resumes, and reboots no host twice. To give up instead, use
---cancel.
+If a command fails, or a host or its workloads do not come back, no further host is started. After a failure or an
+interrupt, run the same command again: it resumes, and reboots no host twice. To give up and uncordon the nodes
+instead, use --cancel.
 
 The command from --run runs as root in /bin/sh, without input. It keeps running if the connection is lost, and must
 not reboot the host itself.
@@ -85,7 +85,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 	f.addHosts(c)
 	f.addLockTimeout(c)
 	f.addExclude(c)
-	f.addAllowFor(c, condition.Regression)
+	f.addAllowFor(c, condition.Interruption, condition.Regression)
 	c.Flags().BoolVar(&f.all, "all", false, "reboot all hosts")
 	c.Flags().BoolVar(&f.needed, "needed", false, "reboot the hosts whose OS updates or settings require it")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "give up an unfinished reboot, and uncordon its nodes")

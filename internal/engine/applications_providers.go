@@ -77,7 +77,7 @@ func (r *applicationRun) failedByProviders() map[plan.StepID]error {
 }
 
 // verifyBeforeDrains tests the hosts if a provider has changed and nodes are about to be drained. A provider can be
-// ready although the Pods that replace the evicted ones would not work. ClusterProver.BeforeStep tests the
+// ready although the Pods that replace the evicted ones would not work. A run.ClusterCheck covers the
 // cluster.
 func (r *applicationRun) verifyBeforeDrains(ctx context.Context) error {
 	if len(r.changedProviders()) == 0 || !r.x.mayPostpone() || len(r.failedByProviders()) > 0 ||

@@ -229,8 +229,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
 	}
-	if x.loop.Prover != nil {
-		x.loop.Prover.Planned(next.plan)
+	if x.loop.Checker != nil {
+		x.loop.Checker.Planned(next.plan)
 	}
 	if c.OnlyKeys {
 		next.plan.Steps = slices.DeleteFunc(next.plan.Steps,

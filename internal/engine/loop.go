@@ -180,11 +180,10 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	o.Rollback = x.loop.Rollback
 	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
-		o.Prover, o.Turns, o.LeaseHolders = x.loop.Prover, x.loop.Turns, x.loop.LeaseHolders
+		o.Checker, o.Turns, o.LeaseHolders = x.loop.Checker, x.loop.Turns, x.loop.LeaseHolders
 	}
-	if x.provesCluster() {
-		x.loop.Cluster.BeforeRound(ctx, x.clusterRound(), x.clusterChanges(p))
-		o.BeforeStep = x.loop.Cluster.BeforeStep
+	if x.checksCluster() {
+		x.loop.Cluster.BeginCluster(ctx, x.clusterRound(), x.clusterChanges(p))
 	}
 	x.stale, x.ran = true, true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)

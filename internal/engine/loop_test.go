@@ -293,24 +293,22 @@ func TestNextOperationLearnsWhichStepsFailed(t *testing.T) {
 	})
 }
 
-// countingProver counts the final tests of the cluster.
-type countingProver struct{ tests int }
+// countingChecker counts the final tests of the cluster.
+type countingChecker struct{ tests int }
 
-func (*countingProver) BeforeRound(context.Context, engine.ClusterRound, []plan.StepChange) {}
+func (*countingChecker) BeginCluster(context.Context, engine.ClusterRound, []plan.StepChange) {}
 
-func (*countingProver) BeforeStep(context.Context, *plan.StepChange) error { return nil }
-
-func (c *countingProver) After(context.Context, engine.ClusterRound) error {
+func (c *countingChecker) SettleCluster(context.Context, engine.ClusterRound) error {
 	c.tests++
 	return nil
 }
 
 func TestClusterIsTestedAlthoughAHostIsMissing(t *testing.T) {
-	prover := &countingProver{}
+	checker := &countingChecker{}
 	_, err := engine.Loop{Target: &loopTarget{unobservable: errors.New("down")}, Events: func(event.Event) {},
-		Hooks: engine.Hooks{Cluster: prover}}.Run(t.Context(), scripted(completeRound(loopSteps("a"))))
-	if err == nil || prover.tests != 1 {
-		t.Errorf("got the error %v after %d tests, want an error after one", err, prover.tests)
+		Hooks: engine.Hooks{Cluster: checker}}.Run(t.Context(), scripted(completeRound(loopSteps("a"))))
+	if err == nil || checker.tests != 1 {
+		t.Errorf("got the error %v after %d tests, want an error after one", err, checker.tests)
 	}
 }
 

@@ -124,7 +124,7 @@ func (x *execution) plan(ctx context.Context) (err error) {
 func override(findings []plan.Finding, allow condition.Allowed, agreed map[string]bool) []plan.Finding {
 	findings = slices.Clone(findings)
 	for i, f := range findings {
-		if allow.Has(f.Reason) && (agreed == nil || agreed[f.Loss]) {
+		if allow.Overrides(f.Condition()) && (agreed == nil || agreed[f.Loss]) {
 			findings[i] = f.Override()
 		}
 	}

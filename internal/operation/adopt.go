@@ -79,7 +79,7 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 		return fmt.Errorf("%w\n%s. To undo it instead, run \"kubewright adopt --abort\"", err, resume)
 	}
 	a.Apply = a.Apply.withInputs(s.Cluster())
-	// The prover covers only hosts that are claimed when it is created.
+	// The checker covers only hosts that are claimed when it is created.
 	hooks := a.Apply.hooks(s, nil)
 	hooks.Cluster = nil // an adoption has no former file to return to
 	if _, err = s.Run(ctx, a.stages().TakeOver(), hooks); err != nil && ctx.Err() == nil {

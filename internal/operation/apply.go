@@ -226,12 +226,15 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
-	prover := newProver(s)
-	return a.withGate(s, prover, engine.Hooks{Confirm: ask, Prover: a.hostProver(prover), Rollback: a.LiftsHolds,
-		Cluster: prover.Cluster(), LeaseHolders: prover.LeaseHolders,
-		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
+	checker := newChecker(s)
+	if a.LiftsHolds {
+		checker.ForRollback()
+	}
+	return a.withGate(s, checker, engine.Hooks{Confirm: ask, Checker: checker, Rollback: a.LiftsHolds,
+		Cluster: checker, LeaseHolders: checker.LeaseHolders,
+		Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool) error {
-			if err := verifyHosts(prover)(ctx, changed); err != nil {
+			if err := verifyHosts(checker)(ctx, changed); err != nil {
 				return err
 			}
 			if err := verifyPodNetwork(s)(ctx, changed); err != nil {
@@ -241,23 +244,16 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 		}})
 }
 
-func (a Apply) hostProver(p *proof.Prover) run.Prover {
-	if a.LiftsHolds {
-		return p.ForRollback()
-	}
-	return p
-}
-
-// newProver returns a prover for a session that holds the locks and has changed nothing yet.
-func newProver(s *engine.Session) *proof.Prover {
+// newChecker returns a checker for a session that holds the locks and has changed nothing yet.
+func newChecker(s *engine.Session) *proof.Checker {
 	hosts, _ := s.Facts()
-	return proof.NewProver(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allowed())
+	return proof.NewChecker(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allowed())
 }
 
 // verifyHosts returns a hook that tests the hosts which have not passed since they were changed.
-func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool) error {
+func verifyHosts(checker *proof.Checker) func(context.Context, map[string]bool) error {
 	return func(ctx context.Context, _ map[string]bool) error {
-		if failed := prover.Settle(ctx); len(failed) > 0 {
+		if failed := checker.Settle(ctx); len(failed) > 0 {
 			return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
 				Result: run.Result{Failed: failed}})
 		}

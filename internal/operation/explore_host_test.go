@@ -279,6 +279,7 @@ func (a *action) apply(r resource.Resource) error {
 			a.checkPrerequisites(a.step, "uncordons the node")
 		}
 		a.machines[r.Name].registered, a.machines[r.Name].drained = true, false
+		a.pods.unqueue(r.Name)
 	case drain.NodeAbsent:
 		if a.input.Cluster.Host(r.Name) != nil || r.Name == foreignNode {
 			a.violation("%s deletes a node of the cluster file, or one that was joined by other means", a.step)

@@ -30,6 +30,8 @@ type modelApp struct {
 	volumes []string
 	// imageOn, if not empty, names the only node on which its Pods start.
 	imageOn string
+	// stuck is true if its new Pods never get beyond ContainerCreating.
+	stuck bool
 	// busy is true if its user keeps scaling and redeploying it.
 	busy bool
 
@@ -127,6 +129,7 @@ func (w *clusterModel) runPod(a *modelApp, pod *corev1.Pod) {
 	case a.imageOn != "" && a.imageOn != pod.Spec.NodeName:
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
 			{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}}
+	case a.stuck:
 	case w.pods.now.Sub(pod.Status.StartTime.Time) >= a.start:
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	}
@@ -168,8 +171,20 @@ func (m *podModel) app(name string) *modelApp {
 	return a
 }
 
-// read implements replicas.Reader.
-func (m *podModel) read(e facts.Evicted) (replicas.Workload, error) {
+// leaving returns the Pods that a drain of a node must evict.
+func (m *podModel) leaving(node string) []replicas.Pod {
+	return lists.Map(m.podsOn(node),
+		func(p *corev1.Pod) replicas.Pod { return replicas.Pod{Pod: p, Tied: m.app(p.Namespace).volumes != nil} })
+}
+
+// IsDraining implements replicas.Cluster. No Pod of the model tolerates a cordon.
+func (*podModel) IsDraining(string) (bool, error) { return false, nil }
+
+// WouldTake implements replicas.Cluster.
+func (*podModel) WouldTake(*corev1.Pod) (bool, error) { return true, nil }
+
+// Workload implements replicas.Cluster.
+func (m *podModel) Workload(e facts.Evicted) (replicas.Workload, error) {
 	a := m.app(e.Namespace)
 	a.reads++
 	for revision, desired := range a.desired {
@@ -187,7 +202,12 @@ func (w *clusterModel) queryPods(r resource.Report, result any) (err error) {
 	case kubenode.Queue:
 		m.queued = r.Nodes
 	case drain.ResidentsReport:
-		*result.(*[]replicas.Resident), err = replicas.Survey(m.podsOn(r.Drain.Node), m.read, m.now)
+		*result.(*[]replicas.Resident), err = replicas.Survey(m.leaving(r.Drain.Node), m.Workload, r.Drain.Limit(),
+			m.now)
+	case drain.Recordon:
+		node := w.machines[r.Node]
+		node.rebootCordon = r.Reboot && !node.cordoned
+		node.drained = !r.Reboot
 	case drain.BudgetReport:
 		if node := w.machines[r.Drain.Node]; node.blockShows && node.blocked() {
 			*result.(*string) = "a budget is full"
@@ -195,7 +215,7 @@ func (w *clusterModel) queryPods(r resource.Report, result any) (err error) {
 	case drain.RecoveryReport:
 		found := result.(*drain.RecoveryFound)
 		found.Closed, found.Drained = w.isDrained(r.Node), w.isDrained(r.Node)
-		found.Workloads, err = replicas.Recoveries(r.Evicted, m.read, m.now)
+		found.Workloads, err = replicas.Recoveries(r.Evicted, m.Workload, m.now)
 	}
 	return err
 }
@@ -211,14 +231,13 @@ func (w *clusterModel) evict(d drain.Drain) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.pods
-	m.unqueue(d.Node)
-	residents, err := replicas.Survey(m.podsOn(d.Node), m.read, m.now)
-	keeper := d.Keeper(residents, m.now, func(warning string) { w.note("warning: %s", warning) })
+	residents, err := replicas.Survey(m.leaving(d.Node), m.Workload, d.Limit(), m.now)
+	keeper := d.Keeper(residents, func(warning string) { w.note("warning: %s", warning) })
 	for err == nil && len(m.podsOn(d.Node)) > 0 {
-		var kept []replicas.Kept
-		kept, err = keeper.Keep(m.podsOn(d.Node), m.read, m.now)
+		var decision replicas.Decision
+		decision, err = keeper.Decide(m.leaving(d.Node), m, m.now)
 		for _, pod := range m.podsOn(d.Node) {
-			if err == nil && !slices.ContainsFunc(kept, func(k replicas.Kept) bool { return k.Pod == pod }) {
+			if err == nil && decision.Held[pod.UID] == "" {
 				w.note("%s is evicted from %s", pod.Name, d.Node)
 				m.app(pod.Namespace).delete(pod)
 				m.app(pod.Namespace).evictions++

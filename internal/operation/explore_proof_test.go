@@ -24,35 +24,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
-// modelFleet implements proof.Fleet, so that the real prover tests the modelled hosts. Each node runs one Pod of a
+// modelFleet implements proof.Fleet, so that the real checker tests the modelled hosts. Each node runs one Pod of a
 // user's DaemonSet.
 type modelFleet struct{ *clusterModel }
 
-// slowProver makes a test take time. Requests cannot: the prover holds a mutex, which would stop synctest's clock.
-type slowProver struct{ run.Prover }
+// slowChecker makes a test take time. Requests cannot: the checker holds a mutex, which would stop synctest's clock.
+type slowChecker struct{ run.Checker }
 
-func (p slowProver) After(ctx context.Context, host string, settings ...resource.Resource) (bool, error) {
-	if err := resource.Sleep(ctx, 2*time.Second); err != nil {
-		return false, err
+func (p slowChecker) Run(ctx context.Context, c run.Check) run.Verdict {
+	if c.Kind == run.HostCheck {
+		if err := resource.Sleep(ctx, 2*time.Second); err != nil {
+			return run.Verdict{Err: err}
+		}
 	}
-	return p.Prover.After(ctx, host, settings...)
+	return p.Checker.Run(ctx, c)
 }
 
-func (w *clusterModel) newProver() *proof.Prover {
-	return proof.NewProver(modelFleet{w}, w.input.Cluster, w.gathered, w.record, w.allow)
+func (w *clusterModel) newChecker() *proof.Checker {
+	return proof.NewChecker(modelFleet{w}, w.input.Cluster, w.gathered, w.record, w.allow)
 }
 
 // hooks returns the hooks that the command of an operation sets.
 func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
-	prover := w.newProver()
+	checker := w.newChecker()
 	switch op := op.(type) {
 	case Apply:
-		return engine.Hooks{Prover: slowProver{op.hostProver(prover)}, Turns: modelTurns{prover, w},
-			Rollback: op.LiftsHolds, Verify: verifyHosts(prover), Cluster: prover.Cluster()}
+		if op.LiftsHolds {
+			checker.ForRollback()
+		}
+		return engine.Hooks{Checker: slowChecker{checker}, Turns: modelTurns{checker, w},
+			Rollback: op.LiftsHolds, Verify: verifyHosts(checker), Cluster: checker}
 	case adopt.Stage, Reboot:
-		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
+		return engine.Hooks{Checker: slowChecker{checker}, Turns: modelTurns{checker, w}, Verify: verifyHosts(checker)}
 	case CancelReboot:
-		return engine.Hooks{Turns: modelTurns{prover, w}}
+		return engine.Hooks{Turns: modelTurns{checker, w}}
 	}
 	return engine.Hooks{}
 }

@@ -52,6 +52,15 @@ func (c rebootCommand) runOnce(w *clusterModel) (unclosed bool, err error) {
 	if err := w.lockAndRun(r); err != nil {
 		return false, err
 	}
+
+	w.gather()
+	request := preflight.PendingReboot(w.input.Cluster, w.gathered)
+	for _, f := range w.newChecker().Settle(w.t.Context()) {
+		if request.Includes(f.Step.Host) && !w.skipped.Has(f.Step.Host) {
+			return false, f.Err
+		}
+	}
+
 	err = w.run(closeReboot{})
 	return err != nil, err
 }
@@ -157,6 +166,7 @@ func (a *action) applyToReboot(r resource.Resource) {
 		a.checkPrerequisites(a.step, "uncordons the node")
 		node := a.machines[r.Node]
 		node.rebootCordon, node.drained, node.rebootedFor = false, false, r.Request
+		a.pods.unqueue(r.Node)
 	}
 }
 

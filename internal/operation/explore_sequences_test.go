@@ -186,9 +186,9 @@ func TestKnownSequences(t *testing.T) {
 			o.edit(harmlessSysctl, wholeCluster)
 			o.succeeds(o.apply())
 			o.edit(changesBack, mixedPool)
-			o.stopsAt(o.apply(), "cp3", "w1")
+			o.stopsAt(o.apply(), "w1")
 			o.ageRecords()
-			o.stopsAt(o.apply(), "cp3", "w1")
+			o.stopsAt(o.apply(), "w1")
 		}},
 		"an untested host passes no new change on": {fleetShape{3, 2, wholeCluster}, func(o *operator) {
 			o.edit(harmlessKubelet, wholeCluster)

@@ -20,6 +20,9 @@ type trace struct {
 }
 
 func (t *trace) addHeading(text string) {
+	if t == nil {
+		return
+	}
 	t.lines = append(t.lines, text)
 	t.commandStart = time.Now()
 	t.latest = time.Time{}
@@ -44,7 +47,7 @@ func (t *trace) addEvent(v event.Event) {
 	case event.Note, event.Warning:
 		text = fmt.Sprintf("%s: %s", v.Kind, v.Message)
 	}
-	if t == nil || text == "" {
+	if t == nil || text == "" || v.Planned {
 		return
 	}
 

@@ -21,10 +21,13 @@ func (o *operator) deploy(random *rand.Rand, nodes []string, apps ...*modelApp) 
 
 // TestRebootsOfClustersInUse reboots the nodes of random applications, and kills some of the runs. These rules hold:
 //
-//   - The reboot succeeds despite scaling, deploys, slow starters, broken Pods, local volumes and full nodes.
+//   - The reboot succeeds despite scaling, deploys, starters that meet the deadline, workloads without a ready Pod,
+//     local volumes and full nodes.
 //   - No replicated workload reaches zero, if its replacements can start in time.
 //   - A workload that no drain touches is never read.
 //   - No taint remains.
+//   - If new Pods never start, no sequence of commands takes a replicated workload to zero, and after a success each
+//     workload has a ready Pod.
 func TestRebootsOfClustersInUse(t *testing.T) {
 	for shape, nodes := range map[fleetShape][]string{
 		{1, 0, ""}:           {"cp1"},
@@ -40,6 +43,9 @@ func TestRebootsOfClustersInUse(t *testing.T) {
 					defer clear(s.builds)
 					random := rand.New(rand.NewPCG(uint64(len(nodes)), uint64(seed)))
 					shape.operate(t, s, func(o *operator) { o.rebootInUse(random, nodes, seed%5 == 4) })
+					if len(nodes) > 1 {
+						shape.operate(t, s, func(o *operator) { o.rebootWithStuckPods(random, nodes) })
+					}
 				})
 			}
 		})
@@ -57,7 +63,7 @@ func (o *operator) rebootInUse(random *rand.Rand, nodes []string, full bool) {
 			&modelApp{name: "database", replicas: 2, start: start(), volumes: nodes[max(0, len(nodes)-2):]})
 	}
 	o.deploy(random, nodes, append([]*modelApp{untouched, {name: "single", replicas: 1, start: start()},
-		{name: "broken", replicas: 2, imageOn: "none"}, {name: "glacial", replicas: 2, start: 9 * time.Minute}},
+		{name: "broken", replicas: 2, imageOn: "none"}, {name: "glacial", replicas: 2, start: 110 * time.Second}},
 		replicated...)...)
 	if full {
 		o.pods.room = 0
@@ -80,6 +86,31 @@ func (o *operator) rebootInUse(random *rand.Rand, nodes []string, full bool) {
 		o.violation("%d reads of an untouched namespace, taints on %v, %d evictions", untouched.reads, o.pods.queued,
 			o.pods.app("pair").evictions)
 	}
+}
+
+func (o *operator) rebootWithStuckPods(random *rand.Rand, nodes []string) {
+	a := &modelApp{name: "stuck", replicas: 1 + random.IntN(4)}
+	o.deploy(random, nodes, a, &modelApp{name: "web", replicas: 3, start: 5 * time.Second})
+	a.stuck = true
+
+	for range 3 {
+		if random.IntN(3) == 0 {
+			o.inject(injection{kind: oneOf(random, runIsKilled, runIsInterrupted),
+				at: time.Duration(random.Int64N(int64(4 * time.Minute)))})
+		}
+		if err := o.reboot(nodes...); err == nil {
+			o.violation("all nodes have rebooted, with %d of %d replicas ready", a.ready(), a.replicas)
+		}
+		if random.IntN(2) == 0 {
+			o.succeeds(o.cancelReboot())
+		}
+	}
+	if a.replicas > 1 && a.outage > 0 {
+		o.violation("the %d replicas were all down for %s", a.replicas, a.outage)
+	}
+
+	a.stuck = false
+	o.succeeds(o.reboot(nodes...))
 }
 
 // failsWith requires an error that has all of the texts.
@@ -127,9 +158,10 @@ func TestKnownWorkloads(t *testing.T) {
 			a := onW1(o, 1)
 			o.failsWith(o.reboot("w1"), "ImagePullBackOff")
 			o.gather()
-			back := o.newProver().ForRollback()
-			if hold := back.CheckDrain(o.t.Context(), drain.Drain{Node: "w2", Returns: true}, nil); hold.Why != "" {
-				o.violation("the drain is held: %s", hold.Why)
+			back := o.newChecker()
+			back.ForRollback()
+			if d := back.BeginDrain(o.t.Context(), drain.Drain{Node: "w2", Returns: true}); !d.Accepted {
+				o.violation("the drain of a rollback would stop at a workload that cannot move")
 			}
 			o.failsWith(o.rollback(o.input.Cluster.Cluster), "ImagePullBackOff")
 			a.imageOn, o.rollsBack = "", true

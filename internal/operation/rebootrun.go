@@ -41,10 +41,10 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if err := r.awaitHosts(ctx, s, deadline); err != nil {
 		return nil, err
 	}
-	prover := newProver(s)
-	final := newGate(s, prover, r.File)
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, final, ask), Prover: prover,
-		LeaseHolders: prover.LeaseHolders, Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
+	checker := newChecker(s)
+	final := newGate(s, checker, r.File)
+	last, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, final, ask), Checker: checker,
+		LeaseHolders: checker.LeaseHolders, Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	for _, name := range hostsOf(request, last.Skipped) {
 		rebooted[name] = true
 	}
-	for _, f := range prover.Settle(ctx) {
+	for _, f := range checker.Settle(ctx) {
 		if rebooted[f.Step.Host] {
 			return nil, explainReboot(fmt.Errorf("%s: %w", f.Step.Host, f.Err))
 		}

@@ -70,7 +70,8 @@ func BlamesChange(ctx context.Context, s *engine.Session, err error) bool {
 }
 
 func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
-	if stored.Cluster != nil && stored.Cluster.Failure.Failed() {
+	_, breaksCluster := errors.AsType[*proof.ClusterRegressionError](f.Err)
+	if breaksCluster || (stored.Cluster != nil && stored.Cluster.Failure.Failed()) {
 		return true
 	}
 	if e, is := errors.AsType[*proof.RegressionError](f.Err); is {

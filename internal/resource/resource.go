@@ -225,6 +225,12 @@ type Slow interface {
 	Takes() time.Duration
 }
 
+// SelfVerifying is a resource whose Apply waits for its own result, which a new observation could not recognize.
+type SelfVerifying interface {
+	// VerifiesItself reports whether a successful Apply needs no further proof.
+	VerifiesItself() bool
+}
+
 // Explained is a resource that can explain why it still differs after it was applied.
 type Explained interface {
 	// WhyNot returns the explanation, or "" if none is known.

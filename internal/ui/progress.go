@@ -43,7 +43,7 @@ func newProgress(p *plan.Plan, now time.Time) progress {
 
 func (g *progress) event(v event.Event, now time.Time) {
 	host, planned := g.subjects[stepOf(v)]
-	if v.Step == run.ProofStep || v.Step == run.TurnStep {
+	if v.Step == run.CheckStep || v.Step == run.TurnStep {
 		host = v.Host
 	}
 	h := g.hosts[host]

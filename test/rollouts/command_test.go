@@ -63,25 +63,24 @@ type exit struct {
 
 // execute does what operation.Reboot.Run and operation.CancelReboot.Run do with a session.
 func (s *session) execute(ctx context.Context, c command, events event.Sink) error {
-	prover := proof.NewProver(s, s.cluster, s.facts(), events, condition.Allowed{})
+	checker := proof.NewChecker(s, s.cluster, s.facts(), events, condition.Allowed{})
 	loop := engine.Loop{Target: s, Events: events}
-	loop.Turns = rollout.Turns{Prover: prover, Cluster: s.cluster}
+	loop.Turns = rollout.Turns{Checker: checker, Cluster: s.cluster}
 
 	if c == cancelCommand {
 		if _, err := loop.Run(ctx, operation.CancelReboot{}); err != nil {
 			return err
 		}
-		prover.ForgetUntested(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
-		prover.ForgetDrains(ctx)
+		checker.ForgetCanceled(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
 		return nil
 	}
 
-	loop.Prover = prover
+	loop.Checker = checker
 	op := operation.Reboot{ID: engine.NewID(), Scope: facts.RebootNamed, Hosts: s.rebooting, Timeout: stallTime}
 	if _, err := loop.Run(ctx, op); err != nil {
 		return err
 	}
-	if failed := prover.Settle(ctx); len(failed) > 0 {
+	if failed := checker.Settle(ctx); len(failed) > 0 {
 		return failed[0].Err
 	}
 	return nil

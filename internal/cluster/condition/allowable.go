@@ -1,6 +1,9 @@
 package condition
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Reasons for refusing a plan.
 const (
@@ -12,6 +15,7 @@ const (
 	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries
 	HandlerInUse  Reason = "HandlerInUse"  // a host would lose a runtime handler that its Pods use
 	ImagesSkipped Reason = "ImagesSkipped" // add-ons get new images that a skipped, running worker lacks
+	Interruption  Reason = "Interruption"  // a drain would evict the last ready replica of a workload
 	KernelTooOld  Reason = "KernelTooOld"  // a kernel is too old for kube-proxy's mode
 	MassRemoval   Reason = "MassRemoval"   // the cluster file removes many hosts at once
 	ModuleMissing Reason = "ModuleMissing" // a kernel module is not installed
@@ -25,8 +29,8 @@ const (
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd,
-		HandlerInUse, ImagesSkipped, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull, PodsRejected,
-		PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown, WorkerStranded}
+		HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull,
+		PodsRejected, PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown, WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
@@ -43,6 +47,8 @@ type Allowed struct {
 	Reasons []Reason
 	// RegressionsOn names the hosts from --allow Regression=HOST.
 	RegressionsOn []string
+	// InterruptionsOf names the workloads from --allow Interruption=NAMESPACE/NAME.
+	InterruptionsOf []string
 }
 
 // Has reports whether refusals with the given reason are overridden. Two reasons must be named, because scripts that
@@ -58,3 +64,25 @@ func (a Allowed) AcceptsRegression(host string) bool {
 
 // RegressionFlag returns the flag that accepts the regression of one host.
 func RegressionFlag(host string) string { return Regression.Flag() + "=" + host }
+
+// Overrides reports whether the refusal that a condition describes is overridden. The subject of an Interruption is a
+// workload, and its peer the node of the last replica.
+func (a Allowed) Overrides(c Condition) bool {
+	if c.Reason == Interruption && (a.AcceptsLossOf(c.Subject) || a.AcceptsRegression(c.Peer)) {
+		return true
+	}
+	return a.Has(c.Reason)
+}
+
+// AcceptsLossOf reports whether a workload may stay down after a drain. As with regressions, --force is not enough.
+func (a Allowed) AcceptsLossOf(workload string) bool {
+	return slices.Contains(a.Reasons, Interruption) || slices.Contains(a.InterruptionsOf, WorkloadName(workload))
+}
+
+// InterruptionFlag returns the flag that accepts the interruption of one workload.
+func InterruptionFlag(workload string) string {
+	return Interruption.Flag() + "=" + WorkloadName(workload)
+}
+
+// WorkloadName returns a workload's name without its kind: "shop/web" for "Deployment shop/web".
+func WorkloadName(workload string) string { return workload[strings.LastIndex(workload, " ")+1:] }

@@ -48,10 +48,25 @@ type Evicted struct {
 	Revision string `json:"revision,omitempty"`
 	// Ready is the number of stable replicas. It is 0 if the drain evicts none of them.
 	Ready int `json:"ready"`
+	// Leaving is the number of those replicas that the drain evicts. Records of earlier releases lack it.
+	Leaving int `json:"leaving,omitempty"`
 	// Replicated is true if the workload had several ready replicas.
 	Replicated bool `json:"replicated,omitempty"`
+	// Degraded is true if the workload wanted several replicas, but had one ready and no other starting.
+	Degraded bool `json:"degraded,omitempty"`
+	// Short is true if an earlier drain left the workload with fewer than Ready replicas.
+	Short bool `json:"short,omitempty"`
 	// Unstable holds the UIDs of the Pods that were unready or crashing already.
 	Unstable []string `json:"unstable,omitempty"`
+}
+
+// DaemonSet identifies a DaemonSet that had a stable Pod on a host before a change.
+type DaemonSet struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	UID       string `json:"uid"`
+	// Generation grows when the user edits the DaemonSet.
+	Generation int64 `json:"generation"`
 }
 
 // OpenTurn describes a host's unfinished turn in a rollout. It is stored before the change starts.
@@ -75,6 +90,10 @@ type PendingProof struct {
 	// Watched holds the UIDs of the Pods that were ready, in the boot with the ID BootID.
 	Watched []string `json:"watched,omitempty"`
 	BootID  string   `json:"bootID,omitempty"`
+	// DaemonSets lists those that must have a ready Pod on the node. DrainTimeout limits the wait for them if the node
+	// was drained.
+	DaemonSets   []DaemonSet   `json:"daemonSets,omitempty"`
+	DrainTimeout time.Duration `json:"drainTimeout,omitempty"`
 	// Controllers holds the UIDs of the controllers of some watched Pods that were seen unready. Their new Pods on the
 	// node are watched too.
 	Controllers []string `json:"controllers,omitempty"`
@@ -83,7 +102,9 @@ type PendingProof struct {
 	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
 	Failure condition.Condition `json:"failure,omitzero"`
 	Pods    []string            `json:"pods,omitempty"`
-	// Corrected lists the steps that have changed the host since the failure.
+	// Check is the check that failed, if it is known.
+	Check ProofCheck `json:"check,omitempty"`
+	// Corrected lists the steps that a rollback, and no other command, has changed on the host since the failure.
 	Corrected []string `json:"corrected,omitempty"`
 	// Tested is true if the running command has already seen the host fail.
 	Tested bool `json:"-"`

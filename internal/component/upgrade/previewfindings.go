@@ -65,17 +65,25 @@ func (v Preview) Findings() []plan.Finding {
 }
 
 // drainObstacles warns about what would stop the drains, which follow the stage without a way back. System Pods that
-// cannot be replaced block the upgrade, unless that stage has begun.
+// cannot be replaced, and workloads that are down to one ready replica, block the upgrade unless that stage has begun.
 func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	servers := v.Servers()
 	begun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
+	drained := v.drainReport(kubeapi.API{}).Nodes
+
 	var list []plan.Finding
 	for _, o := range obstacles {
 		f := plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy}
-		if o.Irreplaceable && !begun {
-			f.Warning, f.Blocks = false, true
-			f.Reason = condition.PodsRejected
-			f.Loss = "the upgrade may stop halfway, when a rollback already requires restoring a backup"
+		switch {
+		case o.Degraded != "" && !slices.Contains(drained, o.Node):
+			continue
+		case begun:
+		case o.Degraded != "":
+			f = plan.Finding{Blocks: true, Message: f.Message, Remedy: f.Remedy, Reason: condition.Interruption,
+				Subject: o.Degraded, Peer: o.Node, Loss: "the workload is interrupted"}
+		case o.Irreplaceable:
+			f = plan.Finding{Blocks: true, Message: f.Message, Remedy: f.Remedy, Reason: condition.PodsRejected,
+				Loss: "the upgrade may stop halfway, when a rollback already requires restoring a backup"}
 		}
 		list = append(list, f)
 	}

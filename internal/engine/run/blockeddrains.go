@@ -23,18 +23,20 @@ type parkedDrain struct {
 // mayBePostponed is true only once, and not for a host that an earlier run left unfinished, which must go first.
 func (n *task) mayBePostponed() bool {
 	h := n.target
-	return !n.eviction.wasPostponed && (h.proof == nil || !h.proof.inherited) && (h.turn == nil || !h.turn.inherited)
+	return !n.eviction.wasPostponed && (h.check == nil || !h.check.inherited) && (h.turn == nil || !h.turn.inherited)
 }
 
 func (e *execution) postpone(n *task, why string) {
-	n.eviction.postponed, n.eviction.wasPostponed, e.drains.checked = true, true, nil
+	n.eviction.postponed = true
+	n.eviction.wasPostponed = true
+	e.drains.examined = nil
 	e.event(event.Event{Kind: event.Note, Host: n.TargetHost(),
 		Message: "its drain follows the others, because " + why})
 }
 
 func blockedDrainGoesLast(_ *execution, n *task) string {
 	if n.eviction != nil && n.eviction.postponed {
-		return "a PodDisruptionBudget blocks its drain, so the other hosts go first"
+		return "its drain is blocked, so the other hosts go first"
 	}
 	return ""
 }

@@ -9,19 +9,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
-// Drains follows the workloads that drains evict. Its methods are called concurrently.
+// Drains prepares the drains of a run. Its methods are called concurrently.
 type Drains interface {
-	// QueueDrains makes evicted Pods avoid the given nodes, and no others. A drain ends that for its own node.
+	// QueueDrains makes evicted Pods avoid the given nodes, and no others. An uncordon ends that for its own node.
 	QueueDrains(ctx context.Context, nodes []string)
-	// CheckDrain returns why a drain may not start while other nodes are draining, or at all.
-	CheckDrain(ctx context.Context, d drain.Drain, draining []string) Hold
+	// ExamineDrain returns why a drain may not start while other nodes are draining, or at all.
+	ExamineDrain(ctx context.Context, d drain.Drain, draining []string) Hold
 	// BlockingBudget describes a PodDisruptionBudget for which a drain would have to wait, or returns "".
 	BlockingBudget(ctx context.Context, d drain.Drain) string
-	// BeforeDrain stores the workloads on the node, and returns the drain with what it must know of them.
-	BeforeDrain(ctx context.Context, d drain.Drain) drain.Drain
-	// AfterDrain waits for the stored workloads of a node that is back in service. It returns an error if the drain
-	// has broken one.
-	AfterDrain(ctx context.Context, node string) error
+	// BeginDrain stores the baselines of the node's workloads, and returns the drain with what it must know of them.
+	BeginDrain(ctx context.Context, d drain.Drain) drain.Drain
 }
 
 // Hold is an objection to a drain. Its zero value is none.
@@ -29,45 +26,45 @@ type Hold struct {
 	Why string
 	// While lists the nodes of which one must finish first. If it is empty, the objection lasts for the whole run.
 	While []string
+	// Delay explains why the drain should follow the others. They may end the cause, and cannot make it worse.
+	Delay string
 }
 
 // eviction is the state of a step that evicts Pods.
 type eviction struct {
 	drain.Drain
-	// checking is true during Drains.CheckDrain, and hold is its latest result.
-	checking bool
-	hold     Hold
+	// hold is the latest result of Drains.ExamineDrain.
+	hold Hold
 	// postponed is true while the other drains go first, and wasPostponed from then on.
 	postponed, wasPostponed bool
 	// parked is true from a timeout until the next try.
 	parked bool
 }
 
-// drainQueue holds the steps that evict Pods. They are checked one at a time, so that each check knows all earlier
-// drains.
+// drainQueue holds the steps that evict Pods. They are examined one at a time, so that each result allows for all
+// earlier drains.
 type drainQueue struct {
 	steps []*task
 	// skipped lists the nodes that the run leaves out. Without the taint, they would attract the evicted Pods.
 	skipped []string
-	// checked is the step whose check began last, unless a step has failed since.
-	checked *task
-	// busy is true during a check, and queued once the nodes are tainted.
+	// examined is the step whose examination began last, unless a step has failed since.
+	examined *task
+	// busy is true during an examination, and queued once the nodes are tainted.
 	busy, queued bool
-	ends         chan checkEnd
+	ends         chan examination
 	parks        chan parkedDrain
 	parked       []parkedDrain
 }
 
-type checkEnd struct {
-	task   *task
-	hold   Hold
-	budget string
+type examination struct {
+	task *task
+	hold Hold
 }
 
 // addEviction registers a step if it will evict Pods.
 func (e *execution) addEviction(n *task) {
 	for _, r := range n.Resources {
-		if d, is := r.(drain.Drain); is && !d.CordonOnly && n.state == waiting && e.o.Prover != nil {
+		if d, is := r.(drain.Drain); is && !d.CordonOnly && n.state == waiting && e.o.Checker != nil {
 			n.eviction, e.host(d.Node).drain = &eviction{Drain: d}, n
 			e.drains.steps = append(e.drains.steps, n)
 		}
@@ -83,61 +80,72 @@ func (q *drainQueue) nodes(selected func(*task) bool) []string {
 	return lists.Map(lists.Filter(q.steps, selected), func(n *task) string { return n.eviction.Node })
 }
 
-// startDrainCheck checks a drain that the rules allow, unless it has just passed. It reports whether the step must
+// examineDrain examines a drain that the rules allow, unless it has just passed. It reports whether the step must
 // wait for that, in which case it is first in line afterwards.
-func (e *execution) startDrainCheck(n *task) bool {
+func (e *execution) examineDrain(n *task) bool {
 	q := &e.drains
-	if n.eviction == nil || n.resumed() || q.checked == n && n.eviction.hold.Why == "" {
+	if n.eviction == nil || n.resumed() {
 		return false
 	}
-	q.checked, q.busy, n.eviction.checking = n, true, true
+	if q.examined == n && n.eviction.hold.Why == "" {
+		return false
+	}
+
+	q.examined = n
+	q.busy = true
+	n.examined = true
 	e.ready = slices.Insert(e.ready, 0, n)
+
 	draining, waiting := q.nodes((*task).isDraining), q.nodes((*task).awaitsDrain)
-	taints := !q.queued && len(waiting) > 1
+	taints := !q.queued && len(waiting) > 0
 	q.queued = q.queued || taints
-	postpones := len(waiting) > 1 && n.mayBePostponed()
+	mayDelay := len(waiting) > 1 && n.mayBePostponed()
+
 	e.goroutines.Go(func() {
 		if taints {
-			e.o.Prover.QueueDrains(e.connecting, append(waiting, q.skipped...))
+			e.o.Checker.QueueDrains(e.connecting, append(waiting, q.skipped...))
 		}
-		end := checkEnd{task: n, hold: e.o.Prover.CheckDrain(e.connecting, n.eviction.Drain, draining)}
-		if postpones && end.hold.Why == "" {
-			end.budget = e.o.Prover.BlockingBudget(e.connecting, n.eviction.Drain)
+
+		hold := e.o.Checker.ExamineDrain(e.connecting, n.eviction.Drain, draining)
+		if !mayDelay {
+			hold.Delay = ""
+		} else if hold.Why == "" && hold.Delay == "" {
+			hold.Delay = e.o.Checker.BlockingBudget(e.connecting, n.eviction.Drain)
 		}
-		q.ends <- end
+		q.ends <- examination{n, hold}
 	})
 	return true
 }
 
-func (e *execution) endDrainCheck(end checkEnd) {
-	e.drains.busy, end.task.eviction.checking, end.task.eviction.hold = false, false, end.hold
-	if end.budget != "" {
-		e.postpone(end.task, end.budget)
+func (e *execution) endExamination(end examination) {
+	n := end.task
+	e.drains.busy = false
+	n.examined = false
+	n.eviction.hold = end.hold
+
+	if end.hold.Delay != "" {
+		n.eviction.hold = Hold{} // it is examined again after the others
+		e.postpone(n, end.hold.Delay)
 	}
 }
 
-// prepared returns a step as its host applies it. For a drain, it first stores the node's workloads.
+// prepared returns a step as its host applies it. For a drain, it first stores the node's workloads. That
+// includes a node that is only cordoned, because its reboot ends their Pods.
 func (e *execution) prepared(n *task) plan.Step {
 	s := n.change.Planned()
 	for i, r := range s.Resources {
-		if n.eviction != nil && r.ID() == n.eviction.ID() {
-			s.Resources[i] = e.o.Prover.BeforeDrain(e.connecting, n.eviction.Drain)
+		if d, is := r.(drain.Drain); is && e.o.Checker != nil {
+			s.Resources[i] = e.o.Checker.BeginDrain(e.connecting, d)
 		}
 	}
 	return s
 }
 
-// awaitEvicted waits for the workloads that were evicted from a host, in this run or an earlier one.
-func (e *execution) awaitEvicted(h *hostState) error {
-	if e.o.Prover == nil {
-		return nil
-	}
-	return e.o.Prover.AfterDrain(e.connecting, h.name)
-}
-
-// clearDrainQueue lets Pods use the nodes that the run did not get to.
+// clearDrainQueue removes the taints that no uncordon has removed.
 func (e *execution) clearDrainQueue(ctx context.Context) {
-	if e.drains.queued && (e.drains.skipped != nil || slices.ContainsFunc(e.drains.steps, (*task).awaitsDrain)) {
-		e.o.Prover.QueueDrains(ctx, nil)
+	q := &e.drains
+	keepsTaint := func(n *task) bool { return n.eviction.Returns && (n.until == nil || n.until.state != done) }
+	if q.queued && (q.skipped != nil || slices.ContainsFunc(q.steps, keepsTaint)) {
+		e.o.Checker.QueueDrains(ctx, nil)
 	}
 }

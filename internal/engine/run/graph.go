@@ -48,6 +48,8 @@ type task struct {
 	uncordons bool
 	// eviction is not nil if the step evicts Pods.
 	eviction *eviction
+	// examined is true while the scheduler finds out whether the step may start; see startGuard and examineDrain.
+	examined bool
 	// admitted reports whether the step passed the check that it leaves enough healthy replicas of each service.
 	admitted bool
 	// reportedByPlan is true if the step failed because the plan already reports its host as unreachable or blocked.
@@ -75,8 +77,8 @@ type task struct {
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
-		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd),
-		drains: drainQueue{ends: make(chan checkEnd), parks: make(chan parkedDrain),
+		updates: make(chan stepUpdate), checkEnds: make(chan checkEnd), turnEnds: make(chan turnEnd),
+		drains: drainQueue{ends: make(chan examination), parks: make(chan parkedDrain),
 			skipped: p.Skipped.Hosts()}}
 	e.addSteps(p)
 	e.linkSteps()
@@ -90,7 +92,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		}
 	}
 	e.leader = newLeader(e.order)
-	e.inheritProofs()
+	e.inheritChecks()
 	e.initPacer(p)
 	return e
 }

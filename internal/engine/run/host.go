@@ -22,12 +22,12 @@ type hostState struct {
 	// outOfReach is true if this run cannot finish the host, and lost once it no longer tries to reconnect.
 	outOfReach, lost bool
 
-	// The remaining fields do not form one state: slots end before afterReady, tests restart, and repairs need neither.
+	// The remaining fields are not one state: slots end before afterReady, checks restart, and repairs need neither.
 
 	// slots lists the host's places in disruption groups. Several in the same group count once.
 	slots []slot
-	// proof is not nil from the host's first change until it has passed its test.
-	proof *proof
+	// check is not nil from the host's first change until it has passed.
+	check *check
 	// turn is not nil from beforeDrain until afterReady.
 	turn *hostTurn
 }
@@ -46,21 +46,13 @@ func (e *execution) host(name string) *hostState {
 	return e.hosts[name]
 }
 
-func (e *execution) setProof(h *hostState, p *proof) {
-	h.proof, e.untested = p, listIf(p != nil, e.untested, h)
-	e.doubted = listIf(p != nil && p.inherited, e.doubted, h)
-}
-
 func (e *execution) setTurn(h *hostState, t *hostTurn) {
-	h.turn, e.inTurn = t, listIf(t != nil, e.inTurn, h)
-}
-
-// listIf returns the hosts with or without h.
-func listIf(listed bool, hosts []*hostState, h *hostState) []*hostState {
-	if listed {
-		return lists.AppendNew(hosts, h)
+	h.turn = t
+	if t != nil {
+		e.inTurn = lists.AppendNew(e.inTurn, h)
+	} else {
+		e.inTurn = without(e.inTurn, h)
 	}
-	return without(hosts, h)
 }
 
 func without[T comparable](list []T, item T) []T {
@@ -112,21 +104,30 @@ func (h *hostState) stillDrained() bool {
 	return h.turn == nil && slices.ContainsFunc(h.slots, func(s slot) bool { return s.step.resumed() })
 }
 
-// suspect reports whether a host with a pending proof is known to be broken.
-func (h *hostState) suspect() bool { return h.sick || h.proof.regressed }
+// nextUncordon returns the unfinished step that ends the drain of a host with a pending check, or nil. If the drain is
+// not part of this plan, the cordon may be gone, so only a step that is about to run counts.
+func (h *hostState) nextUncordon() *task {
+	drained := func(n *task) bool { return n.until != nil && (n.state == done || n.resumed()) }
+	drainedInPlan := slices.ContainsFunc(h.steps, drained)
 
-// isBusy reports whether a host in its turn is still being changed or tested.
+	return lists.First(h.steps, func(n *task) bool {
+		if !n.isUncordon() || n.state == done || n == h.check.waiter {
+			return false
+		}
+		aboutToRun := n.state == ready || n.state == running
+		return drainedInPlan || (aboutToRun && h.check.covers(plan.DrainKey))
+	})
+}
+
+// isBusy reports whether a host in its turn is still being changed or checked.
 func (h *hostState) isBusy() bool {
-	if p := h.proof; p != nil && (p.due || p.cancel != nil) {
-		return true
-	}
-	if h.drain != nil && h.drain.eviction.checking {
+	if c := h.check; c != nil && (c.State == Due || c.State == Running) {
 		return true
 	}
 	return slices.ContainsFunc(h.steps, func(n *task) bool {
 		// A turn spans the steps between two disruptions. A repair does not count, because it may need the next host.
 		bridges := n.state == running && len(n.change.Unhealthy) == 0 && (n.isVital() || h.hasTurnsLeft())
-		return n.holdsSlot() || bridges || h.turn.awaitsSteps && n.state < done
+		return n.holdsSlot() || n.examined || bridges || (h.turn.awaitsSteps && n.state < done)
 	})
 }
 
@@ -136,7 +137,7 @@ func (h *hostState) hasTurnsLeft() bool {
 
 // isBack reports whether a host that is no longer busy is back in service.
 func (h *hostState) isBack() bool {
-	if h.proof != nil && h.proof.failed || h.outOfReach {
+	if (h.check != nil && h.check.failed) || h.outOfReach {
 		return false
 	}
 	return !slices.ContainsFunc(h.steps, func(n *task) bool {

@@ -9,6 +9,9 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 // turnKeeper logs hooks like steps. Each takes ten seconds.
@@ -42,9 +45,9 @@ func (k *turnKeeper) RecordTurn(_ context.Context, host string, t *facts.OpenTur
 }
 
 // pacedLab returns a lab with the pools p and q of four hosts each. Odd and even hosts are in different zones, if the
-// pace has any. The step "a" takes four seconds with its proof.
+// pace has any. The step "a" takes four seconds with its check.
 func pacedLab(pace plan.Pace, changed ...string) *turnKeeper {
-	l, _ := provenLab(nowhere)
+	l, _ := checkedLab(nowhere)
 	k := &turnKeeper{lab: l, open: map[string]facts.OpenTurn{}}
 	l.options.Turns, l.pacing = k, plan.Pacing{}
 	for _, pool := range []string{"p", "q"} {
@@ -99,6 +102,26 @@ func TestHooksSurroundAllStepsOfAHost(t *testing.T) {
 		"p2 before", "p2 a", "p2 after")
 }
 
+func TestClusterIsCheckedBeforeAHostIsTakenOutOfService(t *testing.T) {
+	for _, failure := range []error{nil, errors.New("no Service works")} {
+		k := pacedLab(withHooks)
+		k.step(plan.Step{StepID: id("p1", "drain"), Resources: []resource.Resource{drain.Drain{Node: "p1"}},
+			Disruption: plan.Disruption{Group: "p", Until: id("p1", "uncordon")}}, disrupts)
+		k.step(plan.Step{StepID: id("p1", "uncordon"), Order: plan.Order{Requires: after(id("p1", "drain"))}}, adds)
+		p := k.options.Checker.(*checker)
+		p.guards = []run.Check{{Kind: run.ClusterCheck}}
+		p.other = func(run.Check) error { return failure }
+
+		steps, r := k.begun(t)
+		if failure == nil {
+			checkLines(t, "steps", steps, "p1 before", "p1 drain", "p1 uncordon", "p1 after")
+			continue
+		}
+		checkLines(t, "steps after a failure", steps)
+		checkLines(t, "failures", failures(r.Failed), "cluster test after the change: no Service works")
+	}
+}
+
 func TestFailedHookStopsTheRollout(t *testing.T) {
 	for failing, want := range map[string][]string{
 		"p1 before": {"p1 before"}, "p1 after": {"p1 before", "p1 a", "p1 after"},
@@ -130,7 +153,7 @@ func TestUnreachableHostKeepsItsTurnButAllowsRepairs(t *testing.T) {
 
 func TestBrokenHostKeepsOtherZonesUnchanged(t *testing.T) {
 	k := pacedLab(plan.Pace{Zone: "any"}, "p1", "p2", "p3")
-	k.options.Prover.(*prover).broken = func(host string) bool { return host == "p3" }
+	k.options.Checker.(*checker).broken = func(host string) bool { return host == "p3" }
 	steps, _ := k.begun(t)
 	checkLines(t, "steps", steps, "p1 a", "p3 a")
 }

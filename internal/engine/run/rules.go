@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,10 +17,7 @@ type rule func(*execution, *task) string
 // startRules returns all rules. A step starts if none objects, and users see the first objection.
 func startRules() []rule {
 	return []rule{
-		// Tests after a change
-		uncordonFollowsTest,
-		newChangeFollowsTest,
-		suspectChangeIsHeld,
+		checksHoldSteps,
 		// Disruption groups
 		inEachGroup(failuresStopDisruptions),
 		failuresStopRollingSteps,
@@ -73,51 +71,9 @@ func beforeTurn(r rule) rule {
 	}
 }
 
-func uncordonFollowsTest(_ *execution, n *task) string {
-	if p := n.target.proof; p != nil && (n.uncordons || n.Uncordons) && len(n.groups) == 0 && p.undecided() {
-		return n.TargetHost() + " has not passed its test"
-	}
-	return ""
-}
-
-func newChangeFollowsTest(_ *execution, n *task) string {
-	if p := n.target.proof; p != nil && (p.mixesChanges(n) || p.testsFirst && !p.failed && n.needsSlot()) {
-		return "an earlier change to " + n.TargetHost() + " has not been tested"
-	}
-	return ""
-}
-
-// suspectChangeIsHeld holds a change back if a canary, or too many other hosts, failed the test after it or were left
-// untested by an earlier run.
-func suspectChangeIsHeld(e *execution, n *task) string {
-	own := n.target.proof
-	inherited := own != nil && own.inherited
-	switch {
-	case len(e.doubted) == 0, !n.needsSlot(), n.resumed(),
-		inherited && (own.failed || n.target.suspect()), // the step may repair the host
-		!inherited && own != nil && slices.Contains(own.steps, n.Key()):
-		return ""
-	}
-	var hosts []string
-	limit := len(e.doubted) + 1
-	for _, h := range e.doubted {
-		p := h.proof
-		if e.staysBroken(h.name) && !e.failedWithSame(h, n) {
-			continue
-		}
-		holds := p.failed || p.inherited && !p.yields && (p.regressed || !n.wasUnhealthy)
-		mutual := inherited && !h.suspect() && p.awaitsRemedies() // the two hosts would wait for each other
-		if p != own && holds && !mutual && slices.Contains(p.steps, n.Key()) {
-			if hosts, limit = append(hosts, h.name), min(limit, p.stopAfter); p.canary {
-				limit = 1
-			}
-		}
-	}
-	if len(hosts) < limit {
-		return ""
-	}
-	slices.Sort(hosts)
-	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+// checksHoldSteps is the only rule by which a pending check holds a step back. Its parts are in holds.go.
+func checksHoldSteps(e *execution, n *task) string {
+	return cmp.Or(heldByOwnHost(n), e.heldByOtherHosts(n), e.heldByCluster(n))
 }
 
 // failuresStopDisruptions enforces Group.StopAfter. A host in another group counts only if it was healthy before it was
@@ -152,12 +108,6 @@ func failuresStopRollingSteps(e *execution, n *task) string {
 		}
 	}
 	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
-}
-
-// staysBroken reports whether a rollback has not repaired a host's earlier regression, which stops no other host.
-func (e *execution) staysBroken(host string) bool {
-	h := e.hosts[host]
-	return e.o.Rollback && h != nil && h.proof != nil && h.proof.regressed && h.proof.failed
 }
 
 // tooManyFailed returns an objection if the distinct hosts reach a limit other than 0.
@@ -227,7 +177,7 @@ func groupHasOneCanary(_ *execution, n *task, g *group) string {
 
 // clusterHasOneCanary tries a change in one group first. A slot that a host keeps for its test does not exempt it.
 func clusterHasOneCanary(_ *execution, n *task, g *group) string {
-	keptSlot := n.target.proof.holdsSlots() && n.stopsService() && !n.repairs()
+	keptSlot := n.target.check.holdsSlots() && n.stopsService() && !n.repairs()
 	if g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g) ||
 		keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group) {
 		return "the canary host must finish this step first"
@@ -273,8 +223,8 @@ func drainCanEnd(_ *execution, n *task) string {
 	return ""
 }
 
-// workloadsAllowDrain enforces the result of Drains.CheckDrain: drains never cover all replicas of a workload together,
-// and none starts after one has broken a workload.
+// workloadsAllowDrain enforces the result of Drains.ExamineDrain: drains never cover all replicas of a workload
+// together, and none starts that would stop at a last replica.
 func workloadsAllowDrain(e *execution, n *task) string {
 	finished := func(node string) bool { return !e.hosts[node].drain.isDraining() }
 	switch v := n.eviction; {
@@ -302,7 +252,8 @@ func turnEffect(h *hostState) (counts bool, stops string) {
 		counts = !h.outOfReach || h.pace.AfterReady.IsSet()
 	case t.state == turnFailed:
 		stops = "the rollout stopped at " + h.name
-	case h.proof != nil && h.proof.yields && h.proof.awaitsRemedies(): // the host's rollback needs other hosts first
+	case h.check != nil && h.check.order == othersFirst && h.check.awaitsPendingSteps():
+		// The host's rollback needs other hosts first.
 	case t.state == turnOpen && !h.isBusy() && !h.isBack():
 		if h.pace.AfterReady.IsSet() {
 			stops = "rollout.afterReady cannot run until " + h.name + " is repaired or removed"

@@ -39,12 +39,10 @@ type Options struct {
 	Host func(ctx context.Context, name string) (Host, error)
 	// Network tells which failures may be due to the workstation's network. The default is NoPauses.
 	Network Network
-	// Prover, if not nil, tests each host after the steps that take turns in disruption groups.
-	Prover Prover
+	// Checker, if not nil, checks each host after the steps that take turns in disruption groups.
+	Checker Checker
 	// Turns, if not nil, makes the run follow the plan's Pacing.
 	Turns Turns
-	// BeforeStep, if not nil, is called when a step starts, possibly concurrently. An error fails the step.
-	BeforeStep func(context.Context, *plan.StepChange) error
 	// LeaseHolders, if not nil, returns the hosts of the leading controller manager and scheduler. It is called only if
 	// the plan restarts replicas on several hosts.
 	LeaseHolders func(context.Context) []string

@@ -28,13 +28,14 @@ type execution struct {
 	result Result
 
 	hosts map[string]*hostState
-	// untested lists the hosts that have a proof, and inTurn those that have a turn.
-	untested, inTurn []*hostState
-	// doubted lists the few untested hosts whose proof has failed or is inherited. Only they hold changes back.
-	doubted []*hostState
+	// inTurn lists the hosts that have a turn.
+	inTurn []*hostState
+	// checks lists all pending checks. blocking lists the few that can hold back more than their own host: those that
+	// have failed, are inherited, or concern the whole cluster.
+	checks, blocking []*check
 
 	updates   chan stepUpdate
-	proofEnds chan proofEnd
+	checkEnds chan checkEnd
 	turnEnds  chan turnEnd
 	stopping  bool
 
@@ -91,11 +92,11 @@ func (e *execution) run(ctx context.Context) error {
 				if n == nil {
 					break
 				}
-				if e.startDrainCheck(n) || e.start(ctx, n) {
+				if e.startGuard(n) || e.examineDrain(n) || e.start(ctx, n) {
 					active++
 				}
 			}
-			active += e.startProofs() + e.startTurnEnds()
+			active += e.startChecks() + e.startTurnEnds()
 		}
 		if active == 0 {
 			if e.releasePostponed() {
@@ -120,13 +121,13 @@ func (e *execution) run(ctx context.Context) error {
 			interrupt = nil
 			e.interrupted()
 			changed = true
-		case end := <-e.proofEnds:
+		case end := <-e.checkEnds:
 			active--
-			e.endProof(end)
+			e.endCheck(end)
 			changed = true
 		case end := <-e.drains.ends:
 			active--
-			e.endDrainCheck(end)
+			e.endExamination(end)
 			changed = true
 		case p := <-e.drains.parks:
 			active--
@@ -147,7 +148,9 @@ func (e *execution) run(ctx context.Context) error {
 				continue
 			}
 			active--
-			e.end(end)
+			if end.err != nil || !e.awaitWorkloads(end.task) {
+				e.complete(end)
+			}
 			changed = true
 		}
 	}
@@ -156,7 +159,7 @@ func (e *execution) run(ctx context.Context) error {
 		e.o.Waits(nil)
 	}
 	unstarted := func(n *task) bool { return n.state == waiting || n.state == ready }
-	if slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || e.stopping && len(e.inTurn) > 0 {
+	if slices.ContainsFunc(e.order, unstarted) || e.checksDue() || e.stopping && len(e.inTurn) > 0 {
 		e.result.Interrupted = true
 	}
 	return ctx.Err()
@@ -182,7 +185,7 @@ func (e *execution) next() *task {
 // holding back the etcd leader's restart; if that is not the cause, it skips the blocked steps. Repairs queued behind
 // those steps may then proceed, and the next round retries the skipped steps. It reports whether anything changed.
 func (e *execution) resolveStall() bool {
-	if e.unblockTurns() || e.leader.drop() || e.unblockProofs() {
+	if e.unblockTurns() || e.leader.drop() || e.unblockChecks() {
 		return true
 	}
 	refused := e.ready
@@ -275,7 +278,8 @@ func (e *execution) giveUp(host string) {
 	}
 }
 
-func (e *execution) end(end stepUpdate) {
+// complete records the result of a step.
+func (e *execution) complete(end stepUpdate) {
 	n := end.task
 	lost, _ := errors.AsType[*agent.LostError](end.err)
 	if lost != nil {
@@ -306,9 +310,6 @@ func (e *execution) end(end stepUpdate) {
 }
 
 func (e *execution) fail(n *task, err error) {
-	e.unready(n)
-	n.state, n.err, e.drains.checked = failed, err, nil
-	e.releaseHeldSlots(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})
 	if errors.Is(err, ErrUnknown) {
 		// Nothing was attempted, so the step counts as skipped. A service that did not answer during planning usually
@@ -317,6 +318,17 @@ func (e *execution) fail(n *task, err error) {
 	} else {
 		e.event(event.Event{Kind: event.StepFailed, Host: n.Host, Step: n.Name, Error: err.Error()})
 	}
+	e.propagateFailure(n, err)
+}
+
+// propagateFailure marks a step as failed, and lets the steps that depend on it know.
+func (e *execution) propagateFailure(n *task, err error) {
+	e.unready(n)
+	n.state = failed
+	n.err = err
+	e.drains.examined = nil
+	e.releaseHeldSlots(n, false)
+
 	for _, other := range n.blocks {
 		e.consider(other, n)
 	}

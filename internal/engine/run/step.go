@@ -25,13 +25,6 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
 	start := time.Now()
-	if e.o.BeforeStep != nil {
-		if err := e.o.BeforeStep(e.connecting, n.change); e.connecting.Err() != nil {
-			return errInterrupted
-		} else if err != nil {
-			return err
-		}
-	}
 	pause, lost := shortestRetry, 0
 	var transient time.Time // time of the first of the current series of transient errors
 	for resumed := e.o.Network.WatchPauses(); ; {
@@ -145,9 +138,6 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 	}
 	if err == nil {
 		err = e.waitHealthy(ctx, h, n)
-	}
-	if err == nil && n.uncordons {
-		err = e.awaitEvicted(n.target)
 	}
 	return err
 }

@@ -50,6 +50,9 @@ func (n *task) isVital() bool { return n.Group != "" || n.Scope() == plan.NodeSc
 // evicts reports whether a step drains a node that is not drained yet.
 func (n *task) evicts() bool { return n.until != nil && !n.resumed() }
 
+// isUncordon reports whether a step may end a drain, and does not change the host itself.
+func (n *task) isUncordon() bool { return (n.uncordons || n.Uncordons) && len(n.groups) == 0 }
+
 // stopsService reports whether a step is a disruption or a repair.
 func (n *task) stopsService() bool { return n.rollout == nil && n.disruptive() }
 

@@ -14,14 +14,13 @@ import (
 
 // A host is changed in this order, which the functions of this file follow:
 //
-//  1. start: once the rules allow its first step, the host takes a slot in its groups. A drain must first
-//     pass startDrainCheck.
+//  1. start: once the rules allow its first step, the host takes a slot in its groups. Whatever could forbid the turn
+//     comes first: startGuard and examineDrain.
 //  2. beginTurn: beforeDrain runs, and the turn is stored.
-//  3. Prover.Before stores what works on the host.
+//  3. Checker.Begin stores the host's baseline.
 //  4. The host's steps run: the drain, if any, and the changes. settleSlots keeps their slots.
-//  5. startProofs: when no step changes the host, Prover.After tests it. The changes release their slots.
-//  6. The uncordon, an ordinary step, follows the test. It lasts until the evicted workloads are back (awaitEvicted),
-//     and then the drain releases its slot.
+//  5. startChecks: when no step changes the host, its HostCheck runs.
+//  6. The uncordon, an ordinary step, follows. Then the WorkloadsCheck runs, and the host releases its slots.
 //  7. finishTurn: a canary pauses, afterReady runs, and the stored turn is removed.
 //
 // Stages 2 and 7 need rollout settings. A host whose next step must wait for other hosts ends its turn, and takes
@@ -78,7 +77,7 @@ func noHook() error { return nil }
 func (e *execution) start(ctx context.Context, n *task) bool {
 	awaitTurn := e.joinTurn(n)
 	if e.takeSlots(n); n.resumed() {
-		e.end(stepUpdate{task: n})
+		e.complete(stepUpdate{task: n})
 		return false
 	}
 	n.state = running
@@ -142,7 +141,7 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 // settleSlots keeps or releases the slots of a step that has ended.
 func (e *execution) settleSlots(n *task, err error) {
 	switch {
-	case e.endChange(n, err): // kept until the test
+	case e.endChange(n, err): // kept until the check
 	case errors.Is(err, ErrNotBegun):
 		n.target.turn.state = turnFailed
 		e.countTurns()
@@ -154,26 +153,6 @@ func (e *execution) settleSlots(n *task, err error) {
 	default:
 		n.releaseSlots(err == nil)
 	}
-}
-
-// startProofs starts the tests that are due, and returns their number.
-func (e *execution) startProofs() (started int) {
-	for _, h := range e.untested {
-		p := h.proof
-		if !p.mayBegin() {
-			continue
-		}
-		var ctx context.Context
-		ctx, p.cancel = context.WithCancel(e.connecting)
-		p.due = false
-		started++
-		settings := p.settings
-		e.goroutines.Go(func() {
-			proven, err := e.o.Prover.After(ctx, h.name, settings...)
-			e.proofEnds <- proofEnd{h, proven, err}
-		})
-	}
-	return started
 }
 
 // startTurnEnds starts to end the turns of the hosts that are back in service, and returns their number.
@@ -193,9 +172,6 @@ func (e *execution) startTurnEnds() (started int) {
 
 // finishTurn pauses before afterReady, so that the command can check for alerts that fired meanwhile.
 func (e *execution) finishTurn(h *hostState, pauses bool) error {
-	if err := e.awaitEvicted(h); err != nil { // an earlier run may have ended after the uncordon
-		return err
-	}
 	if pauses {
 		e.event(event.Event{Kind: event.Note, Host: h.name,
 			Message: fmt.Sprintf("pausing for %s after the canary (rollout.canaryPause)", h.pace.Pause)})

@@ -102,6 +102,9 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if err := a.owned.Unmark(r.ID()); err != nil {
 		return before, false, err
 	}
+	if v, ok := r.(resource.SelfVerifying); ok && v.VerifiesItself() {
+		return before, true, nil
+	}
 	now, err := r.Observe(a.work, env)
 	if err != nil {
 		return before, true, fmt.Errorf("verifying the result: %w", err)

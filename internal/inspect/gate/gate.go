@@ -32,7 +32,7 @@ const (
 	maxListed = 5
 )
 
-// Record stores the baseline. It is implemented by proof.Prover.
+// Record stores the baseline. It is implemented by proof.Checker.
 type Record interface {
 	StatusBaseline() *facts.StatusBaseline
 	StoreStatusBaseline(context.Context, *facts.StatusBaseline) error
@@ -183,6 +183,22 @@ func (g *Gate) Check(ctx context.Context, scope Scope) error {
 		return nil
 	}
 	return &Error{Findings: findings}
+}
+
+// ForgetIfPassing removes the baseline of a canceled command, unless status shows a regression now. Otherwise the
+// baseline would grow old, and blame the next change for unrelated faults.
+func (g *Gate) ForgetIfPassing(ctx context.Context) {
+	stored := g.record.StatusBaseline()
+	if stored == nil {
+		return
+	}
+
+	limited, cancel := context.WithTimeout(ctx, baselineTime)
+	defer cancel()
+	now, err := g.target.observe(limited, nil)
+	if err == nil && len(decode(*stored).regressions(now)) == 0 {
+		g.store(ctx, nil)
+	}
 }
 
 // verdict sorts the regressions of one observation.

@@ -310,3 +310,16 @@ func TestRecordOfALargeClusterIsSmall(t *testing.T) {
 		expect(t, "the last host", f.command(condition.Allowed{}).Check(t.Context(), Scope{}), "Regression=w4999")
 	})
 }
+
+func TestCancelKeepsOnlyABaselineThatShowsARegression(t *testing.T) {
+	for _, after := range []state{{}, failing(deadUpstream())} {
+		f := newCluster(state{})
+		f.command(condition.Allowed{}).BeforeChange(t.Context(), []string{"m1"})
+		f.set(after)
+
+		f.command(condition.Allowed{}).ForgetIfPassing(t.Context())
+		if kept, want := f.StatusBaseline() != nil, len(after.problems) > 0; kept != want {
+			t.Errorf("with the problems %v, the baseline is kept: %t, want %t", after.problems, kept, want)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -31,47 +32,63 @@ type outcome struct {
 	result Result
 	// unready holds the UIDs of some Pods that are no longer ready, and controllers those of their controllers.
 	unready, controllers []string
+	// missesDaemonSet is true if the failure is that of a DaemonSet.
+	missesDaemonSet bool
 	// probeTime is how long the Pods on the node need to report a failure.
 	probeTime time.Duration
 	// lost is set if the host is unreachable, or cannot be tested from this workstation.
 	lost error
 }
 
+// scope selects the part of a host's baseline that one wait covers.
+type scope struct {
+	checks []facts.ProofCheck
+	// began is the time from which the deadline counts.
+	began time.Time
+	// watchFrom, if not zero, is the time from which Pods that still look ready get the time to fail.
+	watchFrom time.Time
+	// impatient is true if Pods that are not ready are not awaited.
+	impatient bool
+}
+
 // await tests a host until all that worked before works again, or until its time is up.
-func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingProof) outcome {
+func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, in scope) outcome {
 	pending := *stored // attempts may drop checks from this copy
-	start, announced := time.Now(), false
+	pending.Passed = in.checks
+	start, announced := in.began, false
 	o, resumed := outcome{result: Result{}}, p.tester.fleet.WatchPauses()
+
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
 		o = p.attempt(ctx, s, &pending, o.result)
 		if all := union(pending.Controllers, o.controllers, maxStored); len(all) > len(pending.Controllers) {
-			pending.Controllers, stored.Controllers = all, all
+			pending.Controllers = all
+			stored.Controllers = all
 			p.store(ctx, s.name, stored) // at once, because users interrupt this wait and delete the Pod
 		}
+
 		wait := pause
 		switch {
 		case ctx.Err() != nil:
 			return o
 		case o.Failed() && resumed(ctx):
 			start = time.Now()
-		case o.Failed() && time.Since(start) >= s.patience(pending, o):
+		case o.Failed() && time.Since(start) >= s.patience(pending, o, in):
 			if o.Reason == condition.LoginFailed {
 				o.lost = cmp.Or(p.compareLogins(ctx, s.name, o.Condition), o.lost)
 			}
 			return o
 		case !o.Failed():
-			if wait = time.Until(p.watchUntil(s, start, o.probeTime, pending.Canary)); wait <= 0 ||
-				!o.result.passed(facts.CheckReadyPods) {
+			wait = time.Until(p.watchUntil(s, in.watchFrom, o.probeTime, pending.Canary))
+			if wait <= 0 || in.watchFrom.IsZero() || !o.result.passed(facts.CheckReadyPods) {
 				return o
 			}
-		case !announced:
+		case !announced && (!o.missesDaemonSet || time.Since(start) >= longestPause): // a new Pod needs a moment
 			announced = true
 			p.events(event.Event{Kind: event.Note, Host: s.name,
 				Message: "waiting for the host to work as before the change: " + o.Message})
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+
+		if resource.Sleep(ctx, wait) != nil {
 			return o
 		}
 	}
@@ -79,7 +96,7 @@ func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingPro
 
 // watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
 // the canary a shortage of resources, only at their next periodic check.
-func (p *Prover) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
+func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
 	began, ended := s.changed, testBegan
 	if began.IsZero() { // an earlier command made the change
 		began, ended = p.started, p.started
@@ -92,14 +109,16 @@ func (p *Prover) watchUntil(s *subject, testBegan time.Time, probeTime time.Dura
 }
 
 // patience returns how long a failure may last before it counts.
-func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration {
+func (s *subject) patience(pending facts.PendingProof, o outcome, in scope) time.Duration {
 	switch {
 	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
 		return 0 // the host has had its time
-	case s.skipsPods && o.Check == facts.CheckReadyPods:
+	case in.impatient && o.Check == facts.CheckReadyPods:
 		return 0
 	case o.Inconclusive:
 		return timing.Patience
+	case o.missesDaemonSet:
+		return cmp.Or(pending.DrainTimeout, slowTime)
 	case o.Reason == condition.NotStarted, o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods:
 		return slowTime
 	}
@@ -108,7 +127,7 @@ func (s *subject) patience(pending facts.PendingProof, o outcome) time.Duration 
 
 // attempt makes the checks that passed before the change. It does not repeat a login or a test Pod that passed in the
 // previous attempt, and drops an optional login from the checks if the workstation cannot make one.
-func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
+func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
 	c := p.tester.cluster
 	e := expectation{checks: pending.Passed, controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
 	e.onlyAPI = e.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
@@ -143,6 +162,12 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.Pending
 					o.controllers = append(o.controllers, pod.Controller)
 				}
 			}
+		}
+		r[facts.CheckReadyPods] = cmp.Or(state.MissingDaemonSet, r[facts.CheckReadyPods])
+		o.missesDaemonSet = state.MissingDaemonSet.Failed() && judge(r, e).Check == facts.CheckReadyPods
+		if !slices.Contains(e.checks, facts.CheckReadyPods) {
+			delete(r, facts.CheckReadyPods)
+			o.unready = nil
 		}
 	}
 	o.Verdict, o.result = judge(r, e), r

@@ -2,8 +2,8 @@ package proof
 
 import (
 	"context"
-	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
 const (
@@ -30,74 +31,85 @@ const (
 	resyncTime = 3 * time.Minute
 )
 
-// ClusterProver implements engine.ClusterProver. It shares the record of the hosts' prover.
-type ClusterProver struct {
-	prover *Prover
-	// tester and round belong to the latest round.
-	tester *Tester
-	round  engine.ClusterRound
-	// changed is true if this command has changed the cluster since its last test.
+// clusterCheck is the state of the check of the cluster as a whole. No two goroutines use it at once: the loop begins
+// a round before its steps run, and the scheduler has at most one check of each kind.
+type clusterCheck struct {
+	// tester and lastHealthy belong to the latest round.
+	tester      *Tester
+	lastHealthy bool
+	// changed is true if this command has changed the cluster since its last check.
 	changed bool
-	// inherited is true if a test was already pending when this command began.
+	// inherited is true if a check was already pending when this command began.
 	inherited bool
-	// drainTest is a lock that holds the result of the test before drains, or nil until that test has run.
-	drainTest chan *error
+	// allowsDrains is true once the check has passed before a drain, until the cluster changes again.
+	allowsDrains atomic.Bool
+	// changesCorefile is true if the latest round has a step that must be tried first.
+	changesCorefile bool
 }
 
-// Cluster returns a prover for the cluster as a whole.
-func (p *Prover) Cluster() *ClusterProver {
-	c := &ClusterProver{prover: p, inherited: p.record.current().Cluster != nil, drainTest: make(chan *error, 1)}
-	c.drainTest <- nil
-	return c
+// guards returns the checks that must precede steps. The drains of a rollback never wait, because they may be needed
+// to repair the cluster.
+func (c *clusterCheck) guards(stored *facts.PendingProof) (checks []run.Check) {
+	if stored != nil && !c.allowsDrains.Load() && !c.mayUndo() {
+		checks = append(checks, run.Check{Kind: run.ClusterCheck, Steps: []plan.Key{plan.DrainKey},
+			Failure: stored.Failure})
+	}
+	if c.changesCorefile {
+		checks = append(checks, run.Check{Kind: run.TrialCheck, Steps: []plan.Key{dns.Step}})
+	}
+	return checks
 }
 
 // affectsCluster reports whether a step changes the control plane, the network or an add-on of a running cluster.
-func (c *ClusterProver) affectsCluster(s plan.StepChange) bool {
+func (p *Checker) affectsCluster(s plan.StepChange) bool {
 	switch s.Name {
 	case controlplane.Step, etcd.Step, network.HostStep, nodelocaldns.Step:
-		return c.prover.Covers(s.Host)
+		return p.Covers(s.Host)
 	case approver.Step, clusterobjects.Join, clusterobjects.Records: // these change with every new host
 		return false
 	}
-	return len(c.prover.hosts) > 0 && s.Leaves == "" && (s.Application != "" || s.Scope() == plan.ClusterScope)
+	return len(p.hosts) > 0 && s.Leaves == "" && (s.Application != "" || s.Scope() == plan.ClusterScope)
 }
 
-// rollsBack reports whether this command may be undoing an earlier one. The last healthy file alone does not show that,
+// mayUndo reports whether this command may be undoing an earlier one. The last healthy file alone does not show that,
 // because an upgrade with --kubernetes leaves the file unchanged.
-func (c *ClusterProver) rollsBack() bool { return c.inherited && c.round.LastHealthy }
+func (c *clusterCheck) mayUndo() bool { return c.inherited && c.lastHealthy }
 
-func (c *ClusterProver) observe(r engine.ClusterRound) {
-	c.round, c.tester = r, NewTester(c.prover.tester.fleet, r.Cluster, r.Hosts)
+func (p *Checker) observeRound(r engine.ClusterRound) {
+	p.cluster.tester = NewTester(p.tester.fleet, r.Cluster, r.Hosts)
+	p.cluster.lastHealthy = r.LastHealthy
 }
 
-// BeforeRound implements engine.ClusterProver. A pending test keeps its baseline, so a rerun erases no regression.
-func (c *ClusterProver) BeforeRound(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
-	c.observe(r)
-	if changes = lists.Filter(changes, c.affectsCluster); len(changes) == 0 {
+// BeginCluster implements engine.ClusterChecker. A pending check keeps its baseline, so a rerun erases no regression.
+func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
+	c := &p.cluster
+	p.observeRound(r)
+	changes = lists.Filter(changes, p.affectsCluster)
+	c.changesCorefile = slices.ContainsFunc(changes, changesCorefile)
+	if len(changes) == 0 {
 		return
 	}
+
 	var pending facts.PendingProof
-	if stored := c.prover.record.current().Cluster; stored != nil {
+	if stored := p.record.current().Cluster; stored != nil {
 		pending = *stored
-	} else if !c.changed {
-		pending.Passed = c.baseline(ctx)
+	} else if !c.changed && len(engine.ReadyControlPlanes(r.Cluster, r.Hosts)) > 0 {
+		pending.Passed = p.clusterBaseline(ctx)
 	}
 	c.changed = true
-	<-c.drainTest
-	c.drainTest <- nil
+	c.allowsDrains.Store(false)
+
 	if len(pending.Passed) > 0 && ctx.Err() == nil {
 		names := lists.Map(changes, func(s plan.StepChange) string { return s.Name })
 		pending.Steps = union(pending.Steps, names, maxSettings)
-		c.store(ctx, &pending)
+		p.storeCluster(ctx, &pending)
 	}
 }
 
-// baseline returns the checks that pass before a change, and warns of the rest. After a failure it tries a second
-// node, because the fault may be local to the first.
-func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck) {
-	if len(engine.ReadyControlPlanes(c.round.Cluster, c.round.Hosts)) == 0 {
-		return nil
-	}
+// clusterBaseline returns the checks that pass before a change, and warns of the rest. After a failure it tries a
+// second node, because the fault may be local to the first.
+func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofCheck) {
+	c := &p.cluster
 	resumed := c.tester.fleet.WatchPauses()
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
@@ -116,73 +128,66 @@ func (c *ClusterProver) baseline(ctx context.Context) (passed []facts.ProofCheck
 		v = best
 	}
 	if v.Failed() && resumed(ctx) {
-		return c.baseline(ctx)
+		return p.clusterBaseline(ctx)
 	}
 	if v.Failed() && ctx.Err() == nil {
-		c.warn("the change to the cluster cannot be fully tested: even before it, " + v.Message)
+		p.warn("", "the change to the cluster cannot be fully tested: even before it, %s", v.Message)
 	}
 	return passed
 }
 
-// BeforeStep implements engine.ClusterProver. It tries a changed Corefile, and tests the cluster before the first
-// drain. A rollback may need its drains to repair the cluster, so they never wait.
-func (c *ClusterProver) BeforeStep(ctx context.Context, s *plan.StepChange) error {
-	if s.Name == dns.Step && c.affectsCluster(*s) {
-		return c.tryCorefile(ctx, s)
-	}
-	if !s.Drains() || c.rollsBack() {
-		return nil
-	}
-	result := <-c.drainTest
-	if result == nil {
-		result = new(c.test(ctx))
-	}
-	c.drainTest <- result
-	return *result
+// checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move.
+func (p *Checker) checkClusterBeforeDrains(ctx context.Context) error {
+	err := p.checkCluster(ctx)
+	p.cluster.allowsDrains.Store(err == nil)
+	return err
 }
 
-// After implements engine.ClusterProver.
-func (c *ClusterProver) After(ctx context.Context, r engine.ClusterRound) error {
-	c.observe(r)
-	err := c.test(ctx)
-	if c.changed = false; err == nil && c.prover.record.current().Cluster != nil {
-		c.store(ctx, nil)
+// SettleCluster implements engine.ClusterChecker.
+func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
+	p.observeRound(r)
+	err := p.checkCluster(ctx)
+	p.cluster.changed = false
+	if err == nil && p.record.current().Cluster != nil {
+		p.storeCluster(ctx, nil)
 	}
 	return err
 }
 
-// test runs the pending test, if there is one. It stores and returns a regression.
-func (c *ClusterProver) test(ctx context.Context) error {
-	stored := c.prover.record.current().Cluster
+// checkCluster runs the pending check, if there is one. It stores and returns a regression.
+func (p *Checker) checkCluster(ctx context.Context) error {
+	stored := p.record.current().Cluster
 	if stored == nil {
 		return nil
 	}
+
 	pending, start := *stored, time.Now()
-	v := c.tester.awaitService(ctx, pending.Passed, c.patience(pending), func(v Verdict) {
-		c.prover.events(event.Event{Kind: event.Note,
+	v := p.cluster.tester.awaitService(ctx, pending.Passed, p.clusterPatience(pending), func(v Verdict) {
+		p.events(event.Event{Kind: event.Note,
 			Message: "waiting for the cluster to work as before the change: " + v.Message})
 	})
+
 	switch {
 	case ctx.Err() != nil:
 		return engine.ErrInterrupted
 	case !v.Failed():
-		c.prover.events(event.Event{Kind: event.Note, Elapsed: time.Since(start),
+		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start),
 			Message: "a new Deployment and Service work as before the change"})
 		return nil
 	case !v.Inconclusive:
 		pending.Failure = v.Condition
-	case !pending.Failure.Failed() || c.rollsBack(): // otherwise nothing suggests that the fault has ended
-		c.warn("the change to the cluster cannot be fully tested: " + v.Message)
+	case !pending.Failure.Failed() || p.cluster.mayUndo(): // otherwise nothing suggests that the fault has ended
+		p.warn("", "the change to the cluster cannot be fully tested: %s", v.Message)
 		return nil
 	}
-	c.store(ctx, &pending)
-	return c.regression("since " + changeOf(pending) + ", " + pending.Failure.Message)
+	p.storeCluster(ctx, &pending)
+	return p.failCluster("since " + changeOf(pending) + ", " + pending.Failure.Message)
 }
 
-// patience returns how long a failure may last before it counts.
-func (c *ClusterProver) patience(pending facts.PendingProof) time.Duration {
+// clusterPatience returns how long a failure may last before it counts.
+func (p *Checker) clusterPatience(pending facts.PendingProof) time.Duration {
 	switch {
-	case pending.Failure.Failed() && !c.changed && !c.prover.rollback:
+	case pending.Failure.Failed() && !p.cluster.changed && !p.rollsBack():
 		return 0 // the cluster has had its time
 	case slices.Contains(pending.Steps, controlplane.Step), slices.Contains(pending.Steps, etcd.Step):
 		return resyncTime
@@ -190,25 +195,28 @@ func (c *ClusterProver) patience(pending facts.PendingProof) time.Duration {
 	return timing.Recovery
 }
 
-// regression returns an error, or only warns if the user accepts regressions.
-func (c *ClusterProver) regression(message string) error {
-	if c.prover.allow.Has(condition.Regression) {
-		c.warn("continuing although " + message)
+// ClusterRegressionError reports that a change breaks the cluster as a whole.
+type ClusterRegressionError struct{ message string }
+
+func (e *ClusterRegressionError) Error() string {
+	return e.message + "\n    Correct the cluster file, and apply it. If the change is not the cause, continue with " +
+		condition.Regression.Flag()
+}
+
+// failCluster returns an error, or only warns if the user accepts regressions.
+func (p *Checker) failCluster(message string) error {
+	if p.allow.Has(condition.Regression) {
+		p.warn("", "continuing although %s", message)
 		return nil
 	}
-	return fmt.Errorf("%s\n    Correct the cluster file. If the change is not the cause, continue with %s", message,
-		condition.Regression.Flag())
+	return &ClusterRegressionError{message}
 }
 
-// store only warns of a failure, because a full disk must not prevent repairs.
-func (c *ClusterProver) store(ctx context.Context, pending *facts.PendingProof) {
-	if err := c.prover.record.update(ctx, func(proofs *facts.Proofs) { proofs.Cluster = pending }); err != nil {
-		c.warn("a later run will not know whether the cluster passed its test: " + err.Error())
+// storeCluster only warns of a failure, because a full disk must not prevent repairs.
+func (p *Checker) storeCluster(ctx context.Context, pending *facts.PendingProof) {
+	if err := p.record.update(ctx, func(proofs *facts.Proofs) { proofs.Cluster = pending }); err != nil {
+		p.warn("", "a later run will not know whether the cluster passed its test: %v", err)
 	}
-}
-
-func (c *ClusterProver) warn(message string) {
-	c.prover.events(event.Event{Kind: event.Warning, Message: message})
 }
 
 // clusterFindings returns a finding if the cluster failed its last test.

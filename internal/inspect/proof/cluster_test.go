@@ -18,21 +18,37 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
+// clusterRound is a command in the middle of a round.
+type clusterRound struct {
+	*Checker
+	round engine.ClusterRound
+}
+
 // beginRound starts a command whose round has changes in the named steps.
-func (f *fakeFleet) beginRound(t *testing.T, accept, lastHealthy bool, steps ...string) *ClusterProver {
+func (f *fakeFleet) beginRound(t *testing.T, accept, lastHealthy bool, steps ...string) clusterRound {
 	p := f.command(t, accept)
-	c := p.Cluster()
 	round := engine.ClusterRound{Snapshot: engine.Snapshot{Cluster: p.tester.cluster, Hosts: p.tester.hosts},
 		LastHealthy: lastHealthy}
-	c.BeforeRound(t.Context(), round, lists.Map(steps, func(name string) plan.StepChange {
+	p.BeginCluster(t.Context(), round, lists.Map(steps, func(name string) plan.StepChange {
 		return plan.StepChange{Step: plan.Step{StepID: plan.StepID{Host: "c1", Name: name}}}
 	}))
-	return c
+	return clusterRound{p, round}
+}
+
+func (r clusterRound) settle(t *testing.T) error { return r.SettleCluster(t.Context(), r.round) }
+
+// runGuard runs the pending check of a kind, if there is one.
+func (p *Checker) runGuard(t *testing.T, kind run.CheckKind, step *plan.StepChange) error {
+	c, pending := lists.Find(p.Pending(), func(c run.Check) bool { return c.Kind == kind })
+	if !pending {
+		return nil
+	}
+	c.Step = step
+	return p.Run(t.Context(), c).Err
 }
 
 // expect checks that an error and the warnings contain the given texts, or are absent if those are empty.
@@ -77,7 +93,7 @@ func TestOnlyARegressionFailsTheCluster(t *testing.T) {
 			f := newFleet(c.before)
 			p := f.beginRound(t, false, false, controlplane.Step)
 			f.faults = c.after
-			f.expect(t, name, p.After(t.Context(), p.round), c.failure, c.warning)
+			f.expect(t, name, p.settle(t), c.failure, c.warning)
 		})
 	}
 }
@@ -85,12 +101,11 @@ func TestOnlyARegressionFailsTheCluster(t *testing.T) {
 func TestOtherChangesDoNotTestTheCluster(t *testing.T) {
 	f := newFleet(faults{api: errors.New("any request would cause a warning")})
 	p := f.beginRound(t, false, false, "kubelet")
-	f.expect(t, "kubelet", p.After(t.Context(), p.round), "", "")
+	f.expect(t, "kubelet", p.settle(t), "", "")
 }
 
 func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 	broken, full := faults{deploy: condition.NotProcessed}, faults{deploy: condition.NodeFull}
-	step := &plan.StepChange{Step: plan.Step{Disruption: plan.Disruption{Until: plan.StepID{Name: "node"}}}}
 	for name, c := range map[string]struct {
 		then                              faults
 		accept, lastHealthy, drains, ends bool
@@ -106,15 +121,15 @@ func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 			f := newFleet(faults{})
 			f.beginRound(t, false, false, controlplane.Step) // killed
 			f.faults = broken
-			if p := f.beginRound(t, false, false); p.After(t.Context(), p.round) == nil {
+			if p := f.beginRound(t, false, false); p.settle(t) == nil {
 				t.Fatal("the kill erased the regression")
 			}
 			f.faults = c.then
 			p := f.beginRound(t, c.accept, c.lastHealthy, controlplane.Step)
-			if err := p.BeforeStep(t.Context(), step); (err == nil) != c.drains {
+			if err := p.runGuard(t, run.ClusterCheck, nil); (err == nil) != c.drains {
 				t.Errorf("%s: before a drain: %v", name, err)
 			}
-			err, next := p.After(t.Context(), p.round), f.command(t, false).tester
+			err, next := p.settle(t), f.command(t, false).tester
 			if found := Findings(next.cluster, next.hosts); (err == nil) != c.ends || (len(found) == 0) != c.ends {
 				t.Errorf("%s: got the error %v and the findings %v", name, err, found)
 			}
@@ -146,7 +161,9 @@ func TestCorefileFailsOnlyIfTheCurrentOneWorks(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, start := newFleet(c.faults), time.Now()
 			f.apiBackAt = start.Add(c.outage)
-			f.expect(t, name, f.beginRound(t, false, false).BeforeStep(t.Context(), step), c.failure, c.warning)
+			p := f.beginRound(t, false, false)
+			p.cluster.changesCorefile = changesCorefile(*step)
+			f.expect(t, name, p.runGuard(t, run.TrialCheck, step), c.failure, c.warning)
 			if took := time.Since(start); took > c.limit {
 				t.Errorf("%s: took %s, want at most %s", name, took, c.limit)
 			}
@@ -173,7 +190,7 @@ func TestImagesMustStillResolve(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(faults{pull: c.before})
-			command := func() *Prover {
+			command := func() *Checker {
 				p := f.command(t, false)
 				p.tester.cluster.Registries = []cluster.Registry{{Registry: v1alpha1.Registry{Host: "r.test"}}}
 				h := p.tester.hosts["w1"]
@@ -181,9 +198,9 @@ func TestImagesMustStillResolve(t *testing.T) {
 				p.tester.hosts["w1"] = h
 				return p
 			}
-			command().Before(t.Context(), "w1", run.Change{Step: "runtime", Resources: []string{c.changed}})
+			command().Begin(t.Context(), "w1", run.Change{Step: "runtime", Resources: []string{c.changed}})
 			f.pull = c.after
-			_, err := command().After(t.Context(), "w1")
+			err := command().runChecks(t, "w1")
 			f.expect(t, name, err, c.failure, c.warning)
 		})
 	}
@@ -194,13 +211,10 @@ func TestFailedUpgradeWithAnUnchangedFileHoldsDrains(t *testing.T) {
 		f := newFleet(faults{})
 		p := f.beginRound(t, false, true, controlplane.Step)
 		f.deploy = condition.NotProcessed
-		step := &plan.StepChange{Step: plan.Step{Disruption: plan.Disruption{Until: plan.StepID{Name: "node"}}}}
-		f.expect(t, "upgrade", p.BeforeStep(t.Context(), step), "NotProcessed", "")
-		for _, c := range []struct{ reboot, accept, held bool }{{true, false, true}, {true, true, false}, {}} {
-			hold := f.command(t, c.accept).CheckDrain(t.Context(), drain.Drain{Node: "w1", Reboot: c.reboot}, nil)
-			if strings.Contains(hold.Why, "--allow Regression") != c.held {
-				t.Errorf("%+v: got %+v", c, hold)
-			}
-		}
+		f.expect(t, "upgrade", p.runGuard(t, run.ClusterCheck, nil), "NotProcessed", "")
+
+		// A reboot begins no round.
+		f.expect(t, "reboot", f.command(t, false).runGuard(t, run.ClusterCheck, nil), "--allow Regression", "")
+		f.expect(t, "--allow", f.command(t, true).runGuard(t, run.ClusterCheck, nil), "", "continuing although")
 	})
 }

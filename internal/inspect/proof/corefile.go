@@ -13,19 +13,28 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
+// changesCorefile reports whether a step changes the Corefile of a running CoreDNS.
+func changesCorefile(step plan.StepChange) bool {
+	if step.Name != dns.Step {
+		return false
+	}
+	trial, _ := dns.Trial(&step)
+	return trial != nil
+}
+
 // tryCorefile runs a changed Corefile in one Pod outside the Service. All replicas reload the ConfigMap, so a rolling
 // update protects none of them. A failure counts only if the current Corefile passes the same test, and the new one
 // then fails again. Policies, an outage, and a current Corefile that needs the repair therefore never block the change.
-func (c *ClusterProver) tryCorefile(ctx context.Context, step *plan.StepChange) error {
+func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error {
 	changed, port := dns.Trial(step)
 	if changed == nil {
 		return nil
 	}
-	current, t := *changed, c.tester
+	current, t := *changed, p.cluster.tester
 	current.Data = nil
 	defer t.awaitDeletions(ctx)
 	patience := timing.Recovery
-	if c.rollsBack() {
+	if p.cluster.mayUndo() {
 		patience = 0
 	}
 	v := t.awaitConclusive(ctx, patience, func(s site) Verdict {
@@ -41,9 +50,9 @@ func (c *ClusterProver) tryCorefile(ctx context.Context, step *plan.StepChange) 
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case v.Inconclusive:
-		c.warn("the new Corefile cannot be tested: " + v.Message)
+		p.warn("", "the new Corefile cannot be tested: %s", v.Message)
 	case v.Failed():
-		return c.regression("the new Corefile for ConfigMap kube-system/coredns fails in a test Pod: " + v.Message)
+		return p.failCluster("the new Corefile for ConfigMap kube-system/coredns fails in a test Pod: " + v.Message)
 	}
 	return nil
 }

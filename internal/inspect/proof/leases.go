@@ -12,7 +12,7 @@ import (
 )
 
 // LeaseHolders implements run.Options.LeaseHolders. It returns no host if the API does not respond promptly.
-func (p *Prover) LeaseHolders(ctx context.Context) (hosts []string) {
+func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	t := p.tester

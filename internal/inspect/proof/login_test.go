@@ -36,8 +36,8 @@ func TestWorkstationFailureIsNoRegression(t *testing.T) {
 				strings.Contains(got, "console") || !strings.Contains(fmt.Sprint(f.warnings), c.warning) {
 				t.Errorf("%s: got the error %v and the warnings %q", name, err, f.warnings)
 			}
-			if got, pending := f.command(t, false).Pending()["w1"]; got.Failure.Reason != c.recorded ||
-				pending != (err != nil) {
+			got, pending := f.command(t, false).record.current().Pending["w1"]
+			if got.Failure.Reason != c.recorded || pending != (err != nil) {
 				t.Errorf("%s: the record is %s", name, f.record)
 			}
 		})
@@ -50,7 +50,7 @@ func TestWorkstationFailureDoesNotEndALockout(t *testing.T) {
 		_ = f.change(t, "w1", faults{login: errors.New("connection reset")})
 		f.faults = faults{allLogins: noKey()}
 		_ = f.change(t, "w1", f.faults)
-		if f.command(t, false).Pending()["w1"].Failure.Reason != condition.LoginFailed {
+		if f.command(t, false).record.current().Pending["w1"].Failure.Reason != condition.LoginFailed {
 			t.Errorf("the record is %s", f.record)
 		}
 	})
@@ -60,9 +60,10 @@ func TestHostSettingsDoNotSpreadWithoutALogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(faults{allLogins: noKey()})
 		p := f.command(t, false)
-		p.Before(t.Context(), "w1", run.Change{Step: "host", Settings: []string{"file /etc/hosts.deny"}, Canary: true})
-		_, err := p.After(t.Context(), "w1")
-		if got, pending := p.Pending()["w1"]; !errors.Is(err, errNotTheHost) || !pending || got.Failure.Failed() {
+		p.Begin(t.Context(), "w1", run.Change{Step: "host", Settings: []string{"file /etc/hosts.deny"}, Canary: true})
+		err := p.runChecks(t, "w1")
+		got, pending := p.record.current().Pending["w1"]
+		if !errors.Is(err, errNotTheHost) || !pending || got.Failure.Failed() {
 			t.Errorf("got the error %v and the record %s", err, f.record)
 		}
 	})

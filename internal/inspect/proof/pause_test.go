@@ -58,9 +58,13 @@ func TestPauseAtAnyRequestChangesNoVerdict(t *testing.T) {
 				f := &pausingFleet{fakeFleet: newFleet(faults{}), requestsLeft: at}
 				p := f.command(t, false)
 				p.tester.fleet = f
-				p.Before(t.Context(), "w1", run.Change{Step: "kubelet", Canary: true})
+				p.Begin(t.Context(), "w1", run.Change{Step: "kubelet", Canary: true})
 				f.faults = after
-				proven, err := p.After(t.Context(), "w1")
+				v := p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: "w1"})
+				proven, err := v.PodRan, v.Err
+				if err == nil {
+					err = p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
+				}
 				healthy := after.deadPorts == nil
 				if proven != healthy || (err == nil) != healthy || f.warnings != nil {
 					t.Errorf("pause at request %d, healthy %t: %t, %v, %q", at, healthy, proven, err, f.warnings)

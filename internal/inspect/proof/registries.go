@@ -25,7 +25,7 @@ const pullTime = 2 * time.Minute
 
 // pullableImages returns the images of a pending proof, and one for each further registry that a change affects. It
 // adds none for a host that has failed, so that undoing the change meets no new condition.
-func (p *Prover) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
+func (p *Checker) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {
 	desired := facts.RuntimeNamed(p.tester.cluster.RuntimeOf(*p.tester.cluster.Host(host)).Name).Name
 	if current := p.tester.hosts[host].Kubernetes.Runtime; current != "" && current != desired {
@@ -46,7 +46,7 @@ func (p *Prover) pullableImages(ctx context.Context, host string, pending facts.
 
 // pullFailure returns a failure if a host can no longer pull one of the images. It only warns about a registry that was
 // removed from the cluster file.
-func (p *Prover) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
+func (p *Checker) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
 	start := time.Now()
 	for _, registry := range slices.Sorted(maps.Keys(images)) {
 		listed := slices.ContainsFunc(p.tester.cluster.Registries,

@@ -19,12 +19,10 @@ import (
 type RegressionError struct {
 	Host string
 	facts.PendingProof
-	// Check is the check that failed, if it is known.
-	Check facts.ProofCheck
 	// lost is set if the host is unreachable now.
 	lost error
-	// recurs is true if a setting has changed back again after the user accepted that.
-	recurs bool
+	// reverted is true if a setting has changed back, and recurs if it did so again after the user accepted that.
+	reverted, recurs bool
 }
 
 func (e *RegressionError) Error() string {

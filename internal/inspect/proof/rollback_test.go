@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource/drain"
 )
 
 func TestRollbackTestsBrokenPodsOnlyAtTheEnd(t *testing.T) {
@@ -19,9 +19,9 @@ func TestRollbackTestsBrokenPodsOnlyAtTheEnd(t *testing.T) {
 				t.Fatal("the bad change passed")
 			}
 			p, start := f.command(t, false), time.Now()
-			back := p.ForRollback()
-			back.Before(t.Context(), "w1", run.Change{Step: "kubelet"})
-			if _, err := back.After(t.Context(), "w1"); err != nil || len(back.Pending()) > 0 ||
+			p.ForRollback()
+			p.Begin(t.Context(), "w1", run.Change{Step: "kubelet"})
+			if err := p.runChecks(t, "w1"); err != nil || len(p.Pending()) > 0 ||
 				time.Since(start) > 10*time.Second {
 				t.Errorf("the rollback is held after %s: %v", time.Since(start), err)
 			}
@@ -40,17 +40,39 @@ func lostWorkload(failure string) facts.Evictions {
 func TestEarlierEvictionsDoNotHoldARollback(t *testing.T) {
 	for _, failure := range []string{"web is down", ""} {
 		synctest.Test(t, func(t *testing.T) {
-			f, d, start := newFleet(faults{}), drain.Drain{Node: "c3", Returns: true}, time.Now()
+			f, start := newFleet(faults{}), time.Now()
 			f.command(t, false).storeEvictions(t.Context(), "w1", lostWorkload(failure))
-			hold := f.command(t, false).ForRollback().CheckDrain(t.Context(), d, nil)
-			if hold.Why != "" || time.Since(start) > 0 {
-				t.Errorf("%q: the rollback is held for %s: %s", failure, time.Since(start), hold.Why)
+
+			p := f.command(t, false)
+			p.ForRollback()
+			if err := p.runChecks(t, "w1"); err != nil || len(p.Pending()) > 0 || time.Since(start) > 0 {
+				t.Errorf("%q: the rollback is held for %s by %+v: %v", failure, time.Since(start), p.Pending(), err)
 			}
-			if f.command(t, false).CheckDrain(t.Context(), d, nil).Why == "" {
+			if f.command(t, false).runChecks(t, "w1") == nil {
 				t.Errorf("%q: an apply is not held", failure)
 			}
 		})
 	}
+}
+
+func TestOnlyARollbackCorrectsAStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		if f.change(t, "w1", faults{start: condition.Starting}) == nil {
+			t.Fatal("the bad change passed")
+		}
+
+		for _, rollsBack := range []bool{false, true, false} {
+			p := f.command(t, false)
+			if rollsBack {
+				p.ForRollback()
+			}
+			p.Begin(t.Context(), "w1", run.Change{Step: "kubelet"})
+			if got := p.Pending()[0].Corrected; (len(got) > 0) != rollsBack {
+				t.Errorf("after a command with rollback=%t, the corrected steps are %v", rollsBack, got)
+			}
+		}
+	})
 }
 
 func TestEvictionsOutlastAnAPIOutage(t *testing.T) {
@@ -59,12 +81,12 @@ func TestEvictionsOutlastAnAPIOutage(t *testing.T) {
 		p := f.command(t, false)
 		for _, host := range []string{"c3", "w1"} {
 			p.storeEvictions(t.Context(), host, lostWorkload(""))
-			if err := p.AfterDrain(t.Context(), host); err != nil || time.Since(start) >= 2*timing.Recovery {
+			if err := p.runChecks(t, host); err != nil || time.Since(start) >= 2*timing.Recovery {
 				t.Errorf("%s: got %v after %s", host, err, time.Since(start))
 			}
 		}
 		f.faults = faults{}
-		for _, later := range []*Prover{p, f.command(t, false)} {
+		for _, later := range []*Checker{p, f.command(t, false)} {
 			if failed := later.Settle(t.Context()); len(failed) != 2 {
 				t.Errorf("got the failures %v, want both hosts", failed)
 			}

@@ -11,11 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Planned implements run.Prover. A record holds only the names of its settings, so a reboot, or an apply that is
+// Planned implements run.Checker. A record holds only the names of its settings, so a reboot, or an apply that is
 // limited to other hosts, cannot check them. Such a command leaves the record in place even if the host passes.
-func (p *Prover) Planned(whole *plan.Plan) {
+func (p *Checker) Planned(whole *plan.Plan) {
 	byHost := plan.IndexByHost(whole.Graph)
-	for host, pending := range p.Pending() {
+	for host, pending := range p.record.current().Pending {
 		s := p.hosts[host]
 		if s == nil || !whole.Covers(host) {
 			continue
@@ -47,7 +47,7 @@ func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resou
 
 // reverted returns a failure if a changed setting is no longer in effect. The test Pod then worked without the change,
 // which may have broken the existing Pods: network plugins restore the kernel parameters for each new Pod.
-func (p *Prover) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
+func (p *Checker) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
 	if len(settings) == 0 {
 		return condition.Condition{}
 	}

@@ -86,12 +86,22 @@ func (t *Tester) Test(ctx context.Context, node string) Result {
 	return r
 }
 
-// testNode adds the checks of a node's conditions to a result. It watches the Pods of the pending proof.
-func (t *Tester) testNode(ctx context.Context, r Result, node string,
-	pending facts.PendingProof) (state testpod.NodeState) {
-	if err := t.queryAPI(ctx, node, queryTime, &state, func(api kubeapi.API) resource.Report {
-		return testpod.Node{API: api, Name: node, Watched: slices.Concat(pending.Watched, pending.Pods),
-			Controllers: pending.Controllers}
+// testNode adds the checks of a node's conditions to a result. It watches the Pods of the pending check.
+func (t *Tester) testNode(ctx context.Context, r Result, node string, pending facts.PendingProof) testpod.NodeState {
+	return t.readNode(ctx, r, watching(node, pending))
+}
+
+// watching returns the request for a node and the Pods of its baseline.
+func watching(node string, pending facts.PendingProof) testpod.Node {
+	return testpod.Node{Name: node, Watched: slices.Concat(pending.Watched, pending.Pods),
+		Controllers: pending.Controllers, DaemonSets: pending.DaemonSets}
+}
+
+// readNode is like testNode for any request.
+func (t *Tester) readNode(ctx context.Context, r Result, request testpod.Node) (state testpod.NodeState) {
+	if err := t.queryAPI(ctx, request.Name, queryTime, &state, func(api kubeapi.API) resource.Report {
+		request.API = api
+		return request
 	}); err != nil {
 		r[facts.CheckNode] = notChecked(err)
 		return state

@@ -63,11 +63,39 @@ func (b BackInService) Apply(ctx context.Context, env *resource.Env, _ resource.
 			annotations[rebootedAnnotation] = b.Request
 		}
 		patch := annotationPatch(live, annotations)
+
+		spec := map[string]any{"taints": kubenode.WithoutQueuedTaint(live)}
 		if isRebooting(live) {
-			patch["spec"] = map[string]any{"unschedulable": nil}
+			spec["unschedulable"] = nil
 		}
+		patch["spec"] = spec
 		return patch
 	})
+}
+
+// Recordon cordons a node again that has failed its check after the uncordon. It marks the cordon as Drain does, so
+// that the next run removes it. It is a report because it is no desired state. Its result is true.
+type Recordon struct {
+	API    kubeapi.API `json:"api"`
+	Node   string      `json:"node"`
+	Reboot bool        `json:"reboot,omitempty"`
+}
+
+// ID is named after the node.
+func (r Recordon) ID() resource.ID { return resource.ID{Kind: "recordon", Name: r.Node} }
+
+// Look cordons the node.
+func (r Recordon) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, node, err := kubenode.Read(ctx, env, r.API, r.Node)
+	if err != nil || node == nil {
+		return nil, err
+	}
+	return true, kubenode.Patch(ctx, c, node, Drain{Reboot: r.Reboot}.cordon)
+}
+
+// isDrained reports whether a node has a cordon that Kubewright is still to remove.
+func isDrained(node *corev1.Node) bool {
+	return node.Spec.Unschedulable && (kubenode.IsLeaving(node) || isRebooting(node))
 }
 
 func isRebooting(node *corev1.Node) bool {

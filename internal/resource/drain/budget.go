@@ -12,9 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/labelindex"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
 // budget is a PodDisruptionBudget with its parsed selector.
@@ -69,25 +71,76 @@ func readBudgets(ctx context.Context, c *kube.Client, namespaces ...string) (bud
 	return budgets, nil
 }
 
-// blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
-// disruption, or all of them if it has several. The rules are those of Create in
-// pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
-func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
+// budgetsOf returns the budgets that apply to the eviction of a Pod, sorted by name. None does unless the Pod runs.
+func budgetsOf(pod *corev1.Pod, budgets budgetIndex) []budget {
 	if pod.Status.Phase == corev1.PodPending || kube.IsTerminated(pod) || pod.DeletionTimestamp != nil {
 		return nil
 	}
+
 	var matching []budget
 	for _, b := range budgets.Candidates(pod.Namespace, pod.Labels) {
 		if b.Namespace == pod.Namespace && b.pods.Matches(labels.Set(pod.Labels)) {
 			matching = append(matching, b)
 		}
 	}
+	slices.SortFunc(matching, func(a, b budget) int { return strings.Compare(a.Name, b.Name) })
+	return matching
+}
+
+// blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
+// disruption, or all of them if it has several. The rules are those of Create in
+// pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
+func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
+	matching := budgetsOf(pod, budgets)
 	if len(matching) != 1 {
-		slices.SortFunc(matching, func(a, b budget) int { return strings.Compare(a.Name, b.Name) })
 		return matching
 	}
-	if b := matching[0]; b.Status.DisruptionsAllowed > 0 || !kube.IsPodReady(pod) && b.allowsUnready() {
+	if b := matching[0]; b.Status.DisruptionsAllowed > 0 || (!kube.IsPodReady(pod) && b.allowsUnready()) {
 		return nil
 	}
 	return matching
+}
+
+// addBudgets sets Budget and Blocked. A budget also blocks tied Pods that outnumber the disruptions that it allows:
+// the first could not start again before the uncordon, so the budget would never let the last one go.
+func addBudgets(pods []replicas.Pod, budgets budgetIndex) {
+	tied := map[*policyv1.PodDisruptionBudget]int32{}
+	for _, p := range pods {
+		for _, b := range budgetsOf(p.Pod, budgets) {
+			if p.Tied && kube.IsPodReady(p.Pod) {
+				tied[b.PodDisruptionBudget]++
+			}
+		}
+	}
+
+	for i, p := range pods {
+		own := budgetsOf(p.Pod, budgets)
+		if len(own) > 0 {
+			pods[i].Budget = kube.NameOf(own[0])
+		}
+		outnumber := len(own) == 1 && p.Tied && tied[own[0].PodDisruptionBudget] > own[0].Status.DisruptionsAllowed
+		if outnumber || len(blockingBudgets(p.Pod, budgets)) > 0 {
+			pods[i].Blocked, _ = explainBudgets(own, p.Tied)
+		}
+	}
+}
+
+// budgetRemedy is the advice for a budget that allows no eviction.
+const budgetRemedy = "A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
+	"capacity on other nodes, add replicas, or relax the budget"
+
+// explainBudgets explains why the budgets of a Pod block its eviction, and what to do. There must be at least one.
+func explainBudgets(blocking []budget, tied bool) (why, remedy string) {
+	if len(blocking) > 1 {
+		names := lists.Map(blocking, func(b budget) string { return kube.NameOf(b) })
+		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
+			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
+	}
+
+	why = fmt.Sprintf("PodDisruptionBudget %s %s", kube.NameOf(blocking[0]), blocking[0].describe())
+	if tied {
+		return why + "; the Pod is tied to this node", "Pods that are tied to this node cannot start elsewhere: " +
+			"relax their PodDisruptionBudget, or scale the workload down during the drain"
+	}
+	return why, budgetRemedy
 }

@@ -172,7 +172,7 @@ func TestDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	resourcetest.Settled(t, d, env)
-	if all := strings.Join(said, "\n"); !strings.HasPrefix(all, "2 Pods are left on m1: default/") ||
+	if all := strings.Join(said, "\n"); !strings.HasPrefix(all, "3 Pods are left on m1: default/") ||
 		!strings.Contains(all, ": PodDisruptionBudget default/web needs 2 healthy Pods and has 2") ||
 		!strings.Contains(all, "\n1 Pod is left on m1: ") {
 		t.Errorf("progress:\n%s", all)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -35,6 +37,9 @@ type Obstacle struct {
 	Pods string `json:"pods"`
 	// Irreplaceable is set if the Pods are system Pods whose replacements would be rejected.
 	Irreplaceable bool `json:"irreplaceable,omitempty"`
+	// Degraded names a workload that is down to one ready replica, and Node the node of that replica.
+	Degraded string `json:"degraded,omitempty"`
+	Node     string `json:"node,omitempty"`
 }
 
 func (o Obstacle) String() string { return o.Cause + "; affected Pods: " + o.Pods }
@@ -63,10 +68,14 @@ func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	results := make([]Obstacle, len(samples))
+	if err := found.addDegraded(ctx, c, samples.downToOne, env.Kernel.Now()); err != nil {
+		return nil, err
+	}
+
+	results := make([]Obstacle, len(samples.trials))
 	var g errgroup.Group
 	g.SetLimit(trialsAtOnce)
-	for i, pod := range samples {
+	for i, pod := range samples.trials {
 		g.Go(func() error {
 			results[i] = tryEviction(trying, c, pod)
 			return nil
@@ -75,25 +84,40 @@ func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	_ = g.Wait() // the functions return no errors
 	for i, o := range results {
 		if o.Cause != "" {
-			found.add(o, samples[i])
+			found.add(o, samples.trials[i])
 		}
 	}
 	return found.list(), nil
 }
 
-// checkBudgets adds the obstacles that follow from PodDisruptionBudgets. It returns one Pod per controller for the dry
-// runs, system Pods first.
-func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) ([]*corev1.Pod, error) {
+// samples holds the Pods that need a closer look.
+type samples struct {
+	// trials holds one Pod per controller for the dry runs, system Pods first.
+	trials []*corev1.Pod
+	// downToOne holds the last ready Pod of each workload that wants several.
+	downToOne []*corev1.Pod
+}
+
+// checkBudgets adds the obstacles that follow from PodDisruptionBudgets.
+func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) (samples, error) {
 	budgets, err := readBudgets(ctx, c, metav1.NamespaceAll)
 	if err != nil {
-		return nil, err
+		return samples{}, err
 	}
+	downToOne, err := listDownToOne(ctx, c)
+	if err != nil {
+		return samples{}, kubeapi.MarkTransient(err)
+	}
+
 	nodes := sets.New(r.Nodes...)
-	var system, others []*corev1.Pod
+	var system, others, last []*corev1.Pod
 	sampled := sets.New[string]()
 	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
 		if len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName) || pod.DeletionTimestamp != nil {
 			return
+		}
+		if downToOne.Has(capacity.Workload(pod)) && kube.IsPodReady(pod) && (Drain{Returns: true}).evicts(pod) {
+			last = append(last, pod)
 		}
 		if blocking := blockingBudgets(pod, budgets); len(blocking) > 0 && !staysOnNode(pod) {
 			found.add(budgetObstacle(blocking), pod)
@@ -114,9 +138,28 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 		}
 	})
 	if err != nil {
-		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
+		return samples{}, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
-	return append(system, others...), nil
+	return samples{trials: append(system, others...), downToOne: last}, nil
+}
+
+// addDegraded adds the workloads at whose last ready replica a drain would stop.
+func (all *obstacles) addDegraded(ctx context.Context, c *kube.Client, last []*corev1.Pod, now time.Time) error {
+	for _, pod := range last[:min(len(last), maxLeft)] {
+		residents, err := Drain{}.survey(ctx, c, []*corev1.Pod{pod}, now)
+		if err != nil {
+			return kubeapi.MarkTransient(err)
+		}
+
+		for _, r := range residents {
+			if r.Degraded {
+				all.add(Obstacle{Degraded: r.Workload, Node: pod.Spec.NodeName,
+					Cause:  "the drain of " + pod.Spec.NodeName + " would stop: " + DescribeDegraded(r),
+					Remedy: "Repair the workload, or add " + condition.InterruptionFlag(r.Workload)}, pod)
+			}
+		}
+	}
+	return nil
 }
 
 // budgetObstacle describes the budgets that block an eviction.

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/replicas"
@@ -36,8 +37,7 @@ const (
 // evictor holds the state of a drain in progress.
 type evictor struct {
 	Drain
-	// tied holds the names of the Pods that volumes tie to the node.
-	tied     map[string]bool
+	ties     map[types.UID]ties
 	attempts map[types.UID]evictionAttempt
 	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
 	initial   map[types.UID]bool
@@ -51,9 +51,10 @@ type evictor struct {
 	down bool
 
 	keeper *replicas.Keeper
-	// held explains why each of some Pods is not evicted yet. heldAt is when that was last the case.
-	held   map[types.UID]string
-	heldAt time.Time
+	// decision is the keeper's latest.
+	decision replicas.Decision
+	// timeoutFrom is when the keeper last restarted the timeout.
+	timeoutFrom time.Time
 	// wasFull is true if a replacement was unschedulable at the time roomChecked.
 	wasFull     bool
 	roomChecked time.Time
@@ -68,9 +69,9 @@ type evictionAttempt struct {
 // remainingPod is a Pod that is still on the node.
 type remainingPod struct{ name, why, remedy string }
 
-// wait evicts Pods until none remains that must leave the node. The timeout starts again when the keeper lets one go.
+// wait evicts Pods until none remains that must leave the node. The keeper can restart the timeout.
 func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
-	for limit := e.Limit(); limit > 0; limit = e.Limit() - time.Since(e.heldAt) {
+	for limit := e.Limit(); limit > 0; limit = e.Limit() - time.Since(e.timeoutFrom) {
 		if why, err := e.evictFor(ctx, env, limit); err != nil || why == "" {
 			return err
 		}
@@ -83,7 +84,7 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 	return resource.Poll(ctx, env, drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		err := e.poll(ctx, env)
 		if stuck, is := errors.AsType[*replicas.StuckError](err); is {
-			return "", e.stuckError(stuck)
+			return "", e.stuckError(e.explainStuck(ctx, env, stuck))
 		}
 		switch {
 		case err == nil && len(e.remaining) == 0:
@@ -97,6 +98,16 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 		}
 		return e.String(), nil
 	})
+}
+
+// explainStuck adds Kubernetes' events about the replacement to an error.
+func (e *evictor) explainStuck(ctx context.Context, env *resource.Env,
+	stuck *replicas.StuckError) *replicas.StuckError {
+	ctx = context.WithoutCancel(ctx) // the drain's own time may be up
+	if c, err := e.API.Open(ctx, env); err == nil {
+		stuck.Why = replicas.Explain(ctx, c, stuck.Progress, env.Kernel.Now())
+	}
+	return stuck
 }
 
 // poll lists the Pods that remain on the node and evicts those that are due.
@@ -119,7 +130,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	}
 	pods, budgets, err := e.pods(ctx, c)
 	if err == nil {
-		err = e.holdBack(ctx, env, c, pods, budgets)
+		err = e.holdBack(ctx, env, c, node, pods, budgets)
 	}
 	if err != nil {
 		return err
@@ -136,23 +147,12 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	unreachable := unresponsiveReason(node)
 	e.down = unreachable != "" && !kubenode.HasTaint(node, corev1.TaintNodeOutOfService)
 	e.remaining = nil
-	for _, pod := range pods {
+	spared := func(pod *corev1.Pod) bool { return e.decision.Spared[pod.UID] }
+	blocking := slices.DeleteFunc(slices.Clone(pods), spared)
+	for _, pod := range append(blocking, lists.Filter(pods, spared)...) { // only the first few are shown
 		l := remainingPod{name: kube.NameOf(pod)}
-		if pod.DeletionTimestamp != nil {
-			l.why, l.remedy = ExplainTerminating(pod, unreachable, env.Kernel.Now())
-		} else if e.held[pod.UID] != "" {
-			l.why = e.held[pod.UID]
-		} else if last, before := e.attempts[pod.UID]; before {
-			l.why, l.remedy = refusal(last.refused, blockingBudgets(pod, budgets))
-			if e.tied[l.name] && kube.BudgetCause(last.refused) != "" {
-				l.why += "; its volume ties it to this node"
-				l.remedy = "Pods whose volumes are on this node cannot start elsewhere: relax their " +
-					"PodDisruptionBudget, or scale the workload down during the drain"
-			}
-		} else {
-			l.why = "was just scheduled"
-		}
-		if !e.initial[pod.UID] && ignoresCordons(pod) {
+		l.why, l.remedy = e.whyRemains(pod, budgets, unreachable, env.Kernel.Now())
+		if !e.initial[pod.UID] && capacity.ToleratesCordon(pod) {
 			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
 			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
 				"that toleration, or scale the workload down during the drain"
@@ -163,6 +163,27 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		e.remaining = append(e.remaining, l)
 	}
 	return nil
+}
+
+// whyRemains explains why a Pod is still on the node, and what to do.
+func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable string,
+	now time.Time) (why, remedy string) {
+	last, attempted := e.attempts[pod.UID]
+	blocking := blockingBudgets(pod, budgets)
+	held := e.decision.Held[pod.UID]
+	refusedByOthers := attempted && len(blocking) == 1 && kube.BudgetCause(last.refused) == ""
+
+	switch {
+	case pod.DeletionTimestamp != nil:
+		return ExplainTerminating(pod, unreachable, now)
+	case len(blocking) > 0 && (held != "" || !refusedByOthers):
+		return explainBudgets(blocking, e.ties[pod.UID].describe(pod).Tied)
+	case held != "":
+		return held, ""
+	case attempted:
+		return ExplainRefusal(last.refused)
+	}
+	return "was just scheduled", ""
 }
 
 // explainRemaining appends to why what Kubernetes reports about a Pod that is overdue or cannot be evicted, and about
@@ -190,7 +211,18 @@ func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod,
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
 	}
+
 	pods = e.podsToEvict(all)
+	if e.initial == nil {
+		e.initial = map[types.UID]bool{}
+		for _, pod := range pods {
+			e.initial[pod.UID] = true
+		}
+	}
+	if e.letsPodsReturn() {
+		pods = lists.Filter(pods, func(pod *corev1.Pod) bool { return e.initial[pod.UID] })
+	}
+
 	var namespaces []string
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil {
@@ -206,17 +238,14 @@ func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod,
 func (e *evictor) evictDue(
 	ctx context.Context, c *kube.Client, pods []*corev1.Pod, budgets budgetIndex,
 ) bool {
-	if e.initial == nil {
-		e.initial, e.attempts = map[types.UID]bool{}, map[types.UID]evictionAttempt{}
-		for _, pod := range pods {
-			e.initial[pod.UID] = true
-		}
+	if e.attempts == nil {
+		e.attempts = map[types.UID]evictionAttempt{}
 	}
 	var due []*corev1.Pod
 	for _, pod := range pods {
 		last, before := e.attempts[pod.UID]
 		switch {
-		case pod.DeletionTimestamp != nil, e.held[pod.UID] != "":
+		case pod.DeletionTimestamp != nil, e.decision.Held[pod.UID] != "":
 		case !before, time.Since(last.at) >= EvictRetryInterval, kube.BudgetCause(last.refused) != "" &&
 			len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
@@ -241,33 +270,18 @@ func (e *evictor) evictDue(
 }
 
 // ExplainRefusal explains the result of an eviction request, and what to do.
-func ExplainRefusal(refused error) (why, remedy string) { return refusal(refused, nil) }
-
-// refusal explains why a Pod was not evicted, and what to do. The argument kept holds the budgets that currently block
-// it.
-func refusal(refused error, kept []budget) (why, remedy string) {
-	const more = "A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
-		"capacity on other nodes, add replicas, or relax the budget"
+func ExplainRefusal(refused error) (why, remedy string) {
+	if refused == nil {
+		return "eviction was requested", ""
+	}
 	if e, ok := errors.AsType[irreplaceableError](refused); ok {
 		return e.Error(), e.remedy
 	}
 	if r := kube.RefusalOf(refused); r != nil {
 		return "its eviction is rejected by " + r.String(), "Repair or remove " + r.By() + ", or exempt the Pod from it"
 	}
-	switch cause := kube.BudgetCause(refused); {
-	case refused == nil:
-		return "eviction was requested", ""
-	case len(kept) > 1:
-		var names []string
-		for _, b := range kept {
-			names = append(names, kube.NameOf(b))
-		}
-		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
-			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
-	case len(kept) == 1:
-		return fmt.Sprintf("PodDisruptionBudget %s %s", kube.NameOf(kept[0]), kept[0].describe()), more
-	case cause != "":
-		return cause, more
+	if cause := kube.BudgetCause(refused); cause != "" {
+		return cause, budgetRemedy
 	}
 	return kube.OneLine(refused.Error()), ""
 }

@@ -39,16 +39,6 @@ func hasEmptyDir(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil })
 }
 
-// ignoresCordons reports whether a Pod can be scheduled on cordoned nodes (Filter in
-// pkg/scheduler/framework/plugins/nodeunschedulable, Kubernetes v1.37).
-func ignoresCordons(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool {
-		anyValue := t.Operator == corev1.TolerationOpExists
-		return (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule) &&
-			(t.Key == "" && anyValue || t.Key == corev1.TaintNodeUnschedulable && (anyValue || t.Value == ""))
-	})
-}
-
 // terminationSlack is the time after its grace period for which a Pod may still be listed, because the kubelet must
 // first report the termination to the API.
 const terminationSlack = 10 * time.Second

@@ -18,15 +18,22 @@ func volumeRef(name string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: "PersistentVolume", Name: name}
 }
 
-// requiredValues returns the values that every term of a volume's node affinity requires of some label or field. The
-// volume is tied to a node if they include the node's name. The key does not matter, because each driver has its own.
-func requiredValues(pv *corev1.PersistentVolume) []string {
-	affinity := pv.Spec.NodeAffinity
-	if affinity == nil || affinity.Required == nil {
+// volumeNodes returns names that include that of the node to which a volume is tied, if there is one.
+func volumeNodes(pv *corev1.PersistentVolume) []string {
+	if pv.Spec.NodeAffinity == nil {
+		return nil
+	}
+	return requiredValues(pv.Spec.NodeAffinity.Required)
+}
+
+// requiredValues returns the values that every term of a selector requires of some label or field. It selects only one
+// node if they include that node's name. The key does not matter, because each storage driver has its own.
+func requiredValues(selector *corev1.NodeSelector) []string {
+	if selector == nil {
 		return nil
 	}
 	var common []string
-	for i, term := range affinity.Required.NodeSelectorTerms {
+	for i, term := range selector.NodeSelectorTerms {
 		var values []string
 		for _, r := range slices.Concat(term.MatchExpressions, term.MatchFields) {
 			if r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1 &&
@@ -51,7 +58,7 @@ func describeVolume(pv *corev1.PersistentVolume) string {
 func tiedVolumes(ctx context.Context, c *kube.Client) (map[string][]string, error) {
 	volumes := map[string][]string{}
 	err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, func(pv *corev1.PersistentVolume) {
-		for _, node := range lists.AppendNew(nil, requiredValues(pv)...) {
+		for _, node := range lists.AppendNew(nil, volumeNodes(pv)...) {
 			volumes[node] = append(volumes[node], describeVolume(pv))
 		}
 	})
@@ -59,35 +66,6 @@ func tiedVolumes(ctx context.Context, c *kube.Client) (map[string][]string, erro
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing PersistentVolumes: %w", err))
 	}
 	return volumes, nil
-}
-
-// tiedVolumesOf describes the volumes that tie a Pod to its node. It reads only the Pod's own volumes, because an
-// upgrade plans the drains of all nodes.
-func tiedVolumesOf(ctx context.Context, c *kube.Client, pod *corev1.Pod) ([]string, error) {
-	var volumes []string
-	for _, v := range pod.Spec.Volumes {
-		if v.PersistentVolumeClaim == nil {
-			continue
-		}
-		pv, err := boundVolume(ctx, c, pod.Namespace, v.PersistentVolumeClaim.ClaimName)
-		if err != nil && !kube.IsNotFound(err) {
-			return nil, kubeapi.MarkTransient(fmt.Errorf("reading the volumes of Pod %s: %w", kube.NameOf(pod), err))
-		}
-		if pv != nil && slices.Contains(requiredValues(pv), pod.Spec.NodeName) {
-			volumes = append(volumes, describeVolume(pv))
-		}
-	}
-	return volumes, nil
-}
-
-// boundVolume returns the volume of a claim, or nil if the claim is not bound.
-func boundVolume(ctx context.Context, c *kube.Client, namespace, name string) (*corev1.PersistentVolume, error) {
-	claim, err := kube.Read[corev1.PersistentVolumeClaim](ctx, c,
-		kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
-	if err != nil || claim.Spec.VolumeName == "" {
-		return nil, err
-	}
-	return kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(claim.Spec.VolumeName))
 }
 
 // maxVolumes is the number of volumes that the warning about a removal names.

@@ -68,7 +68,7 @@ func TestDrainWithTiedVolume(t *testing.T) {
 	putPodWithVolume(a, terms)
 	a.Put(webBudget)
 	err := resource.Ensure(t.Context(), env, drain.Drain{API: api, Node: "m1", Timeout: time.Second})
-	if err == nil || !strings.Contains(err.Error(), "its volume ties it to this node") {
+	if err == nil || !strings.Contains(err.Error(), "the Pod is tied to this node") {
 		t.Errorf("with a budget: %v", err)
 	}
 }

@@ -3,6 +3,9 @@ package drain
 import (
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -11,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
-// ResidentsReport lists the workloads whose Pods a drain would evict. Its result is a list of replicas.Resident.
+// ResidentsReport lists the workloads whose Pods a drain would evict, or a reboot would end. Its result is a list of
+// replicas.Resident.
 type ResidentsReport struct {
 	Drain Drain `json:"drain"`
 }
@@ -31,8 +35,22 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	now := env.Kernel.Now()
-	return replicas.Survey(r.Drain.podsToEvict(pods), replicas.NewReader(ctx, c, now), now)
+
+	d, now := r.Drain, env.Kernel.Now()
+	residents, err := d.survey(ctx, c, d.podsToEvict(pods), now)
+	if err != nil || !d.Reboot {
+		return residents, err
+	}
+
+	// A reboot also ends the Pods that the drain leaves in place. They must come back, but cannot stop the drain.
+	left := lists.Filter(pods, func(p *corev1.Pod) bool { return !d.evicts(p) && !staysOnNode(p) })
+	ended, err := d.survey(ctx, c, left, now)
+	for _, e := range ended {
+		e.Degraded = false
+		e.LastReplica = ""
+		residents = append(residents, e)
+	}
+	return residents, err
 }
 
 // BudgetReport describes a PodDisruptionBudget that would block a drain now. Its result is a string, which is empty if
@@ -86,8 +104,17 @@ func (r RecoveryReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, err
 	}
-	found, now := RecoveryFound{Closed: node == nil || node.Spec.Unschedulable}, env.Kernel.Now()
-	found.Drained = node != nil && found.Closed && (kubenode.IsLeaving(node) || isRebooting(node))
+
+	now := env.Kernel.Now()
+	found := RecoveryFound{Closed: node == nil || node.Spec.Unschedulable, Drained: node != nil && isDrained(node)}
 	found.Workloads, err = replicas.Recoveries(r.Evicted, replicas.NewReader(ctx, c, now), now)
+
+	explained := 0
+	for i, w := range found.Workloads {
+		if !w.Back() && explained < maxShown {
+			explained++
+			found.Workloads[i].Why = replicas.Explain(ctx, c, w.Progress, now)
+		}
+	}
 	return found, err
 }

@@ -19,84 +19,142 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
-// Keeper returns the keeper for a drain that starts now, on a node with the given workloads.
-func (d Drain) Keeper(residents []replicas.Resident, now time.Time, warn func(string)) *replicas.Keeper {
-	k := &replicas.Keeper{Evicted: replicas.Merge(d.Evicted, residents), Deadline: now.Add(d.Limit()), Warn: warn}
-	if d.Returns && !d.Accepted {
-		k.StopsAt = []replicas.State{replicas.Failing}
-	}
-	if d.needsRoom() {
-		k.StopsAt = append(k.StopsAt, replicas.Unschedulable)
-	}
-	return k
+// Keeper returns the keeper for a drain of a node with the given workloads.
+func (d Drain) Keeper(residents []replicas.Resident, warn func(string)) *replicas.Keeper {
+	return &replicas.Keeper{Node: d.Node, Evicted: replicas.Merge(d.Evicted, residents), Timeout: d.Limit(),
+		Accepts: d.Accepts, Warn: warn}
 }
 
-// needsRoom reports whether the drain stops at Pods that no other node takes, because they could never return.
-func (d Drain) needsRoom() bool { return len(d.Taints) > 0 && !d.Accepted }
+// Accepts reports whether the interruption of a workload is only a warning. That is always so if the node does not
+// return, because the user has asked for it to be emptied.
+func (d Drain) Accepts(workload string) bool {
+	return !d.Returns || d.Accepted || slices.Contains(d.Interruptible, condition.WorkloadName(workload))
+}
+
+// needsRoom reports whether the drain stops if no other node takes a workload's Pods, because they could never return.
+func (d Drain) needsRoom(workload string) bool { return len(d.Taints) > 0 && !d.Accepts(workload) }
 
 // predictRoom returns an error if the drain needs room, and would leave a workload without any Pod. Without a forecast,
 // checkRoom finds that out later.
 func (d Drain) predictRoom(ctx context.Context, c *kube.Client) error {
-	if !d.needsRoom() {
+	if len(d.Taints) == 0 || d.Accepted {
 		return nil
 	}
+
 	d.Together = nil
 	outages, _ := d.forecast(ctx, nil, c)
-	if o, found := lists.Find(outages, func(o capacity.Outage) bool { return !o.Partial }); found {
-		return d.stuckError(&replicas.StuckError{Workload: o.Workload,
-			Recovery: replicas.Recovery{State: replicas.Unschedulable,
-				Why: "its Pods cannot be scheduled (" + o.Why + ")"}})
+	o, found := lists.Find(outages, func(o capacity.Outage) bool { return !o.Partial && d.needsRoom(o.Workload) })
+	if !found {
+		return nil
+	}
+	noPlace := replicas.Progress{State: replicas.Unschedulable, Why: "its Pods cannot be scheduled (" + o.Why + ")"}
+	return d.stuckError(&replicas.StuckError{Workload: o.Workload, Progress: noPlace})
+}
+
+// liveCluster implements replicas.Cluster for one decision.
+type liveCluster struct {
+	read       replicas.Reader
+	isDraining func(node string) (bool, error)
+	wouldTake  func(*corev1.Pod) (bool, error)
+}
+
+func (l liveCluster) Workload(e facts.Evicted) (replicas.Workload, error) { return l.read(e) }
+
+func (l liveCluster) IsDraining(node string) (bool, error) { return l.isDraining(node) }
+
+func (l liveCluster) WouldTake(pod *corev1.Pod) (bool, error) { return l.wouldTake(pod) }
+
+func (d Drain) liveCluster(ctx context.Context, c *kube.Client, node *corev1.Node, now time.Time) liveCluster {
+	return liveCluster{
+		read:      replicas.NewReader(ctx, c, now),
+		wouldTake: func(pod *corev1.Pod) (bool, error) { return d.wouldTake(ctx, c, node, pod) },
+		isDraining: func(name string) (bool, error) {
+			other, err := c.Node(ctx, name, kube.Current)
+			if kube.IsNotFound(err) {
+				return true, nil
+			}
+			return err == nil && isDrained(other), err
+		},
+	}
+}
+
+// holdBack asks the keeper which Pods stay for now. On a node whose kubelet is unresponsive, none serves any more.
+func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node,
+	pods []*corev1.Pod, budgets budgetIndex) error {
+	leaving, err := e.describe(ctx, c, pods, budgets)
+	if err != nil {
+		return err
+	}
+
+	now := env.Kernel.Now()
+	live := e.liveCluster(ctx, c, node, now)
+	if e.keeper == nil {
+		residents, err := replicas.Survey(leaving, live.read, e.Limit(), now)
+		if err != nil {
+			return err
+		}
+		e.keeper = e.Keeper(residents, env.ReportWarning)
+	}
+	if unresponsiveReason(node) != "" && !e.patient {
+		e.decision = replicas.Decision{}
+		return nil
+	}
+	if err := e.checkRoom(live.read, now); err != nil {
+		return err
+	}
+
+	e.keeper.UserCordon = !isDrained(node)
+	decision, err := e.keeper.Decide(leaving, live, now)
+	if err != nil {
+		return err
+	}
+	e.decision = decision
+	if decision.RestartsTimeout {
+		e.timeoutFrom = time.Now()
 	}
 	return nil
 }
 
-// holdBack decides which Pods stay for now, although no budget protects them.
-func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Client, pods []*corev1.Pod,
-	budgets budgetIndex) error {
-	now := env.Kernel.Now()
-	read := replicas.NewReader(ctx, c, now)
-	if e.keeper == nil {
-		residents, err := replicas.Survey(pods, read, now)
-		if err != nil {
-			return err
-		}
-		e.keeper = e.Keeper(residents, now, env.ReportWarning)
+// describe returns the Pods with their ties, which it reads once, and with their budgets.
+func (e *evictor) describe(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
+	budgets budgetIndex) ([]replicas.Pod, error) {
+	if e.ties == nil {
+		e.ties = map[types.UID]ties{}
 	}
-	if err := e.checkRoom(read, now); err != nil {
-		return err
-	}
-	free := lists.Filter(pods, func(pod *corev1.Pod) bool { return len(blockingBudgets(pod, budgets)) == 0 })
-	kept, err := e.keeper.Keep(free, read, now)
-	if err != nil {
-		return err
-	}
-	e.held = map[types.UID]string{}
-	for _, k := range kept {
-		e.held[k.Pod.UID], e.heldAt = k.Why, time.Now()
-	}
-	// To start, the replacements may need a database or a webhook that has one Pod, or that cannot leave the node.
+
+	var described []replicas.Pod
 	for _, pod := range pods {
-		sibling := func(k replicas.Kept) bool { return capacity.Workload(k.Pod) == capacity.Workload(pod) }
-		irreplaceable := kube.IsPodReady(pod) && (e.tied[kube.NameOf(pod)] || e.keeper.IsSingle(pod))
-		if len(kept) > 0 && irreplaceable && !slices.ContainsFunc(kept, sibling) {
-			e.held[pod.UID] = "is evicted after the replicated workloads have moved"
+		if _, known := e.ties[pod.UID]; !known {
+			t, err := readTies(ctx, c, pod)
+			if err != nil {
+				return nil, err
+			}
+			e.ties[pod.UID] = t
 		}
+		described = append(described, e.ties[pod.UID].describe(pod))
 	}
-	return nil
+	addBudgets(described, budgets)
+	return described, nil
 }
 
 // checkRoom returns a *replicas.StuckError if the drain needs room, and two checks in a row found too little.
 func (e *evictor) checkRoom(read replicas.Reader, now time.Time) error {
-	if !e.needsRoom() || now.Sub(e.roomChecked) < timing.Hold {
+	if len(e.Taints) == 0 || now.Sub(e.roomChecked) < timing.Hold {
 		return nil
 	}
+
 	missing, err := e.keeper.Missing(read, now)
-	stuck, full := lists.Find(missing, func(m *replicas.StuckError) bool { return m.State == replicas.Unschedulable })
+	stuck, full := lists.Find(missing, e.lacksRoom)
 	if full && e.wasFull {
 		return stuck
 	}
-	e.roomChecked, e.wasFull = now, full
+	e.roomChecked = now
+	e.wasFull = full
 	return err
+}
+
+func (d Drain) lacksRoom(m *replicas.StuckError) bool {
+	return m.State == replicas.Unschedulable && d.needsRoom(m.Workload)
 }
 
 // awaitReplacements gives the evicted Pods a short time to start. It is for drains after which they cannot return.
@@ -104,6 +162,7 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 	if e.keeper == nil { // the node is gone
 		return nil
 	}
+
 	var missing []*replicas.StuckError
 	limit := min(e.Limit(), timing.Patience)
 	unknown, err := resource.Poll(ctx, env, 2*drainPollInterval, limit, func(ctx context.Context) (string, error) {
@@ -115,7 +174,9 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 		if err != nil {
 			return err.Error(), nil
 		}
-		if missing = latest; len(missing) == 0 {
+
+		missing = latest
+		if len(missing) == 0 {
 			return "", nil
 		}
 		e.keeper.Evicted = lists.Filter(e.keeper.Evicted, func(w facts.Evicted) bool {
@@ -126,10 +187,11 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 	if len(missing) == 0 && unknown != "" {
 		env.ReportWarning("cannot check whether the evicted Pods run elsewhere: " + unknown)
 	}
+
 	for _, m := range missing {
 		switch {
 		case err != nil:
-		case e.needsRoom() && m.State == replicas.Unschedulable:
+		case e.lacksRoom(m):
 			return e.stuckError(m)
 		case !e.Returns: // otherwise the rollout goes on waiting
 			env.ReportWarning(fmt.Sprintf("%s has not recovered from the drain of %s (%d ready): %s",
@@ -142,10 +204,10 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 // stuckError adds the ways on to the error of a workload that cannot move.
 func (d Drain) stuckError(stuck *replicas.StuckError) error {
 	remedy := "Repair the workload"
-	if stuck.State == replicas.Unschedulable {
+	if d.lacksRoom(stuck) {
 		remedy = "Give its Pods a toleration or another node, or remove the new NoExecute taint from the cluster file"
 	}
 	return fmt.Errorf("evictions stopped: %w\n    The Pods that are still on the node keep running.\n"+
-		"    %s, then run the command again. To evict them anyway, add %s", stuck, remedy,
-		condition.RegressionFlag(d.Node))
+		"    %s, then run the command again.\n    To interrupt it anyway, add %s; %s accepts any loss on this host",
+		stuck, remedy, condition.InterruptionFlag(stuck.Workload), condition.RegressionFlag(d.Node))
 }

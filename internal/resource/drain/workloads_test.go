@@ -44,7 +44,7 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 			}
 		}
 		err := resource.Ensure(t.Context(), env, drain.Drain{API: api, Node: "m1", Timeout: 3 * time.Second})
-		if err != nil || !strings.Contains(progress, "1 Pod is left on m1: default/a: is the last ready replica") ||
+		if err != nil || !strings.Contains(progress, "1 Pod is left on m1: default/a: stays until another replica") ||
 			strings.Contains(warnings, "ReplicaSet default/x is interrupted") == replaced {
 			t.Errorf("replaced %t: %v\nprogress: %s\nwarnings: %s", replaced, err, progress, warnings)
 		}
@@ -66,17 +66,53 @@ func TestPlanNamesWorkloadsWithOneReplica(t *testing.T) {
 	}
 }
 
+func TestPlanNamesWhatTheDrainCannotMove(t *testing.T) {
+	const (
+		deployment = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {namespace: default, name: x, uid: x}, " +
+			"spec: {replicas: 2, selector: {matchLabels: {app: web}}}, status: {replicas: 2, readyReplicas: 1}}"
+		claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {namespace: default, name: data}, " +
+			"spec: {accessModes: [ReadWriteOnce]}}"
+		mounts = ", volumes: [{name: a, persistentVolumeClaim: {claimName: data}}]"
+	)
+	ofSet := strings.NewReplacer("ReplicaSet", "StatefulSet")
+	standby := strings.Replace(ofSet.Replace(replica("b", "m2")), `"True"`, `"False"`, 1)
+
+	for want, objects := range map[string][]string{
+		"Pods that run to completion: default/a → stopped": {testPod("a", "Job", "", ", restartPolicy: Never")},
+		"share a ReadWriteOnce claim: ReplicaSet default/x → interrupted": {claim,
+			testPod("a", "ReplicaSet", "", mounts), testPod("b", "ReplicaSet", "", mounts)},
+		"stops the drain (repair it, or add --allow Interruption=default/x)": {deployment, standby,
+			ofSet.Replace(replica("a", "m1"))},
+	} {
+		a, env, api := kubeapitest.Start(t)
+		for _, object := range append(objects, readyNode) {
+			a.Put(object)
+		}
+		env.Memo = &resource.Memo{}
+		d := drain.Drain{API: api, Node: "m1", Returns: true}
+
+		o, err := d.Observe(t.Context(), env)
+		if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || !strings.Contains(got, want) {
+			t.Errorf("the plan is\n%s\nwith the error %v; want %q", got, err, want)
+		}
+	}
+}
+
 func TestTaintFollowsTheDrainOfPodsThatItRepels(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	a.Put(readyNode)
 	a.Put(testPod("stays", "", "", ", tolerations: [{key: gpu, operator: Exists}]"))
 	a.Put(testPod("later", "", "", ", tolerations: [{key: gpu, operator: Exists, tolerationSeconds: 5}]"))
+	a.Put(testPod("first-match", "", "",
+		", tolerations: [{key: gpu, operator: Exists, tolerationSeconds: 5}, {operator: Exists}]"))
 	d := drain.Drain{API: api, Node: "m1", TaintOnly: true, Taints: []kubenode.Taint{{Key: "gpu", Effect: "NoExecute"}}}
 	if err := resource.Ensure(t.Context(), env, d); err != nil {
 		t.Fatal(err)
 	}
-	if a.Object(podRef("stays")) == nil || a.Object(podRef("later")) != nil {
-		t.Error("the wrong Pod was evicted")
+	for pod, want := range map[string]bool{"stays": true, "later": false, "first-match": false} {
+		if stayed := a.Object(podRef(pod)) != nil; stayed != want {
+			t.Errorf("the Pod %s has stayed: %t, want %t", pod, stayed, want)
+		}
 	}
 	// After a kill, the former cluster file removes both kinds of taint.
 	if _, err := (kubenode.Queue{API: api, Nodes: []string{"m1"}}).Look(t.Context(), env); err != nil {

@@ -77,7 +77,7 @@ var reportKinds = kindsOf[resource.Report](
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
-	drain.ResidentsReport{}, drain.BudgetReport{}, drain.RecoveryReport{},
+	drain.ResidentsReport{}, drain.BudgetReport{}, drain.RecoveryReport{}, drain.Recordon{},
 	kubenode.UntaintedReport{}, kubenode.Queue{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},

@@ -62,16 +62,22 @@ func (r UntaintedReport) Look(ctx context.Context, env *resource.Env) (any, erro
 }
 
 // QueuedTaint steers evicted Pods away from the nodes that a rollout will drain later, so that most Pods move once. Its
-// effect is PreferNoSchedule. A drain removes it, and so does the Node resource after a run that was killed.
+// effect is PreferNoSchedule. It stays until the uncordon, or a Pod that tolerates the cordon would prefer the node
+// that it has just left. The Node resource also removes it after a run that was killed.
 const QueuedTaint = "kubewright.dev/drain-pending"
 
-// SetQueued adds or removes QueuedTaint.
-func SetQueued(ctx context.Context, c *kube.Client, node *corev1.Node, queued bool) error {
+// WithoutQueuedTaint returns a node's other taints.
+func WithoutQueuedTaint(node *corev1.Node) []corev1.Taint {
+	return lists.Filter(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key != QueuedTaint })
+}
+
+// setQueued adds or removes QueuedTaint.
+func setQueued(ctx context.Context, c *kube.Client, node *corev1.Node, queued bool) error {
 	return Patch(ctx, c, node, func(live *corev1.Node) map[string]any {
 		if HasTaint(live, QueuedTaint) == queued {
 			return nil
 		}
-		taints := lists.Filter(live.Spec.Taints, func(t corev1.Taint) bool { return t.Key != QueuedTaint })
+		taints := WithoutQueuedTaint(live)
 		if queued {
 			taints = append(taints, corev1.Taint{Key: QueuedTaint, Effect: corev1.TaintEffectPreferNoSchedule})
 		}
@@ -108,7 +114,7 @@ func (q Queue) Look(ctx context.Context, env *resource.Env) (any, error) {
 	sorted := slices.Sorted(slices.Values(q.Nodes))
 	for _, n := range nodes {
 		_, queued := slices.BinarySearch(sorted, n.Name)
-		patches.Go(func() error { return SetQueued(ctx, c, n, queued) })
+		patches.Go(func() error { return setQueued(ctx, c, n, queued) })
 	}
 	return true, patches.Wait()
 }

@@ -1,145 +1,211 @@
 package replicas
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/timing"
-	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// startTime is the age up to which a Pod that was unready before the drain is expected to become ready.
-const startTime = 2 * time.Minute
-
-// Keeper holds back the eviction of each replicated workload's last ready Pod, until another one is ready. It serves
-// one drain.
+// Keeper decides which Pods a drain may evict now. It first lets go the Pods that can move without loss, and keeps the
+// last ready replica of each workload until another serves. Harm comes last, when nothing blocks the drain any more.
 type Keeper struct {
-	// Evicted lists the node's workloads as they were before the drain.
+	Node string
+	// Evicted holds the baselines of the node's workloads.
 	Evicted []facts.Evicted
-	// StopsAt lists the states of replacements that stop the drain. In others, the keeper gives way with a warning.
-	StopsAt []State
-	// Deadline ends the wait for replacements that are still starting.
-	Deadline time.Time
-	Warn     func(message string)
+	// Timeout limits the wait for each workload's replacement.
+	Timeout time.Duration
+	// Accepts reports whether a workload that cannot move causes a warning, instead of stopping the drain.
+	Accepts func(workload string) bool
+	Warn    func(message string)
+	// UserCordon is true if the user has cordoned the node. No uncordon then ends the wait of Pods that need it.
+	UserCordon bool
 
-	// waits holds, by the name of a workload, the latest state of its replacements.
+	started time.Time
+	// waits holds, by the name of a workload, the wait for its replacements.
 	waits map[string]*wait
+	// harmed holds the Pods that were let go although that does harm.
+	harmed map[types.UID]bool
+	// interrupted lists the workloads that the keeper has warned of.
+	interrupted []string
 }
 
-type wait struct {
-	state    State
-	since    time.Time
-	released bool
+// Cluster answers the keeper's questions for one decision.
+type Cluster interface {
+	Workload(facts.Evicted) (Workload, error)
+	// IsDraining reports whether Kubewright has cordoned a node, in order to take it out of service.
+	IsDraining(node string) (bool, error)
+	// WouldTake reports whether the drained node could run a Pod after its uncordon.
+	WouldTake(*corev1.Pod) (bool, error)
 }
 
-// Kept is a Pod that must not be evicted yet.
-type Kept struct {
-	Pod *corev1.Pod
-	Why string
+// Decision names the Pods that must stay for now. The others may be evicted.
+type Decision struct {
+	// Held explains why each of these Pods stays.
+	Held map[types.UID]string
+	// Spared holds those among them that only wait for other Pods to leave.
+	Spared map[types.UID]bool
+	// RestartsTimeout is true if the keeper waits with a deadline of its own, or has just let go further Pods.
+	RestartsTimeout bool
 }
 
-// StuckError reports that a workload's evicted Pods do not run elsewhere.
-type StuckError struct {
-	Workload string
-	Recovery
+// A verdict is the decision about one Pod, before the order of harm applies.
+type verdict struct {
+	action action
+	// why explains the action keep. With evictLast, it explains the interruption of a replicated workload.
+	why string
+	// workload names that workload.
+	workload string
 }
 
-func (e *StuckError) Error() string { return e.Workload + " cannot move to another node: " + e.Why }
+type action int
 
-// Keep returns the Pods that must stay, of those that could be evicted now. The error may be a *StuckError.
-func (k *Keeper) Keep(leaving []*corev1.Pod, read Reader, now time.Time) (kept []Kept, err error) {
+const (
+	evictNow  action = iota // the Pod can move without loss
+	keep                    // the Pod must stay until another one serves
+	evictLast               // its eviction does harm
+)
+
+// Decide returns the Pods that must stay, of all that are still on the node. The error may be a *StuckError.
+func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, error) {
+	if k.harmed == nil {
+		k.started = now
+		k.harmed = map[types.UID]bool{}
+		k.waits = map[string]*wait{}
+	}
+
+	j := judgment{Keeper: k, cluster: c, now: now, verdicts: map[types.UID]verdict{}}
+	for _, p := range leaving {
+		if p.Tied || losesWork(p.Pod) {
+			j.verdicts[p.UID] = verdict{action: evictLast}
+		}
+	}
+
+	var judged []string
 	for i := range k.Evicted {
 		e := &k.Evicted[i]
-		here := lists.Filter(leaving,
-			func(p *corev1.Pod) bool { return isReady(p) && capacity.Workload(p) == e.Workload })
-		if len(here) == 0 || !owns(*e, here[0]) || k.waitFor(*e).released {
+		here := readyPodsOf(e.Workload, leaving)
+		if len(here) == 0 || !owns(*e, here[0].Pod) || slices.Contains(judged, e.Workload) {
 			continue
 		}
-		w, err := read(*e)
-		if err != nil {
-			return nil, err
-		}
-		e.Replicated = e.Replicated || len(here) > 1
-		why, err := k.decide(*e, w, here, now)
-		if err != nil {
-			return nil, err
-		}
-		if why != "" { // a StatefulSet re-creates a Pod only while those before it are ready, so the first stays
-			kept = append(kept, Kept{here[0], "is the last ready replica of " + e.Workload + " (" + why + ")"})
+
+		judged = append(judged, e.Workload)
+		if err := j.judgeWorkload(e, here); err != nil {
+			return Decision{}, err
 		}
 	}
-	return kept, nil
+	return j.order(leaving), nil
 }
 
-// decide returns why one of a workload's ready Pods on the node must stay, or "" if all may go.
-func (k *Keeper) decide(e facts.Evicted, w Workload, here []*corev1.Pod, now time.Time) (why string, err error) {
-	takesOver := func(p *corev1.Pod) bool {
-		return serves(p, now) && !slices.ContainsFunc(here, func(h *corev1.Pod) bool { return h.UID == p.UID })
-	}
-	if w.Total < 2 || w.Unlisted > 0 || slices.ContainsFunc(w.Pods, takesOver) {
-		return "", nil
-	}
-	r := w.replacements(e, now)
-	if young, found := lists.Find(w.Pods, func(p *corev1.Pod) bool {
-		return p.UID != here[0].UID && p.DeletionTimestamp == nil && !serves(p, now) &&
-			now.Sub(p.CreationTimestamp.Time) < startTime && progressOf(p).State == Starting
-	}); found {
-		r = progressOf(young)
-	} else if !e.Replicated {
-		return "", nil
-	}
-	if !k.waitFor(e).lasts(r.State, now) && now.Before(k.Deadline) {
-		return r.Why, nil
-	}
-	if own := w.recovery(e, now); slices.Contains(k.StopsAt, own.State) {
-		return "", &StuckError{e.Workload, own}
-	}
-	k.waitFor(e).released = true
-	k.Warn(fmt.Sprintf("%s is interrupted: its last ready replica, %s, is evicted before another is ready (%s)",
-		e.Workload, kube.NameOf(here[0]), r.Why))
-	return "", nil
+// losesWork reports whether a Pod has started, and no controller would continue its work elsewhere.
+func losesWork(p *corev1.Pod) bool {
+	return p.Status.Phase != corev1.PodPending && (RunsToCompletion(p) || metav1.GetControllerOfNoCopy(p) == nil)
 }
 
-// Missing returns the evicted workloads that are not back, without those for which the keeper has given way.
-func (k *Keeper) Missing(read Reader, now time.Time) (missing []*StuckError, err error) {
-	awaited := lists.Filter(k.Evicted, func(e facts.Evicted) bool { return e.Ready > 0 && !k.waitFor(e).released })
+// judgment holds the state of one decision.
+type judgment struct {
+	*Keeper
+	cluster Cluster
+	now     time.Time
+	// verdicts omits the Pods that may be evicted now.
+	verdicts map[types.UID]verdict
+	// awaitsReplacement is true if a wait with a deadline is running.
+	awaitsReplacement bool
+}
+
+// order turns the verdicts into a decision. Among the harmful evictions, those that a budget could refuse go first.
+func (j *judgment) order(leaving []Pod) Decision {
+	d := Decision{Held: map[types.UID]string{}, Spared: map[types.UID]bool{}, RestartsTimeout: j.awaitsReplacement}
+	blocked := slices.ContainsFunc(leaving, j.blocksHarm)
+	risks := refusalRisks(leaving)
+	highestRisk := slices.Max(append(slices.Collect(maps.Values(risks)), 0))
+
+	for _, p := range leaving {
+		switch v := j.verdicts[p.UID]; {
+		case p.DeletionTimestamp != nil, v.action == evictNow:
+		case p.Blocked != "":
+			d.Held[p.UID] = p.Blocked
+		case v.action == keep:
+			d.Held[p.UID] = v.why
+		case blocked, risks[p.UID] < highestRisk:
+			d.Held[p.UID] = "keeps running until nothing else blocks the drain"
+			d.Spared[p.UID] = true
+		case !j.harmed[p.UID]:
+			j.harmed[p.UID] = true
+			d.RestartsTimeout = true
+			j.warnOfInterruption(v)
+		}
+	}
+	return d
+}
+
+// refusalRisks ranks the Pods whose eviction a budget allows now, by how likely it is to refuse after all: 2 if another
+// Pod on the node may use the budget up, and otherwise 1.
+func refusalRisks(leaving []Pod) map[types.UID]int {
+	allowed := lists.Filter(leaving,
+		func(p Pod) bool { return p.Budget != "" && p.Blocked == "" && p.DeletionTimestamp == nil })
+
+	risks := map[types.UID]int{}
+	for _, p := range allowed {
+		risks[p.UID] = min(2, lists.Count(allowed, func(other Pod) bool { return other.Budget == p.Budget }))
+	}
+	return risks
+}
+
+// blocksHarm reports whether a Pod could still make the drain fail. Some operators, such as Longhorn's, open their
+// budget only once the other Pods have left, so a budget on a custom controller's Pod counts only for a while.
+func (j *judgment) blocksHarm(p Pod) bool {
+	if p.Blocked != "" {
+		return !hasCustomController(p.Pod) || j.now.Sub(j.started) < min(timing.Recovery, j.Timeout*9/10)
+	}
+	if p.DeletionTimestamp != nil {
+		return !j.harmed[p.UID]
+	}
+	return j.verdicts[p.UID].action != evictLast
+}
+
+func hasCustomController(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(p)
+	return owner != nil && !slices.Contains([]string{"v1", "apps/v1", "batch/v1"}, owner.APIVersion)
+}
+
+func (k *Keeper) warnOfInterruption(v verdict) {
+	if v.workload == "" || slices.Contains(k.interrupted, v.workload) {
+		return
+	}
+	k.interrupted = append(k.interrupted, v.workload)
+	k.Warn(fmt.Sprintf("%s is interrupted: its last ready replica is evicted before another is ready (%s)",
+		v.workload, v.why))
+}
+
+// Missing returns the evicted workloads that are not back, without those whose interruption the keeper has warned of.
+func (k *Keeper) Missing(read Reader, now time.Time) ([]*StuckError, error) {
+	awaited := lists.Filter(k.Evicted,
+		func(e facts.Evicted) bool { return e.Ready > 0 && !slices.Contains(k.interrupted, e.Workload) })
 	all, err := Recoveries(awaited, read, now)
+
+	var missing []*StuckError
 	for i, r := range all {
-		if r.State != Back {
-			missing = append(missing, &StuckError{awaited[i].Workload, r})
+		if !r.Back() {
+			missing = append(missing, &StuckError{Workload: awaited[i].Workload, Ready: r.Ready, Progress: r.Progress})
 		}
 	}
 	return missing, err
 }
 
-// IsSingle reports whether a Pod belongs to a workload that had one ready replica.
-func (k *Keeper) IsSingle(p *corev1.Pod) bool {
-	return slices.ContainsFunc(k.Evicted, func(e facts.Evicted) bool { return owns(e, p) && !e.Replicated })
+// StuckError reports that a workload's Pods do not run elsewhere.
+type StuckError struct {
+	Workload string
+	Ready    int
+	Progress
 }
 
-func (k *Keeper) waitFor(e facts.Evicted) *wait {
-	if k.waits == nil {
-		k.waits = map[string]*wait{}
-	}
-	k.waits[e.Workload] = cmp.Or(k.waits[e.Workload], &wait{})
-	return k.waits[e.Workload]
-}
-
-// lasts records a state, and reports whether it has lasted too long to end by itself. Pulls fail now and then, and
-// applications crash until their database is back.
-func (w *wait) lasts(s State, now time.Time) bool {
-	if w.state != s {
-		w.state, w.since = s, now
-	}
-	if s == Unschedulable {
-		return now.Sub(w.since) >= timing.Hold
-	}
-	return s != Starting && now.Sub(w.since) >= timing.Recovery
-}
+func (e *StuckError) Error() string { return e.Workload + " cannot move to another node: " + e.Why }

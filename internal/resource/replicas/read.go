@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -43,10 +44,8 @@ func NewReader(ctx context.Context, c *kube.Client, now time.Time) Reader {
 	return func(e facts.Evicted) (w Workload, err error) {
 		if e.APIVersion == "apps/v1" {
 			w, err = readBuiltIn(ctx, c, e, now)
-		} else { // the selector is unknown
-			w = Workload{Custom: true, Desired: math.MaxInt, Total: math.MaxInt}
-			w.Pods, err = resource.Memoize(namespaces, e.Namespace,
-				func() ([]*corev1.Pod, error) { return c.Pods(ctx, e.Namespace, "", kube.Current) })
+		} else {
+			w, err = readCustom(ctx, c, e, namespaces)
 		}
 		if err != nil {
 			return w, fmt.Errorf("reading %s: %w", e.Workload, err)
@@ -57,11 +56,56 @@ func NewReader(ctx context.Context, c *kube.Client, now time.Time) Reader {
 	}
 }
 
+func controllerRef(e facts.Evicted) kube.Ref {
+	return kube.Ref{APIVersion: e.APIVersion, Kind: e.Kind, Namespace: e.Namespace, Name: e.Name}
+}
+
+// isDeleted reports whether the controller of evicted Pods is being deleted, or was replaced by one of the same name.
+func isDeleted(live metav1.Object, e facts.Evicted) bool {
+	return string(live.GetUID()) != e.UID || live.GetDeletionTimestamp() != nil
+}
+
+// maxReplicas returns an upper bound for the Pods that a custom controller wants. Most that can be scaled have
+// spec.replicas. A controller that cannot be read sets no bound, because only a proven deletion excuses a loss.
+func maxReplicas(ctx context.Context, c *kube.Client, e facts.Evicted) int {
+	kind, err := c.Kind(ctx, e.APIVersion, e.Kind)
+	if err != nil {
+		return math.MaxInt
+	}
+	ref := controllerRef(e)
+	if !kind.Namespaced {
+		ref.Namespace = ""
+	}
+
+	live, err := c.Get(ctx, ref)
+	switch {
+	case kube.IsNotFound(err), err == nil && isDeleted(live, e):
+		return 0
+	case err != nil:
+		return math.MaxInt
+	}
+	if replicas, found, _ := unstructured.NestedInt64(live.Object, "spec", "replicas"); found {
+		return int(replicas)
+	}
+	return math.MaxInt
+}
+
+// readCustom lists the Pods of the whole namespace, because the selector is unknown.
+func readCustom(ctx context.Context, c *kube.Client, e facts.Evicted, namespaces *resource.Memo) (Workload, error) {
+	most := maxReplicas(ctx, c, e)
+	if most == 0 {
+		return Workload{}, nil
+	}
+	pods, err := resource.Memoize(namespaces, e.Namespace,
+		func() ([]*corev1.Pod, error) { return c.Pods(ctx, e.Namespace, "", kube.Current) })
+	return Workload{Custom: true, Desired: most, Total: most, Pods: pods}, err
+}
+
 func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.Time) (w Workload, err error) {
-	ref := kube.Ref{APIVersion: e.APIVersion, Kind: e.Kind, Namespace: e.Namespace, Name: e.Name}
+	ref := controllerRef(e)
 	o, err := kube.Read[controller](ctx, c, ref)
 	switch {
-	case kube.IsNotFound(err), err == nil && (string(o.Metadata.UID) != e.UID || o.Metadata.DeletionTimestamp != nil):
+	case kube.IsNotFound(err), err == nil && isDeleted(&o.Metadata, e):
 		return w, nil
 	case err != nil:
 		return w, err
@@ -84,4 +128,12 @@ func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.
 	}
 	err = kube.Visit(ctx, c, kube.PodRef(e.Namespace, ""), q, func(p *corev1.Pod) { w.Pods = append(w.Pods, p) })
 	return w, err
+}
+
+// Explain returns Progress.Why with the events that Kubernetes reports about the Pod, such as a failed mount.
+func Explain(ctx context.Context, c *kube.Client, p Progress, now time.Time) string {
+	if p.pod == nil || p.State == Unschedulable {
+		return p.Why
+	}
+	return c.Explain(ctx, p.Why, now, kube.PodRef(p.pod.Namespace, p.pod.Name))
 }

@@ -11,8 +11,10 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
 // Node reads the state of a node and of the Pods on it. Its result is a NodeState.
@@ -23,6 +25,10 @@ type Node struct {
 	Watched []string `json:"watched,omitempty"`
 	// Controllers holds the UIDs of controllers whose Pods should be ready too, unless they have terminated.
 	Controllers []string `json:"controllers,omitempty"`
+	// DaemonSets lists those that should have a ready Pod on the node.
+	DaemonSets []facts.DaemonSet `json:"daemonSets,omitempty"`
+	// Baseline selects NodeState.DaemonSets, which costs a request for each.
+	Baseline bool `json:"baseline,omitempty"`
 }
 
 // NodeState describes a node as the API shows it.
@@ -32,8 +38,12 @@ type NodeState struct {
 	Addresses []string            `json:"addresses,omitempty"`
 	BootID    string              `json:"bootID,omitempty"`
 	MaxPods   int64               `json:"maxPods,omitempty"`
-	// Stable holds the UIDs of the Pods that are ready and can be expected to stay so.
-	Stable []string `json:"stable,omitempty"`
+	// Stable holds the UIDs of the Pods that are ready and can be expected to stay so. DaemonSets stands for those of
+	// DaemonSets, which may be replaced.
+	Stable     []string          `json:"stable,omitempty"`
+	DaemonSets []facts.DaemonSet `json:"daemonSets,omitempty"`
+	// MissingDaemonSet describes one of Node.DaemonSets that has no ready Pod on the node.
+	MissingDaemonSet condition.Condition `json:"missingDaemonSet,omitzero"`
 	// ProbeTime is the longest time that a readiness probe of the user's stable Pods needs to report a failure.
 	ProbeTime time.Duration `json:"probeTime,omitempty"`
 	// Unready lists the watched Pods that are not ready, without those that are being deleted.
@@ -68,12 +78,19 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 	pods, err := c.PodsOn(ctx, n.Name)
+	if err != nil {
+		return nil, err
+	}
+
 	state, now := nodeState(node), env.Kernel.Now()
 	for _, pod := range pods {
 		switch uid := string(pod.UID); {
 		case pod.DeletionTimestamp != nil:
 		case kube.IsStable(pod, now):
-			state.Stable, state.ProbeTime = append(state.Stable, uid), max(state.ProbeTime, probeTime(pod))
+			state.ProbeTime = max(state.ProbeTime, probeTime(pod))
+			if _, ofDaemonSet := replicas.DaemonSetOf(pod); !ofDaemonSet {
+				state.Stable = append(state.Stable, uid)
+			}
 		case !kube.IsPodReady(pod) && n.watches(pod):
 			unready := unreadyPod(pod)
 			unready.Controller = n.controllerToWatch(pod, pods)
@@ -83,6 +100,13 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 			state.Unready = append(state.Unready, unready)
 		}
 	}
+
+	if n.Baseline {
+		if state.DaemonSets, err = replicas.SurveyDaemonSets(ctx, c, pods, now); err != nil {
+			return nil, err
+		}
+	}
+	state.MissingDaemonSet, err = replicas.MissingDaemonSet(ctx, c, n.DaemonSets, node, pods, now)
 	return state, err
 }
 

@@ -101,8 +101,8 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 	}
 }
 
-// mayRunOn reports whether taints and node affinity allow the Pod on a node.
-func (p Pod) mayRunOn(node *corev1.Node) bool {
+// MayRunOn reports whether taints and node affinity allow the Pod on a node.
+func (p Pod) MayRunOn(node *corev1.Node) bool {
 	return p.tolerates(node.Spec.Taints) && p.selects(node)
 }
 
@@ -114,6 +114,16 @@ func Tolerates(tolerations []corev1.Toleration, taints []corev1.Taint) bool {
 		func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }, true)
 	return !repelled
 }
+
+// ToleratesCordon reports whether a Pod can be scheduled on cordoned nodes.
+func ToleratesCordon(pod *corev1.Pod) bool { return Tolerates(pod.Spec.Tolerations, cordonTaint()) }
+
+func cordonTaint() []corev1.Taint {
+	return []corev1.Taint{{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}}
+}
+
+// FitsAlone reports whether a node could run the Pod if it ran no other.
+func (p Pod) FitsAlone(node *corev1.Node) bool { return newBin(node, nil).fits(p) }
 
 func (p Pod) selects(node *corev1.Node) bool {
 	matches, _ := p.affinity.Match(node) // the API has validated the affinity
@@ -157,7 +167,7 @@ func newBin(node *corev1.Node, pods []Pod) bin {
 func (b bin) clone() bin { return bin{b.node, maps.Clone(b.free), maps.Clone(b.owners)} }
 
 func (b bin) fits(p Pod) bool {
-	return b.hasRoom(p) && (!p.apart || !b.owners[p.owner]) && p.mayRunOn(b.node)
+	return b.hasRoom(p) && (!p.apart || !b.owners[p.owner]) && p.MayRunOn(b.node)
 }
 
 func (b bin) hasRoom(p Pod) bool {

@@ -248,9 +248,8 @@ func (p *resident) obstacleOn(b bin) obstacle {
 		matches, _ := scheduling.MatchNodeSelectorTerms(b.node, volume) // the API has validated the terms
 		return !matches
 	}
-	cordon := []corev1.Taint{{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}}
 	switch {
-	case b.node.Spec.Unschedulable && !p.tolerates(cordon):
+	case b.node.Spec.Unschedulable && !p.tolerates(cordonTaint()):
 		return isCordoned
 	case !isReady(b.node):
 		return isNotReady

@@ -82,7 +82,7 @@ func Place(starved []Pod, workers []Worker) Pending {
 			result.OneWorker.add(p)
 		case slices.ContainsFunc(empty, func(b bin) bool { return b.fits(p) }):
 			result.MoreWorkers.add(p)
-		case slices.ContainsFunc(empty, func(b bin) bool { return p.mayRunOn(b.node) }):
+		case slices.ContainsFunc(empty, func(b bin) bool { return p.MayRunOn(b.node) }):
 			result.LargerWorker.add(p)
 		default:
 			result.NoWorker.add(p)

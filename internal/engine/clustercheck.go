@@ -11,17 +11,17 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
-// ClusterProver shows that the cluster as a whole still works after the changes of complete rounds.
-type ClusterProver interface {
-	// BeforeRound records what works, if the changes could break it. It never prevents them.
-	BeforeRound(ctx context.Context, r ClusterRound, changes []plan.StepChange)
-	// BeforeStep implements run.Options.BeforeStep for that round.
-	BeforeStep(context.Context, *plan.StepChange) error
-	// After returns an error if something that worked before no longer does, also after an earlier command's changes.
-	After(context.Context, ClusterRound) error
+// ClusterChecker finds out whether the cluster as a whole still works after the changes of complete rounds. Its pending
+// check also reaches the scheduler, through run.Checker.
+type ClusterChecker interface {
+	// BeginCluster stores the baseline, if the changes could break the cluster. It never prevents them.
+	BeginCluster(ctx context.Context, r ClusterRound, changes []plan.StepChange)
+	// SettleCluster returns an error if something that worked before no longer does, also after an earlier command's
+	// changes.
+	SettleCluster(context.Context, ClusterRound) error
 }
 
-// ClusterRound describes a round to a ClusterProver.
+// ClusterRound describes a round to a ClusterChecker.
 type ClusterRound struct {
 	Snapshot
 	// LastHealthy is true unless the cluster file differs from one with which the cluster was last healthy.
@@ -32,8 +32,8 @@ func (x *execution) clusterRound() ClusterRound {
 	return ClusterRound{x.latest.Snapshot, !x.latest.replacesHealthy}
 }
 
-// provesCluster reports whether the latest round is tested. Urgent work is not.
-func (x *execution) provesCluster() bool {
+// checksCluster reports whether the latest round is checked. Urgent work is not.
+func (x *execution) checksCluster() bool {
 	return x.loop.Cluster != nil && x.latest.Complete != nil && x.latest.Complete.Advanced == nil
 }
 
@@ -51,11 +51,11 @@ func (x *execution) verifyCluster(ctx context.Context) error {
 	if x.loop.Cluster == nil {
 		return nil
 	}
-	err := x.loop.Cluster.After(ctx, x.clusterRound())
+	err := x.loop.Cluster.SettleCluster(ctx, x.clusterRound())
 	x.onlyUnhealthy = err != nil
 	if err == nil || errors.Is(err, ErrInterrupted) {
 		return err
 	}
-	failure := run.Failure{Step: plan.StepID{Host: "cluster", Name: run.ProofStep}, Err: err}
+	failure := run.Failure{Step: run.Check{Kind: run.ClusterCheck}.StepID(), Err: err}
 	return &IncompleteError{&plan.Plan{}, run.Result{Failed: []run.Failure{failure}}}
 }

@@ -47,6 +47,8 @@ type faults struct {
 	deploy       condition.Reason
 	connected    testpod.Connected
 	pull         error
+	replicas     int // of the evicted workload
+	noDaemonSet  bool
 	sickNode     string // starts no Pods
 	apiBackAt    time.Time
 	badCorefiles []string // "" is the current one
@@ -57,6 +59,7 @@ type fakeFleet struct {
 	faults
 	pods     map[string]bool
 	warnings []string
+	cordoned []string
 
 	mu     sync.Mutex
 	record []byte
@@ -94,6 +97,12 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 			s.Unready = []testpod.UnreadyPod{
 				{UID: "web", Terminated: f.evicted, Why: condition.New(condition.NotReady, "", "web is down")}}
 		}
+		if r.Baseline && !f.noDaemonSet {
+			s.DaemonSets = []facts.DaemonSet{{Name: "agent"}}
+		}
+		if len(r.DaemonSets) > 0 && f.noDaemonSet {
+			s.MissingDaemonSet = condition.New(condition.NotReady, "", "agent is down")
+		}
 		*result.(*testpod.NodeState) = s
 	case podnetwork.PodReachReport:
 		got := measure.Reached{}
@@ -125,7 +134,16 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 			*result.(*map[string]string) = map[string]string{r.Registries[0]: "image"}
 		}
 	case drain.RecoveryReport:
-		result.(*drain.RecoveryFound).Workloads = []replicas.Recovery{{State: replicas.Unschedulable}}
+		for _, e := range r.Evicted {
+			found := result.(*drain.RecoveryFound)
+			found.Workloads = append(found.Workloads, replicas.Recovery{Ready: f.replicas, Wanted: e.Ready,
+				Progress: replicas.Progress{State: replicas.Unschedulable}})
+		}
+	case drain.ResidentsReport:
+		web := facts.Evicted{Workload: "Deployment shop/web", UID: "web", Ready: f.replicas, Leaving: 1}
+		*result.(*[]replicas.Resident) = []replicas.Resident{{Evicted: web}}
+	case drain.Recordon:
+		f.cordoned = append(f.cordoned, r.Node)
 	case testpod.Pull:
 		return f.pull
 	case testpod.Delete:
@@ -151,8 +169,8 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 	return f.api
 }
 
-// command returns the prover of a new command, which knows only what the hosts have stored.
-func (f *fakeFleet) command(t *testing.T, accept bool) *Prover {
+// command returns the checker of a new command, which knows only what the hosts have stored.
+func (f *fakeFleet) command(t *testing.T, accept bool) *Checker {
 	spec, err := v1alpha1.Parse("", []byte(`apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: demo
@@ -183,19 +201,29 @@ hosts:
 	if f.swapsRoles {
 		hosts["c3"], hosts["w1"] = worker, h
 	}
-	return NewProver(f, c, hosts, func(v event.Event) {
+	return NewChecker(f, c, hosts, func(v event.Event) {
 		if v.Kind == event.Warning {
 			f.warnings = append(f.warnings, v.Message)
 		}
 	}, allow)
 }
 
+// runChecks runs both checks of a host, as the scheduler does.
+func (p *Checker) runChecks(t *testing.T, host string, settings ...resource.Resource) error {
+	for _, kind := range []run.CheckKind{run.HostCheck, run.WorkloadsCheck} {
+		if v := p.Run(t.Context(), run.Check{Kind: kind, Host: host, Settings: settings}); v.Err != nil {
+			return v.Err
+		}
+	}
+	return nil
+}
+
 // change runs a command that changes a host, with the given effect.
 func (f *fakeFleet) change(t *testing.T, host string, after faults) error {
 	p := f.command(t, false)
-	p.Before(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
+	p.Begin(t.Context(), host, run.Change{Step: "kubelet", Resources: []string{"file /a"}, Canary: true})
 	f.faults = after
-	_, err := p.After(t.Context(), host, kernel.Hostname{Name: "a"})
+	err := p.runChecks(t, host, kernel.Hostname{Name: "a"})
 	return err
 }
 
@@ -236,6 +264,8 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"Pod no longer ready":   {host: "w1", after: faults{unready: true}, failure: "web is down"},
 		"Pod unready before":    {host: "w1", before: faults{unready: true}, after: faults{unready: true}},
 		"Pod evicted":           {host: "w1", after: faults{evicted: true}, failure: "web is down"},
+		"DaemonSet broken":      {host: "w1", after: faults{noDaemonSet: true, rebooted: true}, failure: "agent is"},
+		"no DaemonSet before":   {host: "w1", before: faults{noDaemonSet: true}, after: faults{noDaemonSet: true}},
 		"Pod ended by a reboot": {host: "w1", after: faults{evicted: true, rebooted: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -261,7 +291,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 func TestKilledCommandLeavesItsProofToTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(faults{})
-		f.command(t, false).Before(t.Context(), "w1", run.Change{Step: "kubelet"})
+		f.command(t, false).Begin(t.Context(), "w1", run.Change{Step: "kubelet"})
 		f.start = condition.Starting
 		if f.change(t, "w1", f.faults) == nil {
 			t.Error("the fault counts as older than the change")
@@ -337,8 +367,8 @@ func TestUncheckedSettingsDoNotHoldUpAReboot(t *testing.T) {
 		f := newFleet(faults{})
 		f.record = []byte(`{"serial":1,"pending":{"w1":{"steps":["host","drain"],"canary":true,"settings":["a"]}}}`)
 		p := f.command(t, false)
-		_, err := p.After(t.Context(), "w1")
-		if err != nil || !slices.Equal(p.Pending()["w1"].Steps, []string{"host"}) {
+		err := p.runChecks(t, "w1")
+		if err != nil || !slices.Equal(p.record.current().Pending["w1"].Steps, []string{"host"}) {
 			t.Errorf("the record is %s: %v", f.record, err)
 		}
 	})

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -22,66 +21,87 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// prover takes three seconds for a test, which fails on the hosts for which broken returns true.
-type prover struct {
+// checker takes three seconds for a HostCheck, which fails on the hosts for which broken returns true.
+type checker struct {
 	broken func(host string) bool
 	// full names a host on which no test Pod fits.
 	full string
+	// other, if not nil, runs the other kinds of checks, and guards lists those of the whole cluster.
+	other  func(run.Check) error
+	guards []run.Check
 
 	mu      sync.Mutex
-	pending map[string]facts.PendingProof
+	pending map[string]run.Check
 	tests   int
 }
 
-func (*prover) Covers(string) bool { return true }
+func (*checker) Covers(string) bool { return true }
 
-func (*prover) QueueDrains(context.Context, []string) {}
+func (*checker) QueueDrains(context.Context, []string) {}
 
-func (*prover) CheckDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
+func (*checker) ExamineDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
 
-func (*prover) BlockingBudget(context.Context, drain.Drain) string { return "" }
+func (*checker) BlockingBudget(context.Context, drain.Drain) string { return "" }
 
-func (*prover) BeforeDrain(_ context.Context, d drain.Drain) drain.Drain { return d }
+func (*checker) BeginDrain(_ context.Context, d drain.Drain) drain.Drain { return d }
 
-func (*prover) AfterDrain(context.Context, string) error { return nil }
+func (*checker) Planned(*plan.Plan) {}
 
-func (*prover) Planned(*plan.Plan) {}
-
-func (p *prover) Pending() map[string]facts.PendingProof {
+func (p *checker) Pending() []run.Check {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return maps.Clone(p.pending)
+	checks := slices.Clone(p.guards)
+	for _, host := range slices.Sorted(maps.Keys(p.pending)) {
+		c := p.pending[host]
+		c.Host = host
+		checks = append(checks, c)
+	}
+	return checks
 }
 
-func (p *prover) Before(_ context.Context, host string, c run.Change) {
+func (p *checker) Begin(_ context.Context, host string, c run.Change) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pending[host] = facts.PendingProof{Steps: append(p.pending[host].Steps, string(c.Step)), Canary: c.Canary}
+	p.pending[host] = run.Check{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
 }
 
-func (p *prover) After(ctx context.Context, host string, _ ...resource.Resource) (bool, error) {
-	select {
-	case <-time.After(3 * time.Second):
-	case <-ctx.Done():
-		return false, ctx.Err()
+func (p *checker) Run(ctx context.Context, c run.Check) run.Verdict {
+	if c.Kind != run.HostCheck {
+		return run.Verdict{Err: p.runOther(c)}
+	}
+	if err := resource.Sleep(ctx, 3*time.Second); err != nil {
+		return run.Verdict{Err: err}
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tests++
+	if p.broken(c.Host) {
+		return run.Verdict{Err: errors.New("no Pod starts")}
+	}
+	return run.Verdict{PodRan: c.Host != p.full}
+}
+
+func (p *checker) runOther(c run.Check) error {
+	if p.other != nil {
+		if err := p.other(c); err != nil {
+			return err
+		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.tests++; p.broken(host) {
-		return false, errors.New("no Pod starts")
-	}
-	delete(p.pending, host)
-	return host != p.full, nil
+	delete(p.pending, c.Host)
+	return nil
 }
 
-// provenLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
+// checkedLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
 // suspects have failed as canaries of the step "a".
-func provenLab(broken func(host string) bool, suspects ...string) (*lab, *prover) {
-	p := &prover{broken: broken, pending: map[string]facts.PendingProof{}}
+func checkedLab(broken func(host string) bool, suspects ...string) (*lab, *checker) {
+	p := &checker{broken: broken, pending: map[string]run.Check{}}
 	for _, host := range suspects {
-		p.pending[host] = facts.PendingProof{Steps: []string{"a"}, Canary: true}
+		p.pending[host] = run.Check{Steps: []plan.Key{"a"}, Canary: true}
 	}
-	l := &lab{options: run.Options{Prover: p}, groups: []plan.Group{
+	l := &lab{options: run.Options{Checker: p}, groups: []plan.Group{
 		{Name: "c", Members: []string{"c1", "c2", "c3"}, AtOnce: 1, StopAfter: 1},
 		{Name: "w", AtOnce: 4, Canary: true, StopAfter: 2}}}
 	for i := range 40 {
@@ -114,7 +134,7 @@ func nowhere(string) bool    { return false }
 
 func TestRegressionOnACanaryStopsAllGroups(t *testing.T) {
 	for _, hosts := range [][]string{{"c1", "c2", "w1", "w2"}, {"w1", "w2", "w3", "c1"}} {
-		l, _ := provenLab(everywhere)
+		l, _ := checkedLab(everywhere)
 		for _, host := range hosts {
 			l.turn(host, "a", disrupts)
 		}
@@ -125,7 +145,7 @@ func TestRegressionOnACanaryStopsAllGroups(t *testing.T) {
 }
 
 func TestLargeGroupToleratesARegressionAfterItsCanary(t *testing.T) {
-	l, _ := provenLab(func(host string) bool { return host == "w7" })
+	l, _ := checkedLab(func(host string) bool { return host == "w7" })
 	for _, host := range l.groups[1].Members {
 		l.turn(host, "a", disrupts)
 	}
@@ -135,7 +155,7 @@ func TestLargeGroupToleratesARegressionAfterItsCanary(t *testing.T) {
 }
 
 func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
-	l, p := provenLab(nowhere)
+	l, p := checkedLab(nowhere)
 	for _, host := range []string{"c1", "c2"} {
 		l.turn(host, "a", disrupts)
 		l.turn(host, "b", disrupts, id(host, "a"))
@@ -149,7 +169,7 @@ func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
 
 func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
 	for name, own := range map[string]plan.StepChange{"same file": {}, "further edit": disrupts} {
-		l, _ := provenLab(everywhere, "w1")
+		l, _ := checkedLab(everywhere, "w1")
 		l.turn("c1", "a", disrupts)
 		l.turn("w2", "a", disrupts)
 		l.turn("w1", "a", own)
@@ -162,18 +182,18 @@ func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
 }
 
 func TestRollbackStartsOnTheBrokenHost(t *testing.T) {
-	l, p := provenLab(nowhere, "w1")
+	l, p := checkedLab(nowhere, "w1")
 	l.turn("c1", "a", disrupts)
 	l.turn("w1", "a", disrupts)
 	steps, _ := l.begun(t)
 	checkLines(t, "steps", steps, "w1 a", "c1 a")
 	if len(p.pending) > 0 {
-		t.Errorf("proofs are still pending: %v", p.pending)
+		t.Errorf("checks are still pending: %v", p.pending)
 	}
 }
 
 func TestRollbackMayStartOnHostsThatTheBrokenOneNeeds(t *testing.T) {
-	l, _ := provenLab(nowhere, "w1")
+	l, _ := checkedLab(nowhere, "w1")
 	l.turn("c1", "a", disrupts)
 	l.turn("w1", "a", disrupts, id("c1", "a"))
 	steps, _ := l.begun(t)
@@ -182,7 +202,7 @@ func TestRollbackMayStartOnHostsThatTheBrokenOneNeeds(t *testing.T) {
 
 func TestBrokenNodeStaysCordoned(t *testing.T) {
 	for _, broken := range []bool{false, true} {
-		l, _ := provenLab(func(string) bool { return broken })
+		l, _ := checkedLab(func(string) bool { return broken })
 		l.step(plan.Step{StepID: id("w1", "drain"),
 			Disruption: plan.Disruption{Group: "w", Until: id("w1", "uncordon")}}, disrupts)
 		l.turn("w1", "a", disrupts, id("w1", "drain"))
@@ -195,8 +215,8 @@ func TestBrokenNodeStaysCordoned(t *testing.T) {
 }
 
 // A repaired etcd member becomes healthy only with a second one, whose host must be able to take its turn meanwhile.
-func TestRepairDoesNotDelayTheProofOfItsHost(t *testing.T) {
-	l, _ := provenLab(nowhere)
+func TestRepairDoesNotDelayTheCheckOfItsHost(t *testing.T) {
+	l, _ := checkedLab(nowhere)
 	for _, host := range []string{"c1", "c2"} {
 		l.turn(host, "a", disrupts)
 		l.turn(host, "etcd", repairs, id(host, "a"))
@@ -211,21 +231,21 @@ func TestRepairDoesNotDelayTheProofOfItsHost(t *testing.T) {
 	}
 }
 
-func TestInterruptLeavesTheProofPending(t *testing.T) {
+func TestInterruptLeavesTheCheckPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, p := provenLab(nowhere)
+		l, p := checkedLab(nowhere)
 		l.turn("c1", "a", disrupts)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		l.options.Interrupt = ctx.Done()
 		if r, _ := l.run(t, t.Context()); !r.Interrupted || len(r.Failed) > 0 || len(p.pending) != 1 {
-			t.Errorf("got %+v with the pending proofs %v, want an interrupt with one", r, p.pending)
+			t.Errorf("got %+v with the pending checks %v, want an interrupt with one", r, p.pending)
 		}
 	})
 }
 
 func TestUntestedHostIsNoCanary(t *testing.T) {
-	l, p := provenLab(func(host string) bool { return host != "w1" })
+	l, p := checkedLab(func(host string) bool { return host != "w1" })
 	p.full = "w1"
 	for _, host := range l.groups[1].Members {
 		l.turn(host, "a", disrupts)
@@ -234,8 +254,8 @@ func TestUntestedHostIsNoCanary(t *testing.T) {
 	checkLines(t, "steps", steps, "w1 a", "w2 a")
 }
 
-func TestProofWaitsForTheHostsImages(t *testing.T) {
-	l, _ := provenLab(nowhere)
+func TestCheckWaitsForTheHostsImages(t *testing.T) {
+	l, _ := checkedLab(nowhere)
 	l.turn("c1", "a", disrupts)
 	l.step(plan.Step{StepID: id("c1", "images"), Order: plan.Order{Requires: after(id("c1", "a"))}}, adds)
 	l.turn("c2", "a", disrupts)
@@ -245,7 +265,7 @@ func TestProofWaitsForTheHostsImages(t *testing.T) {
 }
 
 func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
-	l, _ := provenLab(everywhere, "w1")
+	l, _ := checkedLab(everywhere, "w1")
 	l.step(plan.Step{StepID: id("w1", "uncordon"), Disruption: plan.Disruption{Uncordons: true}}, adds)
 	steps, _ := l.begun(t)
 	checkLines(t, "steps", steps)
@@ -253,7 +273,7 @@ func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
 
 func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 	var repaired atomic.Bool
-	l, p := provenLab(func(string) bool { return !repaired.Load() })
+	l, p := checkedLab(func(string) bool { return !repaired.Load() })
 	l.turn("c1", "a", disrupts)
 	l.turn("c1", "api", repairs, id("c1", "a"))
 	l.changes[1].Ensures = []resource.Probe{systemd.UnitActive{}}
@@ -263,14 +283,14 @@ func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 		return nil
 	}
 	if _, r := l.begun(t); len(r.Failed)+len(p.pending) > 0 {
-		t.Errorf("got the failures %v and the pending proofs %v, want none", r.Failed, p.pending)
+		t.Errorf("got the failures %v and the pending checks %v, want none", r.Failed, p.pending)
 	}
 }
 
 func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
-		l, p := provenLab(func(host string) bool { return host != "c1" })
-		p.pending["w1"] = facts.PendingProof{Steps: []string{"a"}, Canary: true,
+		l, p := checkedLab(func(host string) bool { return host != "c1" })
+		p.pending["w1"] = run.Check{Steps: []plan.Key{"a"}, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
 		l.options.Rollback = rollback
 		for _, host := range []string{"c1", "c2", "c3", "w1"} {
@@ -288,18 +308,18 @@ func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 	for name, c := range map[string]struct {
 		own       plan.StepChange
-		corrected []string
+		corrected []plan.Key
 		missing   map[string]string
 		passes    bool
 	}{
 		"the host has nothing to undo": {},
-		"another step was undone":      {corrected: []string{"b"}},
-		"an earlier run has undone it": {corrected: []string{"a"}, passes: true},
+		"another step was undone":      {corrected: []plan.Key{"b"}},
+		"an earlier run has undone it": {corrected: []plan.Key{"a"}, passes: true},
 		"the host is unreachable":      {missing: map[string]string{"w1": "no route to host"}, passes: true},
 		"the step cannot be observed":  {own: plan.StepChange{Unknown: []plan.Remark{{}}}, passes: true},
 	} {
-		l, p := provenLab(func(host string) bool { return host == "w1" })
-		p.pending["w1"] = facts.PendingProof{Steps: []string{"a", "b"}, Corrected: c.corrected, Canary: true,
+		l, p := checkedLab(func(host string) bool { return host == "w1" })
+		p.pending["w1"] = run.Check{Steps: []plan.Key{"a", "b"}, Corrected: c.corrected, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
 		l.options.Rollback, l.missing = true, c.missing
 		l.turn("w1", "a", c.own)
@@ -311,7 +331,7 @@ func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 }
 
 func TestNodesThatAreDrainedTogetherHaveOneCanary(t *testing.T) {
-	l, _ := provenLab(func(host string) bool { return host != "w1" })
+	l, _ := checkedLab(func(host string) bool { return host != "w1" })
 	for i, change := range []string{"good", "bad", "bad"} {
 		host := fmt.Sprint("w", i+1)
 		l.step(plan.Step{StepID: id(host, "drain"),
@@ -323,4 +343,49 @@ func TestNodesThatAreDrainedTogetherHaveOneCanary(t *testing.T) {
 	if !slices.Contains(steps, "w3 drain") || slices.Contains(steps, "w2 bad") == slices.Contains(steps, "w3 bad") {
 		t.Errorf("both nodes must be drained, and only one changed: %q", steps)
 	}
+}
+
+// drainAndChange adds the steps that drain a worker, change it and uncordon it.
+func (l *lab) drainAndChange(host string) {
+	l.step(plan.Step{StepID: id(host, "drain"), Resources: []resource.Resource{drain.Drain{Node: host, Returns: true}},
+		Disruption: plan.Disruption{Group: "w", Until: id(host, "uncordon")}}, disrupts)
+	l.turn(host, "a", disrupts, id(host, "drain"))
+	l.step(plan.Step{StepID: id(host, "uncordon"), Order: plan.Order{Requires: after(id(host, "a"))}}, adds)
+}
+
+func TestWorkloadsAreCheckedAfterTheUncordonWhileTheHostKeepsItsSlot(t *testing.T) {
+	l, p := checkedLab(nowhere)
+	l.drainAndChange("w1")
+	l.drainAndChange("w2")
+	l.step(plan.Step{StepID: id("c1", "later"), Order: plan.Order{Requires: after(id("w1", "uncordon"))}}, adds)
+	p.other = func(run.Check) error {
+		time.Sleep(time.Minute)
+		return nil
+	}
+
+	l.begun(t)
+	for line, want := range map[string]int{"begin w1 uncordon": 5, "begin w2 drain": 66, "begin c1 later": 66} {
+		if got := l.at(line); got != want {
+			t.Errorf("%q after %d s, want %d s:\n%s", line, got, want, strings.Join(l.log, "\n"))
+		}
+	}
+}
+
+func TestBrokenWorkloadsStopTheRolloutAndItsRerun(t *testing.T) {
+	l, p := checkedLab(nowhere)
+	l.drainAndChange("w1")
+	l.drainAndChange("w2")
+	l.step(plan.Step{StepID: id("c1", "later"), Order: plan.Order{Requires: after(id("w1", "uncordon"))}}, adds)
+	p.other = func(run.Check) error { return errors.New("a DaemonSet is not ready") }
+
+	steps, r := l.begun(t)
+	checkLines(t, "steps", steps, "w1 drain", "w1 a", "w1 uncordon")
+	checkLines(t, "failures", failures(r.Failed), "w1 test after the change: a DaemonSet is not ready")
+
+	rerun, _ := checkedLab(nowhere)
+	rerun.options.Checker = p
+	p.pending["w1"] = run.Check{Kind: run.WorkloadsCheck, Steps: []plan.Key{plan.DrainKey}, Evicted: true}
+	rerun.drainAndChange("w2")
+	steps, _ = rerun.begun(t)
+	checkLines(t, "steps of the rerun", steps)
 }

@@ -1,0 +1,255 @@
+package run
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// check is a pending Check with its state in this run. A host keeps its slots until its check has passed. The check
+// runs only while no step changes the host, because a node need not work between two steps of one change.
+type check struct {
+	Check
+	// host is nil if the check guards steps of the whole cluster.
+	host *hostState
+	// stopAfter is the number of failed hosts at which the rollout in the host's group stops.
+	stopAfter int
+	// failed is true from a failure in this run until the check passes, also while the host is changed again.
+	failed bool
+	// cancel is not nil until the goroutine of the latest attempt has ended.
+	cancel context.CancelFunc
+	// waiter is the step of Check.Step.
+	waiter *task
+
+	// running lists the steps that are changing the host, and finished those that keep their slots for the check.
+	running, finished []*task
+	// awaited lists the other steps that the check waits for while they run, such as the one that loads images.
+	awaited []*task
+	// repairs lists the running steps that restart a service which was down. They may need other hosts to take their
+	// turns, so the host can pass meanwhile, but it cannot fail.
+	repairs []*task
+
+	// inherited is true if an earlier run left the check pending. Other hosts then wait with the same steps, so that
+	// repeating a command does not spread a bad change. The remaining fields concern only such a check.
+	inherited bool
+	// pendingSteps lists the host's steps in this plan, which may undo the change or await its effect.
+	pendingSteps []*task
+	order        checkOrder
+}
+
+// checkOrder states what goes first for an inherited check. Only a stall changes it; see unblockChecks.
+type checkOrder int
+
+const (
+	// hostFirst is the usual order: the host's pending steps, the check, and then the other hosts.
+	hostFirst checkOrder = iota
+	// othersFirst lets the other hosts go first, because the host's pending steps depend on them.
+	othersFirst
+	// checkFirst checks the host as it is, before it gets a further change.
+	checkFirst
+)
+
+// inheritChecks takes over the pending checks, if the run has a step or a turn that could depend on their results.
+func (e *execution) inheritChecks() {
+	if e.o.Checker == nil {
+		return
+	}
+	dependent := func(n *task) bool { return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0) }
+	hasOpenTurns := e.o.Turns != nil && len(e.o.Turns.OpenTurns()) > 0
+	hostsMatter := hasOpenTurns || slices.ContainsFunc(e.order, dependent)
+
+	for _, pending := range e.o.Checker.Pending() {
+		switch {
+		case pending.Host == "":
+			e.addCheck(&check{Check: pending})
+		case hostsMatter && e.o.Checker.Covers(pending.Host):
+			pending.State = Due
+			e.addCheck(&check{Check: pending, host: e.host(pending.Host), inherited: true})
+		}
+	}
+
+	for _, n := range e.order {
+		c := n.target.check
+		if c == nil || len(n.groups) == 0 {
+			continue
+		}
+		c.stopAfter = n.groups[0].StopAfter
+		if n.state == waiting && n.change != nil {
+			c.pendingSteps = append(c.pendingSteps, n)
+		}
+	}
+}
+
+func (e *execution) addCheck(c *check) {
+	e.checks = append(e.checks, c)
+	if c.host != nil {
+		c.host.check = c
+	}
+	if c.host == nil || c.inherited {
+		e.blocking = append(e.blocking, c)
+	}
+}
+
+func (e *execution) removeCheck(c *check) {
+	e.checks = without(e.checks, c)
+	e.blocking = without(e.blocking, c)
+	if c.host != nil {
+		c.host.check = nil
+	}
+}
+
+// beginChange records that a step starts. It returns the call that must precede the step's work.
+func (e *execution) beginChange(n *task) (storeBaseline func(context.Context)) {
+	host, c := n.TargetHost(), n.target.check
+	pending := c != nil && slices.Contains(c.pendingSteps, n)
+	changes := n.holdsSlot() || (pending && len(n.change.Changes) > 0)
+	if e.o.Checker == nil || !changes || n.Leaves != "" || !e.o.Checker.Covers(host) {
+		c.noteOtherStep(n)
+		return func(context.Context) {}
+	}
+
+	group := n.groups[0]
+	firstInGroup := !group.passed[n.Key()]
+	if c == nil {
+		c = &check{Check: Check{Host: host, Canary: firstInGroup}, host: n.target, stopAfter: group.StopAfter}
+		e.addCheck(c)
+	}
+	c.Canary = c.Canary || (firstInGroup && !c.knownBroken())
+	c.discardAttempt()
+	c.Kind = HostCheck
+	c.running = append(c.running, n)
+	c.Steps = append(c.Steps, n.Key())
+
+	change := describeChange(n, c.Canary)
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(e.connecting, cancel)()
+		e.o.Checker.Begin(ctx, host, change)
+	}
+}
+
+func describeChange(n *task, canary bool) Change {
+	change := Change{Step: n.Key(), Canary: canary && n.until == nil} // a drain tries no change
+	for _, r := range n.change.Changes {
+		change.Resources = append(change.Resources, r.Resource.String())
+	}
+	if n.rollout != nil {
+		change.Settings = lists.Map(n.change.Settings(), func(r resource.Resource) string { return r.ID().String() })
+	}
+	return change
+}
+
+// noteOtherStep records the start of a step that needs no check itself. The check may be nil.
+func (c *check) noteOtherStep(n *task) {
+	switch {
+	case c == nil:
+	case slices.Contains(c.pendingSteps, n), n.change.Installs():
+		c.awaited = append(c.awaited, n)
+	case len(n.groups) > 0:
+		c.repairs = append(c.repairs, n)
+	case n.Scope() == plan.NodeScope && c.covers(plan.DrainKey): // where Pods cannot move, the uncordon comes first
+		c.awaited = append(c.awaited, n)
+	}
+}
+
+// endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
+func (e *execution) endChange(n *task, err error) (keepsSlots bool) {
+	c := n.target.check
+	if c != nil && slices.Contains(c.repairs, n) {
+		c.repairs = without(c.repairs, n)
+		c.discardAttempt()
+	}
+	if c == nil || !slices.Contains(c.running, n) {
+		return false
+	}
+
+	c.running = without(c.running, n)
+	if err != nil || n.until != nil { // a failure has already stopped the rollout, and a drain only prepares a change
+		return false
+	}
+
+	c.State = Due
+	if n.rollout != nil {
+		c.Settings = slices.Concat(c.Settings, n.change.Settings())
+	}
+	if c.awaitsPendingSteps() {
+		return false
+	}
+	c.finished = append(c.finished, n)
+	return true
+}
+
+// discardAttempt cancels a running check, so that another attempt follows.
+func (c *check) discardAttempt() {
+	if c.State == Running {
+		c.cancel()
+		c.Kind = HostCheck
+		c.State = Due
+	}
+}
+
+// knownBroken reports whether the plan or an earlier check found the host broken.
+func (c *check) knownBroken() bool { return c.host.sick || c.Failure.Failed() }
+
+func (c *check) holdsSlots() bool { return c != nil && len(c.finished) > 0 }
+
+func (c *check) awaitsPendingSteps() bool {
+	return slices.ContainsFunc(c.pendingSteps, func(n *task) bool { return n.state == waiting || n.state == ready })
+}
+
+// mayStart reports whether the check is due, and no step that it waits for is left.
+func (c *check) mayStart() bool {
+	runs := func(n *task) bool { return n.state == running && n != c.waiter }
+	busy := len(c.running) > 0 || slices.ContainsFunc(c.awaited, runs)
+	return c.State == Due && c.cancel == nil && !busy && !c.awaitsPendingSteps()
+}
+
+// corrects reports whether a pending step that has not started repeats a step of the suspect change.
+func (c *check) corrects(n *task) bool {
+	return n.state < running && n.until == nil && len(n.change.Changes) > 0 && c.covers(n.Key())
+}
+
+func (c *check) covers(step plan.Key) bool { return slices.Contains(c.Steps, step) }
+
+// mixesChanges reports whether a step would bring a new change to a healthy host that still awaits a correction. The
+// host's check waits for that correction, which may wait for other hosts, so they would get the new change unchecked.
+func (c *check) mixesChanges(n *task) bool {
+	newChange := n.state == ready && n.needsSlot() && n.until == nil && !c.covers(n.Key())
+	return newChange && !c.knownBroken() && slices.ContainsFunc(c.pendingSteps, c.corrects)
+}
+
+// unblockChecks changes the order for one inherited check whose host cannot go on, and reports whether there was one.
+// If a pending step repeats a step of the suspect change, the cluster file has changed since, and other hosts may
+// receive it first. Otherwise the host is checked as it is.
+func (e *execution) unblockChecks() bool {
+	for _, c := range e.blocking {
+		switch {
+		case c.inherited && c.order != othersFirst && c.awaitsBlockedUncordon():
+			c.order = othersFirst
+		case !c.awaitsPendingSteps():
+			continue
+		case slices.ContainsFunc(c.pendingSteps, c.mixesChanges):
+			c.order = checkFirst
+			c.pendingSteps = nil
+		case c.order == hostFirst && slices.ContainsFunc(c.pendingSteps, c.corrects):
+			c.order = othersFirst
+		default:
+			c.pendingSteps = nil
+		}
+		return true
+	}
+	return false
+}
+
+// awaitsBlockedUncordon reports whether the host has passed as far as it can while its uncordon waits for other steps.
+func (c *check) awaitsBlockedUncordon() bool {
+	if c.Kind != WorkloadsCheck || c.State != Changing {
+		return false
+	}
+	uncordon := c.host.nextUncordon()
+	return uncordon != nil && uncordon.state == waiting
+}

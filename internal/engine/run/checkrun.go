@@ -1,0 +1,208 @@
+package run
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+)
+
+// maxUnproven is the number of hosts in a group that can pass without a Pod before one counts as the canary anyway.
+// Otherwise a policy that denies test Pods would make every host a canary.
+const maxUnproven = 3
+
+// checkEnd is the result of one attempt at a check.
+type checkEnd struct {
+	check *check
+	Verdict
+}
+
+// startChecks starts the checks that are due, and returns their number.
+func (e *execution) startChecks() (started int) {
+	for _, c := range e.checks {
+		if c.mayStart() {
+			e.startCheck(c)
+			started++
+		}
+	}
+	return started
+}
+
+// startGuard starts a check of the whole cluster that must precede a step, and reports whether there was one. The step
+// has then taken neither a slot nor a turn, and is first in line afterwards.
+func (e *execution) startGuard(n *task) bool {
+	c, found := lists.Find(e.blocking, func(c *check) bool { return c.guards(n) && c.State == Changing })
+	if !found {
+		return false
+	}
+
+	e.ready = slices.Insert(e.ready, 0, n)
+	n.examined = true
+	c.waiter = n
+	e.startCheck(c)
+	return true
+}
+
+// guards reports whether a check of the whole cluster must pass before a step starts.
+func (c *check) guards(n *task) bool {
+	if c.Kind == ClusterCheck {
+		return n.evicts() && n.eviction != nil
+	}
+	return c.Kind == TrialCheck && c.covers(n.Key())
+}
+
+func (e *execution) startCheck(c *check) {
+	ctx, cancel := context.WithCancel(e.connecting)
+	c.cancel = cancel
+	c.State = Running
+
+	request := c.Check
+	if c.waiter != nil {
+		request.Step = c.waiter.change
+	}
+	e.goroutines.Go(func() { e.checkEnds <- checkEnd{c, e.o.Checker.Run(ctx, request)} })
+}
+
+// awaitWorkloads makes the check of a host due when its uncordon has ended, and reports whether there is one. The
+// uncordon then counts as running until the verdict, so that the host keeps its slots and later steps wait.
+func (e *execution) awaitWorkloads(n *task) bool {
+	c := n.target.check
+	if c == nil || !n.isUncordon() || c.State == Failed || c.waiter != nil {
+		return false
+	}
+	if c.Kind != WorkloadsCheck && !n.uncordons {
+		return false
+	}
+
+	c.waiter = n
+	if c.State == Changing {
+		c.State = Due
+	}
+	return true
+}
+
+// endCheck acts on a verdict.
+func (e *execution) endCheck(end checkEnd) {
+	c := end.check
+	c.cancel()
+	c.cancel = nil
+
+	switch {
+	case c.State != Running: // another step has changed the host
+	case end.Err != nil && e.connecting.Err() != nil:
+		c.State = Due
+		e.stopping = true
+	case end.Err != nil && len(c.repairs) > 0:
+		c.State = Due
+		c.awaited = append(c.awaited, c.repairs...)
+	case end.Err != nil:
+		e.failCheck(c, end.Verdict)
+	case c.Kind == HostCheck:
+		c.passHost(end.PodRan)
+	default:
+		e.passCheck(c)
+	}
+}
+
+// passHost turns a HostCheck into a WorkloadsCheck, which is due at once unless it must follow an uncordon.
+func (c *check) passHost(podRan bool) {
+	c.Kind = WorkloadsCheck
+	if !podRan && len(c.finished) > 0 && c.finished[0].groups[0].unproven < maxUnproven {
+		c.finished[0].groups[0].unproven++
+		c.markUnproven()
+	}
+
+	uncordon := c.host.nextUncordon()
+	switch {
+	case uncordon == nil:
+		c.State = Due
+	case uncordon.state == ready || uncordon.state == running:
+		c.State = Changing
+		uncordon.ends = append(uncordon.ends, c.finished...)
+		c.finished = nil
+	default:
+		// The uncordon may wait for other hosts. They may go on, but this host cannot serve as their canary yet.
+		c.State = Changing
+		c.markUnproven()
+		c.releaseSlots(true)
+	}
+}
+
+func (c *check) markUnproven() {
+	for _, n := range c.finished {
+		n.unproven = true
+	}
+}
+
+func (c *check) releaseSlots(passed bool) {
+	for _, n := range c.finished {
+		n.unproven = n.unproven && passed // a failure is conclusive
+		n.releaseSlots(passed)
+	}
+	c.finished = nil
+}
+
+func (e *execution) passCheck(c *check) {
+	c.releaseSlots(true)
+	e.forgetFailure(c)
+	e.removeCheck(c)
+	if c.host == nil {
+		c.waiter.examined = false
+		return
+	}
+
+	// The checker keeps a record whose settings this command cannot verify, which must still hold other hosts.
+	kept := lists.First(e.o.Checker.Pending(), func(p Check) bool { return p.Host == c.Host })
+	if kept.Kind == HostCheck && (kept.Canary || kept.Failure.Failed()) {
+		e.addCheck(&check{Check: kept, host: c.host, inherited: true, stopAfter: c.stopAfter})
+	}
+	if c.waiter != nil {
+		e.complete(stepUpdate{task: c.waiter})
+	}
+}
+
+func (e *execution) failCheck(c *check, v Verdict) {
+	c.State = Failed
+	c.failed = true
+	c.Evicted = v.LostWorkloads
+	c.releaseSlots(false)
+	e.blocking = lists.AppendNew(e.blocking, c)
+
+	err, id := v.Err, c.StepID()
+	if c.host != nil && agent.IsLost(err) {
+		e.markUnreachable(c.Host)
+	}
+	if c.inherited && !c.Reported { // the remedy may be elsewhere in the cluster, or may need another round
+		err = BlockedForNowError{err}
+	}
+	e.forgetFailure(c)
+	e.result.Failed = append(e.result.Failed, Failure{id, err})
+	e.event(event.Event{Kind: event.StepFailed, Host: id.Host, Step: id.Name, Error: err.Error()})
+
+	waiter := c.waiter
+	c.waiter = nil
+	switch {
+	case waiter == nil:
+	case c.host == nil:
+		waiter.examined = false
+	default:
+		for _, before := range waiter.ends {
+			before.unproven = false
+		}
+		e.propagateFailure(waiter, err)
+	}
+}
+
+// forgetFailure drops the result of a host's earlier attempt.
+func (e *execution) forgetFailure(c *check) {
+	if c.host != nil {
+		e.result.Failed = slices.DeleteFunc(e.result.Failed, func(f Failure) bool { return f.Step == c.StepID() })
+	}
+}
+
+// checksDue reports whether a check should have run, and has not.
+func (e *execution) checksDue() bool {
+	return slices.ContainsFunc(e.checks, func(c *check) bool { return c.State == Due })
+}

@@ -1,0 +1,119 @@
+package run
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+)
+
+// The functions of this file are the parts of the rule checksHoldSteps.
+
+// heldByOwnHost returns why a step must wait for the check of its own host, or "".
+func heldByOwnHost(n *task) string {
+	c := n.target.check
+	switch {
+	case c == nil:
+		return ""
+	case n.isUncordon() && c.Kind == HostCheck && c.State != Changing:
+		return n.TargetHost() + " has not passed its test"
+	case c.mixesChanges(n), c.order == checkFirst && !c.failed && n.needsSlot():
+		return "an earlier change to " + n.TargetHost() + " has not been tested"
+	}
+	return ""
+}
+
+// heldByCluster returns why a step must wait for a check of the whole cluster, or "". A check that has not begun has
+// no objection, because the step's start begins it.
+func (e *execution) heldByCluster(n *task) string {
+	for _, c := range e.blocking {
+		switch {
+		case !c.guards(n), c.State == Changing:
+		case c.State == Failed:
+			return "the cluster failed its test"
+		default:
+			return "the cluster is being tested"
+		}
+	}
+	return ""
+}
+
+// heldByOtherHosts keeps a suspect change from spreading. One canary is enough to hold it. Otherwise it takes as many
+// hosts as stop their group, because among thousands of workers some fail for unrelated reasons.
+func (e *execution) heldByOtherHosts(n *task) string {
+	if len(e.blocking) == 0 || !spreadsChange(n) {
+		return ""
+	}
+
+	var hosts []string
+	enough := len(e.blocking) + 1
+	for _, c := range e.blocking {
+		if e.suspects(c, n) {
+			hosts = append(hosts, c.Host)
+			enough = min(enough, c.hostsNeededToHold(n))
+		}
+	}
+	if len(hosts) < enough {
+		return ""
+	}
+
+	slices.Sort(hosts)
+	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+}
+
+// spreadsChange reports whether a step could harm a host that the same change has not harmed yet.
+func spreadsChange(n *task) bool {
+	own := n.target.check
+	switch {
+	case !n.needsSlot(), n.resumed():
+		return false
+	case own == nil:
+		return true
+	case own.inherited: // the step may repair a broken host
+		return !own.failed && !own.knownBroken()
+	}
+	return !own.covers(n.Key()) // the host has received this change in this run
+}
+
+// suspects reports whether the check of another host is a reason to distrust a step.
+func (e *execution) suspects(c *check, n *task) bool {
+	own := n.target.check
+	switch {
+	case c.host == nil, c == own, !c.covers(n.Key()):
+		return false
+	case e.staysBroken(c.Host) && !e.failedWithSame(c, n): // the way back must stay open
+		return false
+	case own != nil && own.inherited && !c.knownBroken() && c.awaitsPendingSteps(): // each would wait for the other
+		return false
+	case c.failed:
+		return true
+	case c.order == othersFirst:
+		return false
+	}
+	// An earlier run left the check pending. Unless it found a regression, unhealthy hosts get their repairs.
+	return c.Failure.Failed() || !n.wasUnhealthy
+}
+
+// hostsNeededToHold returns how many suspect hosts hold a step back, if this is one of them. Workloads span hosts, so
+// one that is not back holds all drains.
+func (c *check) hostsNeededToHold(n *task) int {
+	stillDraining := len(c.pendingSteps) > 0 && !c.failed && !c.Failure.Failed()
+	if c.Canary || (c.Evicted && n.evicts() && !stillDraining) {
+		return 1
+	}
+	return c.stopAfter
+}
+
+// staysBroken reports whether a rollback has not repaired a host's earlier regression, which stops no other host.
+func (e *execution) staysBroken(host string) bool {
+	h := e.hosts[host]
+	return e.o.Rollback && h != nil && h.check != nil && h.check.Failure.Failed() && h.check.failed
+}
+
+// failedWithSame reports whether a host is known to have failed with what a step applies. A rollback keeps secrets, so
+// it can carry the very change that broke the host.
+func (e *execution) failedWithSame(c *check, n *task) bool {
+	own := e.tasks[plan.StepID{Host: c.Host, Name: n.Name}]
+	unchanged := own != nil && own.change == nil && own.state != failed
+	return unchanged && n.until == nil && !slices.Contains(c.Corrected, n.Key())
+}

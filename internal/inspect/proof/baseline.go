@@ -1,0 +1,142 @@
+package proof
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource/testpod"
+)
+
+// reuseTime is how long a passed check serves as the baseline of the host's next change.
+const reuseTime = 2 * time.Minute
+
+// Begin implements run.Checker.
+func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
+	s := p.hosts[host]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	pending, exists := p.record.current().Pending[host]
+	switch {
+	case !exists:
+		pending = p.baseline(ctx, s)
+	case s.changed.IsZero() && s.address != "":
+		p.renewWatch(ctx, host, &pending)
+	}
+	pending.Images = p.pullableImages(ctx, host, pending, change)
+	if ctx.Err() != nil {
+		return
+	}
+
+	s.changed = time.Now()
+	s.hostPassed = nil
+	if len(change.Settings) > 0 {
+		s.unverified = nil
+	}
+	p.postponed.Delete(host)
+
+	// Only a rollback corrects a step. Any other command may bring the host a second bad value.
+	step := string(change.Step)
+	pending.Corrected = lists.Filter(pending.Corrected, func(other string) bool { return other != step })
+	if pending.Failure.Failed() && p.rollsBack() {
+		pending.Corrected = append(pending.Corrected, step)
+	}
+
+	pending.Canary = pending.Canary || change.Canary
+	pending.Steps = lists.AppendNew(slices.Clip(pending.Steps), step)
+	pending.Resources = union(pending.Resources, change.Resources, maxStored)
+	pending.Settings = union(pending.Settings, change.Settings, maxSettings)
+	p.store(ctx, host, &pending)
+}
+
+// union returns the distinct names of two lists, up to a limit.
+func union(a, b []string, limit int) []string {
+	all := lists.AppendNew(slices.Clip(a), b...)
+	return all[:min(len(all), limit)]
+}
+
+// renewWatch updates the watched Pods before a host with a pending check changes again. It drops those that have
+// terminated, because not even undoing the earlier change brings them back.
+func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
+	r, request := Result{}, watching(host, *pending)
+	request.Baseline = true
+	state := p.tester.readNode(ctx, r, request)
+	if r[facts.CheckNode].Reason == condition.NotChecked {
+		pending.BootID = "" // as after a reboot, no terminated Pod counts
+		return
+	}
+
+	pending.Watched = state.Stable
+	pending.BootID = state.BootID
+	pending.DaemonSets = lists.AppendNew(slices.Clip(pending.DaemonSets), state.DaemonSets...)
+	pending.Pods = nil
+	for _, pod := range state.Unready {
+		if !pod.Terminated {
+			pending.Watched = append(pending.Watched, pod.UID)
+		}
+	}
+}
+
+// baseline finds out what works on a host, and warns of the rest.
+func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
+	r := Result{}
+	if time.Since(s.passed) < reuseTime {
+		maps.Copy(r, s.last)
+	}
+
+	if !r.passed(facts.CheckLogin) {
+		r[facts.CheckLogin], _ = p.login(ctx, s.name)
+	}
+	if r[facts.CheckLogin].Reason == condition.NotChecked {
+		r[facts.CheckLogin] = condition.Condition{} // the host accepted this command's first login
+	}
+	if s.address != "" {
+		r = p.nodeBaseline(ctx, s, r, &pending)
+	}
+
+	if v := r.Verdict(); v.Failed() && ctx.Err() == nil {
+		if v.Reason != condition.NotChecked {
+			v.Condition = v.Prefixed("even before it, ")
+		}
+		p.warnUnproven(s, v)
+	}
+	if v := judge(r, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {
+		// The API shows a node and its Pods as ready for a while after its kubelet or runtime has died.
+		r = Result{facts.CheckLogin: r[facts.CheckLogin]}
+	}
+	pending.Passed = r.Passed()
+	return pending
+}
+
+// nodeBaseline adds a node's Pods to its record, and returns the result with the checks of the node.
+func (p *Checker) nodeBaseline(ctx context.Context, s *subject, r Result, pending *facts.PendingProof) Result {
+	state := p.tester.readNode(ctx, r, testpod.Node{Name: s.name, Baseline: true})
+	pending.Watched = state.Stable
+	pending.DaemonSets = state.DaemonSets
+	pending.BootID = state.BootID
+	pending.MaxPods = state.MaxPods
+
+	// After these changes, the node works only once other hosts have had their turns, which a check would block.
+	switch {
+	case !r.passed(facts.CheckNode):
+	case !slices.Contains(state.Addresses, s.address):
+		r[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
+	case s.changesAPIServer:
+		r[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
+	}
+	if !r.passed(facts.CheckNode) {
+		return Result{facts.CheckLogin: r[facts.CheckLogin], facts.CheckNode: r[facts.CheckNode]}
+	}
+
+	r[facts.CheckReadyPods] = condition.Condition{}
+	if !r.passed(facts.CheckStart) {
+		p.tester.testPod(ctx, r, s.name)
+	}
+	return r
+}

@@ -1,0 +1,224 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// maxStored limits the resources and the Pods in a host's record.
+	maxStored = 5
+	// maxSettings limits the settings in a host's record.
+	maxSettings = 100
+)
+
+// Checker implements run.Checker and engine.ClusterChecker for one command.
+type Checker struct {
+	tester *Tester
+	record *record
+	events event.Sink
+	// allow turns regressions into warnings.
+	allow   condition.Allowed
+	started time.Time
+	hosts   map[string]*subject
+	cluster clusterCheck
+
+	// drains holds, by node, the number of its drain among the drainCount that this command has begun.
+	drains     sync.Map
+	drainCount atomic.Int64
+	// short holds, by UID, the first count of each workload that has come back with fewer replicas.
+	short sync.Map
+	// postponed holds the hosts whose remaining checks only Settle can decide. They hold no step back.
+	postponed sync.Map
+	// apiLost is true from a vain wait for the API until its next answer, so that not every drained node repeats it.
+	apiLost atomic.Bool
+	// rollback is the record at the start of a command that returns to the last healthy file, and otherwise nil.
+	rollback *facts.Proofs
+}
+
+// subject is a host that belonged to the running cluster when the command started.
+type subject struct {
+	name string
+	// address is the address that the node should have. It is empty if the host is no joined node.
+	address string
+	// changesAPIServer is true if the host gains or loses its own API server, which its kubelet uses.
+	changesAPIServer bool
+
+	// mu is held during a check, and guards the remaining fields.
+	mu sync.Mutex
+	// changed is when the host's latest step started. It is zero if the host is unchanged since its last check.
+	changed time.Time
+	// settings holds the desired state of the pending check's settings, as far as the latest plan found them in effect.
+	settings []resource.Resource
+	// unverified is the record of an earlier command, for as long as this one cannot check its settings.
+	unverified *facts.PendingProof
+	// last is the latest result without a failure, from the time passed.
+	last   Result
+	passed time.Time
+	// hostPassed is not nil from the end of a successful run.HostCheck until the next change.
+	hostPassed *hostPass
+	// revertAccepted is true once this command has accepted that a setting changed back.
+	revertAccepted bool
+	// warned holds the checks that the user knows to be unproven.
+	warned []facts.ProofCheck
+}
+
+// NewChecker returns a checker for the hosts as they are before a command changes them.
+func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
+	allow condition.Allowed) *Checker {
+	c = inventory.WithInternalAddresses(c, hosts)
+	// A renamed machine leaves under its old name, and joins as a new host.
+	renamed, hosts := inventory.RenamedHosts(c, hosts, nil), maps.Clone(hosts)
+	for name := range renamed {
+		hosts[name] = facts.Host{}
+	}
+	p := &Checker{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
+		hosts:  map[string]*subject{},
+		record: &record{fleet: f, proofs: Stored(c, hosts), outsideFile: storedOutsideFile(c, hosts)}}
+	p.cluster.tester = p.tester
+	p.cluster.inherited = p.record.proofs.Cluster != nil
+
+	running := inventory.Bootstrapped(hosts)
+	for _, h := range c.Hosts {
+		of, reachable := hosts[h.Name]
+		earlier, pending := p.record.proofs.Pending[h.Name]
+		if of.Identity.Cluster != "" && (running || pending) || pending && !reachable {
+			p.hosts[h.Name] = &subject{name: h.Name}
+			if earlier.Canary && len(earlier.Settings) > 0 || earlier.Failure.Reason == condition.Reverted {
+				earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
+				p.hosts[h.Name].unverified = &earlier
+			}
+			if c.IsNode(h) && of.Kubernetes.Joined {
+				p.hosts[h.Name].address = cluster.NodeAddress(h)
+				p.hosts[h.Name].changesAPIServer =
+					slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(of)
+			}
+		}
+	}
+	for _, h := range c.CoreHosts() {
+		if hosts[h.Name].Identity.ClusterName == c.Name {
+			p.record.keepers = append(p.record.keepers, h.Name)
+		}
+	}
+	return p
+}
+
+// Covers implements run.Checker.
+func (p *Checker) Covers(host string) bool { return p.hosts[host] != nil }
+
+// Pending implements run.Checker.
+func (p *Checker) Pending() []run.Check {
+	record := p.record.current()
+	checks := p.cluster.guards(record.Cluster)
+	for _, host := range pendingHosts(record) {
+		if _, postponed := p.postponed.Load(host); !postponed {
+			checks = append(checks, checkOf(host, record))
+		}
+	}
+	return checks
+}
+
+func pendingHosts(record facts.Proofs) []string {
+	hosts := slices.AppendSeq(slices.Collect(maps.Keys(record.Pending)), maps.Keys(record.Evictions))
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// checkOf combines a host's entries in the record into its check.
+func checkOf(host string, record facts.Proofs) run.Check {
+	keys := func(steps []string) []plan.Key {
+		return lists.Map(steps, func(s string) plan.Key { return plan.Key(s) })
+	}
+	c := run.Check{Kind: run.WorkloadsCheck, Host: host}
+	if pending, exists := record.Pending[host]; exists {
+		c = run.Check{Kind: run.HostCheck, Host: host, Steps: keys(pending.Steps), Failure: pending.Failure,
+			Reported: pending.Tested, Canary: pending.Canary, Corrected: keys(pending.Corrected)}
+	}
+
+	evictions, exists := record.Evictions[host]
+	if !exists {
+		return c
+	}
+	c.Evicted = true
+	c.Steps = lists.AppendNew(c.Steps, plan.DrainKey)
+	if evictions.Failure != "" && !c.Failure.Failed() {
+		c.Failure = condition.New(condition.NotReady, "", evictions.Failure)
+		c.Reported = evictions.Tested
+	}
+	return c
+}
+
+// Run implements run.Checker.
+func (p *Checker) Run(ctx context.Context, c run.Check) run.Verdict {
+	switch c.Kind {
+	case run.HostCheck:
+		return p.checkHost(ctx, p.hosts[c.Host], c.Settings)
+	case run.WorkloadsCheck:
+		return p.checkWorkloads(ctx, c, false)
+	case run.ClusterCheck:
+		return run.Verdict{Err: p.checkClusterBeforeDrains(ctx)}
+	}
+	return run.Verdict{Err: p.tryCorefile(ctx, c.Step)}
+}
+
+// Settle runs the checks of hosts that are still pending when no changes remain, so that a broken host never counts as
+// success. It forgets hosts that were reset.
+func (p *Checker) Settle(ctx context.Context) []run.Failure {
+	hosts := pendingHosts(p.record.current())
+	failures := make([]run.Failure, len(hosts))
+
+	var checks sync.WaitGroup
+	for i, host := range hosts {
+		c := run.Check{Kind: run.WorkloadsCheck, Host: host}
+		checks.Go(func() { failures[i] = run.Failure{Step: c.StepID(), Err: p.settle(ctx, c)} })
+	}
+	checks.Wait()
+
+	p.tester.awaitDeletions(ctx)
+	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
+}
+
+func (p *Checker) settle(ctx context.Context, c run.Check) error {
+	if !p.Covers(c.Host) {
+		p.store(ctx, c.Host, nil)
+	} else if v := p.checkHost(ctx, p.hosts[c.Host], nil); v.Err != nil {
+		return v.Err
+	}
+	return p.checkWorkloads(ctx, c, true).Err
+}
+
+// store only warns of a failure, because a full disk must not prevent repairs.
+func (p *Checker) store(ctx context.Context, host string, pending *facts.PendingProof) {
+	if err := p.record.set(ctx, host, pending); err != nil {
+		p.warn(host, "a later run will not know whether %s passed its test: %v", host, err)
+	}
+}
+
+func (p *Checker) warnUnproven(s *subject, v Verdict) {
+	if !slices.Contains(s.warned, v.Check) {
+		s.warned = append(s.warned, v.Check)
+		p.warn(s.name, "the change to %s cannot be fully tested: %s", s.name, v.Message)
+	}
+}
+
+// warn emits a warning about a host, or about the cluster if host is empty.
+func (p *Checker) warn(host, format string, args ...any) {
+	p.events(event.Event{Kind: event.Warning, Host: host, Message: fmt.Sprintf(format, args...)})
+}

@@ -1,0 +1,178 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
+)
+
+// queueTime limits the tainting of all nodes.
+const queueTime = 2 * time.Minute
+
+// QueueDrains implements run.Drains.
+func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
+	if err := p.tester.queryAPI(ctx, "", queueTime, new(bool), func(api kubeapi.API) resource.Report {
+		return kubenode.Queue{API: api, Nodes: nodes}
+	}); err != nil && ctx.Err() == nil {
+		p.warn("", "cannot update the taint %s, which the next apply removes: %v", kubenode.QueuedTaint, err)
+	}
+}
+
+// ExamineDrain implements run.Drains.
+func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []string) run.Hold {
+	if !d.Returns && len(draining) == 0 {
+		return run.Hold{}
+	}
+
+	residents, err := p.residents(ctx, d)
+	switch {
+	case err != nil && len(draining) > 0:
+		return run.Hold{Why: "its workloads are unknown: " + err.Error(), While: draining}
+	case err != nil: // the drain itself keeps the last replicas
+		return run.Hold{}
+	}
+
+	evictions := p.record.current().Evictions
+	if hold := sharedWorkload(d.Node, residents, draining, evictions); hold.Why != "" {
+		return hold
+	}
+	return lastReplica(p.withAllowances(d), residents, evictions[d.Node].Workloads, draining)
+}
+
+// sharedWorkload holds a node's drain back if, together with the running drains, it would cover all of a workload.
+func sharedWorkload(node string, residents []replicas.Resident, draining []string,
+	evictions map[string]facts.Evictions) run.Hold {
+	inService := func(other string) bool { return other != node && !slices.Contains(draining, other) }
+	for _, r := range residents {
+		if len(r.Nodes) == 0 || slices.ContainsFunc(r.Nodes, inService) {
+			continue
+		}
+
+		others := lists.Filter(draining, func(other string) bool {
+			return slices.Contains(r.Nodes, other) || slices.ContainsFunc(evictions[other].Workloads,
+				func(e facts.Evicted) bool { return e.Workload == r.Workload })
+		})
+		if len(others) > 0 {
+			return run.Hold{While: others,
+				Why: fmt.Sprintf("the other replicas of %s are leaving %s", r.Workload, words.Join(others, 5))}
+		}
+	}
+	return run.Hold{}
+}
+
+// lastReplica delays the drain of a node that has a workload's only ready replica, and refuses it if no other replica
+// is starting. A workload that an unfinished drain of the node has reduced to that replica is left to the drain.
+func lastReplica(d drain.Drain, residents []replicas.Resident, unfinished []facts.Evicted,
+	draining []string) (hold run.Hold) {
+	for _, r := range residents {
+		resumed := slices.ContainsFunc(unfinished, func(e facts.Evicted) bool { return e.UID == r.UID && !e.Degraded })
+		if r.LastReplica == "" || resumed || d.Accepts(r.Workload) {
+			continue
+		}
+
+		hold.Delay = drain.DescribeDegraded(r)
+		if r.Degraded {
+			hold.While = draining
+			hold.Why = fmt.Sprintf("%s, which the drain of %s would evict\n    Repair the workload, then run the "+
+				"command again. To interrupt it anyway, add %s", hold.Delay, d.Node,
+				condition.InterruptionFlag(r.Workload))
+			break
+		}
+	}
+	return hold
+}
+
+// withAllowances adds the interruptions that the user accepts to a drain. A rollback also accepts them while earlier
+// damage remains, because it may be the repair.
+func (p *Checker) withAllowances(d drain.Drain) drain.Drain {
+	d.Accepted = p.allow.Has(condition.Interruption) || p.allow.AcceptsRegression(d.Node) || p.damageRemains()
+	d.Interruptible = p.allow.InterruptionsOf
+	return d
+}
+
+func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []replicas.Resident, err error) {
+	err = p.tester.queryAPI(ctx, "", podTime, &residents, func(api kubeapi.API) resource.Report {
+		d.API = api
+		return drain.ResidentsReport{Drain: d}
+	})
+	return residents, err
+}
+
+// BlockingBudget implements run.Drains. It leaves errors to the drain.
+func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
+	_ = p.tester.queryAPI(ctx, "", podTime, &why, func(api kubeapi.API) resource.Report {
+		d.API = api
+		return drain.BudgetReport{Drain: d}
+	})
+	return why
+}
+
+// BeginDrain implements run.Drains.
+func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
+	if !d.Returns {
+		return d
+	}
+	d = p.withAllowances(d)
+	p.drains.Store(d.Node, p.drainCount.Add(1))
+
+	// The other drains are read first: one may end, and drop its record, while the residents are being counted.
+	record := p.record.current()
+	residents, err := p.residents(ctx, d)
+	if err != nil && ctx.Err() == nil {
+		p.warn(d.Node, "the Pods that leave %s will not be awaited: %v", d.Node, err)
+	}
+	for i := range residents {
+		p.useFirstCount(&residents[i].Evicted, record.Evictions)
+	}
+
+	stored := record.Evictions[d.Node]
+	stored.Timeout = d.Limit()
+	stored.Tested = false
+	stored.Workloads = lists.Filter(replicas.Merge(stored.Workloads, residents),
+		func(e facts.Evicted) bool { return e.Ready > 0 || e.Replicated })
+	p.storeEvictions(ctx, d.Node, stored)
+
+	if pending, exists := p.record.current().Pending[d.Node]; exists && len(pending.DaemonSets) > 0 {
+		pending.DrainTimeout = d.Limit()
+		p.store(ctx, d.Node, &pending)
+	}
+
+	d.Evicted = stored.Workloads
+	return d
+}
+
+// drainBegan returns the number of a node's drain, if this command has begun one.
+func (p *Checker) drainBegan(node string) (number int64, found bool) {
+	stored, found := p.drains.Load(node)
+	number, _ = stored.(int64)
+	return number, found
+}
+
+// useFirstCount raises a workload's baseline to its count before this command's drains, if it has not recovered.
+func (p *Checker) useFirstCount(e *facts.Evicted, unfinished map[string]facts.Evictions) {
+	if e.Ready == 0 {
+		return
+	}
+
+	if first, short := p.short.Load(e.UID); short && first.(int) > e.Ready {
+		e.Ready = first.(int)
+		e.Short = true
+	}
+	for node, other := range unfinished {
+		if _, ofThisCommand := p.drainBegan(node); ofThisCommand {
+			e.Ready = max(e.Ready, baselineIn(other, *e).Ready)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package proof
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// hostPass is the result of a run.HostCheck that found no regression.
+type hostPass struct {
+	began  time.Time
+	result Result
+}
+
+// checkHost runs a run.HostCheck. If it passes, the host's record stays for checkWorkloads.
+func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource.Resource) run.Verdict {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hostPassed = nil
+	pending, exists := p.record.current().Pending[s.name]
+	if !exists {
+		return run.Verdict{}
+	}
+
+	began := time.Now()
+	scope := scope{checks: pending.Passed, began: began}
+	if !p.podsPrecedeUncordon(s, pending) {
+		scope.checks = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckReadyPods })
+	}
+	o := p.await(ctx, s, &pending, scope)
+
+	if !o.Failed() && o.result.passed(facts.CheckStart) {
+		o.Condition = p.reverted(ctx, s.name, slices.Concat(settings, s.settings))
+	}
+	if o.lost == nil && (!o.Failed() || o.Inconclusive) {
+		if failure := p.pullFailure(ctx, s.name, pending.Images); failure.Failed() {
+			o.Verdict = Verdict{Condition: failure}
+		}
+	}
+
+	switch {
+	case ctx.Err() != nil:
+		return run.Verdict{Err: ctx.Err()}
+	case o.lost != nil && s.changed.IsZero() && !pending.Canary && !pending.Failure.Failed():
+		return run.Verdict{} // the change works on other hosts, so this one is only checked when it is back
+	}
+	if failure := p.regressionOf(s, pending, o); failure != nil {
+		return run.Verdict{Err: p.fail(ctx, s, failure)}
+	}
+
+	s.hostPassed = &hostPass{began, o.result}
+	return run.Verdict{PodRan: o.result.passed(facts.CheckStart)}
+}
+
+// podsPrecedeUncordon reports whether a host's own Pods must be ready before its uncordon. That is so if they are known
+// to be broken, nothing has changed the host since, and no evicted Pod waits for the node. They get no time then.
+func (p *Checker) podsPrecedeUncordon(s *subject, pending facts.PendingProof) bool {
+	_, evicted := p.record.current().Evictions[s.name]
+	return failedOnPods(pending) && s.changed.IsZero() && !evicted && !p.rollsBack()
+}
+
+// failedOnPods reports whether a host's regression concerns the Pods that ran on it. Records of earlier releases show
+// that only by naming Pods.
+func failedOnPods(p facts.PendingProof) bool {
+	return p.Failure.Failed() && (p.Check == facts.CheckReadyPods || len(p.Pods) > 0)
+}
+
+// regressionOf returns the regression that an outcome shows, or nil. It warns of an inconclusive outcome.
+func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome) *RegressionError {
+	failure := &RegressionError{Host: s.name, PendingProof: pending}
+	switch {
+	case o.lost != nil:
+		failure.lost = o.lost
+	case !o.Failed():
+		return nil
+	case !o.Inconclusive:
+		failure.Failure = o.Condition
+		failure.Pods = o.unready
+		failure.Check = o.Check
+	case s.changed.IsZero() && pending.Failure.Failed(): // nothing suggests that the known fault has ended
+	default:
+		p.warnUnproven(s, o.Verdict)
+		return nil
+	}
+	failure.reverted = o.Reason == condition.Reverted
+	return failure
+}
+
+// fail stores and returns a regression. If the user accepts it, fail only warns, and drops the host's record.
+func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError) error {
+	s.changed = time.Time{}
+	s.passed = time.Time{}
+
+	// Every round applies a reverted setting again, so accepting that each time would never end.
+	failure.recurs = failure.reverted && s.revertAccepted
+	if !p.allow.AcceptsRegression(s.name) || failure.recurs {
+		failure.Tested = true
+		p.store(ctx, s.name, &failure.PendingProof)
+		return failure
+	}
+
+	s.revertAccepted = s.revertAccepted || failure.reverted
+	p.warn(s.name, "continuing although on %s, %s", s.name, failure.summary())
+	p.dropRecord(ctx, s)
+	return nil
+}
+
+// pass drops the record of a host whose checks have found no regression. The outcome is that of its Pods.
+func (p *Checker) pass(ctx context.Context, s *subject, canary bool, host hostPass, pods outcome) {
+	s.changed = time.Time{}
+	s.passed = time.Time{}
+	if !pods.Failed() && !host.result.Verdict().Failed() {
+		s.last = host.result
+		s.passed = time.Now()
+	}
+
+	if canary && host.result.passed(facts.CheckStart) {
+		p.events(event.Event{Kind: event.Note, Host: s.name, Elapsed: time.Since(host.began),
+			Message: "a test Pod works as before the change"})
+	}
+	p.dropRecord(ctx, s)
+}
+
+// dropRecord keeps only the settings of an earlier command that this one cannot verify, unless the user accepts that.
+func (p *Checker) dropRecord(ctx context.Context, s *subject) {
+	if p.allow.AcceptsRegression(s.name) {
+		s.unverified = nil
+	}
+	s.settings = nil
+	p.store(ctx, s.name, s.unverified)
+}

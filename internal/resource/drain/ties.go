@@ -1,0 +1,134 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
+)
+
+// ties lists what binds a Pod to its node.
+type ties struct {
+	// volumes describes the PersistentVolumes that exist only on the node.
+	volumes []string
+	// exclusiveClaims names the claims that only one node can use at a time.
+	exclusiveClaims []string
+}
+
+// readTies reads only the Pod's own volumes, because an upgrade plans the drains of all nodes.
+func readTies(ctx context.Context, c *kube.Client, pod *corev1.Pod) (ties, error) {
+	var t ties
+	for _, name := range claimsOf(pod) {
+		claim, pv, err := readClaim(ctx, c, pod.Namespace, name)
+		if err != nil {
+			return t, kubeapi.MarkTransient(fmt.Errorf("reading the volumes of Pod %s: %w", kube.NameOf(pod), err))
+		}
+
+		if claim != nil && isExclusive(claim) {
+			t.exclusiveClaims = append(t.exclusiveClaims, name)
+		}
+		if pv != nil && slices.Contains(volumeNodes(pv), pod.Spec.NodeName) {
+			t.volumes = append(t.volumes, describeVolume(pv))
+		}
+	}
+	return t, nil
+}
+
+// describe returns a Pod with its ties.
+func (t ties) describe(pod *corev1.Pod) replicas.Pod {
+	tied := len(t.volumes) > 0 || selectsOnlyItsNode(pod)
+	return replicas.Pod{Pod: pod, Tied: tied, ExclusiveClaims: t.exclusiveClaims}
+}
+
+// withTies returns the Pods with their ties.
+func withTies(ctx context.Context, c *kube.Client, pods []*corev1.Pod) ([]replicas.Pod, error) {
+	var described []replicas.Pod
+	for _, pod := range pods {
+		t, err := readTies(ctx, c, pod)
+		if err != nil {
+			return nil, err
+		}
+		described = append(described, t.describe(pod))
+	}
+	return described, nil
+}
+
+func claimsOf(pod *corev1.Pod) (names []string) {
+	for _, v := range pod.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			names = append(names, v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	return names
+}
+
+// readClaim returns a claim and its volume. Each is nil if it does not exist.
+func readClaim(ctx context.Context, c *kube.Client, namespace, name string) (*corev1.PersistentVolumeClaim,
+	*corev1.PersistentVolume, error) {
+	claim, err := kube.Read[corev1.PersistentVolumeClaim](ctx, c,
+		kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
+	switch {
+	case kube.IsNotFound(err):
+		return nil, nil, nil
+	case err != nil, claim.Spec.VolumeName == "":
+		return claim, nil, err
+	}
+
+	pv, err := kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(claim.Spec.VolumeName))
+	if kube.IsNotFound(err) {
+		return claim, nil, nil
+	}
+	return claim, pv, err
+}
+
+func isExclusive(claim *corev1.PersistentVolumeClaim) bool {
+	modes := claim.Spec.AccessModes
+	return slices.Contains(modes, corev1.ReadWriteOnce) && !slices.Contains(modes, corev1.ReadWriteMany) &&
+		!slices.Contains(modes, corev1.ReadOnlyMany)
+}
+
+// selectsOnlyItsNode reports whether a Pod's node selector or affinity names its node.
+func selectsOnlyItsNode(pod *corev1.Pod) bool {
+	if pod.Spec.NodeSelector[corev1.LabelHostname] != "" {
+		return true
+	}
+	affinity := pod.Spec.Affinity
+	if affinity == nil || affinity.NodeAffinity == nil {
+		return false
+	}
+	required := requiredValues(affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
+	return slices.Contains(required, pod.Spec.NodeName)
+}
+
+// wouldTake reports whether a drained node could run a Pod after the uncordon, once the drain has emptied it.
+func (d Drain) wouldTake(ctx context.Context, c *kube.Client, node *corev1.Node, pod *corev1.Pod) (bool, error) {
+	uncordoned := *node
+	uncordoned.Spec.Taints = slices.Concat(lists.Map(d.Taints, kubenode.Taint.Core),
+		lists.Filter(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key != corev1.TaintNodeUnschedulable }))
+	if !capacity.NewPod(pod).FitsAlone(&uncordoned) {
+		return false, nil
+	}
+
+	for _, name := range claimsOf(pod) {
+		claim, pv, err := readClaim(ctx, c, pod.Namespace, name)
+		if err != nil || pv == nil || claim.DeletionTimestamp != nil {
+			return false, err
+		}
+		if affinity := pv.Spec.NodeAffinity; affinity != nil && affinity.Required != nil {
+			available, _ := scheduling.MatchNodeSelectorTerms(node, affinity.Required) // the API has validated them
+			if !available {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
+}

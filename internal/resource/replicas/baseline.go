@@ -1,0 +1,107 @@
+package replicas
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// maxUnstable is the number of unstable Pods beyond which a workload counts as broken before the drain.
+const maxUnstable = 20
+
+// Resident is a workload that has Pods on a node which is about to be drained.
+type Resident struct {
+	facts.Evicted
+	// Nodes lists the nodes of the ready replicas. It is nil if the workload wants one replica, or has too many to
+	// list.
+	Nodes []string `json:"nodes,omitempty"`
+	// LastReplica describes the other replicas if the drain would have to wait for one of them, because the node has
+	// the only ready one. The drain cannot succeed if the workload is also Degraded.
+	LastReplica string `json:"lastReplica,omitempty"`
+}
+
+// Survey returns the baselines of the workloads whose Pods a drain will evict, without Jobs and Pods that have no
+// controller. A Pod that has been unready for longer than the timeout no longer counts as starting.
+func Survey(leaving []Pod, read Reader, timeout time.Duration, now time.Time) ([]Resident, error) {
+	var residents []Resident
+	for _, pod := range leaving {
+		owner := metav1.GetControllerOfNoCopy(pod.Pod)
+		known := slices.ContainsFunc(residents, func(r Resident) bool { return owns(r.Evicted, pod.Pod) })
+		if owner == nil || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways || known {
+			continue
+		}
+
+		e := facts.Evicted{Workload: capacity.Workload(pod.Pod), APIVersion: owner.APIVersion, Kind: owner.Kind,
+			Namespace: pod.Namespace, Name: owner.Name, UID: string(owner.UID)}
+		w, err := read(e)
+		if err != nil {
+			return nil, err
+		}
+
+		r := w.resident(e, leaving, now)
+		r.noteLastReplica(w, leaving, timeout, now)
+		residents = append(residents, r)
+	}
+	return residents, nil
+}
+
+func (w Workload) resident(e facts.Evicted, leaving []Pod, now time.Time) Resident {
+	r := Resident{Evicted: e}
+	r.Revision = w.Revision
+	r.Replicated = w.Total > 1 && lists.Count(w.Pods, isReady) > 1
+
+	for _, p := range w.Pods {
+		if w.wantsSeveral(r.Evicted) && isReady(p) {
+			r.Nodes = lists.AppendNew(r.Nodes, p.Spec.NodeName)
+		}
+		if !isStable(p, now) && len(r.Unstable) <= maxUnstable {
+			r.Unstable = append(r.Unstable, string(p.UID))
+		}
+	}
+
+	stable := func(p *corev1.Pod) bool { return owns(e, p) && isReady(p) && isStable(p, now) }
+	r.Leaving = lists.Count(leaving, func(p Pod) bool { return stable(p.Pod) })
+	if r.Leaving > 0 && len(r.Unstable) <= maxUnstable {
+		r.Ready = w.Unlisted + lists.Count(w.Pods, stable)
+	}
+	return r
+}
+
+// noteLastReplica sets LastReplica and Degraded. A Pod that is ready only between two crashes is no replica to keep.
+func (r *Resident) noteLastReplica(w Workload, leaving []Pod, timeout time.Duration, now time.Time) {
+	if !w.wantsSeveral(r.Evicted) || r.Replicated || w.Unlisted > 0 || r.Leaving == 0 {
+		return
+	}
+	if w.cannotMove(readyPodsOf(r.Workload, leaving)) != "" {
+		return
+	}
+
+	starting := w.startingReplica(timeout, now)
+	r.Degraded = starting == ""
+	r.LastReplica = starting
+	if r.Degraded {
+		r.LastReplica = w.replacements(r.Evicted, now).Why
+	}
+}
+
+func readyPodsOf(workload string, pods []Pod) []Pod {
+	return lists.Filter(pods, func(p Pod) bool { return isReady(p.Pod) && capacity.Workload(p.Pod) == workload })
+}
+
+// Merge adds the residents of a node to the record of an unfinished drain. The earlier entries stay as they are,
+// because the drain may have harmed their workloads since.
+func Merge(earlier []facts.Evicted, residents []Resident) []facts.Evicted {
+	all := slices.Clone(earlier)
+	for _, r := range residents {
+		if !slices.ContainsFunc(earlier, func(e facts.Evicted) bool { return e.UID == r.UID }) {
+			all = append(all, r.Evicted)
+		}
+	}
+	return all
+}

@@ -1,0 +1,127 @@
+package replicas
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// State explains why a Pod does not serve. It can end a wait early as a failure, but it never excuses a loss.
+type State int
+
+// The states, the most hopeful first.
+const (
+	// Starting covers every cause that is not known to be one of the others.
+	Starting State = iota
+	// Failing means that the Pod crashes, cannot pull its image, or is rejected.
+	Failing
+	Unschedulable
+)
+
+// Progress describes the replacements of evicted Pods.
+type Progress struct {
+	State State `json:"state"`
+	// Why names a replacement, and quotes Kubernetes on it.
+	Why string `json:"why,omitempty"`
+	// pod holds the replacement, or nil if none exists.
+	pod *corev1.Pod
+}
+
+// replacements returns the progress of a controller's most hopeful Pod that does not serve.
+func (w Workload) replacements(e facts.Evicted, now time.Time) Progress {
+	all := w.allReplacements(e, now)
+	return slices.MinFunc(all, func(a, b Progress) int { return cmp.Compare(a.State, b.State) })
+}
+
+// allReplacements returns at least one entry. Pods that were unstable before the drain count only if no others
+// exist. So do the Pods of a Deployment's other revisions, and only if they lack a node: their faults are the user's.
+func (w Workload) allReplacements(e facts.Evicted, now time.Time) []Progress {
+	var fresh, old []Progress
+	for _, p := range w.Pods {
+		switch {
+		case serves(p, now):
+		case !owns(e, p):
+			if progress := progressOf(p); progress.State == Unschedulable {
+				old = append(old, progress)
+			}
+		case isStopping(p, now): // a replacement may need its name, its quota or its host port
+			fresh = append(fresh, Progress{State: Starting, Why: "Pod " + p.Name + " is stopping"})
+		case p.DeletionTimestamp != nil:
+		case slices.Contains(e.Unstable, string(p.UID)):
+			old = append(old, progressOf(p))
+		default:
+			fresh = append(fresh, progressOf(p))
+		}
+	}
+
+	switch {
+	case len(fresh) > 0:
+		return fresh
+	case w.Rejected != "":
+		return []Progress{{State: Failing, Why: w.Rejected}}
+	case len(old) > 0:
+		return old
+	}
+	return []Progress{{State: Starting, Why: "its controller has created no new Pod"}}
+}
+
+// startingReplica describes a replica of any revision that may soon serve, or returns "". A Pod that has been unready
+// for the whole timeout, such as a standby, is not expected to.
+func (w Workload) startingReplica(timeout time.Duration, now time.Time) string {
+	unready := lists.Filter(w.Pods, func(p *corev1.Pod) bool { return !serves(p, now) })
+	for _, p := range unready {
+		if isStopping(p, now) {
+			return "Pod " + p.Name + " is stopping"
+		}
+
+		changed := kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time
+		young := now.Sub(p.CreationTimestamp.Time) < timeout || now.Sub(changed) < timeout
+		if progress := progressOf(p); young && p.DeletionTimestamp == nil && progress.State == Starting {
+			return progress.Why
+		}
+	}
+
+	if len(unready) == 0 && w.Rejected == "" {
+		return "its controller has created no new Pod"
+	}
+	return ""
+}
+
+// isStopping reports whether a Pod is within its grace period.
+func isStopping(p *corev1.Pod, now time.Time) bool {
+	return p.DeletionTimestamp != nil && now.Before(p.DeletionTimestamp.Time)
+}
+
+// progressOf returns the state of a Pod that does not serve.
+func progressOf(p *corev1.Pod) Progress {
+	is := func(s State, why string) Progress {
+		return Progress{State: s, Why: kube.OneLine("Pod " + p.Name + why), pod: p}
+	}
+
+	scheduled := kube.PodCondition(p, corev1.PodScheduled)
+	if scheduled.Reason == corev1.PodReasonUnschedulable && p.Status.NominatedNodeName == "" {
+		return is(Unschedulable, " cannot be scheduled: "+scheduled.Message)
+	}
+
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if w := kube.Waiting(c); w.Failed() && w.Reason != condition.Starting {
+			return is(Failing, " on "+p.Spec.NodeName+": "+w.Message)
+		}
+		// Between two crashes, a container is not waiting. An init container that has succeeded is ready.
+		if crashedTwice(c) && (!c.Ready || kube.IsPodReady(p)) {
+			return is(Failing, " on "+p.Spec.NodeName+": container "+c.Name+" is crash-looping")
+		}
+	}
+
+	if p.Spec.NodeName == "" {
+		return is(Starting, " is not scheduled yet")
+	}
+	return is(Starting, " on "+p.Spec.NodeName+" is not ready")
+}

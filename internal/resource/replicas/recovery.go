@@ -1,0 +1,55 @@
+package replicas
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+)
+
+// Recovery compares a workload whose Pods were evicted with its baseline.
+type Recovery struct {
+	Ready int `json:"ready"`
+	// Wanted is the number of ready Pods with which the workload works as before. It is 0 if the user has since
+	// deleted the workload, scaled it to zero or given it a new revision.
+	Wanted int `json:"wanted"`
+	// Progress explains why the workload is not back. It describes a failing replacement if there is one.
+	Progress
+}
+
+// Back reports whether the workload works as before.
+func (r Recovery) Back() bool { return r.Ready >= r.Wanted }
+
+// Lost reports whether the workload would stop the rollout if its time were up. One that merely has fewer ready Pods
+// than before causes a warning.
+func (r Recovery) Lost() bool { return !r.Back() && (r.Ready == 0 || r.State == Failing) }
+
+// Recoveries compares each workload with its baseline.
+func Recoveries(evicted []facts.Evicted, read Reader, now time.Time) ([]Recovery, error) {
+	var all []Recovery
+	for _, e := range evicted {
+		w, err := read(e)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, w.recovery(e, now))
+	}
+	return all, nil
+}
+
+func (w Workload) recovery(e facts.Evicted, now time.Time) Recovery {
+	r := Recovery{Ready: w.serving(now)}
+	if w.Revision == e.Revision {
+		r.Wanted = min(e.Ready, w.Desired)
+	}
+	if r.Back() {
+		return r
+	}
+
+	r.Progress = w.replacements(e, now)
+	all := w.allReplacements(e, now)
+	if i := slices.IndexFunc(all, func(p Progress) bool { return p.State == Failing }); i >= 0 {
+		r.Progress = all[i]
+	}
+	return r
+}
