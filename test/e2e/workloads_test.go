@@ -20,9 +20,9 @@ func TestDrainsKeepWorkloads(t *testing.T) {
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
 	o.must(t, "apply", "--yes")
 	o.testserver(t, "m2", "m3")
-	for _, p := range []part{{"slow starters and an OS update", o.rebootSlowStarters},
+	for _, p := range append(o.outcomeParts(), []part{{"slow starters and an OS update", o.rebootSlowStarters},
 		{"image on one node", o.rebootWithoutImage}, {"rejected Pods", o.drainRejectedPods},
-		{"NoExecute taint", o.taintWorkers}} {
+		{"NoExecute taint", o.taintWorkers}}...) {
 		t.Run(p.name, p.run)
 		if got := o.kube(t, "get nodes -o jsonpath={..taints}"); strings.Contains(got, kubenode.QueuedTaint) {
 			t.Errorf("%s left taints: %s", p.name, got)
@@ -82,9 +82,7 @@ func (o operator) rebootSlowStarters(t *testing.T) {
 // deployOnM2 starts and watches two replicas on m2.
 func (o operator) deployOnM2(t *testing.T, image string) *shopWatcher {
 	t.Helper()
-	o.kube(t, "cordon m3")
-	o.openShop(t, shopDeployment("web", image, 2, 0), "deployment/web")
-	o.kube(t, "uncordon m3")
+	o.openShopOnM2(t, shopDeployment("web", image, 2, 0), "deployment/web")
 	return o.watchShop(t, "m1", "127.0.0.1:6443", "web")
 }
 
@@ -105,7 +103,7 @@ func (o operator) drainRejectedPods(t *testing.T) {
 	o.exits(t, 1, "node reboot m2 --yes --timeout 3m", "Deployment shop/web cannot move", "violates PodSecurity")
 	w.requireReady(t, 1)
 	o.must(t, "node", "reboot", "--cancel", "--yes")
-	o.exits(t, 0, "node drain m2 --yes", "Deployment shop/web has not recovered", "violates PodSecurity")
+	o.exits(t, 0, "node drain m2 --yes", "Deployment shop/web is interrupted", "violates PodSecurity")
 	o.must(t, "node", "uncordon", "m2")
 	wait(t, "status to name the workload, once it is a minute old", func(context.Context) error {
 		if r := o.run(t, "status"); r.code != 0 || !mentionsAll(r, "shop/web") {
