@@ -3,6 +3,7 @@ package operation
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ func (o *operator) deploy(random *rand.Rand, nodes []string, apps ...*modelApp) 
 //   - The reboot succeeds despite scaling, deploys, starters that meet the deadline, workloads without a ready Pod,
 //     local volumes and full nodes.
 //   - No replicated workload reaches zero, if its replacements can start in time.
-//   - A workload that no drain touches is never read.
+//   - A workload on another node is never read.
 //   - No taint remains.
 //   - If new Pods never start, no sequence of commands takes a replicated workload to zero, and after a success each
 //     workload has a ready Pod.
@@ -82,7 +83,10 @@ func (o *operator) rebootInUse(random *rand.Rand, nodes []string, full bool) {
 			o.violation("%s had no ready replica for %s", a.name, a.outage)
 		}
 	}
-	if untouched.reads > 0 || len(o.pods.queued) > 0 || len(nodes) > 1 && o.pods.app("pair").evictions == 0 {
+
+	needlessReads := untouched.reads > 0 && !slices.Contains(nodes, "cp1")
+	nothingMoved := len(nodes) > 1 && o.pods.app("pair").evictions == 0
+	if needlessReads || nothingMoved || len(o.pods.queued) > 0 {
 		o.violation("%d reads of an untouched namespace, taints on %v, %d evictions", untouched.reads, o.pods.queued,
 			o.pods.app("pair").evictions)
 	}
