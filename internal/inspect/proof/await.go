@@ -22,6 +22,9 @@ const (
 	// slowTime replaces timing.Recovery for what is slow on a healthy node too: an application that starts again, and
 	// a kubelet that backs off after an outage of the API.
 	slowTime = 5 * time.Minute
+	// repairTime replaces the deadline of a DaemonSet that has failed before. If the user has just repaired it, its Pod
+	// must still stay ready for a few seconds.
+	repairTime = 10 * time.Second
 	// longestPause limits the pause between attempts, which starts at a second and doubles.
 	longestPause = 8 * time.Second
 )
@@ -111,10 +114,12 @@ func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Dur
 // patience returns how long a failure may last before it counts.
 func (s *subject) patience(pending facts.PendingProof, o outcome, in scope) time.Duration {
 	switch {
-	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
-		return 0 // the host has had its time
 	case in.impatient && o.Check == facts.CheckReadyPods:
 		return 0
+	case s.changed.IsZero() && pending.Failure.Failed() && o.missesDaemonSet:
+		return repairTime
+	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
+		return 0 // the host has had its time
 	case o.Inconclusive:
 		return timing.Patience
 	case o.missesDaemonSet:

@@ -60,7 +60,7 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 }
 
 // podsPrecedeUncordon reports whether a host's own Pods must be ready before its uncordon. That is so if they are known
-// to be broken, nothing has changed the host since, and no evicted Pod waits for the node. They get no time then.
+// to be broken, nothing has changed the host since, and no evicted Pod waits for the node. They get little time then.
 func (p *Checker) podsPrecedeUncordon(s *subject, pending facts.PendingProof) bool {
 	_, evicted := p.record.current().Evictions[s.name]
 	return failedOnPods(pending) && s.changed.IsZero() && !evicted && !p.rollsBack()

@@ -120,8 +120,11 @@ func progressOf(p *corev1.Pod) Progress {
 		}
 	}
 
-	if p.Spec.NodeName == "" {
+	switch {
+	case p.Spec.NodeName == "":
 		return is(Starting, " is not scheduled yet")
+	case isReady(p):
+		return is(Starting, " on "+p.Spec.NodeName+" has only just become ready")
 	}
 	return is(Starting, " on "+p.Spec.NodeName+" is not ready")
 }
