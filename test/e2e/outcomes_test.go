@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
 // outcomeParts returns tests for a cluster with the workers m2 and m3, in which no Pod's state shows what is wrong.
@@ -187,7 +185,6 @@ func (o operator) rebootCordonedNode(t *testing.T) {
 	o.kube(t, "label node m2 disk-")
 }
 
-// taintTolerantPods accepts both safe results: the Pods move, or the drain stops.
 func (o operator) taintTolerantPods(t *testing.T) {
 	const prefersM2 = `tolerations: [{operator: Exists, effect: NoSchedule},
         {operator: Exists, effect: PreferNoSchedule}]
@@ -199,9 +196,11 @@ func (o operator) taintTolerantPods(t *testing.T) {
 	path, original := filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")
 	o.write(t, path, strings.Replace(original, "roles: [worker]", "roles: [worker], pool: gpu", 1)+
 		"pools: [{name: gpu, taints: [{key: gpu, effect: NoExecute}]}]\nrollout: {drainTimeout: 30s}\n")
-	r := o.run(t, "apply", "--yes")
-	testlog.Print(t, r.stdout+r.stderr)
+	o.exits(t, 1, "apply --yes", "Deployment shop/web cannot move", "return to the node")
 	w.requireReady(t, 1)
+	if len(w.evicted) != 1 {
+		t.Errorf("%d Pods were evicted, want 1", len(w.evicted))
+	}
 
 	o.write(t, path, original)
 	o.exits(t, 0, "apply --yes")

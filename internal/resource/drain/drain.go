@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/replicas"
 )
 
 // Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
@@ -64,12 +65,9 @@ func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node
 // Limit returns Timeout or its default.
 func (d Drain) Limit() time.Duration { return cmp.Or(d.Timeout, DefaultTimeout) }
 
-// letsPodsReturn reports whether Pods that come to the node despite its cordon may stay, as with kubectl drain. A new
-// taint would delete them all at once.
-func (d Drain) letsPodsReturn() bool { return d.Returns && len(d.Taints) == 0 }
-
-// VerifiesItself is true if Pods may return, because only Apply knows which have.
-func (d Drain) VerifiesItself() bool { return d.letsPodsReturn() }
+// VerifiesItself is true if the node returns to service. Pods may then come back during the drain, and only Apply knows
+// which have.
+func (d Drain) VerifiesItself() bool { return d.Returns }
 
 // evicts reports whether a Pod must leave the node. A node that returns to service keeps critical Pods that
 // tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
@@ -127,19 +125,36 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err := e.wait(ctx, env); err != nil {
 		return err
 	}
-	if d.letsPodsReturn() { // the rollout checks the evicted workloads after the uncordon
+	if d.Returns && len(d.Taints) == 0 { // the rollout checks the evicted workloads after the uncordon
 		return nil
 	}
 
 	if err := e.awaitReplacements(ctx, env); err != nil {
 		return err
 	}
-	// A replacement that tolerates the cordon may have come to the same node.
-	if err := e.wait(ctx, env); err != nil || len(d.Taints) == 0 {
+	if len(d.Taints) > 0 {
+		return d.setTaints(ctx, env)
+	}
+	return e.wait(ctx, env) // a replacement that tolerates the cordon may have come to the same node
+}
+
+// setTaints sets the NoExecute taints, which delete the Pods that have come back despite the cordon. It refuses if one
+// of them has a PodDisruptionBudget, because Kubernetes would ignore that.
+func (d Drain) setTaints(ctx context.Context, env *resource.Env) error {
+	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
+	if err != nil || node == nil {
 		return err
 	}
-	if c, node, err = kubenode.Read(ctx, env, d.API, d.Node); err != nil || node == nil {
-		return err
+	returned, budgets, err := (&evictor{Drain: d}).pods(ctx, c)
+	if err != nil {
+		return kubeapi.MarkTransient(err)
+	}
+
+	for _, pod := range returned {
+		workload := capacity.Workload(pod)
+		if d.repels(pod) && len(budgetsOf(pod, budgets)) > 0 && !d.Accepts(workload) {
+			return d.stuckError(replicas.ReturnsError(workload))
+		}
 	}
 	return kubenode.Patch(ctx, c, node, func(n *corev1.Node) map[string]any { return kubenode.AddTaints(n, d.Taints) })
 }

@@ -219,7 +219,7 @@ func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod,
 			e.initial[pod.UID] = true
 		}
 	}
-	if e.letsPodsReturn() {
+	if e.Returns { // as with kubectl drain, a Pod that comes back despite the cordon is not evicted again
 		pods = lists.Filter(pods, func(pod *corev1.Pod) bool { return e.initial[pod.UID] })
 	}
 

@@ -22,7 +22,7 @@ import (
 // Keeper returns the keeper for a drain of a node with the given workloads.
 func (d Drain) Keeper(residents []replicas.Resident, warn func(string)) *replicas.Keeper {
 	return &replicas.Keeper{Node: d.Node, Evicted: replicas.Merge(d.Evicted, residents), Timeout: d.Limit(),
-		Accepts: d.Accepts, Warn: warn}
+		Accepts: d.Accepts, Warn: warn, Taints: len(d.Taints) > 0}
 }
 
 // Accepts reports whether the interruption of a workload is only a warning. That is always so if the node does not
@@ -204,7 +204,10 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 // stuckError adds the ways on to the error of a workload that cannot move.
 func (d Drain) stuckError(stuck *replicas.StuckError) error {
 	remedy := "Repair the workload"
-	if d.lacksRoom(stuck) {
+	switch {
+	case stuck.Returns:
+		remedy = "Let its Pods tolerate the new taint, or keep them from tolerating the cordon"
+	case d.lacksRoom(stuck):
 		remedy = "Give its Pods a toleration or another node, or remove the new NoExecute taint from the cluster file"
 	}
 	return fmt.Errorf("evictions stopped: %w\n    The Pods that are still on the node keep running.\n"+

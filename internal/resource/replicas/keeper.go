@@ -26,6 +26,8 @@ type Keeper struct {
 	// Accepts reports whether a workload that cannot move causes a warning, instead of stopping the drain.
 	Accepts func(workload string) bool
 	Warn    func(message string)
+	// Taints is true if the node gets NoExecute taints after the drain, which delete the Pods that have returned to it.
+	Taints bool
 	// UserCordon is true if the user has cordoned the node. No uncordon then ends the wait of Pods that need it.
 	UserCordon bool
 
@@ -205,7 +207,17 @@ func (k *Keeper) Missing(read Reader, now time.Time) ([]*StuckError, error) {
 type StuckError struct {
 	Workload string
 	Ready    int
+	// Returns is true if the replacements run, but on the node that they must leave.
+	Returns bool
 	Progress
 }
+
+// ReturnsError returns the error for a workload whose Pods come back to a node that is about to be tainted.
+func ReturnsError(workload string) *StuckError {
+	return &StuckError{Workload: workload, Returns: true,
+		Progress: Progress{Why: podsReturn + ", where the new NoExecute taint would delete them all at once"}}
+}
+
+const podsReturn = "its Pods tolerate the cordon, and return to the node"
 
 func (e *StuckError) Error() string { return e.Workload + " cannot move to another node: " + e.Why }

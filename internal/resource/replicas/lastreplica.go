@@ -136,7 +136,10 @@ func (j *judgment) keepOne(e facts.Evicted, w Workload, here []Pod) error {
 func (j *judgment) awaitReplacement(e facts.Evicted, w Workload, here []Pod) (verdict, error) {
 	interrupt := func(why string) verdict { return verdict{action: evictLast, workload: e.Workload, why: why} }
 	if slices.ContainsFunc(w.Pods, func(p *corev1.Pod) bool { return j.hasReturned(p, here) }) {
-		return interrupt("its Pods tolerate the cordon, and return to the node"), nil
+		if j.Taints && !j.Accepts(e.Workload) {
+			return verdict{action: keep}, ReturnsError(e.Workload)
+		}
+		return interrupt(podsReturn), nil
 	}
 
 	progress := w.replacements(e, j.now)

@@ -180,6 +180,13 @@ func TestUsersCordonEndsNoInterruption(t *testing.T) {
 	}
 }
 
+func TestPodsThatReturnStopADrainBeforeATaint(t *testing.T) {
+	k := Keeper{Evicted: surveyed(t, web(2, pair)), Accepts: func(string) bool { return false }, Taints: true}
+	if got := decisions(&k, web(2, "a:here,ready c:here,ready,returned")); got != "stop" {
+		t.Errorf("got %q, want stop", got)
+	}
+}
+
 func TestKeeperTakesNoPodFromAWorkloadThatIsShort(t *testing.T) {
 	for pods, want := range map[string]string{
 		"a:here,ready b:ready c:starting": "keep keep stop",
