@@ -8,7 +8,7 @@ import (
 )
 
 // Key identifies a change across hosts: steps with the same key share their canary and their count of failures. Keys
-// are stored in pending proofs, so changing one releases a held rollout.
+// are stored in pending checks, so changing one releases a held rollout.
 type Key string
 
 // The keys of the steps that drain a node, run the user's command before a reboot, and reboot a host.

@@ -23,7 +23,7 @@ import (
 // pullTime limits a pull after a change. A runtime waits 30 seconds for a dead mirror before it tries the next one.
 const pullTime = 2 * time.Minute
 
-// pullableImages returns the images of a pending proof, and one for each further registry that a change affects. It
+// pullableImages returns the images of a pending check, and one for each further registry that a change affects. It
 // adds none for a host that has failed, so that undoing the change meets no new condition.
 func (p *Checker) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {

@@ -30,7 +30,7 @@ func (p *Checker) Planned(whole *plan.Plan) {
 	}
 }
 
-// settingsOf returns the resources of a host's steps that a pending proof names as settings.
+// settingsOf returns the resources of a host's steps that a pending check names as settings.
 func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resource.Resource) {
 	if len(pending.Settings) == 0 && pending.Failure.Reason == condition.Reverted { // a record of an earlier release
 		pending.Settings = pending.Resources

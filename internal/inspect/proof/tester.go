@@ -1,6 +1,6 @@
-// Package proof shows that a host works by using it: it logs in, and starts a Pod that must reach the cluster. It tests
-// the whole cluster with a new Deployment and Service. Rollouts compare the results before and after a change. The
-// package knows no particular fault.
+// Package proof records what works before a change, and checks that it works again afterwards. It tests a host by
+// using it: it logs in, and starts a Pod that must reach the cluster. It tests the whole cluster with a new Deployment
+// and Service. The package knows no particular fault; docs/development/rollouts.md describes its rule.
 package proof
 
 import (

@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// OpenTurns implements part of run.Turns. Turns are stored in the same record as pending proofs.
+// OpenTurns implements part of run.Turns. Turns are stored in the same record as pending checks.
 func (p *Checker) OpenTurns() map[string]facts.OpenTurn { return p.record.current().Turns }
 
 // RecordTurn implements part of run.Turns.
