@@ -16,7 +16,8 @@ type Rollout struct {
 	// MaxUnavailable is how many workers are changed at a time after the canary: a number, or a percentage that is
 	// rounded down to no less than one worker; 10% by default. Hosts with other roles are always changed one at a time.
 	MaxUnavailable string `json:"maxUnavailable,omitempty"`
-	// DrainTimeout limits the drain of a node, such as 1h. The default is 10m, or 30m for a reboot.
+	// DrainTimeout limits the drain of a node, and the wait for its workloads afterwards, such as 1h. The default is
+	// 10m, or 30m for a reboot.
 	DrainTimeout string `json:"drainTimeout,omitempty"`
 	// CanaryPause is the time to wait after the first host of each pool or role, such as 5m; none by default.
 	CanaryPause string `json:"canaryPause,omitempty"`

@@ -80,7 +80,13 @@ func describeSkipped(steps plan.StepIndex, all []run.Failure, stated []string) (
 		for _, cause := range stated {
 			why = strings.TrimSuffix(why, ": "+cause)
 		}
-		lines = append(lines, fmt.Sprintf("not started because %s: %s", why, words.Join(names, maxCauses)))
+
+		cause, advice, advised := strings.Cut(why, "\n")
+		line := fmt.Sprintf("not started because %s: %s", cause, words.Join(names, maxCauses))
+		if advised {
+			line += "\n" + advice
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

@@ -84,7 +84,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 
 // explainReboot adds the consequences of a failure, and the ways to go on.
 func explainReboot(err error) error {
-	return fmt.Errorf("%w\nThe reboot is unfinished, and nodes that it drained stay cordoned. Fix the cause, then run "+
+	return fmt.Errorf("%w\nThe reboot is unfinished, and may have left nodes cordoned. Fix the cause, then run "+
 		"the same command again: it reboots no host twice. To go on without a worker, add --exclude NAME, unless "+
 		"rollout.afterReady must still run for it. To give up instead, run \"kubewright node reboot --cancel\"",
 		err)

@@ -107,7 +107,7 @@ func (d Details) workloadChanges() []resource.Change {
 	var degraded []resource.Change
 	for _, workload := range d.Degraded {
 		degraded = append(degraded, resource.Change{What: workload, Old: "down to one ready replica",
-			New: "stops the drain", Why: "repair it, or add " + condition.InterruptionFlag(workload), Disturbs: true,
+			New: "stops the drain", Why: "unless you pass " + condition.InterruptionFlag(workload), Disturbs: true,
 			Sentence: "the drain goes last, and stops at " + workload + ", which is down to one ready replica"})
 	}
 

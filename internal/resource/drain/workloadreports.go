@@ -38,6 +38,7 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 
 	d, now := r.Drain, env.Kernel.Now()
 	residents, err := d.survey(ctx, c, d.podsToEvict(pods), now)
+	replicas.ExplainDegraded(ctx, c, residents, now)
 	if err != nil || !d.Reboot {
 		return residents, err
 	}

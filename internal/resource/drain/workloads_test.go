@@ -81,7 +81,7 @@ func TestPlanNamesWhatTheDrainCannotMove(t *testing.T) {
 		"Pods that run to completion: default/a → stopped": {testPod("a", "Job", "", ", restartPolicy: Never")},
 		"share a ReadWriteOnce claim: ReplicaSet default/x → interrupted": {claim,
 			testPod("a", "ReplicaSet", "", mounts), testPod("b", "ReplicaSet", "", mounts)},
-		"stops the drain (repair it, or add --allow Interruption=default/x)": {deployment, standby,
+		"stops the drain (unless you pass --allow Interruption=default/x)": {deployment, standby,
 			ofSet.Replace(replica("a", "m1"))},
 	} {
 		a, env, api := kubeapitest.Start(t)

@@ -24,6 +24,9 @@ type Resident struct {
 	// LastReplica describes the other replicas if the drain would have to wait for one of them, because the node has
 	// the only ready one. The drain cannot succeed if the workload is also Degraded.
 	LastReplica string `json:"lastReplica,omitempty"`
+
+	// others holds the progress of those replicas if the workload is Degraded.
+	others Progress
 }
 
 // Survey returns the baselines of the workloads whose Pods a drain will evict, without Jobs and Pods that have no
@@ -86,7 +89,8 @@ func (r *Resident) noteLastReplica(w Workload, leaving []Pod, timeout time.Durat
 	r.Degraded = starting == ""
 	r.LastReplica = starting
 	if r.Degraded {
-		r.LastReplica = w.replacements(r.Evicted, now).Why
+		r.others = w.replacements(r.Evicted, now)
+		r.LastReplica = r.others.Why
 	}
 }
 

@@ -137,3 +137,12 @@ func Explain(ctx context.Context, c *kube.Client, p Progress, now time.Time) str
 	}
 	return c.Explain(ctx, p.Why, now, kube.PodRef(p.pod.Namespace, p.pod.Name))
 }
+
+// ExplainDegraded adds Kubernetes' events to Resident.LastReplica of the degraded workloads.
+func ExplainDegraded(ctx context.Context, c *kube.Client, residents []Resident, now time.Time) {
+	for i, r := range residents {
+		if r.Degraded {
+			residents[i].LastReplica = Explain(ctx, c, r.others, now)
+		}
+	}
+}

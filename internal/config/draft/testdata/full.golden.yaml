@@ -527,7 +527,7 @@ hosts:
 #  canaryPause: ""
 #  # commandTimeout limits each run of beforeDrain and afterReady; 30m by default.
 #  commandTimeout: ""
-#  # drainTimeout limits the drain of a node, such as 1h. The default is 10m, or 30m for a reboot.
+#  # drainTimeout limits the drain of a node, and the wait for its workloads afterwards, such as 1h. The default is 10m, or 30m for a reboot.
 #  drainTimeout: ""
 #  # maxSkipped limits the unreachable or NotReady workers that a command skips: a number, or a percentage that is rounded down; 0 by default. If more are down when the command starts, none is skipped. Pools cannot set it.
 #  maxSkipped: ""
