@@ -236,10 +236,15 @@ func (f *sickFleet) rebootAll(t *testing.T) {
 	healthyRebooted, sickRebooted := f.watchBoots(t, f.healthy...), f.watchBoots(t, notReadyWorker)
 	shop := f.watchShop(t, f.bastion, f.address(t, "m1")+":6443", "slow", "busy")
 	shop.every(30*time.Second, shop.edit)
-	lastDrained := ""
+	lastDrained := "" // of the nodes that had to go first: one whose Pods were still starting may be postponed too
+	wasPostponed := map[string]bool{}
 	messages := f.follow(t, func(v event.Event) {
+		if strings.Contains(v.Message, postponed) {
+			wasPostponed[v.Host] = true
+		}
 		node, drains := strings.CutPrefix(v.Step, "drain ")
-		if drains = drains && v.Kind == event.StepStarted; drains {
+		drains = drains && v.Kind == event.StepStarted
+		if drains && (node == databaseWorker || !wasPostponed[node]) {
 			lastDrained = node
 		}
 		// A drain that was not postponed must not wait for its timeout.
