@@ -33,6 +33,7 @@ type checker struct {
 	mu      sync.Mutex
 	pending map[string]run.Check
 	tests   int
+	drains  []drain.Drain
 }
 
 func (*checker) Covers(string) bool { return true }
@@ -43,7 +44,12 @@ func (*checker) ExamineDrain(context.Context, drain.Drain, []string) run.Hold { 
 
 func (*checker) BlockingBudget(context.Context, drain.Drain) string { return "" }
 
-func (*checker) BeginDrain(_ context.Context, d drain.Drain) drain.Drain { return d }
+func (p *checker) BeginDrain(_ context.Context, d drain.Drain) drain.Drain {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.drains = append(p.drains, d)
+	return d
+}
 
 func (*checker) Planned(*plan.Plan) {}
 
@@ -351,6 +357,21 @@ func (l *lab) drainAndChange(host string) {
 		Disruption: plan.Disruption{Group: "w", Until: id(host, "uncordon")}}, disrupts)
 	l.turn(host, "a", disrupts, id(host, "drain"))
 	l.step(plan.Step{StepID: id(host, "uncordon"), Order: plan.Order{Requires: after(id(host, "a"))}}, adds)
+}
+
+func TestConcurrentDrainsKnowWhichStartedEarlier(t *testing.T) {
+	l, p := checkedLab(nowhere)
+	for _, node := range []string{"w1", "w2", "w3"} {
+		l.step(plan.Step{StepID: id(node, "drain"), Resources: []resource.Resource{drain.Drain{Node: node}}}, adds)
+	}
+
+	l.begun(t)
+	var got []string
+	for _, d := range p.drains {
+		got = append(got, d.Node+":"+strings.Join(d.Earlier, ","))
+	}
+	slices.Sort(got)
+	checkLines(t, "earlier drains", got, "w1:", "w2:w1", "w3:w1,w2")
 }
 
 func TestWorkloadsAreCheckedAfterTheUncordonWhileTheHostKeepsItsSlot(t *testing.T) {

@@ -80,6 +80,14 @@ func (q *drainQueue) nodes(selected func(*task) bool) []string {
 	return lists.Map(lists.Filter(q.steps, selected), func(n *task) string { return n.eviction.Node })
 }
 
+// rank tells a drain that is about to start which others are running. Without an order, concurrent drains could each
+// rely on a Pod that another one is evicting.
+func (q *drainQueue) rank(n *task) {
+	if n.eviction != nil {
+		n.eviction.Earlier = q.nodes(func(other *task) bool { return other.state == running })
+	}
+}
+
 // examineDrain examines a drain that the rules allow, unless it has just passed. It reports whether the step must
 // wait for that, in which case it is first in line afterwards.
 func (e *execution) examineDrain(n *task) bool {
@@ -135,6 +143,9 @@ func (e *execution) prepared(n *task) plan.Step {
 	s := n.change.Planned()
 	for i, r := range s.Resources {
 		if d, is := r.(drain.Drain); is && e.o.Checker != nil {
+			if n.eviction != nil {
+				d.Earlier = n.eviction.Earlier
+			}
 			s.Resources[i] = e.o.Checker.BeginDrain(e.connecting, d)
 		}
 	}

@@ -80,6 +80,7 @@ func (e *execution) start(ctx context.Context, n *task) bool {
 		e.complete(stepUpdate{task: n})
 		return false
 	}
+	e.drains.rank(n)
 	n.state = running
 	e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
 	ctx, cancel := context.WithCancelCause(ctx)

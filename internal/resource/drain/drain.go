@@ -54,6 +54,8 @@ type Drain struct {
 	Evicted       []facts.Evicted `json:"evicted,omitempty"`
 	Accepted      bool            `json:"accepted,omitempty"`
 	Interruptible []string        `json:"interruptible,omitempty"`
+	// Earlier lists the nodes whose drains were running when this one started.
+	Earlier []string `json:"earlier,omitempty"`
 }
 
 // DefaultTimeout is the default timeout of a drain.

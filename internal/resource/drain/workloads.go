@@ -22,7 +22,7 @@ import (
 // Keeper returns the keeper for a drain of a node with the given workloads.
 func (d Drain) Keeper(residents []replicas.Resident, warn func(string)) *replicas.Keeper {
 	return &replicas.Keeper{Node: d.Node, Evicted: replicas.Merge(d.Evicted, residents), Timeout: d.Limit(),
-		Accepts: d.Accepts, Warn: warn, Taints: len(d.Taints) > 0}
+		Accepts: d.Accepts, Warn: warn, Taints: len(d.Taints) > 0, Earlier: d.Earlier}
 }
 
 // Accepts reports whether the interruption of a workload is only a warning. That is always so if the node does not

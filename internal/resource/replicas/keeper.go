@@ -30,6 +30,8 @@ type Keeper struct {
 	Taints bool
 	// UserCordon is true if the user has cordoned the node. No uncordon then ends the wait of Pods that need it.
 	UserCordon bool
+	// Earlier lists the nodes whose drains were running when this one started. They may rely on this node's Pods.
+	Earlier []string
 
 	started time.Time
 	// waits holds, by the name of a workload, the wait for its replacements.

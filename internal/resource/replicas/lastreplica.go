@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/timing"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
@@ -79,8 +80,7 @@ func (w Workload) cannotMove(here []Pod) string {
 	return ""
 }
 
-// servedElsewhere reports whether a Pod on another node takes over. One that tolerates cordons may have come to a node
-// after that node's drain began, and would then go down with it. Any other Pod on such a node has its own keeper.
+// servedElsewhere reports whether a Pod on another node takes over.
 func (j *judgment) servedElsewhere(w Workload) (bool, error) {
 	if w.Unlisted > 0 {
 		return true, nil
@@ -89,12 +89,25 @@ func (j *judgment) servedElsewhere(w Workload) (bool, error) {
 		if p.Spec.NodeName == j.Node || !serves(p, j.now) {
 			continue
 		}
-		if !capacity.ToleratesCordon(p) {
-			return true, nil
-		}
-		if draining, err := j.cluster.IsDraining(p.Spec.NodeName); err != nil || !draining {
+		if leaves, err := j.mayLeave(p); err != nil || !leaves {
 			return err == nil, err
 		}
+	}
+	return false, nil
+}
+
+// mayLeave reports whether a Pod on another node could go although it is the last. A later drain keeps such a Pod. An
+// earlier one may be evicting it right now, because it relies on this node's. No drain keeps a Pod that has come to its
+// node despite the cordon.
+func (j *judgment) mayLeave(p *corev1.Pod) (bool, error) {
+	drainsEarlier := slices.Contains(j.Earlier, p.Spec.NodeName)
+	wasThereAtStart := kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time.Before(j.started)
+
+	switch {
+	case drainsEarlier && wasThereAtStart: // its node may not be cordoned yet
+		return true, nil
+	case drainsEarlier, capacity.ToleratesCordon(p):
+		return j.cluster.IsDraining(p.Spec.NodeName)
 	}
 	return false, nil
 }

@@ -45,6 +45,9 @@ func web(desired int, pods string) Workload {
 				p.Status.ContainerStatuses = []corev1.ContainerStatus{{RestartCount: 3}}
 			case "stopping":
 				p.DeletionTimestamp = &metav1.Time{Time: noon().Add(time.Hour)}
+			case "late":
+				p.Status.Conditions = append(p.Status.Conditions,
+					corev1.PodCondition{Type: corev1.PodScheduled, LastTransitionTime: metav1.NewTime(noon())})
 			case "young":
 				p.CreationTimestamp.Time = noon()
 			case "redeployed":
@@ -119,6 +122,22 @@ func decisions(k *Keeper, now Workload) (got string) {
 
 const pair = "a:here,ready b:here,ready"
 
+func TestKeeperDoesNotRelyOnThePodsOfEarlierDrains(t *testing.T) {
+	for _, c := range []struct{ name, pods, want string }{
+		{"the other node is cordoned", "a:here,ready b:draining,ready", "keep keep stop"},
+		{"it is not cordoned yet", "a:here,ready b:ready", "keep keep stop"},
+		{"a Pod came just before its cordon", "a:here,ready b:draining,ready,late", "keep keep stop"},
+		{"it is back in service", "a:here,ready b:ready,late", "evict"},
+	} {
+		w := web(2, c.pods)
+		k := Keeper{Evicted: surveyed(t, w), Accepts: func(string) bool { return false },
+			Earlier: []string{w.Pods[1].Spec.NodeName}}
+		if got := decisions(&k, w); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
 func TestKeeperKeepsTheLastReplica(t *testing.T) {
 	for _, c := range []struct {
 		name, before, now string
@@ -135,7 +154,7 @@ func TestKeeperKeepsTheLastReplica(t *testing.T) {
 		{"no node would take it", pair, "a:here,ready c:pending,homeless", 2, "keep stop", "keep warn"},
 		{"a replacement on a draining node", pair, "a:here,ready c:draining,ready,tolerant", 2,
 			"keep keep stop", "keep keep warn"},
-		{"a replica that another drain keeps", pair, "a:here,ready c:draining,ready", 2, "evict", "evict"},
+		{"a replica that a later drain keeps", pair, "a:here,ready c:draining,ready", 2, "evict", "evict"},
 		{"a replacement returns", pair, "a:here,ready c:here,ready,returned", 2, "warn", "warn"},
 		{"a replacement returns and hangs", pair, "a:here,ready c:here,returned", 2,
 			"keep keep stop", "keep keep warn"},
