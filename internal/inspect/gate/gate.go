@@ -24,7 +24,7 @@ import (
 const (
 	// baselineTime limits the checks before a change, which may be an urgent repair.
 	baselineTime = 45 * time.Second
-	// grace is how long a new problem must last. Clients of the API back off for up to a minute.
+	// grace is the time that a new problem must last. Clients of the API back off for up to a minute.
 	grace = time.Minute
 	// retryPause is the pause before failed checks are repeated.
 	retryPause = 2 * time.Second

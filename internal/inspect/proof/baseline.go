@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
-// reuseTime is how long a passed check serves as the baseline of the host's next change.
+// reuseTime limits the age of a passed check that serves as the baseline of the host's next change.
 const reuseTime = 2 * time.Minute
 
 // Begin implements run.Checker.

@@ -63,7 +63,7 @@ type subject struct {
 
 	// mu is held during a check, and guards the remaining fields.
 	mu sync.Mutex
-	// changed is when the host's latest step started. It is zero if the host is unchanged since its last check.
+	// changed holds the start of the host's latest step. It is zero if the host is unchanged since its last check.
 	changed time.Time
 	// settings holds the desired state of the pending check's settings, as far as the latest plan found them in effect.
 	settings []resource.Resource

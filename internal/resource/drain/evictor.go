@@ -53,7 +53,7 @@ type evictor struct {
 	keeper *replicas.Keeper
 	// decision is the keeper's latest.
 	decision replicas.Decision
-	// timeoutFrom is when the keeper last restarted the timeout.
+	// timeoutFrom holds the time at which the keeper last restarted the timeout.
 	timeoutFrom time.Time
 	// wasFull is true if a replacement was unschedulable at the time roomChecked.
 	wasFull     bool
