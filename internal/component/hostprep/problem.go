@@ -18,8 +18,9 @@ import (
 const (
 	// minSystemd is the version on the oldest hosts in the reference guides (RHEL 8 and its derivatives).
 	minSystemd = 239
-	// minSystemdUnified is the first version that delegates all cgroup v2 controllers (runc, docs/cgroup-v2.md).
-	minSystemdUnified = 244
+	// cpusetSystemd is the first version that delegates the cpuset controller of cgroup v2. runc recommends it
+	// (docs/cgroup-v2.md), and works without it. RHEL 8 and its derivatives have backported the feature to 239.
+	cpusetSystemd = 244
 	// minMemory and minCPUs are kubeadm's minimums for a control plane node (ControlPlaneMem and ControlPlaneNumCPU in
 	// cmd/kubeadm/app/constants of v1.37).
 	minMemory = 1700 << 20 // bytes
@@ -76,9 +77,10 @@ func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 	case f.Systemd < minSystemd:
 		blocks("Upgrade to a newer release of the distribution",
 			"systemd %d is too old: version %d or newer is required", f.Systemd, minSystemd)
-	case f.Cgroup == 2 && f.Systemd < minSystemdUnified:
-		blocks("Upgrade to a newer release of the distribution, or boot with systemd.unified_cgroup_hierarchy=0",
-			"systemd %d is too old for cgroup v2: version %d or newer is required", f.Systemd, minSystemdUnified)
+	case f.Cgroup == 2 && f.Systemd < cpusetSystemd:
+		warns("RHEL 8 and its derivatives have it. On other hosts, upgrade the distribution if Pods do not start",
+			"systemd %d may lack the cpuset controller of cgroup v2, which upstream added in version %d", f.Systemd,
+			cpusetSystemd)
 	}
 	if f.Cgroup == 0 {
 		blocks("Check that /sys/fs/cgroup is mounted; systemd normally mounts it",
