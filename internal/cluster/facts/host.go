@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -131,6 +132,9 @@ type Host struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Interfaces lists the interfaces of these addresses, in the kernel's order.
 	Interfaces []Interface `json:"interfaces,omitempty"`
+	// ContainerInterfaces lists the interfaces that are named like those of container networks. Their addresses are
+	// not in Addresses, unless the cluster file names them (see WithAddresses).
+	ContainerInterfaces []Interface `json:"containerInterfaces,omitempty"`
 	// Autoconfigured lists the interfaces that depend on the kernel's processing of IPv6 router advertisements.
 	Autoconfigured []AutoconfiguredLink `json:"autoconfigured,omitempty"`
 	// Networks lists the host's addresses and routes, except default routes and what known network plugins, kube-proxy
@@ -184,6 +188,27 @@ type Interface struct {
 	IPv6Sources IPv6Sources `json:"ipv6Sources,omitzero"`
 	// MTU is in bytes, or 0 if it is unknown.
 	MTU int `json:"mtu,omitempty"`
+}
+
+// WithAddresses returns facts in which the named addresses count as the host's own, even if they are on one of
+// ContainerInterfaces. An interface's name is only a hint, and the cluster file overrules it.
+func (h Host) WithAddresses(named []string) Host {
+	for _, i := range h.ContainerInterfaces {
+		for _, p := range i.Addresses {
+			isNamed := slices.ContainsFunc(named, func(text string) bool {
+				a, _ := netip.ParseAddr(text) // a DNS name matches nothing
+				return a.Unmap() == p.Addr()
+			})
+			if !isNamed || slices.Contains(h.Addresses, p.Addr()) {
+				continue
+			}
+			h.Addresses = append(slices.Clip(h.Addresses), p.Addr())
+			if _, _, listed := h.InterfaceOf(p.Addr()); !listed {
+				h.Interfaces = append(slices.Clip(h.Interfaces), i)
+			}
+		}
+	}
+	return h
 }
 
 // InterfaceOf returns the name of the interface that has an address, and the address with its prefix length.

@@ -398,7 +398,7 @@ func (f *Fleet) Facts() (hosts map[string]facts.Host, missing map[string]string)
 	for name, m := range f.members {
 		_ = m.acquire(context.Background()) // a pending connection attempt ends with its own context
 		if m.client != nil && m.err == nil {
-			hosts[name] = m.facts
+			hosts[name] = m.facts.WithAddresses(append([]string{m.host.Address}, m.host.InternalAddresses...))
 		} else if m.err != nil {
 			missing[name] = m.err.Error()
 		} else {

@@ -30,6 +30,7 @@ func (g *gatherer) network(f *facts.Host) {
 	// The list is incomplete only if addresses keep changing, as on a node that starts many Pods. That is no reason to
 	// fail the host.
 	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	f.ContainerInterfaces = containerInterfaces(links, all)
 	f.Networks = networks(links, all, routes)
 	g.ipv6(f, links, all, routes)
 	f.NoDefaultRoute = withoutDefaultRoute(routes)
