@@ -2,6 +2,7 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,28 +19,51 @@ import (
 type apt struct {
 	dir   string
 	tools toolchain
+	// keyring is the file with the keys of Debian's archive.
+	keyring string
+	// options are passed to every command. Unlike the private apt.conf, they override the workstation's settings.
+	options []string
 }
 
 // openApt prepares apt to download the packages of a Debian release. It returns nil if apt is not installed or has no
 // Debian sources. osRelease is the content of /etc/os-release.
 func openApt(ctx context.Context, t toolchain, dir, osRelease, release string) (*apt, error) {
 	fields := strings.Split(strings.ReplaceAll(osRelease, `"`, ""), "\n")
-	same := slices.Contains(fields, "VERSION_CODENAME="+release)
-	if !installed("apt-get") || !same && !slices.Contains(fields, "ID=debian") {
+	sameRelease := slices.Contains(fields, "VERSION_CODENAME="+release)
+	isDebian := sameRelease || slices.Contains(fields, "ID=debian")
+	if !installed("apt-get") || !isDebian {
 		return nil, nil
 	}
-	a := &apt{dir: dir, tools: t}
-	if err := a.prepare(ctx); err != nil {
+	a := apt{dir: dir, tools: t, keyring: "/usr/share/keyrings/debian-archive-keyring.gpg"}
+	return a.open(ctx, release, sameRelease)
+}
+
+// open downloads the package lists. It uses the workstation's sources if they all work and are for the wanted release.
+// Otherwise it uses only the Debian mirrors among them, so that an unrelated source cannot fail the download.
+func (a apt) open(ctx context.Context, release string, sameRelease bool) (*apt, error) {
+	if err := a.prepare(); err != nil {
 		return nil, err
 	}
-	usable, err := a.hasSources(ctx)
-	if usable && !same {
-		usable, err = a.useRelease(ctx, release)
+	updateErr := a.update(ctx)
+	if updateErr == nil && sameRelease {
+		if usable, err := a.hasSources(ctx); !usable {
+			return nil, err
+		}
+		return &a, nil
 	}
-	if err != nil || !usable {
-		return nil, err
+
+	sources, err := a.debianSources(ctx, release)
+	if err != nil {
+		return nil, cmp.Or(updateErr, err)
 	}
-	return a, nil
+	// The source that failed may be one of Debian's. Going on would then omit security updates.
+	if updateErr != nil && !sources.complete(release) {
+		return nil, updateErr
+	}
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	return a.withOnly(ctx, sources)
 }
 
 func (a apt) hasSources(ctx context.Context) (bool, error) {
@@ -52,7 +76,8 @@ func (a apt) config() string { return filepath.Join(a.dir, "apt.conf") }
 func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
 	var out bytes.Buffer
 	err := a.tools.run(ctx, dir, false, &out, nil, "env",
-		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, args)...)
+		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, a.options,
+			args)...)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) {
 		err = fmt.Errorf("%w\nTo download without apt, pass --mirror %s=URL with the URL of a Debian mirror", err,
 			debian.MirrorName)
@@ -60,7 +85,8 @@ func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte,
 	return out.Bytes(), err
 }
 
-func (a apt) prepare(ctx context.Context) error {
+// prepare creates the private state directory.
+func (a apt) prepare() error {
 	for _, d := range []string{"state/lists/partial", "cache", "log"} {
 		if err := os.MkdirAll(filepath.Join(a.dir, d), 0o755); err != nil {
 			return err
@@ -75,11 +101,8 @@ APT::Architectures { "%[2]s"; };
 APT::Sandbox::User "root";
 Acquire::Languages "none";
 `, a.dir, a.tools.goarch) // Go and Debian use the same names for amd64 and arm64
-	if err := errors.Join(os.WriteFile(a.config(), []byte(config), 0o600),
-		os.WriteFile(filepath.Join(a.dir, "state/status"), nil, 0o600)); err != nil {
-		return err
-	}
-	return a.update(ctx)
+	return errors.Join(os.WriteFile(a.config(), []byte(config), 0o600),
+		os.WriteFile(filepath.Join(a.dir, "state/status"), nil, 0o600))
 }
 
 func (a apt) update(ctx context.Context) error {

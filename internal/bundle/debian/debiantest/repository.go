@@ -119,8 +119,12 @@ func (r Repository) Files() map[string][]byte {
 				index = fmt.Appendf(index, "%sFilename: %s\nSize: %d\nSHA256: %x\n\n", p.control(arch), name, len(deb),
 					sha256.Sum256(deb))
 			}
+			// Like Debian, list the uncompressed index without serving it. apt looks for that entry.
+			dir := "main/binary-" + arch
+			release += fmt.Sprintf(" %x %d %s/Packages\n", sha256.Sum256(index), len(index), dir)
+
 			index = compress(index)
-			dir, sum := "main/binary-"+arch, sha256.Sum256(index)
+			sum := sha256.Sum256(index)
 			files[dist+dir+"/Packages.gz"], files[fmt.Sprintf("%s%s/by-hash/SHA256/%x", dist, dir, sum)] = index, index
 			release += fmt.Sprintf(" %x %d %s/Packages.gz\n", sum, len(index), dir)
 		}
