@@ -44,6 +44,14 @@ func OptionsOf(c *cluster.Cluster, program string) Options {
 	return all[slices.IndexFunc(all, func(o Options) bool { return o.Program == program })]
 }
 
+// WhereToSet tells users where the cluster file sets what they would otherwise edit in the program's manifest.
+func (o Options) WhereToSet() string {
+	if o.Program == "etcd" {
+		return "set flags in etcd.extraArgs in the cluster file"
+	}
+	return fmt.Sprintf("set flags in %s.extraArgs and mounts in %[1]s.extraMounts in the cluster file", o.Field)
+}
+
 // Mounts returns the given standard mounts of the program's static Pod, followed by the mounts that its extra flags and
 // extraMounts need.
 func (o Options) Mounts(c *cluster.Cluster, h v1alpha1.Host, has ...staticpod.Mount) []staticpod.Mount {

@@ -26,6 +26,8 @@ type Change struct {
 	Removes []Subject `json:"removes,omitempty"`
 	// Reverts lists the field managers, such as kubectl-edit, whose value in an API object the change overwrites.
 	Reverts []string `json:"reverts,omitempty"`
+	// Edited is set if the change overwrites a manual edit of a file.
+	Edited bool `json:"-"`
 	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
 	// NewImage is set if the change makes a workload start Pods from an image that it did not use before.

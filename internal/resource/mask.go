@@ -34,6 +34,16 @@ func WithoutDigest(text string) string {
 	return secretPatterns().manifest.ReplaceAllString(text, "${1}…")
 }
 
+// ManifestDigest returns the Pod's digest from the annotation in a static Pod manifest, or "" if there is none. It
+// also works on a manifest that is not valid YAML.
+func ManifestDigest(text string) string {
+	annotation := secretPatterns().manifest.FindStringSubmatch(text)
+	if annotation == nil {
+		return ""
+	}
+	return strings.TrimPrefix(annotation[0], annotation[1])
+}
+
 // masking is the state that Mask carries from one line to the next.
 type masking struct {
 	pem    bool // inside a private key

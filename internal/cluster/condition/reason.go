@@ -181,7 +181,7 @@ const (
 	Advisory Reason = "Advisory" // a remark that does not stop the plan
 
 	InvalidPatch Reason = "InvalidPatch" // an entry of patches has no target, or its result is not allowed
-	ManualChange Reason = "ManualChange" // the plan overwrites a value that kubectl or another program has set
+	ManualChange Reason = "ManualChange" // the plan overwrites a manual edit, or another program's value
 )
 
 // Errors of other programs.

@@ -200,6 +200,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 		if err != nil {
 			return plan.Step{}, err
 		}
+		manifest.KeepEdits = component.OptionsOf(c, pod.Name).WhereToSet()
 		inputs := component.OptionsOf(c, pod.Name).Inputs(in, h, pod, runs)
 		copies := staticpod.ManifestCopies{Manifest: manifest.Path}
 		if pod.Name == apiServer {

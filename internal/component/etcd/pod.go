@@ -56,8 +56,11 @@ func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 	image bundle.Part) (files.File, resource.Probe, error) {
 	keyuse.Mark(&pod, in.Keys.Accepts(rotation.Etcd))
 	pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(in.Cluster)
-	return staticpod.Manifest(pod,
-		append(component.OptionsOf(in.Cluster, "etcd").Digests(in.Cluster, h), image.Content())...)
+
+	options := component.OptionsOf(in.Cluster, "etcd")
+	file, runs, err := staticpod.Manifest(pod, append(options.Digests(in.Cluster, h), image.Content())...)
+	file.KeepEdits = options.WhereToSet()
+	return file, runs, err
 }
 
 // flags returns kubeadm's flags (getEtcdCommand) plus the quota and compaction settings from the cluster file. joins is

@@ -58,8 +58,10 @@ func (p *Plan) Restrict(l Limit) {
 		}
 	}
 	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
-		// Manual changes concern API objects, whose steps are withheld.
-		return f.Reason == condition.ManualChange || f.Warning && f.Host != "" && !l.Hosts[f.Host]
+		if f.Reason == condition.ManualChange {
+			return !slices.ContainsFunc(kept, func(s StepChange) bool { return s.reverts(f) })
+		}
+		return f.Warning && f.Host != "" && !l.Hosts[f.Host]
 	})
 	p.Problems = slices.Concat(p.Problems, split, unmetPrerequisite(kept, withheld))
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -15,6 +16,11 @@ func (s *StepChange) revertWarnings() (warnings []Finding) {
 	for _, r := range s.Changes {
 		var fields, managers, remedies []string
 		for _, c := range r.Changes {
+			if c.Edited {
+				warnings = append(warnings, Finding{Reason: condition.ManualChange, Subject: r.Resource.Name,
+					Message: "apply reverts a manual change to " + r.Resource.Name,
+					Remedy:  "To keep it, " + s.howToKeep(r.Resource, c.What)})
+			}
 			if len(c.Reverts) > 0 {
 				fields, managers = append(fields, c.What), lists.AppendNew(managers, c.Reverts...)
 				remedies = lists.AppendNew(remedies, s.howToKeep(r.Resource, c.What))
@@ -28,6 +34,12 @@ func (s *StepChange) revertWarnings() (warnings []Finding) {
 		}
 	}
 	return warnings
+}
+
+// reverts reports whether a warning about a manual change concerns the step.
+func (s *StepChange) reverts(warning Finding) bool {
+	return s.Host == warning.Host &&
+		slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Resource.Name == warning.Subject })
 }
 
 func (s *StepChange) howToKeep(id resource.ID, field string) string {

@@ -2,11 +2,19 @@ package plan
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
 func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
@@ -31,6 +39,42 @@ func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
 	for _, want := range []string{`"reason":"ManualChange"`, `"reverts":["kubectl-edit"]`, "coreDNS.extraLines"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the plan lacks %s: %s, %v", want, text, err)
+		}
+	}
+}
+
+func TestEditedManifestWarnsButANewVersionDoesNot(t *testing.T) {
+	manifestWith := func(flag string) files.File {
+		container := corev1.Container{Name: "kube-apiserver", Command: []string{"kube-apiserver", flag}}
+		file, _, err := staticpod.Manifest(staticpod.Pod(container, nil, nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.KeepEdits = "set apiServer.extraArgs"
+		return file
+	}
+	desired := manifestWith("--v=1")
+
+	for name, c := range map[string]struct {
+		onHost string
+		want   []string
+	}{
+		"edited": {strings.Replace(string(desired.Content), "--v=1", "--v=9", 1),
+			[]string{"To keep it, set apiServer.extraArgs"}},
+		"earlier version": {string(manifestWith("--v=9").Content), nil},
+	} {
+		env := hosttest.New("a", nil).Env(nil)
+		resourcetest.WriteFile(t, env, desired.Path, c.onHost)
+		observed, err := desired.Observe(t.Context(), env)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		steps := []Step{{StepID: StepID{Host: "a", Name: "control plane"}, Resources: []resource.Resource{desired}}}
+		d := new(Comparison).Compare(steps,
+			resource.Observation{Resources: map[string]resource.Observed{desired.ID().String(): observed}})
+		if got := lists.Map(d.warnings, func(f Finding) string { return f.Remedy }); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the warnings have the remedies %q; want %q", name, got, c.want)
 		}
 	}
 }

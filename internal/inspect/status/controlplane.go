@@ -100,6 +100,8 @@ func (c *checker) addManifestFindings() {
 				} else {
 					c.warn(condition.StrayManifest, h.Name, message, "Move it out of that directory")
 				}
+			case p.None && c.optionsOfManifest(h, p.File) != nil:
+				// The component's own finding has the remedy. Moving the file away would stop the component for good.
 			case p.None:
 				c.warn(condition.StrayManifest, h.Name,
 					file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"path"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -29,6 +30,22 @@ func (v *statusData) staticPods(host string) []staticpod.Found {
 	return pods
 }
 
+// optionsOfManifest returns the options of the program whose manifest on h has the given file name, or nil if
+// Kubewright does not write that file.
+func (v *statusData) optionsOfManifest(h v1alpha1.Host, file string) *component.Options {
+	for _, etcd := range v.cluster.EtcdClusters() {
+		if etcd.HasHost(h.Name) && file == etcd.Name+".yaml" {
+			return new(component.OptionsOf(v.cluster, "etcd"))
+		}
+	}
+	for _, program := range component.ControlPlanePods() {
+		if slices.Contains(h.Roles, v1alpha1.ControlPlane) && file == program+".yaml" {
+			return new(component.OptionsOf(v.cluster, program))
+		}
+	}
+	return nil
+}
+
 // podRemedy returns the remedy for an unhealthy etcd member or control plane component.
 func (v *statusData) podRemedy(host, name string) string {
 	log := `"kubewright logs ` + host + " " + name + `" shows the log`
@@ -36,6 +53,10 @@ func (v *statusData) podRemedy(host, name string) string {
 		return applyRepairs
 	}
 	for _, p := range v.staticPods(host) {
+		if options := v.optionsOfManifest(*v.cluster.Host(host), p.File); p.Name == name && p.None && options != nil {
+			return `Run "kubewright apply" to write ` + path.Join(staticpod.Dir, p.File) + " again. Instead of " +
+				"editing it, " + options.WhereToSet()
+		}
 		if p.Name == name && !p.Copy && p.Unhealthy.Failed() {
 			return staticpod.Runs{Name: name}.Escalation(p.Unhealthy).Remedy() + "; " + log
 		}

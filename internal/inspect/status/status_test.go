@@ -160,6 +160,23 @@ func TestSecondManifests(t *testing.T) {
 	}
 }
 
+func TestBrokenManifestOfAComponentIsRewrittenNotMoved(t *testing.T) {
+	w := newWorld(t)
+	for i, p := range w.pods["cp1"] {
+		if p.Name == "kube-scheduler" {
+			w.pods["cp1"][i] = staticpod.Found{Name: p.Name, File: p.Name + ".yaml", None: true,
+				Unhealthy: condition.New(condition.NotStarted, p.Name, p.Name+".yaml is not a Pod manifest")}
+		}
+	}
+
+	findings := w.look().Findings
+	const want = `Run "kubewright apply" to write /etc/kubernetes/manifests/kube-scheduler.yaml again. Instead of ` +
+		"editing it, set flags in scheduler.extraArgs"
+	if len(findings) != 1 || !strings.HasPrefix(findings[0].Remedy, want) {
+		t.Errorf("status has the findings %+v; want one with the remedy %q", findings, want)
+	}
+}
+
 // If a query on a host fails, status shows the state as unknown. A host whose connection is lost midway counts as
 // unreachable.
 func TestWhatCouldNotBeFoundOut(t *testing.T) {

@@ -46,6 +46,8 @@ type File struct {
 	// file defines. An example is an API server next to its etcd member: while etcd still responds, the API server can
 	// finish its requests and send its clients elsewhere. The kubelet restarts the Pod immediately.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
+	// KeepEdits completes the sentence "To keep it, " in the warning about a manual edit of a static Pod manifest.
+	KeepEdits string `json:"-"`
 	// Content is set where the resource is declared, so that plans can show a diff. It is not serialized; the agent
 	// fetches it by Digest. A resource that computes the content on the host, or receives it as a secret, sets it
 	// there.
@@ -105,6 +107,9 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	o.Values["digest"] = resource.HashDigest(hash)
 	if o.Values["digest"] != f.Digest && i.Size <= resource.MaxText {
 		o.Text, _ = f.displayText(text.Bytes(), i.Mode)
+		if version := resource.ManifestDigest(text.String()); f.Disturbs && version != "" {
+			o.Values["manifest"] = version
+		}
 	}
 	return o, nil
 }
@@ -173,7 +178,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 
 // contentChange describes a change of the file's content.
 func (f File) contentChange(o resource.Observed) resource.Change {
-	c := resource.Change{What: resource.WhatContent, Disturbs: f.Disturbs}
+	c := resource.Change{What: resource.WhatContent, Disturbs: f.Disturbs, Edited: f.edited(o)}
 	text, ok := f.displayText(f.Content, f.mode())
 	switch {
 	case f.Secret:
@@ -195,6 +200,16 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 	}
 	return c
 }
+
+// edited reports whether a static Pod manifest with other content was edited on the host: its annotation shows that
+// Kubewright has already written the desired version.
+func (f File) edited(o resource.Observed) bool {
+	version := o.Value("manifest")
+	return version != "" && version == resource.ManifestDigest(string(f.Content))
+}
+
+// HowToKeep implements resource.Configurable.
+func (f File) HowToKeep(string) string { return f.KeepEdits }
 
 // lines is like resource.DiffLines but omits a manifest's digest annotation, which changes with every other change. The
 // digest is shown only if it is the only difference, and why then explains it.

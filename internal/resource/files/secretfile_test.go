@@ -126,7 +126,7 @@ func TestManifestIsShownMasked(t *testing.T) {
 			"2222222222222222").Replace(manifestWas),
 			resource.Change{Why: "only values that look like secrets differ; they are hidden"}},
 		{"manual edit", plain + "    env:\n    - name: HIDDEN\n      value: tiger\n    # her password is leopard\n", plain,
-			resource.Change{Why: "values that look like secrets are hidden and may also differ",
+			resource.Change{Edited: true, Why: "values that look like secrets are hidden and may also differ",
 				Lines: []string{"@@ line 10 @@", "     - --v=2", "     image: api:1", "-    env:",
 					"-    - name: HIDDEN", "-      value: (not shown)", "-    # her password (not shown)"}}},
 	} {
