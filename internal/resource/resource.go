@@ -77,11 +77,13 @@ type Filler interface {
 	Empty(ctx context.Context, env *Env, previous Observed) error
 }
 
-// Downstream is a RiskRestart resource whose process reads files that earlier steps on its host write. Its restart can
-// be observed only after those steps have run, so the plan predicts it.
+// Downstream is a RiskRestart resource whose process keeps what it read at its start, from files or services that
+// earlier steps on its host change. Its restart can be observed only after those steps have run, so the plan predicts
+// it.
 type Downstream interface {
-	// Upstream returns the unit or manifest that defines the process, and the resources that write the files.
-	Upstream() (process ID, writers []ID)
+	// Upstream returns the unit or manifest that defines the process, and the resources that write the files or
+	// restart the services.
+	Upstream() (process ID, sources []ID)
 }
 
 // Bounded is a resource that finds the objects to delete by observing them, and may find more than the plan showed.

@@ -214,9 +214,11 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	if credentials != nil {
 		list, restart = append(list, credentials), append(restart, credentials.ID())
 	}
-	list = append(list,
-		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)},
-		systemd.Inputs{Unit: unit, Files: []string{program.Path}, Writers: []resource.ID{program.ID()}},
+
+	running := systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)}
+	inputs := systemd.InputsOf(running, program.Path)
+	inputs.Writers = []resource.ID{program.ID()}
+	list = append(list, running, inputs, systemd.KubeletCgroups{Runtime: in.Runtime(h).Units()},
 		files.NewFile(facts.KubeletVersionFile, in.Bundle.Kubernetes+"\n"))
 	if joined != nil {
 		list = append(list, joined)

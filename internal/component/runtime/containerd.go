@@ -56,9 +56,10 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			for _, file := range read {
 				list, restart = append(list, file), append(restart, file.ID())
 			}
-			return append(list, unit,
-				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart},
-				systemd.Inputs{Unit: containerdUnit, Files: resource.TrustStores()})
+			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart}
+			// The time of the directory shows that a drop-in was deleted.
+			inputs := systemd.InputsOf(service, append(resource.TrustStores(), systemd.ContainerdDropIns)...)
+			return append(list, unit, service, inputs)
 		},
 		ensures: []resource.Probe{
 			systemd.UnitActive{Name: containerdUnit},

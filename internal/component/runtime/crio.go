@@ -77,7 +77,7 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(pinned)} {
 		list, unit.ReloadOn = append(list, file), append(unit.ReloadOn, file.ID())
 	}
-	return append(list, unit, systemd.Inputs{Unit: crioUnit, Files: resource.TrustStores()})
+	return append(list, unit, systemd.InputsOf(unit, resource.TrustStores()...))
 }
 
 // crioNamespaces returns the directories in which CRI-O mounts Pod namespaces. /run/netns is omitted, because other

@@ -125,5 +125,6 @@ WantedBy=multi-user.target
 	for _, file := range component.DropIns(in.Cluster, h, name) {
 		reads = append(reads, file.ID())
 	}
-	return []resource.Resource{unit, systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: reads}}
+	service := systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: reads}
+	return []resource.Resource{unit, service, systemd.InputsOf(service)}
 }

@@ -6,38 +6,58 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// predictRestarts adds to the steps of a host the restarts that follow when other steps rewrite a process's files.
+// predictRestarts adds to the steps of a host the restarts that follow when other steps rewrite a file, or restart a
+// service, that a process has read at its start. It drops such a restart if the process restarts anyway.
 func predictRestarts(steps []StepChange, all resource.Observation) {
-	rewritten := map[resource.ID]bool{}
-	for _, s := range steps {
-		for _, r := range s.Changes {
-			if slices.ContainsFunc(r.Changes, writesContent) {
-				rewritten[r.Resource] = true
-			}
-		}
-	}
+	reasons := restartReasons(steps)
 	for i := range steps {
 		s := &steps[i]
 		for _, r := range s.Resources {
 			reader, ok := r.(resource.Downstream)
-			if !ok || all.Resources[r.ID().String()].State == resource.Absent || s.changes(r.ID()) {
+			if !ok || all.Resources[r.ID().String()].State == resource.Absent {
 				continue
 			}
-			process, writers := reader.Upstream()
-			w := slices.IndexFunc(writers, func(id resource.ID) bool { return rewritten[id] })
-			if w < 0 || s.starts(process) {
+
+			process, sources := reader.Upstream()
+			if s.starts(process) {
+				s.Changes = slices.DeleteFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
 				continue
 			}
-			s.Changes = append(s.Changes, ResourceChange{Resource: r.ID(), Action: Update, Changes: []resource.Change{{
-				What: resource.WhatRestart, Why: "it reads " + writers[w].String() + " only at startup",
-				Disturbs: true}}})
+
+			changed := slices.IndexFunc(sources, func(id resource.ID) bool { return reasons[id] != "" })
+			if changed < 0 || s.changes(r.ID()) {
+				continue
+			}
+			restart := resource.Change{What: resource.WhatRestart, Why: reasons[sources[changed]], Disturbs: true}
+			s.Changes = append(s.Changes,
+				ResourceChange{Resource: r.ID(), Action: Update, Changes: []resource.Change{restart}})
 			s.Escalations = s.escalations()
 		}
 	}
 }
 
+// restartReasons returns, for each resource that the steps rewrite or restart, why its readers must restart.
+func restartReasons(steps []StepChange) map[resource.ID]string {
+	reasons := map[resource.ID]string{}
+	for _, s := range steps {
+		for _, r := range s.Changes {
+			switch {
+			case slices.ContainsFunc(r.Changes, writesContent):
+				reasons[r.Resource] = "it reads " + r.Resource.String() + " only at startup"
+			case slices.ContainsFunc(r.Changes, startsProcess):
+				reasons[r.Resource] = "it reads the settings of " + r.Resource.Name + " only at startup"
+			}
+		}
+	}
+	return reasons
+}
+
 func writesContent(c resource.Change) bool {
 	return c.What == resource.WhatPresent || c.What == resource.WhatContent
+}
+
+func startsProcess(c resource.Change) bool {
+	return c.What == resource.WhatRestart || c.Action == resource.Start
 }
 
 // changes reports whether the plan changes one of the step's resources.

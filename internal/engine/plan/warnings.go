@@ -47,7 +47,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 		what, c.Action = "static Pod "+c.What, resource.Stop
 	case "resolver-copies":
 		what = id.Name
-	case "unit-stopped", "unit-inputs":
+	case "unit-stopped", "unit-inputs", "kubelet-cgroups":
 		what = "unit " + id.Name
 	case "object": // the only disruptive objects are workloads with a changed Pod template
 		how := " by a rolling update"

@@ -110,7 +110,7 @@ var resourceKinds, resourceTraits = register(
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
 			staticpod.Inputs{}, container.ResolverCopies{},
-			systemd.Inputs{},
+			systemd.Inputs{}, systemd.KubeletCgroups{},
 		},
 	},
 	group{

@@ -12,8 +12,8 @@ import (
 func ReadsAtStart(unit, file string) bool {
 	dropIns := "/etc/systemd/system/" + unit + ".d/*.conf"
 	patterns := map[string][]string{
-		"containerd.service": {dropIns, "/etc/containerd/conf.d/*.toml"},
-		"crio.service":       {dropIns, "/etc/crio/crio.conf.d/*"},
+		"containerd.service": {dropIns, ContainerdDropIns + "/*.toml"},
+		"crio.service":       {dropIns, crioDropIns + "/*"},
 		"docker.service":     {dropIns},
 		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
@@ -25,6 +25,26 @@ func ReadsAtStart(unit, file string) bool {
 	})
 }
 
+// The directories in which users add to the configuration of a container runtime.
+const (
+	ContainerdDropIns = "/etc/containerd/conf.d"
+	crioDropIns       = "/etc/crio/crio.conf.d"
+)
+
+// configDropIns returns the files in those directories that a unit reads at startup.
+func configDropIns(env *resource.Env, unit string) []string {
+	var found []string
+	for _, dir := range []string{ContainerdDropIns, crioDropIns} {
+		names, _ := env.Files.List(dir) // most hosts have neither
+		for _, name := range names {
+			if file := path.Join(dir, name); ReadsAtStart(unit, file) {
+				found = append(found, file)
+			}
+		}
+	}
+	return found
+}
+
 // KubeadmDropIn is the kubelet drop-in that Kubewright manages.
 const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf"
 
@@ -32,7 +52,7 @@ const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf
 const MountsDropIn = "10-kubewright-mounts.conf"
 
 // CRIOPinned is the CRI-O drop-in that Kubewright manages. CRI-O rereads it on reload.
-const CRIOPinned = "/etc/crio/crio.conf.d/00-kubewright-pinned.conf"
+const CRIOPinned = crioDropIns + "/00-kubewright-pinned.conf"
 
 // Reads reports whether the unit should be running and id is a file that it reads at startup (see ReadsAtStart).
 func (u Unit) Reads(id resource.ID) bool {

@@ -5,18 +5,32 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Inputs restarts a running service if a file that it reads only at startup was modified after it started. It covers
-// the files that Unit.RestartOn cannot: those of other steps, and those that users maintain on the host, which include
-// the unit's drop-ins and environment files. It must come after the Unit.
+// what Unit.RestartOn cannot: the files of other steps, the files that users maintain on the host, which include the
+// unit's drop-ins and environment files, and a file that was edited for a restart and then put back. It must come after
+// the Unit.
 type Inputs struct {
 	Unit  string   `json:"unit"`
 	Files []string `json:"files,omitempty"`
 	// Writers lists the resources of earlier steps that write some of the files.
 	Writers []resource.ID `json:"-"`
+}
+
+// InputsOf returns the Inputs for the files that restart a unit, and for further ones.
+func InputsOf(u Unit, more ...string) Inputs {
+	r := Inputs{Unit: u.Name}
+	for _, id := range u.RestartOn {
+		if id.Kind == "file" {
+			r.Files = append(r.Files, id.Name)
+		}
+	}
+	r.Files = append(r.Files, more...)
+	return r
 }
 
 // ID identifies the resource by the unit's name.
@@ -35,9 +49,10 @@ func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if u.Active != "active" {
 		return o, nil
 	}
-	paths := slices.Clone(r.Files)
+
+	paths := lists.AppendNew(slices.Clone(r.Files), configDropIns(env, r.Unit)...)
 	for _, f := range foreignFiles(env, r.Unit) {
-		paths = append(paths, f.path)
+		paths = lists.AppendNew(paths, f.path)
 	}
 	paths = slices.DeleteFunc(paths, func(p string) bool { return !resource.ModifiedSince(env, p, u.Since) })
 	if len(paths) > 0 {

@@ -79,10 +79,12 @@ func TestForeignFilesAreNamed(t *testing.T) {
 }
 
 func TestInputsRestartOnce(t *testing.T) {
-	const unit = "a.service"
-	for _, file := range []string{"/etc/bundle.crt", "/etc/systemd/system/a.service.d/mine.conf"} {
+	const unit, config = "containerd.service", "/etc/containerd/config.toml"
+	service := systemd.Unit{Name: unit, RestartOn: []resource.ID{{Kind: "file", Name: config}}}
+	for _, file := range []string{config, "/etc/bundle.crt", "/etc/containerd/conf.d/mine.toml",
+		"/etc/systemd/system/containerd.service.d/mine.conf"} {
 		m := hosttest.New("m1", nil)
-		env, r := m.Env(nil), systemd.Inputs{Unit: unit, Files: []string{"/etc/bundle.crt", "/missing"}}
+		env, r := m.Env(nil), systemd.InputsOf(service, "/etc/bundle.crt", "/missing")
 		resourcetest.WriteFile(t, env, file, "a=1")
 		m.SetClock(time.Minute)
 		m.DeclareUnit(unit, true, true)

@@ -22,8 +22,9 @@ const corefilePath = "/etc/kubewright/dns-cache.Corefile"
 func cacheResources(in component.Context, h v1alpha1.Host, image files.HostImage) []resource.Resource {
 	config := files.NewFile(corefilePath, corefile(in.Cluster))
 	unit := files.NewFile(facts.UnitDir+"/"+Unit, service(in, h, image))
-	return []resource.Resource{image, config, unit, systemd.Unit{Name: Unit, Active: true, Enabled: true,
-		RestartOn: []resource.ID{image.ID(), config.ID(), unit.ID()}}}
+	running := systemd.Unit{Name: Unit, Active: true, Enabled: true,
+		RestartOn: []resource.ID{image.ID(), config.ID(), unit.ID()}}
+	return []resource.Resource{image, config, unit, running, systemd.InputsOf(running)}
 }
 
 func cacheProbes() []resource.Probe {
