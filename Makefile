@@ -6,7 +6,8 @@ E2E_FLAGS ?=
 E2E_TIMEOUT ?= 60m
 
 # Debian packages for local machines, for building bundles, and for the tests.
-MACHINE_PACKAGES = e2fsprogs iproute2 mmdebstrap mount nftables openssh-client systemd-container util-linux
+MACHINE_PACKAGES = debian-archive-keyring e2fsprogs iproute2 kmod mmdebstrap mount nftables openssh-client \
+	systemd-container util-linux
 BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev patchelf pkg-config
 TEST_PACKAGES = curl openssl skopeo
 
@@ -32,7 +33,7 @@ COMPILE_FLAGS = -trimpath -gcflags=all=-dwarf=false
 GOENV = CGO_ENABLED=0 GOFLAGS="$(strip $(GOFLAGS) $(COMPILE_FLAGS))"
 
 # With 2 GiB of available memory for each CPU, the compiler collects garbage less often, which saves a tenth of its time.
-demo bundles: GC = $(shell awk -v cpus=$$(nproc) \
+demo-steps bundles: GC = $(shell awk -v cpus=$$(nproc) \
 	'/^MemAvailable/ && $$2 > cpus * 2 * 1024 * 1024 {print "GOGC=1000 GOMEMLIMIT=1500MiB"}' /proc/meminfo)
 
 MINUTES ?= 60
@@ -103,13 +104,17 @@ bundles: bundle-packages build ## build the newest bundle, if it changed; WITH=c
 	@for v in $(ALSO); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --kubernetes $$v || exit; done
 
 # The source of the demo's node software: build, pull, or a file from "kubewright bundle export". BUNDLE_FLAGS are
-# passed to the bundle command, for example to name mirrors.
+# passed to the bundle command, for example to name mirrors. DEBIAN_MIRROR replaces ftp.debian.org.
 BUNDLE ?= build
 
 .PHONY: demo
 demo: ## bring up a highly available cluster on five local machines, and use it (root); BUNDLE=pull or BUNDLE=FILE compiles no Kubernetes
-	@hack/demo.sh announce
-	@$(GC) $(MAKE) --no-print-directory demo-packages build
+	@hack/demo-start.sh $(MAKE) --no-print-directory demo-steps
+
+.PHONY: demo-steps
+demo-steps: demo-packages
+	$(GOENV) $(GO) run ./tools/preparedemo -debian-mirror="$(DEBIAN_MIRROR)"
+	@$(GC) $(MAKE) --no-print-directory build
 	$(GOBUILD) -o bin/testserver ./test/testserver
 	@$(GC) hack/demo.sh
 

@@ -1,25 +1,8 @@
 #!/bin/sh
 # Builds a highly available cluster on five local test machines, deploys a web server, and simulates a power failure of
 # a control plane node. The cluster is left running. Its cluster file, kubeconfig and kubectl are in $DEMO_DIR.
-# "demo.sh announce" only checks the settings and prints how long the demo takes, before anything is compiled.
 set -eu
 bundle=${BUNDLE:-build}
-refuse() {
-	echo "Error: $*" >&2
-	exit 1
-}
-if [ "${1:-}" = announce ]; then
-	[ "$(id -u)" = 0 ] || refuse "the demo creates local machines, which needs root; run it as root"
-	case $bundle in
-	build)
-		echo "The first run compiles Kubernetes and takes 20 to 40 minutes on two cores; later runs take about 3."
-		echo 'To download the node software instead, run "make demo BUNDLE=pull".'
-		;;
-	pull) echo "The first run compiles Kubewright, and downloads about 1 GB of node software." ;;
-	*) [ -f "$bundle" ] || refuse "BUNDLE=$bundle: no such file; use build, pull, or a file from \"kubewright bundle export\"" ;;
-	esac
-	exit
-fi
 dir=${DEMO_DIR:-$HOME/kubewright-demo}
 mkdir -p "$dir/home/.ssh"
 set="--set ${DEMO_SET:-demo}"
@@ -48,20 +31,15 @@ machines() {
 }
 on() { bin/kubewright machines $set ssh "$@"; }
 
-# The machines are created while the bundle is prepared, because the first time they need a root file system.
-machines up --count 5 >"$dir/machines.log" 2>&1 &
-creating=$!
-failed=
+# The machines come first, so that a computer that cannot run them fails before Kubernetes is compiled.
+machines up --count 5 >&2
 case $bundle in
-build | pull) set -- "$bundle" ;;
+build | pull) set -- "$bundle" ${DEBIAN_MIRROR:+--mirror "debian=$DEBIAN_MIRROR"} ;;
 *) set -- import "$bundle" ;;
 esac
 say "\$ kubewright bundle $*"
 # shellcheck disable=SC2086 # a list of words
-bin/kubewright bundle "$@" ${BUNDLE_FLAGS:-} || failed=yes
-wait $creating || failed=yes
-cat "$dir/machines.log" >&2
-[ -z "$failed" ]
+bin/kubewright bundle "$@" ${BUNDLE_FLAGS:-}
 
 # Trust the machines' host keys in advance, to avoid prompts.
 cp "$(bin/kubewright machines list $set -o json | sed -n 's/^ *"knownHosts": "\(.*\)",*$/\1/p')" "$dir/home/.ssh/known_hosts"
@@ -127,6 +105,7 @@ until HOME="$dir/home" bin/kubewright status "$dir/cluster.yaml" >"$dir/said" 2>
 	}
 	sleep 1
 done
+[ -z "${SUDO_USER:-}" ] || say 'The demo ran as root. For the following commands, first start a shell with "sudo -s".'
 cat <<END
 
 The cluster is up. Try:
@@ -136,7 +115,7 @@ The cluster is up. Try:
   curl http://$(address m4):30080/hostname
   HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright status $dir/cluster.yaml
   bin/kubewright machines ssh m1 $set
-  bin/kubewright machines cut m1 m2 $set        # block traffic between m1 and m2
+  bin/kubewright machines cut m1 m2 $set        # block traffic between m1 and m2; not on WSL2
   bin/kubewright machines heal m1 m2 $set
   HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright reset --all --file $dir/cluster.yaml
   bin/kubewright machines down --all $set       # remove the machines

@@ -93,6 +93,17 @@ jobs:
             bin/journals
             test/passed.tsv
 
+  # The tests only imitate Ubuntu, without its AppArmor and its newer systemd-nspawn.
+  demo:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.mod}
+      - run: hack/ci/demo.sh
+
   # The tests pull only from local servers, and use only Debian hosts.
   upstream:
     runs-on: ubuntu-24.04

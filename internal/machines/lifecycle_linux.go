@@ -55,6 +55,9 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := checkIPFamily(o.IPFamily); err != nil {
 		return err
 	}
+	if err := checkMirror(o.DebianMirror); err != nil {
+		return err
+	}
 	if err := s.checkRequirements(); err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 		return err
 	}
 	defer release()
-	rootfs, err := s.ensureRootFS(ctx, codeName(o.Debian))
+	rootfs, err := s.ensureRootFS(ctx, codeName(o.Debian), o.DebianMirror)
 	if err != nil {
 		return err
 	}
@@ -382,7 +385,7 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 	}
 	return s.withMachines(ctx, names, func(st state, picked []machine) error {
 		for i, m := range picked {
-			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian))
+			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian), "")
 			if err != nil {
 				return err
 			}
@@ -466,6 +469,9 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 // Cut partitions a machine from the whole network or, if others are given, only from those machines. The link stays up,
 // so the machine sees only that its packets get no replies.
 func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
+	if err := probeBridgeRules(); err != nil {
+		return fmt.Errorf("this computer cannot cut machines off: %w", err)
+	}
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		return lists.AppendNew(cuts, pairs...)
 	})

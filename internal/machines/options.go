@@ -6,6 +6,9 @@ type UpOptions struct {
 	NamePrefix string // start of the machine names: lower-case letters, digits and hyphens
 	Hardware          // resource limits of new machines
 	Debian     int    // Debian version of new machines; 0 means DefaultDebian
+	// DebianMirror is the URL of a server with the directories debian and debian-security, from which a root file
+	// system is built. By default, a Debian computer uses its own package sources, and any other uses Debian's servers.
+	DebianMirror string
 	// IPFamily is the IP family of a new set, and must match that of an existing set. Empty means IPv4 for a new set,
 	// and matches any existing set.
 	IPFamily IPFamily

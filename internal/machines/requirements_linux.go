@@ -33,8 +33,15 @@ var requiredTools = []struct{ program, debianPackage string }{
 // them, because they share the container host's kernel. A module that is built in or unavailable is skipped silently.
 var sharedModules = []string{"br_netfilter", "nf_conntrack", "ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh"}
 
-// checkRequirements returns one error that lists all missing requirements of this computer and how to meet them.
-func (s *Set) checkRequirements() error {
+// feature is something that this computer must provide, with a test for it.
+type feature struct {
+	what  string
+	probe func() error
+}
+
+// checkRequirements returns one error that lists all missing requirements of this computer and how to meet them. It
+// also tests the given further features.
+func (s *Set) checkRequirements(further ...feature) error {
 	var missing []string
 	var packages []string
 	for _, t := range requiredTools {
@@ -44,20 +51,17 @@ func (s *Set) checkRequirements() error {
 		}
 	}
 	if len(packages) > 0 {
-		missing = append(missing, "  on Debian: apt-get install --no-install-recommends "+strings.Join(packages, " "))
+		missing = append(missing, "  on Debian or Ubuntu: apt-get install --no-install-recommends "+strings.Join(packages, " "))
 	}
-	for _, p := range []struct {
-		what  string
-		probe func() error
-	}{
+	features := []feature{
 		{"cgroups", probeCgroups},
 		{"overlay file systems", probeFileSystem("overlay")},
 		{"ext4 file systems", probeFileSystem("ext4")},
 		{"loop devices", probeLoop},
 		{"network namespaces and bridges", probeNetwork},
-		{"nftables bridge rules", probeRules},
 		{"disk space", s.probeDiskSpace},
-	} {
+	}
+	for _, p := range append(features, further...) {
 		if err := p.probe(); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %v", p.what, err))
 		}
@@ -151,16 +155,23 @@ func probeNetwork() error {
 	})
 }
 
-func probeRules() error {
+// probeBridgeRules tests the rules that simulate network partitions.
+func probeBridgeRules() error {
+	rules := trafficRules([][2]string{{allPeers, "a"}}, map[string]string{"a": "a"})
+	return probeRules(rules, "the kernel options CONFIG_NF_TABLES_BRIDGE and CONFIG_NFT_BRIDGE_META, which WSL2 lacks")
+}
+
+// probeRules loads an nftables ruleset in a temporary network namespace. needs describes what the ruleset requires.
+func probeRules(rules, needs string) error {
 	for _, tool := range []string{"nft", "unshare"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return nil // checkRequirements already reports the missing command
 		}
 	}
 	nft := exec.Command("unshare", "--net", "nft", "-f", "-")
-	nft.Stdin = strings.NewReader(trafficRules([][2]string{{allPeers, "a"}}, map[string]string{"a": "a"}))
+	nft.Stdin = strings.NewReader(rules)
 	if out, err := nft.CombinedOutput(); err != nil {
-		return fmt.Errorf("loading a test ruleset: %w: %s; load the modules: modprobe -a nf_tables nft_meta_bridge", err,
+		return fmt.Errorf("it needs %s; loading a test ruleset failed: %w: %s", needs, err,
 			strings.TrimSpace(string(out)))
 	}
 	return nil

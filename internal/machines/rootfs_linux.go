@@ -2,7 +2,6 @@ package machines
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -62,9 +61,8 @@ func (s *Set) rootfsName(release string) string {
 func (s *Set) rootfsPath(name string) string { return filepath.Join(s.config.CacheDir, name) }
 
 // ensureRootFS returns the name of the root file system for new machines, and builds it if it is not cached. It is
-// built from Debian packages, using this computer's package sources, in a temporary directory that is renamed when the
-// build is complete.
-func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) {
+// built from Debian packages, in a temporary directory that is renamed when the build is complete.
+func (s *Set) ensureRootFS(ctx context.Context, release, mirror string) (string, error) {
 	name := s.rootfsName(release)
 	path := s.rootfsPath(name)
 	if _, err := os.Stat(path); err == nil {
@@ -88,7 +86,7 @@ func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) 
 	start := time.Now()
 	s.config.Progress("", "building the machines' root file system (only once; about 20 s with a nearby package mirror)")
 	unfinished := path + unfinishedSuffix
-	if err := s.debootstrap(ctx, release, unfinished); err != nil {
+	if err := s.debootstrap(ctx, release, mirror, unfinished); err != nil {
 		return "", err
 	}
 	if err := syncFS(unfinished); err != nil {
@@ -138,24 +136,10 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 	return nil
 }
 
-// packageSources returns the path of the file that configures this computer's Debian package sources.
-func packageSources() (string, error) {
-	candidates := []string{"/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"}
-	for _, file := range candidates {
-		if info, err := os.Stat(file); err == nil && info.Size() > 0 {
-			return file, nil
-		}
-	}
-	return "",
-		fmt.Errorf(
-			"no Debian package sources found in %s; they are needed to build the machines' root file system",
-			strings.Join(candidates, " or "))
-}
-
 // debootstrap runs mmdebstrap in its own mount and PID namespaces, so that its mounts and child processes end with it.
 // mmdebstrap itself is killed when this process exits.
-func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
-	sources, err := packageSources()
+func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) error {
+	sources, err := packageSources(os.DirFS("/"), release, mirror)
 	if err != nil {
 		return err
 	}
@@ -169,20 +153,13 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	if err := os.WriteFile(script, []byte(rootfsScript), 0o700); err != nil {
 		return err
 	}
-	text, err := os.ReadFile(sources)
-	if err != nil {
-		return err
-	}
-	for _, other := range releases { // the same mirrors serve all releases
-		text = bytes.ReplaceAll(text, []byte(" "+other), []byte(" "+release))
-	}
-	ofRelease := filepath.Join(work, filepath.Base(sources))
-	if err := os.WriteFile(ofRelease, text, 0o644); err != nil {
+	sourcesFile := filepath.Join(work, sources.name)
+	if err := os.WriteFile(sourcesFile, []byte(sources.text), 0o644); err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"mmdebstrap", "--mode=root", "--variant=minbase", "--include="+strings.Join(s.packages(), ","),
-		"--customize-hook="+script, release, dir, ofRelease)
+		"--customize-hook="+script, release, dir, sourcesFile)
 	cmd.Env = append(os.Environ(), "TMPDIR="+work)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()
@@ -207,9 +184,8 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	w.Close()
 	<-read
 	if err != nil {
-		return fmt.Errorf(
-			"cannot build the machines' root file system with mmdebstrap (run apt-get update to check that the "+
-				"package sources in /etc/apt are reachable): %w\n%s", err, strings.Join(last, "\n"))
+		return fmt.Errorf("cannot build the machines' root file system with mmdebstrap from %s (if that is "+
+			"unreachable, pass --debian-mirror): %w\n%s", sources.origin, err, strings.Join(last, "\n"))
 	}
 	return nil
 }

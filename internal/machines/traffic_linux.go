@@ -85,7 +85,11 @@ func (s *Set) applyTraffic(cuts [][2]string) error {
 	for _, m := range all {
 		ports[m.Name] = m.port()
 	}
-	return s.loadRules(trafficRules(cuts, ports))
+	err = s.loadRules(trafficRules(cuts, ports))
+	if err != nil && len(cuts) == 0 && probeBridgeRules() != nil {
+		return nil // a kernel without bridge rules, such as WSL2's, has none to remove
+	}
+	return err
 }
 
 // loadRules loads an nftables ruleset in the set's network namespace.

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,12 +12,15 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// makeDemo runs "make demo" with variables for make. It returns the commands that the demo suggests at its end.
+// makeDemo runs "make demo" with variables for make, as sudo would on WSL2: Go is not in the PATH, and the kernel has
+// no bridge rules. It returns the commands that the demo suggests at its end.
 func makeDemo(t *testing.T, dir string, variables ...string) string {
 	t.Helper()
 	f := newFixture(t, "demo")
 	cmd := exec.Command("make", append([]string{"-C", "../..", "demo"}, variables...)...)
-	cmd.Env = append(os.Environ(), "DEMO_SET="+f.Name(), "DEMO_DIR="+dir)
+	cmd.Env = append(os.Environ(), "DEMO_SET="+f.Name(), "DEMO_DIR="+dir,
+		"SUDO_USER="+cmp.Or(os.Getenv("SUDO_USER"), "root"),
+		"PATH="+pathWith(t, "nft", nftWithout(t, "table bridge"))+":"+sudoPath)
 	said, err := cmd.CombinedOutput()
 	_, hints, up := strings.Cut(string(said), "The cluster is up. Try:\n")
 	if err != nil || !up {

@@ -21,7 +21,8 @@ func newUp(f *setFlags) *cobra.Command {
 Existing machines keep their data. If you pass --cpus or --memory, the new limits also apply to existing machines
 immediately.
 
-On first use, it builds a root file system from this computer's Debian package sources.`,
+On first use, it builds a root file system from Debian's packages. On Debian, they come from this computer's package
+sources, and elsewhere from ftp.debian.org.`,
 		Example: "  kubewright machines up --count 5\n  kubewright machines up --count 3 --name-prefix cp --cpus 4 " +
 			"--memory 8G",
 		Args: cobra.NoArgs,
@@ -54,6 +55,8 @@ On first use, it builds a root file system from this computer's Debian package s
 	c.Flags().Var(&memory, "memory", "memory limit for each machine; 0 means no limit")
 	c.Flags().Var(&disk, "disk", "disk size of each new machine; space is allocated on demand")
 	c.Flags().IntVar(&o.Debian, "debian", machines.DefaultDebian, "Debian version of new machines: 12 or 13")
+	c.Flags().StringVar(&o.DebianMirror, "debian-mirror", "",
+		"URL of a Debian mirror, with the directories debian and debian-security")
 	c.Flags().StringVar(&family, "ip-family", string(machines.IPv4),
 		"IP family of a new set: ipv4, dual or ipv6; an existing set keeps its family")
 	return c
