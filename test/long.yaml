@@ -28,6 +28,9 @@ setups:
   cilium: make test-packages && test/e2e/cilium-images.sh
   musl: hack/install-packages.sh musl-tools
   qemu: hack/install-packages.sh qemu-system-x86
+  debian-disk: hack/install-packages.sh qemu-system-x86 dnsmasq-base && test/e2e/installers/build.sh debian
+  ubuntu-disk: hack/install-packages.sh qemu-system-x86 dnsmasq-base && test/e2e/installers/build.sh ubuntu
+  rocky-disk: hack/install-packages.sh qemu-system-x86 dnsmasq-base && test/e2e/installers/build.sh rocky
   qemu-arm64: hack/install-packages.sh qemu-system-arm qemu-user-static
   cross-tools: hack/install-packages.sh gcc-aarch64-linux-gnu libc6-dev-arm64-cross pkg-config qemu-user-static
   # The arm64 bundle has its own store, because other tests and older releases expect one platform in the default one.
@@ -271,6 +274,8 @@ tests:
     bundle: newest
 
   # Hosts
+  - name: TestFakesLikeTheRealHost
+    gate: true
   - name: TestDistributions
     gate: true
     bundle: newest
@@ -343,6 +348,9 @@ tests:
     bundle: newest
   - name: TestRepairs
     bundle: newest
+  - name: TestChangesByHand
+    bundle: newest
+    realTimes: true
 
   # Topologies and networks
   - name: TestEndpoint
@@ -504,6 +512,8 @@ tests:
   - name: TestDemo
     bundle: newest
     realTimes: true
+  - name: TestDemoRefusesEarly
+  - name: TestMachinesOnUbuntuInWSL2
   - name: TestDemoWithoutBuilding
     bundle: newest
     realTimes: true
@@ -547,6 +557,19 @@ tests:
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]
+  - name: TestLikeDebian
+    bundle: newest
+    needs: [debian-disk]
+    realTimes: true
+  - name: TestLikeUbuntu
+    bundle: docker
+    needs: [ubuntu-disk]
+    realTimes: true
+  - name: TestLikeRocky
+    gate: true
+    bundle: newest
+    needs: [rocky-disk]
+    realTimes: true
   - name: TestArm64Boots
     needs: [qemu-arm64]
   - name: TestArm64Worker
