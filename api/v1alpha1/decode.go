@@ -295,14 +295,16 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		v.SetString(n.Value)
 	case reflect.Bool:
 		var b bool
-		if n = unquoted(n); n.Tag != "!!bool" || n.Decode(&b) != nil {
+		n = unquoted(n)
+		if n.Tag != "!!bool" || n.Decode(&b) != nil {
 			d.reject(field, expectedType(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
 		v.SetBool(b)
 	case reflect.Int:
 		var i int
-		if n = unquoted(n); n.Tag != "!!int" || n.Decode(&i) != nil {
+		n = unquoted(n)
+		if n.Tag != "!!int" || n.Decode(&i) != nil {
 			d.reject(field, expectedType(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}

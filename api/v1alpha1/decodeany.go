@@ -57,7 +57,8 @@ func (d *document) visitAny(field string, depth int) bool {
 		d.reject(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
 		return false
 	}
-	if d.values++; d.values > maxAnyValues {
+	d.values++
+	if d.values > maxAnyValues {
 		d.reject(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values when YAML aliases are expanded")
 		return false
 	}

@@ -41,7 +41,8 @@ var placeholder = lazyRegexp(`^\S*?\$\{(\w+)\}\S*$`)
 // inspectValues records placeholders, and warns about keys without a value if null deletes. The conversion of n must
 // have succeeded, which limits its aliases.
 func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
-	switch n = kubeyaml.Dereference(n); n.Kind {
+	n = kubeyaml.Dereference(n)
+	switch n.Kind {
 	case yaml.SequenceNode:
 		for i, item := range n.Content {
 			d.inspectValues(item, fmt.Sprintf("%s[%d]", field, i), nullDeletes)

@@ -145,7 +145,8 @@ func (a *assembly) include(name string, chain []string) error {
 	if err != nil {
 		return fmt.Errorf("%w%s", err, pathHint(name))
 	}
-	if a.size += len(content); a.size > MaxFileSize {
+	a.size += len(content)
+	if a.size > MaxFileSize {
 		return fmt.Errorf("together, the files are larger than %d MiB, the limit for a cluster file", MaxFileSize>>20)
 	}
 	if len(SplitParts(content)) > 1 {

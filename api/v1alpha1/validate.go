@@ -288,7 +288,8 @@ func roleNames() []string {
 func (v *validation) expandHost(field string, h Host) []Host {
 	names := v.expandField(field+".name", h.Name, expand, dnsName,
 		"a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]")
-	if v.expanded += len(names); v.expanded > maxRange {
+	v.expanded += len(names)
+	if v.expanded > maxRange {
 		v.reject(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
 		return nil
 	}

@@ -51,7 +51,8 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 	}
 	slices.SortFunc(hashes, func(a, b v1.Hash) int { return strings.Compare(a.Hex, b.Hex) })
 	count := func(n int64) {
-		if done += n; progress != nil {
+		done += n
+		if progress != nil {
 			progress(done, total)
 		}
 	}

@@ -81,7 +81,8 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 		return nil, fmt.Errorf("removing temporary import files: %w", err)
 	}
 	added := &Imported{}
-	if added.Bundles, err = s.Publish(ctx, bundlesOf(index)...); err == nil && len(collectionsOf(index)) > 0 {
+	added.Bundles, err = s.Publish(ctx, bundlesOf(index)...)
+	if err == nil && len(collectionsOf(index)) > 0 {
 		added.Collections, err = s.publishCollections(ctx, collectionsOf(index))
 	}
 	return added, err
@@ -97,7 +98,8 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 	defer z.Close()
 	var read int64
 	count := func(n int64) {
-		if read += n; progress != nil {
+		read += n
+		if progress != nil {
 			progress(read)
 		}
 	}

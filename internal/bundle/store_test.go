@@ -420,7 +420,8 @@ func rewrite(t testing.TB, file []byte, change func(name string, content []byte)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if h.Name, b = change(h.Name, b); h.Name == "" {
+		h.Name, b = change(h.Name, b)
+		if h.Name == "" {
 			continue
 		}
 		h.Size = int64(len(b))

@@ -92,7 +92,8 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	for i, h := range hosts {
 		group.Go(func() error {
 			key, err := dialer.Authorize(c.Context(), fleet.SSHTarget(h), passwords)
-			if list[i] = (report.Authorization{Host: h.Name, Installed: key}); err != nil {
+			list[i] = (report.Authorization{Host: h.Name, Installed: key})
+			if err != nil {
 				list[i].Error = err.Error()
 			}
 			return c.Context().Err()

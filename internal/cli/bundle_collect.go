@@ -74,7 +74,8 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 	}
 	stored, _ := store.List(c.Context()) // the images of an unreadable bundle are downloaded like others
 	for _, b := range stored {
-		if o.Kubernetes = cmp.Or(o.Kubernetes, b.Kubernetes); b.Kubernetes == o.Kubernetes {
+		o.Kubernetes = cmp.Or(o.Kubernetes, b.Kubernetes)
+		if b.Kubernetes == o.Kubernetes {
 			o.Bundles = append(o.Bundles, b)
 			if len(f.platforms) == 0 {
 				o.Platforms = append(o.Platforms, b.Platform)

@@ -112,7 +112,8 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if ofBundles := len(images); err == nil {
 		err = push.Collections(c.Context(), store, collections, f.platform, to, images, done,
 			warningsOf(c).warn)
-		if f.collected = len(images) - ofBundles; f.spec != nil {
+		f.collected = len(images) - ofBundles
+		if f.spec != nil {
 			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[ofBundles:]))
 		}
 	}
@@ -168,7 +169,8 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	f.spec, f.kubernetes = spec, cmp.Or(f.kubernetes, spec.KubernetesVersion)
 	hosts, _ := w.Facts()
 	for _, h := range w.cluster.With(v1alpha1.ControlPlane) {
-		if to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate); len(to.CAs) == 0 {
+		to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate)
+		if len(to.CAs) == 0 {
 			continue
 		}
 		if f.saveCA != "" {

@@ -63,7 +63,8 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 	var cas, flags []string
 	others := map[rotation.Name]*bool{}
 	for _, name := range k.offered {
-		if flags = append(flags, name.Flag()); name.CA() != "" {
+		flags = append(flags, name.Flag())
+		if name.CA() != "" {
 			cas = append(cas, string(name))
 		} else {
 			others[name] = c.Flags().Bool(string(name), false, name.Title())

@@ -20,7 +20,8 @@ func addFileFlag(c *cobra.Command) {
 		if !c.Flags().Changed("file") {
 			return run(c, args)
 		}
-		if args = append(args, *file); check(c, args) != nil {
+		args = append(args, *file)
+		if check(c, args) != nil {
 			return cmdline.Usagef("two cluster files given (%s and --file %s); specify only one", args[len(args)-2],
 				*file)
 		}

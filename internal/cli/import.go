@@ -55,7 +55,8 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			if live.host != "" && len(args) > 1 {
 				return errors.New("--running replaces SOURCE; give only the cluster file to write")
 			}
-			if args = live.withSource(args); len(args) == 0 {
+			args = live.withSource(args)
+			if len(args) == 0 {
 				return errors.New("missing SOURCE, the file to convert; --out is the cluster file to write")
 			}
 			if len(args) > 1 && out != "" {

@@ -62,7 +62,8 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			}
 			nothing := false
 			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
-				if nothing = p.Empty(); nothing || f.output == "json" {
+				nothing = p.Empty()
+				if nothing || f.output == "json" {
 					return nil
 				}
 				w.view.Pause()

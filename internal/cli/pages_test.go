@@ -360,7 +360,8 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 	}
 	for _, message := range quoted {
 		for piece := range strings.SplitSeq(message.text, "…") {
-			if piece = strings.TrimSpace(piece); !strings.Contains(source.String(), piece) {
+			piece = strings.TrimSpace(piece)
+			if !strings.Contains(source.String(), piece) {
 				t.Errorf("%s:%d: no message in the program contains %q", p.path, message.line, piece)
 			}
 		}

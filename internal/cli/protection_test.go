@@ -48,7 +48,8 @@ func TestOnlyAnExplicitFalseEndsDeletionProtection(t *testing.T) {
 		if err := os.WriteFile(clusterFile, []byte(string(file)+step.field), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if c.steps = nil; step.removes {
+		c.steps = nil
+		if step.removes {
 			c.steps = []plan.Step{{StepID: plan.StepID{Host: "c1", Name: "drain w1"},
 				Disruption: plan.Disruption{Leaves: "w1"}}}
 		}

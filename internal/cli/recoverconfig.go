@@ -131,7 +131,8 @@ func singleHostFile(from, key string) (host, text string, err error) {
 	if h.Name != "" {
 		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
-	if h.Name = h.Address; !draft.IsName(h.Name) {
+	h.Name = h.Address
+	if !draft.IsName(h.Name) {
 		h.Name = "control-plane" // Use a fixed name, because an IPv6 address is not a valid host name.
 	}
 	if text, err = draft.File(draft.Input{Name: "cluster", Key: key, Hosts: []draft.Host{h}}); err != nil {

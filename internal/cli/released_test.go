@@ -160,7 +160,8 @@ func TestReleasedInterfaces(t *testing.T) {
 			if name == "commands" && command.Handles(strings.Fields(line)) {
 				continue // runs on hosts; internal/host/command tests its released command lines
 			}
-			if line = strings.TrimSpace(line); !slices.Contains(has, line) {
+			line = strings.TrimSpace(line)
+			if !slices.Contains(has, line) {
 				t.Errorf("%s: %q was released but no longer exists", name, line)
 			}
 		}

@@ -74,7 +74,8 @@ resume.`,
 			if all {
 				names = operation.ResettableHosts(w.Session)
 			}
-			switch err = checkResettable(w, names); {
+			err = checkResettable(w, names)
+			switch {
 			case err != nil:
 			case forget:
 				err = forgetHosts(c, w, names)
@@ -132,7 +133,8 @@ func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output strin
 	if err != nil {
 		return err
 	}
-	switch err = w.showPreview(c, output, report.ResetPreview(preview)); {
+	err = w.showPreview(c, output, report.ResetPreview(preview))
+	switch {
 	case err != nil || w.consent.yes:
 	case preview.All:
 		err = confirmClusterDeletion(c, w)

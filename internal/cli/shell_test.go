@@ -55,7 +55,8 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 			if i+1 == len(tokens) || tokens[i+1].operator {
 				return nil, fmt.Errorf("line %d: missing file name after %s", t.line, t.text)
 			}
-			if i++; t.text != "<" {
+			i++
+			if t.text != "<" {
 				c.output = tokens[i].text
 			}
 		default:

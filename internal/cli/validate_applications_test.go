@@ -30,7 +30,8 @@ func TestValidateReadsApplications(t *testing.T) {
 	writeText(t, dir+"/web.yaml", webSecret+"kind: Secret\n")
 	for _, format := range []string{"text", "json"} {
 		out, err := runCLI("validate", file, "-o", format)
-		if out += fmt.Sprint(err); exitCode(err) != exitUsage || !strings.Contains(out, "db: no such file") ||
+		out += fmt.Sprint(err)
+		if exitCode(err) != exitUsage || !strings.Contains(out, "db: no such file") ||
 			!strings.Contains(out, "web.yaml:5: the key is already in line 2") ||
 			format == "text" && !strings.Contains(out, "cluster.yaml:8:3: charts[0]: ") {
 			t.Errorf("invalid files, as %s: %s", format, out)

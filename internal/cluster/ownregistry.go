@@ -59,7 +59,8 @@ func (l *loader) ownRegistry(ctx context.Context) {
 	}
 	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
 	if own.Credentials != nil {
-		if own.Password = c.RegistryPasswords[own.Credentials.Username]; own.Password == "" {
+		own.Password = c.RegistryPasswords[own.Credentials.Username]
+		if own.Password == "" {
 			c.lacks |= RegistryLogins
 		}
 	}

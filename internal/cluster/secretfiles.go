@@ -82,7 +82,8 @@ func (s secretFiles) read(name string) (plain []byte, encrypted bool, err error)
 	if err != nil {
 		return nil, false, err
 	}
-	if plain, encrypted, err = s.Open(path, content); len(plain) > MaxFile {
+	plain, encrypted, err = s.Open(path, content)
+	if len(plain) > MaxFile {
 		plain, err = nil, limited.TooLargeError{Limit: MaxFile}
 	}
 	return plain, encrypted, inField(name, err)

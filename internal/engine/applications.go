@@ -46,7 +46,8 @@ func (e unreadyError) Unwrap() error { return e.error }
 // separately, so a broken one blocks only the steps that come after it.
 func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, applicationsErr error) {
 	r := &applicationRun{x: x, shown: x.applications, ended: map[plan.StepID]error{}, started: map[plan.StepID]bool{}}
-	if clusterErr = r.applyProviders(ctx); clusterErr == nil && r.err == nil {
+	clusterErr = r.applyProviders(ctx)
+	if clusterErr == nil && r.err == nil {
 		clusterErr = r.applyCluster(ctx)
 	}
 	r.applyRest(ctx, clusterErr)
@@ -156,7 +157,8 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 				return describeFailures(p, ended), err
 			}
 		}
-		if replan = lost && mayMove; replan {
+		replan = lost && mayMove
+		if replan {
 			hostChanges, outdated = hostChanges+1, true
 		}
 	}
@@ -167,7 +169,8 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (lost bool) {
 	ended := r.ended
 	for _, s := range p.Steps {
-		if ended[s.StepID] = nil; !isStuck(&s) {
+		ended[s.StepID] = nil
+		if !isStuck(&s) {
 			r.started[s.StepID] = len(s.Changes) > 0
 		}
 	}
@@ -176,7 +179,8 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 		delete(r.started, f.Step)
 	}
 	for _, f := range result.Failed {
-		if ended[f.Step] = f.Err; agent.IsLost(f.Err) && mayMove {
+		ended[f.Step] = f.Err
+		if agent.IsLost(f.Err) && mayMove {
 			lost = true
 			delete(ended, f.Step)
 		}

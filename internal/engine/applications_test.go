@@ -361,7 +361,8 @@ func TestUnconfirmedApplicationsDoNotRun(t *testing.T) {
 		observations := 0
 		c := &stagedCluster{done: []string{"one", "two", "last", "manifest b", "manifest c"},
 			observe: observing("manifest a", func(*stagedCluster, context.Context, *resource.Observed) error {
-				if observations++; observations == 1 {
+				observations++
+				if observations == 1 {
 					return errors.New("try again")
 				}
 				return nil

@@ -91,7 +91,8 @@ func (x *execution) runOperations(ctx context.Context, op Operation) error {
 		err := x.runOperation(ctx, op)
 		r := x.latest.Round
 		if failure, ok := errors.AsType[roundError](err); ok {
-			if err = r.explain(failure.error); r.KeepGoing {
+			err = r.explain(failure.error)
+			if r.KeepGoing {
 				failures, err = append(failures, err), nil
 			}
 		}

@@ -109,7 +109,8 @@ func (*scriptedOperation) Needs() engine.Needs { return engine.Needs{} }
 
 func (o *scriptedOperation) Next(v engine.Snapshot) (engine.Round, error) {
 	r := o.rounds[0]
-	if o.failed = v.Failed; len(o.rounds) > 1 {
+	o.failed = v.Failed
+	if len(o.rounds) > 1 {
 		o.rounds = o.rounds[1:]
 	}
 	return r, nil

@@ -110,7 +110,8 @@ func (x *execution) plan(ctx context.Context) (err error) {
 	if next.Complete != nil {
 		return x.planComplete(ctx, in, next)
 	}
-	if next.plan, err = x.planPartial(ctx, in); err != nil && ctx.Err() == nil {
+	next.plan, err = x.planPartial(ctx, in)
+	if err != nil && ctx.Err() == nil {
 		if !x.confirmed && x.loop.Confirm != nil {
 			return err // nothing has started that the round's advice could be about
 		}

@@ -100,7 +100,8 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 		log.Cluster, r.keepers = cmp.Or(log.Cluster, x.latest.ID), keepers(x.latest)
 	}
 	if x.latest.hasApplications() && (err == nil || x.recordedSuccess) {
-		if log = log.Converged(r.Spec); err == nil {
+		log = log.Converged(r.Spec)
+		if err == nil {
 			log.Inherited = ""
 		}
 	}

@@ -73,7 +73,8 @@ func (x *execution) repairSick(ctx context.Context) error {
 	}
 	for i, proven := range rounds {
 		unrepaired, err := x.tryRepairs(ctx, proven)
-		if x.repairing = unrepaired.Hosts(); err == nil && i == len(rounds)-1 {
+		x.repairing = unrepaired.Hosts()
+		if err == nil && i == len(rounds)-1 {
 			err = x.skip(ctx, unrepaired)
 		}
 		if err == nil {

@@ -24,7 +24,8 @@ func TestWaitGoesOnUntilItHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
 		err := Wait(t.Context(), "the third call", func(context.Context) error {
-			if calls++; calls < 3 {
+			calls++
+			if calls < 3 {
 				return errors.New("not yet")
 			}
 			return nil

@@ -82,7 +82,8 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	// The checker covers only hosts that are claimed when it is created.
 	hooks := a.Apply.hooks(s, nil)
 	hooks.Cluster = nil // an adoption has no former file to return to
-	if _, err = s.Run(ctx, a.stages().TakeOver(), hooks); err != nil && ctx.Err() == nil {
+	_, err = s.Run(ctx, a.stages().TakeOver(), hooks)
+	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w\n%s", err, resume)
 	}
 	return err

@@ -92,7 +92,8 @@ func TestAdoptionRefusesCredentialsThatEtcdRejects(t *testing.T) {
 		servers[i].Unhealthy = "bad certificate"
 	}
 	r, err := adoptionWithRuntimes().Preview().Next(v)
-	if err = cmp.Or(err, adopt.Refusal(r.Findings)); !strings.Contains(fmt.Sprint(err), "bad certificate") {
+	err = cmp.Or(err, adopt.Refusal(r.Findings))
+	if !strings.Contains(fmt.Sprint(err), "bad certificate") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -162,7 +162,8 @@ func (o observer) movedSinceStoredFiles(ctx context.Context) []plan.Finding {
 		if err != nil {
 			break
 		}
-		if found = dns.GuardAddress(o.Cluster, dnsAddresses(stored)); len(found) == 0 {
+		found = dns.GuardAddress(o.Cluster, dnsAddresses(stored))
+		if len(found) == 0 {
 			break
 		}
 	}

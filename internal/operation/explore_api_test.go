@@ -262,7 +262,8 @@ func (a *modelAPI) copyEverything() {
 		renamed := o.DeepCopy()
 		renamed.SetName("copy-of-" + o.GetName())
 		renamed.SetUID(a.newUID())
-		if a.copies = append(a.copies, a.put(renamed)); o.GetNamespace() != "" {
+		a.copies = append(a.copies, a.put(renamed))
+		if o.GetNamespace() != "" {
 			o.SetNamespace("clone")
 			o.SetUID(a.newUID())
 			a.copies = append(a.copies, a.put(o))

@@ -389,7 +389,8 @@ func (a *action) writeManifest(pod string, f files.File) {
 
 // startMember bootstraps an etcd cluster that has no members yet.
 func (a *action) startMember(etcd string, forced bool) {
-	if a.m.forced = forced; forced {
+	a.m.forced = forced
+	if forced {
 		a.forceNewCluster(etcd)
 	}
 	if e := a.etcdCluster(etcd); len(a.members[etcd]) == 0 {

@@ -213,7 +213,8 @@ func newMachine(f facts.Host) *machine {
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.Manifests)) {
 		pod := strings.TrimSuffix(name, ".yaml")
-		if m.owned = append(m.owned, manifestID(pod)); strings.HasPrefix(pod, "etcd") {
+		m.owned = append(m.owned, manifestID(pod))
+		if strings.HasPrefix(pod, "etcd") {
 			m.data[pod], m.owned = true, append(m.owned, dataDirID(pod))
 		}
 	}
@@ -260,7 +261,8 @@ func (w *clusterModel) install(step plan.Step) {
 		case f.Path == container.ConfigPath:
 			outdated = w.rollout
 		}
-		if m.files[f.Path] = f.Digest; outdated {
+		m.files[f.Path] = f.Digest
+		if outdated {
 			m.files[f.Path] = "outdated"
 		}
 	}
@@ -409,16 +411,19 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 		e.Unhealthy = "connection refused"
 		return e
 	}
-	if e.ID, e.Learner = w.members[etcd][i].ID, w.members[etcd][i].Learner; e.Learner {
+	e.ID, e.Learner = w.members[etcd][i].ID, w.members[etcd][i].Learner
+	if e.Learner {
 		return e
 	}
 	for _, listed := range w.members[etcd] {
 		listed.ClientURLs = []string{hostOfMember(listed)}
-		if e.Members = append(e.Members, listed); e.Leader == "" && w.ready(hostOfMember(listed), etcd) {
+		e.Members = append(e.Members, listed)
+		if e.Leader == "" && w.ready(hostOfMember(listed), etcd) {
 			e.Leader = listed.ID
 		}
 	}
-	if e.Quorum = w.quorum(etcd); !e.Quorum {
+	e.Quorum = w.quorum(etcd)
+	if !e.Quorum {
 		e.Unhealthy = "no leader"
 	}
 	if w.full && etcd == facts.MainEtcd {

@@ -117,7 +117,8 @@ func (o *operator) announce(format string, args ...any) {
 func (o *operator) edit(s setting, in scope) {
 	o.announce("the file has %q for %q", s, in)
 	// If the file also undoes a setting, another control plane can be the canary of the same step, and pass.
-	if o.canaries = 1; o.setting != "" && in == mixedPool {
+	o.canaries = 1
+	if o.setting != "" && in == mixedPool {
 		o.canaries = 2
 	}
 	o.setting, o.file = s, o.shape.file(s, in)

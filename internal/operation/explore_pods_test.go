@@ -123,7 +123,8 @@ func (w *clusterModel) runPod(a *modelApp, pod *corev1.Pod) {
 	if pod.Spec.NodeName == "" {
 		pod.Spec.NodeName, pod.Status.StartTime = w.schedule(a), &metav1.Time{Time: w.pods.now}
 	}
-	switch pod.Status = (corev1.PodStatus{StartTime: pod.Status.StartTime}); {
+	pod.Status = (corev1.PodStatus{StartTime: pod.Status.StartTime})
+	switch {
 	case pod.Spec.NodeName == "":
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Reason: "Unschedulable"}}
 	case a.imageOn != "" && a.imageOn != pod.Spec.NodeName:

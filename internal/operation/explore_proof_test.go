@@ -154,7 +154,8 @@ func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {
 	}
 	broken := w.has(r.Name, breaksApplication)
 	if probe := &w.slowProbe; probe.node == r.Name {
-		if s.ProbeTime = 33 * time.Second; !broken {
+		s.ProbeTime = 33 * time.Second
+		if !broken {
 			probe.passed = time.Now()
 		}
 		broken = time.Since(probe.passed) >= 25*time.Second

@@ -215,7 +215,8 @@ func TestDroppingAProviderNeedsAnOverride(t *testing.T) {
 		strings.Contains(got, "default/web") {
 		t.Errorf("got %q, want a refusal for cni and crds", got)
 	}
-	if v.History = v.History.Converged(c.Cluster); refusal() != "" {
+	v.History = v.History.Converged(c.Cluster)
+	if refusal() != "" {
 		t.Error("the refusal outlasts the removal")
 	}
 }

@@ -117,11 +117,13 @@ func (s *scenario) newBuild(op engine.Operation, v engine.Snapshot, reduce bool)
 	b.Round, b.err = op.Next(v)
 	for i := range b.Steps {
 		step := &b.Steps[i]
-		if step.Resources = s.withoutContents(step.Resources); reduce {
+		step.Resources = s.withoutContents(step.Resources)
+		if reduce {
 			step.Resources = modelledResources(*step)
 		}
 		b.byHost[step.Host] = append(b.byHost[step.Host], *step)
-		if b.byID[step.StepID] = step; step.Drains() {
+		b.byID[step.StepID] = step
+		if step.Drains() {
 			b.drained[step.TargetHost()] = true
 		}
 	}

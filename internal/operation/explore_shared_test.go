@@ -56,7 +56,8 @@ func (w *sharedCluster) applyAs(user, file string, killAfter time.Duration) (sho
 	warn := func(message string) { w.violation("%s", message) }
 	w.op, w.store = Apply{File: []byte(file), Components: w.components, Limit: w.limit}, revisions.New(w, warn)
 	w.inAPI = map[string][]resource.Resource{}
-	if w.faults = nil; killAfter > 0 {
+	w.faults = nil
+	if killAfter > 0 {
 		w.faults = []injection{{kind: runIsKilled, at: time.Since(w.start) + killAfter}}
 	}
 	if err := w.lock(c.CoreHosts()); err != nil {

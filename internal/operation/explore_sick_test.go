@@ -83,7 +83,8 @@ func largeScenario(t *testing.T) *scenario {
 		for pod, image := range k.Manifests {
 			k.Manifests[pod] = older.Replace(image)
 		}
-		if k.KubeletVersion = olderVersion; k.API {
+		k.KubeletVersion = olderVersion
+		if k.API {
 			k.Settings[facts.EtcdOverrides] = "/events#https://" +
 				strings.Join(slices.Sorted(maps.Values(events)), ":2382;https://") + ":2382"
 		}

@@ -281,7 +281,8 @@ func (w *clusterModel) record(v event.Event) {
 	case event.StepStarted:
 		w.checkPreparation(id)
 		w.notePlanned(id) // the planner adds steps of its own
-		if w.started++; !w.healed {
+		w.started++
+		if !w.healed {
 			w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
 		}
 	case event.StepDone:

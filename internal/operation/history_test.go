@@ -86,7 +86,8 @@ func (f *simFleet) wantHistory(host, want string) {
 func (f *simFleet) storedSettings() (stored cluster.Stored) {
 	f.inSession(f.operator("reader").withFile(""), func(s *session) {
 		v, err := s.Snapshot(f.t.Context(), engine.Needs{})
-		if stored = v.Stored; err != nil {
+		stored = v.Stored
+		if err != nil {
 			f.t.Fatal(err)
 		}
 	})

@@ -69,7 +69,8 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, fmt.Errorf("no host was rebooted: %w", err)
 	}
-	if findings = append(findings, skips...); len(request.Hosts) == 0 {
+	findings = append(findings, skips...)
+	if len(request.Hosts) == 0 {
 		return engine.Round{Findings: findings}, nil
 	}
 	p, err := newRebootPlanner(r, v, request)

@@ -182,7 +182,8 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 					"https://etcd.io/docs/v3.6/op-guide/recovery/; the API servers resume when it responds")
 	}
 	if name == facts.EventsEtcd {
-		if of = c.EventsEtcd(); len(of.Hosts) == 0 {
+		of = c.EventsEtcd()
+		if len(of.Hosts) == 0 {
 			return recovery{}, EtcdRecovery{},
 				errors.New("nothing to recover: the cluster file has no etcd for events (etcd.events)")
 		}

@@ -103,7 +103,8 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	}
 	if len(preview.Ends) > 0 && !preview.Again {
 		d, err := compareBackup(ctx, s, op.Backup.Path(), a.fileKey)
-		if preview.Difference = &d; err != nil {
+		preview.Difference = &d
+		if err != nil {
 			preview.Difference, preview.Unknown = nil, err.Error()
 		}
 	}

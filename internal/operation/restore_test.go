@@ -49,7 +49,8 @@ func TestClosure(t *testing.T) {
 	for _, s := range withPrerequisites([]plan.Step{step("a"), step("b", "a"), step("addon", "api"),
 		step("api", "b", "c"),
 		step("c", "a")}, []plan.StepID{{Host: "m1", Name: "api"}}) {
-		if names = append(names, s.Name); s.Group != "" {
+		names = append(names, s.Name)
+		if s.Group != "" {
 			t.Errorf("%s is still in group %s", s.Name, s.Group)
 		}
 	}

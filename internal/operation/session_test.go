@@ -339,7 +339,8 @@ func TestForce(t *testing.T) {
 			"the cluster's data on these hosts is deleted"
 		rounds := 0
 		leaves := func(w all.Input) (steps []plan.Step, problems []plan.Finding) {
-			if rounds++; rounds > 1 {
+			rounds++
+			if rounds > 1 {
 				problems = append(problems, plan.Finding{Message: "a key goes", Blocks: true, Loss: "Secrets"})
 			}
 			steps, _ = leavesBy(w)
@@ -362,7 +363,8 @@ func TestForce(t *testing.T) {
 			t.Error(err)
 		}
 		s.Close()
-		if workers = workers[:3]; left() > 0 {
+		workers = workers[:3]
+		if left() > 0 {
 			t.Errorf("forgetting one host removed %d", left())
 		}
 		for _, force := range []bool{false, true} {
@@ -818,7 +820,8 @@ func TestInterruptBetweenRounds(t *testing.T) {
 		o := f.operator("a")
 		rounds := 0
 		p := o.with(func(w all.Input) ([]plan.Step, []plan.Finding) {
-			if rounds++; rounds == 2 {
+			rounds++
+			if rounds == 2 {
 				cancel()
 			}
 			return o.components(1)(w)

@@ -36,7 +36,8 @@ func clusterWithMount(t *testing.T, host string, m facts.DeclaredMount) all.Inpu
 			f.Kubernetes = plane
 			f.Kubernetes.Etcd.ID, f.Kubernetes.Etcd.Quorum = "id-"+h.Name, true
 		}
-		if m.File = facts.Fstab; h.Name == host {
+		m.File = facts.Fstab
+		if h.Name == host {
 			f.Mounts.Declared = []facts.DeclaredMount{m}
 			if f.Mounts.Unmounted(c.Etcd.DataDir) {
 				f.Kubernetes.Etcd = facts.Etcd{}

@@ -105,7 +105,8 @@ func (f *flow) read(p []byte) (int, error) {
 			}
 			if wait <= 0 {
 				n := copy(p, first.data)
-				if first.data = first.data[n:]; len(first.data) == 0 {
+				first.data = first.data[n:]
+				if len(first.data) == 0 {
 					f.pieces[0] = piece{}
 					f.pieces = f.pieces[1:]
 				}

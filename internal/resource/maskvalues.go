@@ -98,7 +98,8 @@ func (f valueFinder) hideNode(n *yaml.Node) {
 	last := len(f.lines)
 	if next := f.following[n]; next != nil {
 		// In flow style, the node can end on the line of the following one.
-		if last = next.Line; strings.Trim(f.textBefore(next), " \t-") == "" {
+		last = next.Line
+		if strings.Trim(f.textBefore(next), " \t-") == "" {
 			last--
 		}
 	}
@@ -125,7 +126,8 @@ func (f valueFinder) textBefore(n *yaml.Node) string {
 	}
 	line, column := f.lines[n.Line-1], 0
 	for offset := range line {
-		if column++; column >= n.Column {
+		column++
+		if column >= n.Column {
 			return line[:offset]
 		}
 	}

@@ -25,7 +25,8 @@ func checkPollTimeout(t *testing.T, end func(error) (string, error)) {
 		env := &Env{Progress: func(message string) { said = append(said, message) }}
 		start, tries := time.Now(), 0
 		why, err := Poll(t.Context(), env, time.Second, time.Minute, func(ctx context.Context) (string, error) {
-			if tries++; tries < 10 {
+			tries++
+			if tries < 10 {
 				return "one", nil
 			} else if tries < 20 {
 				return "two", nil

@@ -36,7 +36,8 @@ func ContainerProcess(env *Env, container string) (first Process, found bool) {
 		shared = false
 		return readCgroups(env), nil
 	})
-	if first, found = all.firstIn(container); !found && shared {
+	first, found = all.firstIn(container)
+	if !found && shared {
 		return readCgroups(env).firstIn(container) // the container may be newer than the shared list
 	}
 	return first, found

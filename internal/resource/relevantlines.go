@@ -47,7 +47,8 @@ func RelevantLines(lines []string) []string {
 	if best == weightNone { // fall back to the last lines
 		relevant = nil
 		for _, line := range lines {
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				relevant = append(relevant, line)
 			}
 		}

@@ -63,14 +63,16 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 		return []Row{head}
 	}
 	rows := []Row{{}, head}
-	if room -= len(rows); len(b.names) <= room {
+	room -= len(rows)
+	if len(b.names) <= room {
 		lines := lists.Map(b.names, func(name string) hostLine { return b.line(b.hosts[name], now) })
 		table := b.layOut(lines, width)
 		return slices.Concat(rows, table, b.details(lines, table, width, room-len(table)))
 	}
 	sum := b.sum(now, width, room)
 	rows = append(rows, sum[:min(len(sum), room)]...)
-	if room -= len(sum) + 1; room > 0 {
+	room -= len(sum) + 1
+	if room > 0 {
 		rows = append(append(rows, Row{}), b.notableHosts(now, width, room)...)
 	}
 	return rows

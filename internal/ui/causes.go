@@ -32,7 +32,8 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 			func(v event.Event) bool { return p.Missing[v.Host] != "" || p.Skipped.Has(v.Host) })
 		printed = h.release("")
 	}
-	if h.planFollows = false; h.steps == nil || len(h.events) == 0 {
+	h.planFollows = false
+	if h.steps == nil || len(h.events) == 0 {
 		h.steps = plan.StepIndex{}
 	}
 	maps.Copy(h.steps, p.Index()) // held causes may belong to an earlier plan

@@ -69,7 +69,8 @@ func Cut(s string, n int) string {
 		if used < n {
 			fits = i
 		}
-		if used += RuneWidth(r); used > n {
+		used += RuneWidth(r)
+		if used > n {
 			if n < 1 {
 				return ""
 			}

@@ -32,7 +32,8 @@ func newProgress(p *plan.Plan, now time.Time) progress {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if host := s.Subject(); host != "" && s.HasWork() && !stepname.IsBookkeeping(s.Name) {
-			if g.subjects[s.StepID] = host; g.hosts[host] == nil {
+			g.subjects[s.StepID] = host
+			if g.hosts[host] == nil {
 				g.hosts[host] = &hostProgress{}
 			}
 			g.hosts[host].left++
@@ -74,7 +75,8 @@ func (g *progress) due(now time.Time) string {
 		case h.skipped:
 			skipped++
 		default:
-			if done++; now.Sub(h.ended) <= window {
+			done++
+			if now.Sub(h.ended) <= window {
 				recent++
 			}
 		}

@@ -196,7 +196,8 @@ func (c *cast) collect(ctx context.Context) error {
 	for line := range strings.Lines(r.Stdout) {
 		file, line, _ := strings.Cut(strings.TrimSpace(line), ":")
 		fields := strings.SplitN(line, " ", 5) // time, stream, F, kind, outcome
-		if lines[file]++; lines[file] <= c.read[file] || len(fields) < 5 {
+		lines[file]++
+		if lines[file] <= c.read[file] || len(fields) < 5 {
 			continue
 		}
 		at, err := time.Parse(time.RFC3339Nano, fields[0])
@@ -206,7 +207,8 @@ func (c *cast) collect(ctx context.Context) error {
 		c.read[file] = lines[file]
 		kind, outcome := fields[3], fields[4]
 		c.made[kind]++
-		if c.streak[kind]++; outcome != "ok" {
+		c.streak[kind]++
+		if outcome != "ok" {
 			c.streak[kind], c.failed[kind] = 0, append(c.failed[kind], at.Local().Format(clock)+" "+outcome)
 		}
 	}

@@ -49,7 +49,8 @@ func (o operator) statusUntil(t *testing.T, what string, holds func(status.Statu
 	var s status.Status
 	var printed string
 	if err := machines.Wait(ctx, "status to report "+what, func(context.Context) error {
-		if s, printed = o.statusNow(t); !holds(s) {
+		s, printed = o.statusNow(t)
+		if !holds(s) {
 			return errors.New(printed)
 		}
 		return nil

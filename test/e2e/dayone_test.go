@@ -76,7 +76,8 @@ func (d dayOne) follow(t *testing.T, s tutorialSection) {
 		start := time.Now()
 		var r output
 		err := poll(t, limit, c.line, func() error {
-			if r = d.reader.run(t, "-c", c.line); r.code != 0 || limit > 0 && !mentionsAll(r, c.prints...) {
+			r = d.reader.run(t, "-c", c.line)
+			if r.code != 0 || limit > 0 && !mentionsAll(r, c.prints...) {
 				return fmt.Errorf("exit code %d:\n%s%s", r.code, r.stdout, r.stderr)
 			}
 			return nil
@@ -176,7 +177,8 @@ func (d dayOne) losePower(t *testing.T) {
 		d.kube(t, "-n web delete deployment/web pvc/pages --timeout=1m")
 		d.must(t, "apply", "--yes")
 		d.kube(t, "uncordon "+node)
-		if machine, node = d.announcer(t); d.volumeNode(t) == node {
+		machine, node = d.announcer(t)
+		if d.volumeNode(t) == node {
 			t.Fatalf("%s still holds the volume and announces the address", node)
 		}
 	}
@@ -199,7 +201,8 @@ func (d dayOne) losePower(t *testing.T) {
 			first = time.Since(start)
 		}
 		// Some requests could still be sent to the lost node's Traefik.
-		if successes++; successes < 30 {
+		successes++
+		if successes < 30 {
 			return errors.New("too few requests in a row have succeeded")
 		}
 		return nil

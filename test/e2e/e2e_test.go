@@ -52,7 +52,8 @@ func buildAndSupervise() error {
 		return errors.New("the end-to-end tests create machines and need root: sudo make test-e2e")
 	}
 	// KUBEWRIGHT is set when the tests run on a computer without Go.
-	if kubewright = os.Getenv("KUBEWRIGHT"); kubewright == "" {
+	kubewright = os.Getenv("KUBEWRIGHT")
+	if kubewright == "" {
 		dir, err := os.MkdirTemp("", "kubewright-e2e-")
 		if err != nil {
 			return err

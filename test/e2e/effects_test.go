@@ -115,7 +115,8 @@ func (c settingsCluster) declineReboot(t *testing.T) (screen string) {
 	for display := bufio.NewReader(out); err == nil; {
 		var text string
 		text, err = display.ReadString(']')
-		if screen += text; strings.HasSuffix(text, "[y/N]") {
+		screen += text
+		if strings.HasSuffix(text, "[y/N]") {
 			_, err = fmt.Fprintln(keys, "n")
 		}
 	}

@@ -260,7 +260,8 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 	base, hasLayer := map[string]string{"kube-apiserver": "pause", "kube-controller-manager": "pause",
 		"kube-scheduler": "pause", "tools": "pause", "kube-proxy": "flannel"}[short] // flannel's image has iptables
 	part, found := b.ImageNamed(reference)
-	if hasLayer = hasLayer && !found; !found {
+	hasLayer = hasLayer && !found
+	if !found {
 		part, found = b.Image(cmp.Or(base, short))
 	}
 	if !found {

@@ -44,7 +44,8 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 			case v.Kind == event.StepStarted:
 				restarting = v.Host
 			case v.Kind == event.StepDone:
-				if restarting, restarted = "", restarted+1; restarted == 2 {
+				restarting, restarted = "", restarted+1
+				if restarted == 2 {
 					unblock(followers[0]) // otherwise apply would wait three minutes for each scheduler
 					unblock(followers[1])
 				}

@@ -304,7 +304,8 @@ func checkFirewallPorts(t *testing.T, when, before string) {
 	}
 	var others []string
 	for line := range strings.Lines(firewallRules(t)) {
-		if line = strings.TrimSpace(line); !strings.HasSuffix(line, " comment 'kubewright'") {
+		line = strings.TrimSpace(line)
+		if !strings.HasSuffix(line, " comment 'kubewright'") {
 			others = append(others, line)
 		}
 	}

@@ -181,8 +181,8 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 			t.Errorf("without chrony (package removed first: %t), the state differs from the original:\n%s", first,
 				strings.Join(resource.DiffLines(before, after), "\n"))
 		}
-		if o, err = client.Observe(t.Context(), []plan.Step{fewer}); err != nil ||
-			len(o.Resources)+len(o.Removals) > 0 {
+		o, err = client.Observe(t.Context(), []plan.Step{fewer})
+		if err != nil || len(o.Resources)+len(o.Removals) > 0 {
 			t.Errorf("changes remain: %+v, %v", o, err)
 		}
 		f.on(t, "m1", "apt-get check && dpkg --audit")

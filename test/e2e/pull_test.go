@@ -54,7 +54,8 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 		var c v1.ConfigFile
 		got(nil, json.Unmarshal(got(os.ReadFile(blobs+strings.TrimPrefix(part.Digest, "sha256:"))), &m))
 		got(nil, json.Unmarshal(got(os.ReadFile(blobs+m.Config.Digest.Hex)), &c))
-		if c.Config.Labels = nil; part.Component == "kubernetes" || part.Component == "etcd" {
+		c.Config.Labels = nil
+		if part.Component == "kubernetes" || part.Component == "etcd" {
 			c.Config.Entrypoint = nil // upstream's images do not start the binary
 		}
 		var layers [][]byte

@@ -78,7 +78,8 @@ func (o operator) checkRollingDrain(t *testing.T, policies string, minDrains int
 	start, drains := time.Now(), 0
 	o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {
 		does, host, _ := strings.Cut(v.Step, " ")
-		if begins = does == "drain" && v.Kind == event.StepStarted; begins {
+		begins = does == "drain" && v.Kind == event.StepStarted
+		if begins {
 			drains++
 		}
 		// m1 is in another rollout group

@@ -40,7 +40,8 @@ func TestManyLogins(t *testing.T) {
 		for i := range n {
 			all.Go(func() {
 				var c *ssh.Client
-				if c, errs[i] = d.Dial(t.Context(), target); errs[i] == nil {
+				c, errs[i] = d.Dial(t.Context(), target)
+				if errs[i] == nil {
 					c.Close()
 				}
 			})

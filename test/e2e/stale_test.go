@@ -95,7 +95,8 @@ func TestEtcdRollback(t *testing.T) {
 	wait(t, "etcd to panic", func(context.Context) error {
 		output, err := os.ReadFile(filepath.Join(e.dir, "log2"))
 		var found bool
-		if atPanic, found = etcd.RollbackPanic(strings.Split(string(output), "\n")); !found {
+		atPanic, found = etcd.RollbackPanic(strings.Split(string(output), "\n"))
+		if !found {
 			return errors.Join(err, errors.New(string(output)))
 		}
 		return nil

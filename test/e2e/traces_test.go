@@ -18,7 +18,8 @@ func traces(t *testing.T) []string {
 	var all []string
 	add := func(kind, text string) {
 		for line := range strings.Lines(text) {
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				all = append(all, kind+": "+line)
 			}
 		}

@@ -148,7 +148,8 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			continue
 		}
 		where := v.Host + " " + v.Step
-		if done[where]++; done[where]%2 != 0 || tries[where] == 3 || v.Host == dying && dead ||
+		done[where]++
+		if done[where]%2 != 0 || tries[where] == 3 || v.Host == dying && dead ||
 			slices.Max(slices.Collect(maps.Values(stuck[v.Host]))) == 3 {
 			continue
 		}

@@ -39,7 +39,8 @@ func TestUpstreamNetwork(t *testing.T) {
 	bin := buildUpstream(t)
 	cases := upstreamCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
 	reasons := knownFailures(t, "Known network failures", cases)
-	if cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) }); len(cases) == 0 {
+	cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) })
+	if len(cases) == 0 {
 		t.Fatalf("-upstream-cases: no case matches %s", only)
 	}
 	_, o := newHosts(t, "upstream", 3)

@@ -56,7 +56,8 @@ func parseRecord(text string) (record, error) {
 	form := regexp.MustCompile(`^([-\w]+)\t([0-9a-f]{7,64}|` + failedMark + `|` + neverMark + `)\t(\d{1,7})$`)
 	r := record{}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSuffix(line, "\r"); line == "" || line+"\n" == recordHeader {
+		line = strings.TrimSuffix(line, "\r")
+		if line == "" || line+"\n" == recordHeader {
 			continue
 		}
 		fields := form.FindStringSubmatch(line)

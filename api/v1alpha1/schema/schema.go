@@ -308,7 +308,8 @@ func pathOf(e ast.Expr, local map[string]string) string {
 func (n *Node) field(path string) *Node {
 	at := n
 	for key := range strings.SplitSeq(path, ".") {
-		if at = n.Follow(at).Properties[key]; at == nil {
+		at = n.Follow(at).Properties[key]
+		if at == nil {
 			return nil
 		}
 	}
@@ -375,7 +376,8 @@ func (g generator) number(e ast.Expr) (int, error) {
 	case *ast.BinaryExpr:
 		n, err := g.number(e.X)
 		by, errBy := g.number(e.Y)
-		if err = errors.Join(err, errBy); err == nil && e.Op == token.SHL {
+		err = errors.Join(err, errBy)
+		if err == nil && e.Op == token.SHL {
 			return n << by, nil
 		}
 		return 0, cmp.Or(err, fmt.Errorf("unsupported operator %s", e.Op))

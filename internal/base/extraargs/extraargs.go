@@ -61,7 +61,8 @@ func Lookup(name string) Flag {
 func Entries(list string) []string {
 	var all []string
 	for entry := range strings.SplitSeq(list, ",") {
-		if entry = strings.TrimSpace(entry); entry != "" && !slices.Contains(all, entry) {
+		entry = strings.TrimSpace(entry)
+		if entry != "" && !slices.Contains(all, entry) {
 			all = append(all, entry)
 		}
 	}

@@ -74,7 +74,8 @@ type Buffer struct {
 }
 
 func (b *Buffer) Write(p []byte) (int, error) {
-	if b.Full = b.Full || Size(len(b.Content)+len(p)) > b.Limit; !b.Full {
+	b.Full = b.Full || Size(len(b.Content)+len(p)) > b.Limit
+	if !b.Full {
 		b.Content = append(b.Content, p...)
 	}
 	return len(p), nil

@@ -178,7 +178,8 @@ func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result,
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
 	for i, c := range w.components {
-		if w.components[i], err = b.tools.forTarget(c).withOwnSource(temp); err == nil && c.Untested {
+		w.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
+		if err == nil && c.Untested {
 			err = w.components[i].pinPatch(ctx, b.tools, temp)
 		}
 		if err != nil {

@@ -240,7 +240,8 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 	if c.Within != "" {
 		owner = c.Within
 		var ok bool
-		if v, ok = r.Components[owner]; !ok {
+		v, ok = r.Components[owner]
+		if !ok {
 			return pin{}, invalid("component %s is built within %s, which is not part of release %s", c.name, owner,
 				r.Kubernetes)
 		}

@@ -17,7 +17,8 @@ import (
 func checkRequirements(ctx context.Context, components []Component, tools []tool, dir string) error {
 	var missing, packages []string
 	lack := func(what, who string, from []string) {
-		if what = "  " + what + ", needed for " + who; !slices.Contains(missing, what) {
+		what = "  " + what + ", needed for " + who
+		if !slices.Contains(missing, what) {
 			missing = append(missing, what)
 		}
 		for _, p := range from {

@@ -82,7 +82,8 @@ func (o Options) collectCharts(ctx context.Context, store *bundle.Store) (list [
 			continue
 		}
 		chart := bundle.CollectedChart{Source: chartSource(c.Chart), Version: c.Version}
-		if c.Archive = store.Chart(ctx, o.Cluster, chart.Source, chart.Version); c.Archive == nil {
+		c.Archive = store.Chart(ctx, o.Cluster, chart.Source, chart.Version)
+		if c.Archive == nil {
 			o.Progress("fetching chart " + c.Name)
 			if c.Archive, err = o.fetchChart(ctx, c.Chart); err != nil {
 				return nil, fmt.Errorf("chart %s: cannot fetch %s %s: %w", c.Name, chart.Source, chart.Version, err)
@@ -104,7 +105,8 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 	uses := map[string][]imageUse{}
 	var errs []error
 	for _, m := range o.Applications.Manifests {
-		if uses[m.Name] = manifestUses(m); m.Err != nil {
+		uses[m.Name] = manifestUses(m)
+		if m.Err != nil {
 			errs = append(errs, fmt.Errorf("manifest %s: %w", m.Name, m.Err))
 		}
 	}

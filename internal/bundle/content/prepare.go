@@ -41,7 +41,8 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 	for i := range set.Charts {
 		if chart := &set.Charts[i]; chart.IsRemote() && chart.Err == nil {
 			key := [2]string{chartSource(chart.Chart), chart.Version}
-			if chart.Archive = p.Store.Chart(ctx, c.Name, key[0], key[1]); chart.Archive == nil {
+			chart.Archive = p.Store.Chart(ctx, c.Name, key[0], key[1])
+			if chart.Archive == nil {
 				missing[key] = append(missing[key], chart)
 			}
 		}

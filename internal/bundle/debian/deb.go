@@ -94,10 +94,12 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 		if err != nil {
 			return fmt.Errorf("%s: %w", member.Name, err)
 		}
-		if h.Name = path.Clean(h.Name); !fs.ValidPath(h.Name) {
+		h.Name = path.Clean(h.Name)
+		if !fs.ValidPath(h.Name) {
 			return fmt.Errorf("%s: invalid file name %.200q", member.Name, h.Name)
 		}
-		if left -= max(h.Size, 0); left < 0 { // sparse files are larger than the archive
+		left -= max(h.Size, 0)
+		if left < 0 { // sparse files are larger than the archive
 			return fmt.Errorf("%s: its files are larger than %d bytes", member.Name, limit)
 		}
 		if err := do(h, files); err != nil {

@@ -31,7 +31,8 @@ type limitedReader struct {
 
 func (l *limitedReader) Read(b []byte) (int, error) {
 	n, err := l.from.Read(b)
-	if l.read += int64(n); l.read > l.limit {
+	l.read += int64(n)
+	if l.read > l.limit {
 		return 0, fmt.Errorf("it is larger than %d bytes when decompressed", l.limit)
 	}
 	return n, err

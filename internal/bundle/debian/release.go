@@ -26,7 +26,8 @@ func parseChecksum(sha256, size string) (c checksum, err error) {
 	if c.digest, err = v1.NewHash("sha256:" + sha256); err != nil {
 		return c, fmt.Errorf("invalid SHA-256 %.80q", sha256)
 	}
-	if c.size, err = strconv.ParseInt(size, 10, 64); err != nil || c.size < 0 || c.size > maxDownload {
+	c.size, err = strconv.ParseInt(size, 10, 64)
+	if err != nil || c.size < 0 || c.size > maxDownload {
 		return c, fmt.Errorf("invalid size %.30q: expected at most %d bytes", size, maxDownload)
 	}
 	return c, nil

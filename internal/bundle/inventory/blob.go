@@ -30,7 +30,8 @@ func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratc
 	}
 	left := maxLayer
 	err := store.WalkLayer(ctx, blob, func(h *tar.Header, content io.Reader) error {
-		if left -= limited.Size(max(h.Size, 512)); left < 0 {
+		left -= limited.Size(max(h.Size, 512))
+		if left < 0 {
 			return fmt.Errorf("layer %s is %w", blob.Digest, limited.TooLargeError{Limit: maxLayer})
 		}
 		if err := c.addFile(path.Join("/", h.Name), bufio.NewReader(content), scratch); err != nil {

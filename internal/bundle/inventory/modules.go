@@ -82,7 +82,8 @@ func (c Component) Modules(b Binary) []Module {
 		}
 		m := Module{Path: linked.Path, Version: knownVersion(linked.Version)}
 		if r := linked.Replace; r != nil {
-			if m.Version = knownVersion(r.Version); m.Version != "" { // otherwise, the replacement is a directory
+			m.Version = knownVersion(r.Version)
+			if m.Version != "" { // otherwise, the replacement is a directory
 				m.Path = r.Path
 			}
 		}

@@ -86,7 +86,8 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if failed++; further {
+		failed++
+		if further {
 			failed = 0
 		}
 		asked, _ := errors.AsType[retryAfterError](err)
@@ -112,7 +113,8 @@ func (c *client) documentAndURL(ctx context.Context, address, accept string) (co
 	err = c.retry(ctx, address, func() (bool, error) {
 		return false, c.get(ctx, address, h, func(r *http.Response, body io.Reader) error {
 			at = r.Request.URL
-			if content, err = io.ReadAll(io.LimitReader(body, maxDocument+1)); len(content) > maxDocument {
+			content, err = io.ReadAll(io.LimitReader(body, maxDocument+1))
+			if len(content) > maxDocument {
 				return finalError{fmt.Errorf("the response is larger than %d bytes%s", maxDocument, adviceIfChanged)}
 			}
 			return err
@@ -213,7 +215,8 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 		Token       string
 		AccessToken string `json:"access_token"`
 	}
-	if err = responseError(r, time.Now()); r.StatusCode == http.StatusOK {
+	err = responseError(r, time.Now())
+	if r.StatusCode == http.StatusOK {
 		err = json.NewDecoder(io.LimitReader(r.Body, maxDocument)).Decode(&answer)
 	}
 	if err != nil {

@@ -102,7 +102,8 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, h
 			return err
 		}
 		n, err := io.Copy(f, io.LimitReader(body, maxFile-has))
-		if has += n; err == nil && has < min(total, maxFile) {
+		has += n
+		if err == nil && has < min(total, maxFile) {
 			return io.ErrUnexpectedEOF
 		}
 		// A response delimited only by closing the connection looks complete even when it is truncated.

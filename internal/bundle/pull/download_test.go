@@ -31,7 +31,8 @@ func downloadSample(t *testing.T, store *bundle.Store, wantError string, handler
 	}))
 	defer s.Close()
 	c := newClient(s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, 10*time.Second)
-	if c.pause = 0; strings.Contains(t.Name(), "Stall") {
+	c.pause = 0
+	if strings.Contains(t.Name(), "Stall") {
 		c.stall = 200 * time.Millisecond
 	}
 	err := c.download(t.Context(), store, s.URL, sampleDigest())

@@ -76,11 +76,13 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 		if !strings.HasPrefix(f.URL, "https://") || f.Checksum == "" || len(f.Binaries) == 0 {
 			return s, build.Invalid("%s: %s: expected an https URL, checksum and binaries", sourcesFile, c.Name())
 		}
-		if f.Keyring = cmp.Or(f.Keyring, "runc"); builtInKeyrings()[f.Keyring] == "" {
+		f.Keyring = cmp.Or(f.Keyring, "runc")
+		if builtInKeyrings()[f.Keyring] == "" {
 			return s, build.Invalid("%s: %s: unknown keyring %q", sourcesFile, c.Name(), f.Keyring)
 		}
 		f.Checksum = strings.ReplaceAll(f.Checksum, "${file}", path.Base(f.URL))
-		if f.plain = strings.Contains(f.URL, "${binary}"); !f.plain {
+		f.plain = strings.Contains(f.URL, "${binary}")
+		if !f.plain {
 			files = append(files, f)
 			continue
 		}

@@ -77,7 +77,8 @@ func (db *Database) read(files fs.FS) error {
 		if err != nil {
 			return err
 		}
-		if left -= limited.Size(len(content)); left < 0 {
+		left -= limited.Size(len(content))
+		if left < 0 {
 			return limited.TooLargeError{Limit: maxDatabase}
 		}
 		e, err := parseEntry(content)

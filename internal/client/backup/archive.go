@@ -228,7 +228,8 @@ func (a *Archive) readFiles() error {
 		if len(content) > maxFile {
 			return fmt.Errorf("%s exceeds the size limit for a file in a backup", h.Name)
 		}
-		if total += len(h.Name) + len(content); total > maxTotal {
+		total += len(h.Name) + len(content)
+		if total > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
 		}
 		if h.Name == signatureEntry {

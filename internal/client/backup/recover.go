@@ -67,7 +67,8 @@ func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made [
 			continue
 		}
 		if err != nil {
-			if failed = append(failed, fmt.Errorf("%s: %w", object, err)); ctx.Err() != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", object, err))
+			if ctx.Err() != nil {
 				break
 			}
 			continue

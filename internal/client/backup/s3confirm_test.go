@@ -131,7 +131,8 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			if r.Method != http.MethodPost || !r.URL.Query().Has("uploadId") {
 				return false
 			}
-			if s.faults++; s.faults > 1 {
+			s.faults++
+			if s.faults > 1 {
 				refuse(w, http.StatusNotFound, "NoSuchUpload")
 			}
 			s.sizes[strings.TrimPrefix(r.URL.Path, "/bucket/")] = large

@@ -110,7 +110,8 @@ type limitedBody struct {
 
 func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.allowed -= n; b.allowed < 0 {
+	b.allowed -= n
+	if b.allowed < 0 {
 		return 0, errResponseTooLarge
 	}
 	return n, err

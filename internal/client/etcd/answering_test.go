@@ -62,7 +62,8 @@ func (a *stubMember) history(at int64) (*pb.RangeResponse, error) {
 	reply := &pb.RangeResponse{Header: a.status.Header}
 	version := int64(0)
 	for _, revision := range slices.Sorted(maps.Keys(a.written)) {
-		if version++; at == 0 || revision <= at {
+		version++
+		if at == 0 || revision <= at {
 			reply.Kvs = []*mvccpb.KeyValue{{Value: []byte(a.written[revision]), ModRevision: revision,
 				Version: version}}
 		}

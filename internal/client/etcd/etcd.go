@@ -90,7 +90,8 @@ func alarms(errors []string) []string {
 	var list []string
 	for _, e := range errors {
 		_, name, found := strings.Cut(e, "alarm:")
-		if name = strings.TrimSpace(name); found && !slices.Contains(list, name) {
+		name = strings.TrimSpace(name)
+		if found && !slices.Contains(list, name) {
 			list = append(list, name)
 		}
 	}

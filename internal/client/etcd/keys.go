@@ -36,7 +36,8 @@ func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.S
 					at = page.Header.Revision
 				}
 				for _, kv := range page.Kvs {
-					if going = yield(Key{string(kv.Key), kv.ModRevision}, nil); !going {
+					going = yield(Key{string(kv.Key), kv.ModRevision}, nil)
+					if !going {
 						return nil
 					}
 					from = append(kv.Key, 0)

@@ -85,7 +85,8 @@ func TestRefusals(t *testing.T) {
 		{"duplicate member ID", said("etcdserver: member ID already exist"), etcd.ErrExists},
 		{"learner not started", func() error {
 			m, err := etcd.AddLearner(ctx, config, cp1, []string{fourth})
-			if learner = m.ID; err != nil {
+			learner = m.ID
+			if err != nil {
 				return err
 			}
 			return etcd.Promote(ctx, config, cp1, learner)
@@ -146,7 +147,8 @@ func TestElection(t *testing.T) {
 	for _, message := range []string{"etcdserver: no leader", "etcdserver: leader changed"} {
 		times := 0
 		c.SetFailure(func(_, question string) string {
-			if times++; question == "status" || times > 3 {
+			times++
+			if question == "status" || times > 3 {
 				return ""
 			}
 			return message

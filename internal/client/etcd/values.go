@@ -41,7 +41,8 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 			if err != nil {
 				return err
 			}
-			if n++; n%valuesAtOnce == 0 {
+			n++
+			if n%valuesAtOnce == 0 {
 				if more, err := upTo([]byte(key.Name)); !more {
 					return err
 				}

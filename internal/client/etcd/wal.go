@@ -135,7 +135,8 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if kind == crcRecord { // continues the checksum of the previous segment
 		d.crc = sum
 	}
-	if d.crc = crc32.Update(d.crc, crc32.MakeTable(crc32.Castagnoli), m.bytes); d.crc != sum {
+	d.crc = crc32.Update(d.crc, crc32.MakeTable(crc32.Castagnoli), m.bytes)
+	if d.crc != sum {
 		return 0, nil, errors.New("a log record has a wrong checksum")
 	}
 	return kind, m.bytes, nil

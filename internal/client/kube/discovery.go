@@ -63,7 +63,8 @@ func (c *Client) Kind(ctx context.Context, apiVersion, kind string) (Kind, error
 		c.discovered.kinds = map[string]map[string]Kind{}
 	}
 	c.discovered.kinds[apiVersion] = served
-	if k, found = served[kind]; !found {
+	k, found = served[kind]
+	if !found {
 		return Kind{}, &UnservedError{apiVersion, kind}
 	}
 	return k, nil

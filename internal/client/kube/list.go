@@ -62,7 +62,8 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 				do(item)
 			}
 		}
-		if next, visited = p.Metadata.Continue, visited+len(p.Items); next == "" {
+		next, visited = p.Metadata.Continue, visited+len(p.Items)
+		if next == "" {
 			return nil
 		}
 		if q.Limit > 0 && visited >= q.Limit {

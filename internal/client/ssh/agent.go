@@ -97,7 +97,8 @@ func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.responded = a.responded || err == nil; !a.responded && errors.Is(err, os.ErrDeadlineExceeded) {
+	a.responded = a.responded || err == nil
+	if !a.responded && errors.Is(err, os.ErrDeadlineExceeded) {
 		a.deaf = err // do not delay every login that has a key file
 	}
 	return keys, err
@@ -152,7 +153,8 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	took := time.Since(a.signing)
-	if a.signing = (time.Time{}); took > a.slowAfter {
+	a.signing = (time.Time{})
+	if took > a.slowAfter {
 		a.lastSlow, a.needsTouch = time.Now(), true
 	}
 	switch {

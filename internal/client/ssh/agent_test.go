@@ -45,7 +45,8 @@ func dialAll(t *testing.T, d *Dialer, target Target, n int) []error {
 	for i := range n {
 		logins.Go(func() {
 			var c *Client
-			if c, errs[i] = d.Dial(t.Context(), target); errs[i] == nil {
+			c, errs[i] = d.Dial(t.Context(), target)
+			if errs[i] == nil {
 				c.Close()
 			}
 		})

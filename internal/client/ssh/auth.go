@@ -100,7 +100,8 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	}
 	for _, file := range certificates {
 		signer, note := readCertificate(file, slices.Concat(keys, held))
-		if l.tried = append(l.tried, file+note); signer != nil {
+		l.tried = append(l.tried, file+note)
+		if signer != nil {
 			l.signers = append(l.signers, signer)
 		}
 	}

@@ -73,7 +73,8 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 				missed = 0
 				continue
 			}
-			if missed++; missed > 3 {
+			missed++
+			if missed > 3 {
 				c.timedOut.Store(true)
 				_ = c.ssh.Close()
 				return

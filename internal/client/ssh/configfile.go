@@ -33,7 +33,8 @@ type criterion struct {
 func parseConfig(file, content string) []block {
 	blocks := []block{{head: option{keyword: "host", args: []string{"*"}}}}
 	for i, line := range strings.Split(content, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		o := parseOption(line)
@@ -72,7 +73,8 @@ func parseOption(line string) option {
 func splitArguments(s string) ([]string, error) {
 	var args []string
 	for {
-		if s = strings.TrimLeft(s, " \t"); s == "" || s[0] == '#' {
+		s = strings.TrimLeft(s, " \t")
+		if s == "" || s[0] == '#' {
 			return args, nil
 		}
 		var arg []byte
@@ -102,11 +104,13 @@ func parseCriteria(args []string) ([]criterion, error) {
 	for ; len(args) > 0; args = args[1:] {
 		name, arg, given := strings.Cut(args[0], "=")
 		c := criterion{arg: arg}
-		switch c.name, c.negated = strings.CutPrefix(strings.ToLower(name), "!"); c.name {
+		c.name, c.negated = strings.CutPrefix(strings.ToLower(name), "!")
+		switch c.name {
 		case "all", "canonical", "final":
 		case "exec", "host", "originalhost", "user", "localuser", "localnetwork", "tagged", "sessiontype":
 			if !given {
-				if args = args[1:]; len(args) == 0 {
+				args = args[1:]
+				if len(args) == 0 {
 					return nil, fmt.Errorf("%s needs a value", c.name)
 				}
 				c.arg = args[0]

@@ -81,7 +81,8 @@ func NewDialer(c Config) (*Dialer, error) {
 	if len(c.KnownHosts) == 0 {
 		c.KnownHosts = []string{"~/.ssh/known_hosts", "~/.ssh/known_hosts2"}
 	}
-	if c.Agent = cmp.Or(c.Agent, os.Getenv("SSH_AUTH_SOCK")); c.Agent == NoAgent {
+	c.Agent = cmp.Or(c.Agent, os.Getenv("SSH_AUTH_SOCK"))
+	if c.Agent == NoAgent {
 		c.Agent = ""
 	}
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)

@@ -218,7 +218,8 @@ func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 	if refusal := h.login.refusal(r, err); refusal != nil {
 		return refusal
 	}
-	if h.dropped = closed || h.waited; h.waited {
+	h.dropped = closed || h.waited
+	if h.waited {
 		return h.agentError(errors.New("sshd stopped waiting before ssh-agent had signed"))
 	}
 	return r.newError(Unreachable, err, "Check that sshd is listening on that port")

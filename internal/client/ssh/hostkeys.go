@@ -76,7 +76,8 @@ func (h *hostKeys) trust(r *route) (trust, error) {
 		if err != nil {
 			return t, r.newError(Misconfigured, fmt.Errorf("reading known hosts: %w", err), "")
 		}
-		if t.keys = append(t.keys, f.find(r.knownAs)...); r.knownAs != r.principal {
+		t.keys = append(t.keys, f.find(r.knownAs)...)
+		if r.knownAs != r.principal {
 			t.portless = append(t.portless, f.find(r.principal)...)
 		}
 	}
@@ -90,7 +91,8 @@ func (h *hostKeys) stillUnknown(r *route, shown ssh.PublicKey) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err = t.check(shown); errors.As(err, &unknownKeyError{}) {
+	err = t.check(shown)
+	if errors.As(err, &unknownKeyError{}) {
 		return true, nil
 	}
 	return false, err

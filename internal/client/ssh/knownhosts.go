@@ -51,7 +51,8 @@ func parseKnownHosts(file, content string, notice func(string)) *knownFile {
 			continue
 		}
 		line, err := parseKnownLine(fields)
-		if line.place = fmt.Sprintf("%s:%d", file, i+1); err != nil {
+		line.place = fmt.Sprintf("%s:%d", file, i+1)
+		if err != nil {
 			notice(fmt.Sprintf("%s: %v; skipping the line", line.place, err))
 			continue
 		}

@@ -41,7 +41,8 @@ func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, err
 		return err != nil, nil
 	}
 	for i, line := range bytes.Split(content, []byte("\n")) {
-		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
 		key, _, _, _, err := ssh.ParseAuthorizedKey(line)

@@ -74,7 +74,8 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 		if beside := filepath.Join(w.Dir, key); !filepath.IsAbs(key) && exists(beside) {
 			key = beside
 		}
-		if r.keys, r.only = []string{key}, true; !exists(key) {
+		r.keys, r.only = []string{key}, true
+		if !exists(key) {
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
 	}
@@ -127,7 +128,8 @@ func (s *settings) route(name string) (*route, error) {
 	if s.unsafe != nil {
 		return nil, s.unsafe
 	}
-	if r.knownAs = r.principal; s.value("hostkeyalias") == "" && s.port() != "22" {
+	r.knownAs = r.principal
+	if s.value("hostkeyalias") == "" && s.port() != "22" {
 		r.knownAs = "[" + r.principal + "]:" + s.port()
 	}
 	if len(r.known) == 0 {

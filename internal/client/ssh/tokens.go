@@ -29,7 +29,8 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 		switch {
 		case text[0] == '%':
 			token := text[:min(2, len(text))]
-			if value, ok = s.token(token); !ok {
+			value, ok = s.token(token)
+			if !ok {
 				return "", fmt.Errorf("unknown token %q", token)
 			}
 			// Addresses and user names can come from records on hosts, which must not be able to inject commands here.
@@ -40,7 +41,8 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 		case p == forName && strings.HasPrefix(text, "${"):
 			var name string
 			name, rest, _ = strings.Cut(text[2:], "}")
-			if value, ok = os.LookupEnv(name); !ok {
+			value, ok = os.LookupEnv(name)
+			if !ok {
 				return "", fmt.Errorf("environment variable %s is not set", name)
 			}
 		}
@@ -90,7 +92,8 @@ func (s *settings) paths(keyword string, defaults ...string) []string {
 				s.skip(o, err)
 				continue
 			}
-			if defaults = nil; !isNoFile(path) && !slices.Contains(list, path) {
+			defaults = nil
+			if !isNoFile(path) && !slices.Contains(list, path) {
 				list = append(list, path)
 			}
 		}

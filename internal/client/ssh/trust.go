@@ -59,7 +59,8 @@ func withMarker(keys []knownKey, marker string) []knownKey {
 // changed key.
 func (t trust) algorithms() (list []string, known bool) {
 	all, plain := slices.Concat(t.keys, t.portless), withMarker(t.keys, "")
-	if known = len(plain) > 0; !known {
+	known = len(plain) > 0
+	if !known {
 		plain = withMarker(t.portless, "")
 	}
 	var others []string

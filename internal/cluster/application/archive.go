@@ -138,7 +138,8 @@ func (r *archiveReader) metadataFiles(archive []byte) (map[string][]byte, error)
 	if err == nil {
 		_, err = io.Copy(io.Discard, stream) // gzip verifies its checksum at the end
 	}
-	switch r.left = limited.Size(stream.N - 1); {
+	r.left = limited.Size(stream.N - 1)
+	switch {
 	case r.left < 0:
 		return nil, fmt.Errorf("the unpacked chart is %w", limited.TooLargeError{Limit: maxTotal})
 	case err != nil:

@@ -117,7 +117,8 @@ func (w *walker) walk(relative string) error {
 	if err != nil {
 		return dir.wrap(err)
 	}
-	if w.files += len(entries); w.files > maxFiles {
+	w.files += len(entries)
+	if w.files > maxFiles {
 		return w.root.errorAt(0, "more than %d files; check that it is the right directory", maxFiles)
 	}
 	for _, entry := range entries {
@@ -143,7 +144,8 @@ func (w *walker) walkEntry(relative string) error {
 	if err != nil {
 		return err
 	}
-	if w.size += limited.Size(len(content)); w.size > maxTotal {
+	w.size += limited.Size(len(content))
+	if w.size > maxTotal {
 		return w.root.wrap(limited.TooLargeError{Limit: maxTotal})
 	}
 	return w.visit(f, relative, content)

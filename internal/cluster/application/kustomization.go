@@ -67,7 +67,8 @@ func (s *Sources) Errorf(path, format string, a ...any) error {
 
 // Read returns the plain text of the file with an absolute path.
 func (s *Sources) Read(path string) ([]byte, error) {
-	if s.files++; s.files > maxFiles {
+	s.files++
+	if s.files > maxFiles {
 		return nil, s.root.errorAt(0, "the kustomization reads more than %d files; split it", maxFiles)
 	}
 	stored, err := s.file(path).read()
@@ -78,7 +79,8 @@ func (s *Sources) Read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, s.Errorf(path, "%v", err)
 	}
-	if s.size += limited.Size(max(len(stored), len(plain))); s.size > maxTotal {
+	s.size += limited.Size(max(len(stored), len(plain)))
+	if s.size > maxTotal {
 		return nil, s.root.wrap(limited.TooLargeError{Limit: maxTotal})
 	}
 	sum := sha256.Sum256(stored)
@@ -106,7 +108,8 @@ func (s *Sources) CheckYAML(path, text string, embedded bool) error {
 		if err != nil {
 			return f.wrap(err)
 		}
-		if s.documents += countDocuments(value); s.documents > maxKustomizeDocuments {
+		s.documents += countDocuments(value)
+		if s.documents > maxKustomizeDocuments {
 			return s.root.errorAt(0, "the kustomization reads more than %d YAML documents; split it into several "+
 				"entries", maxKustomizeDocuments)
 		}
@@ -148,12 +151,14 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 	}
 	s := &Sources{root: dir, decrypter: p.decrypter, sum: sha256.New()}
 	objects, err := p.kustomizer(s)
-	if p.incomplete = s.Incomplete(); err != nil || p.incomplete {
+	p.incomplete = s.Incomplete()
+	if err != nil || p.incomplete {
 		return err
 	}
 	var size limited.Size
 	for _, text := range objects {
-		if size += limited.Size(len(text)); size > maxTotal {
+		size += limited.Size(len(text))
+		if size > maxTotal {
 			return dir.wrap(limited.TooLargeError{Limit: maxTotal})
 		}
 		var value any

@@ -42,7 +42,8 @@ func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(string) 
 }
 
 func (c *Chart) load(resolve func(string) string, d decrypt.Decrypter) (err error) {
-	if err = c.mergeValues(resolve, d); err != nil || c.IsRemote() {
+	err = c.mergeValues(resolve, d)
+	if err != nil || c.IsRemote() {
 		return err
 	}
 	c.Archive, err = readChart(file{c.Chart.Chart, resolve(c.Chart.Chart)}, d.Skip)

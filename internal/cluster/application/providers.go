@@ -12,12 +12,14 @@ func Providers(spec *v1alpha1.Cluster) map[string]bool {
 	after := map[string][]string{}
 	var queue []string
 	for _, m := range spec.Manifests {
-		if after[m.Name] = m.After; m.Provides != "" {
+		after[m.Name] = m.After
+		if m.Provides != "" {
 			queue = append(queue, m.Name)
 		}
 	}
 	for _, c := range spec.Charts {
-		if after[c.Name] = c.After; c.Provides != "" {
+		after[c.Name] = c.After
+		if c.Provides != "" {
 			queue = append(queue, c.Name)
 		}
 	}

@@ -34,7 +34,8 @@ func (d Decrypter) Open(path string, content []byte) (plain []byte, encrypted bo
 	case d.Run == nil:
 		return nil, true, nil
 	}
-	switch plain, err = d.Run(path); {
+	plain, err = d.Run(path)
+	switch {
 	case err != nil:
 		return nil, true, fmt.Errorf("decryption.command failed: %w", err)
 	case len(bytes.TrimSpace(plain)) == 0:

@@ -92,10 +92,12 @@ func (l Log) splitAdditions(spec *v1alpha1.Cluster) (kept, dropped []Addition) {
 		for _, entry := range a.Entries {
 			byDeclared[declared[entry]] = append(byDeclared[declared[entry]], entry)
 		}
-		if a.Entries = byDeclared[true]; len(a.Entries) > 0 {
+		a.Entries = byDeclared[true]
+		if len(a.Entries) > 0 {
 			kept = append(kept, a)
 		}
-		if a.Entries = byDeclared[false]; len(a.Entries) > 0 {
+		a.Entries = byDeclared[false]
+		if len(a.Entries) > 0 {
 			dropped = append(dropped, a)
 		}
 	}

@@ -100,7 +100,8 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 			c.Hosts[i].InternalAddresses = []string{h.Address}
 		}
 		f := clustertest.Debian(h)
-		if f.Kubernetes = worker; slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		f.Kubernetes = worker
+		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			f.Kubernetes = plane
 		}
 		w.Hosts[h.Name] = f

@@ -22,7 +22,8 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 	plane, worker := alltest.RunningHosts(t)
 	is, members := map[string]facts.Kubernetes{}, map[string]string{}
 	w := alltest.InputFor(t, file, func(name string, f *facts.Host) {
-		if is[name] = worker; strings.HasPrefix(name, "cp") {
+		is[name] = worker
+		if strings.HasPrefix(name, "cp") {
 			is[name], members[name] = plane, f.Addresses[0].String()
 		}
 	})

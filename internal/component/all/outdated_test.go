@@ -26,7 +26,8 @@ func TestOnlyNewClustersAreWarnedOfOutdatedComponents(t *testing.T) {
 		b.Parts = append([]bundle.Part{{Component: "calico", Version: c.calico},
 			{Component: "cri-o", Version: "v1.34.0"}}, b.Parts...)
 		recorded := alltest.Topologies(t)["running, nothing changes"]
-		if recorded.File += c.settings; !c.running {
+		recorded.File += c.settings
+		if !c.running {
 			recorded.Is = nil
 		}
 		_, findings := all.Standard(b)(recorded.Input(t))

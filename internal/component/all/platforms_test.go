@@ -47,7 +47,8 @@ func bundlesFor(archs ...string) (list []*bundle.Bundle) {
 // reference.
 func planOn(w all.Input, bundles []*bundle.Bundle, arm64 ...string) ([]plan.Step, []plan.Finding) {
 	for name, f := range w.Hosts {
-		if f.Arch = "amd64"; slices.Contains(arm64, name) {
+		f.Arch = "amd64"
+		if slices.Contains(arm64, name) {
 			f.Arch = "arm64"
 		}
 		w.Hosts[name] = f
@@ -91,7 +92,8 @@ monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 			w := recorded.Input(t)
 			var every, even, odd []string
 			for i, h := range w.Cluster.Hosts {
-				if every = append(every, h.Name); i%2 == 0 {
+				every = append(every, h.Name)
+				if i%2 == 0 {
 					even = append(even, h.Name)
 				} else {
 					odd = append(odd, h.Name)

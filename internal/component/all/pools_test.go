@@ -60,7 +60,8 @@ func TestAPoolSettingActsLikeTheClustersOnItsHostsOnly(t *testing.T) {
 		"files: [{source: doc.go, path: /etc/motd}, {source: doc.go, path: /etc/containerd/conf.d/a.toml}]",
 	} {
 		want := maps.Clone(before)
-		if want["w2"] = resourcesByHost(t, base, setting+empty)["w2"]; want["w2"] == before["w2"] {
+		want["w2"] = resourcesByHost(t, base, setting+empty)["w2"]
+		if want["w2"] == before["w2"] {
 			t.Errorf("%s has no effect", setting)
 		}
 		got := resourcesByHost(t, base, "pools: [{name: a, "+setting+"}]")

@@ -28,7 +28,8 @@ func TestOnlyDataDirectoriesKeepTheUsersEntries(t *testing.T) {
 			for _, r := range s.Resources {
 				if d, _ := r.(files.Directory); d.Purge {
 					entry, holdsData := own[d.Path]
-					if checked[entry] = true; d.Purges("pv") == holdsData || !d.Purges(entry) {
+					checked[entry] = true
+					if d.Purges("pv") == holdsData || !d.Purges(entry) {
 						t.Fatalf("%s: a reset deletes the wrong entries of %s; see dataentries.go", name, d.Path)
 					}
 				}

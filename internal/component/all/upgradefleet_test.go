@@ -167,7 +167,8 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	}
 	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.36.8")}
 	now, _ := upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles}.Stage(clustertest.Everything())
-	if f.next = "v1.37.1"; now.NextBundle != nil {
+	f.next = "v1.37.1"
+	if now.NextBundle != nil {
 		f.next = "v1.37.1/1.36"
 	}
 	steps, problems := all.Standard(clustertest.Everything())(w)

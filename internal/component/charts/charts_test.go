@@ -72,7 +72,8 @@ func TestSteps(t *testing.T) {
 		}
 		var names []string
 		for _, s := range steps {
-			if names = append(names, s.Name); s.Unavailable() {
+			names = append(names, s.Name)
+			if s.Unavailable() {
 				names[len(names)-1] += "!"
 			}
 			if len(s.Ensures) > 0 && s.Timeout != s.Ensures[0].(helm.Ready).Timeout {

@@ -51,7 +51,8 @@ func State(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.Stat
 func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state, r.at = State(c, hosts); r.full.Serial > r.state.Serial {
+	r.state, r.at = State(c, hosts)
+	if r.full.Serial > r.state.Serial {
 		r.state, r.at = r.full.State, nil
 	}
 	return r.state
@@ -144,7 +145,8 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 			return err
 		}
 	}
-	if record, err = record.Yields(encryption); err == nil && hasRecord {
+	record, err = record.Yields(encryption)
+	if err == nil && hasRecord {
 		record, err = record.Restored(backup, time.Now())
 	}
 	r.setRecord(record)

@@ -63,7 +63,8 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 		if blocked == nil {
 			blocked = r.blockers(m)
 		}
-		if findings = append(findings, blocked...); blocked == nil {
+		findings = append(findings, blocked...)
+		if blocked == nil {
 			moves, findings = append(moves, m), append(findings, r.announce(m)...)
 		}
 	}

@@ -116,7 +116,8 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 		keys = ring.Rotate(k.cluster, hosts, nil, keys, noReports)
 		keys.Urgent = false // keys are distrusted only to skip the reports; the steps keep their ordinary order
 	}
-	if k.findings = fmt.Sprint(keys.Findings); clustertest.Blocking(keys.Findings) != nil {
+	k.findings = fmt.Sprint(keys.Findings)
+	if clustertest.Blocking(keys.Findings) != nil {
 		return false
 	}
 	steps, _ := all.Standard(clustertest.Everything())(all.Input{Cluster: k.cluster, Hosts: hosts, Keys: keys})
@@ -139,7 +140,8 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 			if !k.apply(ring, s.Host, each) {
 				continue
 			}
-			if changed = true; chance != nil {
+			changed = true
+			if chance != nil {
 				k.checkCompatible()
 				if chance.IntN(6) == 0 {
 					return true

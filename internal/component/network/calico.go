@@ -73,7 +73,8 @@ func blockSizes(n v1alpha1.Network) map[string]int {
 	}
 	sizes := map[string]int{}
 	for _, p := range cluster.Prefixes(n.PodRanges) {
-		if sizes[p.String()] = n.Calico.BlockSize; p.Addr().Is6() {
+		sizes[p.String()] = n.Calico.BlockSize
+		if p.Addr().Is6() {
 			sizes[p.String()] = n.Calico.BlockSizeIPv6
 		}
 	}

@@ -28,7 +28,8 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: recordStep},
 		Order: plan.Order{Needs: []plan.Goal{component.Images(h.Name)}}}
 	record := facts.Calico{BlockSizes: blockSizes(n)}
-	if record.Tunnel, _ = n.Calico.Tunnel(); record.Tunnel == v1alpha1.IPIP {
+	record.Tunnel, _ = n.Calico.Tunnel()
+	if record.Tunnel == v1alpha1.IPIP {
 		module := kernel.Module{Name: "ipip"}
 		if in.Hosts[h.Name].Container {
 			module.Optional = "IPIP works only if the host of this container has loaded it"

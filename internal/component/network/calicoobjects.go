@@ -111,7 +111,8 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 		env["CALICO_NETWORKING_BACKEND"] = "bird"
 	}
 	for name, has := range map[string]bool{"IP": v4, "IP6": v6} {
-		if env[name] = "none"; has {
+		env[name] = "none"
+		if has {
 			env[name], env[name+"_AUTODETECTION_METHOD"] = "autodetect", "kubernetes-internal-ip"
 		}
 	}

@@ -40,7 +40,8 @@ func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 			joined.Of = append(joined.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})
 		}
 	}
-	if s.Needs = append(s.Needs, component.Kubelet(h.Name)); len(joined.Of) > 0 {
+	s.Needs = append(s.Needs, component.Kubelet(h.Name))
+	if len(joined.Of) > 0 {
 		s.Requires = []plan.Prerequisite{joined}
 	}
 	return s

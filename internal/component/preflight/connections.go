@@ -105,7 +105,8 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 			if !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) || i%stride != 0 && !c.RunsStaticPods(h) {
 				continue
 			}
-			if addresses[h.Name] = a.Unmap(); isSelected {
+			addresses[h.Name] = a.Unmap()
+			if isSelected {
 				tested[h.Name] = true
 			}
 		}
@@ -148,7 +149,8 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 			Remedy: ClosedRemedy}
 		f.Blocks = slices.ContainsFunc(byHost[host],
 			func(r Connection) bool { return !withMember(r) || !works[useOf(r)] })
-		if f.Warning = !f.Blocks; f.Blocks {
+		f.Warning = !f.Blocks
+		if f.Blocks {
 			f.Loss = "hosts may fail to join, or their Pods may be unreachable"
 		}
 		findings = append(findings, f)

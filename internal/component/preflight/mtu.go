@@ -25,7 +25,8 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			continue
 		}
 		fits := mtu - network.PodOverhead(c)
-		if most = max(most, fits); least == 0 || fits < least {
+		most = max(most, fits)
+		if least == 0 || fits < least {
 			name, _, _ := hosts[h.Name].InterfaceOf(a)
 			least, smallest = fits, plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
 				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, mtu),

@@ -51,7 +51,8 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		var conflicts, covered []plan.Finding
 		for _, h := range c.Hosts {
 			inside, covering := r.overlappingNetworks(c, h, hosts[h.Name], nodeAddresses)
-			if inside = append(inside, r.overlappingNameServers(c, hosts[h.Name])...); len(inside) > 0 {
+			inside = append(inside, r.overlappingNameServers(c, hosts[h.Name])...)
+			if len(inside) > 0 {
 				conflicts = append(conflicts, r.finding(h.Name, "overlaps", inside,
 					"Traffic to these addresses can reach the wrong destination. Renumber or remove that network"))
 			}

@@ -35,7 +35,8 @@ hosts:
 		"w2": node(1450, 9, "b c d e f")}
 	var text string
 	for _, f := range PendingSettings(c, hosts) {
-		if text += f.String() + "\n"; f.WithSeverity().Severity != plan.SeverityWarning {
+		text += f.String() + "\n"
+		if f.WithSeverity().Severity != plan.SeverityWarning {
 			t.Errorf("not a warning: %+v", f)
 		}
 	}

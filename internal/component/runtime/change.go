@@ -133,7 +133,8 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		stays := "Docker stays installed, and runs on the bundle's containerd instead of its own: " +
 			container.ConfigPath +
 			" is replaced, and Docker and your other containers may restart"
-		if rest += ". " + stays; from.Name == v1alpha1.Docker {
+		rest += ". " + stays
+		if from.Name == v1alpha1.Docker {
 			rest = stays
 		}
 	}

@@ -80,7 +80,8 @@ type selection struct {
 // selectCollected returns the collected images that a host can run, except those that it gets from the bundle anyway.
 func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 	all := in.Cluster.Applications.Collected
-	if s.known = all != nil && all.Err == nil; !s.known || !in.Cluster.IsNode(h) {
+	s.known = all != nil && all.Err == nil
+	if !s.known || !in.Cluster.IsNode(h) {
 		return s
 	}
 	s.unloadable = map[string]obstacle{}

@@ -37,14 +37,16 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 		return plan.Finding{}, false
 	}
 	finding := plan.Finding{Host: h.Name, Message: corruptStore(f)}
-	if finding.Remedy = manualRebuild(c, h, f); finding.Remedy != "" {
+	finding.Remedy = manualRebuild(c, h, f)
+	if finding.Remedy != "" {
 		// With other runtimes, the only evidence is a log, which the user's repair does not change.
 		finding.Blocks = f.Kubernetes.Runtime == v1alpha1.Containerd
 		return finding, true
 	}
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
-	if finding.Warning = store.OnlyBundle; !store.OnlyBundle {
+	finding.Warning = store.OnlyBundle
+	if !store.OnlyBundle {
 		finding.Reason = condition.CorruptStore
 		finding.Blocks, finding.Loss = true, "images on "+h.Name+" that are not in the bundle are lost"
 		finding.Remedy = "The store may hold your own images: check that they can be pulled or imported again"

@@ -338,7 +338,8 @@ func withScalar(line string, n *yaml.Node, to string) (string, bool) {
 // offset converts a YAML column, which counts characters from 1, to a byte offset.
 func offset(line string, column int) int {
 	for at := range line {
-		if column--; column == 0 {
+		column--
+		if column == 0 {
 			return at
 		}
 	}

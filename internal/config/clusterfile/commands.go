@@ -35,7 +35,8 @@ func SecretSources(spec *v1alpha1.Cluster) map[string]string {
 // visitSources visits the fields that are set to a command or to the name of an environment variable.
 func visitSources(path string, v reflect.Value, visit func(path string, v reflect.Value)) {
 	name := path[strings.LastIndex(path, ".")+1:]
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.String:
 		if v.Len() > 0 && (name == "env" || name == "passwordEnv") {
 			visit(path[1:], v)

@@ -21,7 +21,8 @@ func ParseHost(argument string) (Host, error) {
 		h.User, login = login[:at], login[at+1:]
 	}
 	address, port, hasPort := splitPort(login)
-	if h.Address = address; address == "" {
+	h.Address = address
+	if address == "" {
 		return h, errors.New("missing address")
 	}
 	if hasPort {
@@ -37,7 +38,8 @@ func ParseHost(argument string) (Host, error) {
 // splitPort is like net.SplitHostPort, but the port is optional and the address may contain the brackets of a range.
 func splitPort(s string) (address, port string, hasPort bool) {
 	if end := strings.LastIndex(s, "]"); strings.HasPrefix(s, "[") && end > 0 {
-		if port, hasPort = strings.CutPrefix(s[end+1:], ":"); hasPort || port == "" {
+		port, hasPort = strings.CutPrefix(s[end+1:], ":")
+		if hasPort || port == "" {
 			return s[1:end], port, hasPort
 		}
 	}

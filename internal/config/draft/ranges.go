@@ -43,7 +43,8 @@ func (h Host) cut(n int) []Host {
 func ByMachines(in Input) (Input, error) {
 	all := CountMachines(in.Hosts)
 	planes, _ := Split(all)
-	if planes = cmp.Or(in.ControlPlanes, planes); planes < 0 || planes > all {
+	planes = cmp.Or(in.ControlPlanes, planes)
+	if planes < 0 || planes > all {
 		return in, tooMany(all, planes)
 	}
 	hosts := in.Hosts

@@ -22,7 +22,8 @@ func TestEveryFieldHasAnEffect(t *testing.T) {
 	}
 	for queue := find(t, s, "").Fields; len(queue) > 0; queue = queue[1:] {
 		f := find(t, s, queue[0].Field)
-		switch queue = append(queue, f.Fields...); {
+		queue = append(queue, f.Fields...)
+		switch {
 		case len(f.Fields) > 0:
 		case len(f.Effects) == 0:
 			t.Errorf("%s has no effect: add it to EffectRules in internal/config/explain/effects.go", f.Field)

@@ -83,7 +83,8 @@ func (c *conversion) maskCIDRs() {
 		for _, r := range ranges.kids {
 			if p, err := netip.ParsePrefix(r.String()); err == nil && p != p.Masked() {
 				masked := ranges.byName[p.Masked().String()]
-				if r.value = p.Masked().String(); masked != nil {
+				r.value = p.Masked().String()
+				if masked != nil {
 					masked.absorb(r)
 				}
 				c.note("%s has %s instead of %s: it is the same network, written without host bits.", path,

@@ -190,7 +190,8 @@ func (c *conversion) finishHosts() {
 			} else if hasRole(h, "etcd") {
 				role = "etcd"
 			}
-			if numbers[role]++; !taken[role+strconv.Itoa(numbers[role])] {
+			numbers[role]++
+			if !taken[role+strconv.Itoa(numbers[role])] {
 				name.set(role + strconv.Itoa(numbers[role]))
 				name.note = "Hosts without a name were named after their role. The name becomes the machine's host " +
 					"name and its Node name, so change it now if it matters."

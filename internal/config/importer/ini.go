@@ -37,7 +37,8 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 	}
 	for line := range strings.Lines(text) {
 		at.line++
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
 		}
 		if err := r.spend(at, 1); err != nil {

@@ -166,7 +166,8 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 			whose, known = dir+"/"+groupName(name), first[name] == e.Name() && (known || inv.byName[name] != nil)
 		}
 		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
-		switch err = cmp.Or(err, c.spend(at, 10)); {
+		err = cmp.Or(err, c.spend(at, 10))
+		switch {
 		case err != nil:
 			return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 		case known && info.IsDir() && strings.Count(dir, "/") < 8:

@@ -56,7 +56,8 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 	var hosts []*field
 	for _, n := range spec.get("hosts").children() {
 		h := c.file.at("hosts").next()
-		if hosts = append(hosts, h); byName[n.get("name").peek()] == nil {
+		hosts = append(hosts, h)
+		if byName[n.get("name").peek()] == nil {
 			byName[n.get("name").peek()] = h
 		}
 	}

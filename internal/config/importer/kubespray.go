@@ -35,7 +35,8 @@ func (c *conversion) kubespray(doc *node) error {
 	for _, h := range inv.hosts {
 		groups := inv.groups(h)
 		layers := inv.layers(h, groups)
-		if lookups += len(layers) + len(groups) + len(byName); lookups > maxLookups {
+		lookups += len(layers) + len(groups) + len(byName)
+		if lookups > maxLookups {
 			return fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it", c.File, maxLookups)
 		}
 		vars := map[string]*node{}

@@ -161,7 +161,8 @@ func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 	seen := map[bool]int{}
 	check := func(r *Report, path string, keys []Key) {
 		written := strings.Contains(strings.ToLower(settings(r)), canary)
-		if seen[written]++; written != used(keys) && !strings.Contains(path, "x-plane") {
+		seen[written]++
+		if written != used(keys) && !strings.Contains(path, "x-plane") {
 			t.Errorf("%s: in the file: %t, in the report: %+v", path, written, keys)
 		}
 	}

@@ -26,7 +26,8 @@ type reader struct{ bytes, nodes int }
 
 // spend counts nodes against maxNodes.
 func (r *reader) spend(at place, nodes int) error {
-	if r.nodes += nodes; r.nodes > maxNodes {
+	r.nodes += nodes
+	if r.nodes > maxNodes {
 		return at.errorf("the source has more than %d values after expanding aliases and ranges", maxNodes)
 	}
 	return nil
@@ -41,7 +42,8 @@ var codeFence = lazyRegexp("(?m)^```.*$")
 // decode normalizes a file that was saved by an editor or copied from a web page, preserving line numbers. Invalid
 // UTF-8 becomes U+FFFD, which is harmless in a comment and is reported in a value.
 func (r *reader) decode(file string, content []byte) (string, error) {
-	if r.bytes += len(content); r.bytes > MaxBytes {
+	r.bytes += len(content)
+	if r.bytes > MaxBytes {
 		return "", fmt.Errorf("%s: the source is larger than %d MiB; check that this is the right file", printable(file),
 			MaxBytes>>20)
 	}

@@ -106,7 +106,8 @@ func explainDisabled(n *node, disabled bool) {
 	if n.refused || !disabled && n.outcome == NotCarried && !n.get("enabled").isFalse() {
 		return
 	}
-	if disabled = disabled || n.get("enabled").isFalse(); disabled && n.outcome != NotNeeded {
+	disabled = disabled || n.get("enabled").isFalse()
+	if disabled && n.outcome != NotNeeded {
 		n.outcome, n.reason = NotNeeded, isDisabled
 	}
 	for _, k := range n.kids {

@@ -128,7 +128,8 @@ func (c *conversion) removeInvalid() (*written, error) {
 			if f.parent.parent != nil && f.parent.parent.name == "taints" {
 				f = f.parent // remove the whole taint, because a partial one has another meaning
 			}
-			if removed = true; !f.remove(reason) {
+			removed = true
+			if !f.remove(reason) {
 				c.note("A value implied by %s was omitted: %s.", c.Format, reason)
 			}
 		}
@@ -175,7 +176,8 @@ func (w *written) culprit(path string) (f *field, cause string) {
 	}
 	dot := max(0, strings.LastIndex(path, "."))
 	parent := path[:dot]
-	if f = w.byPath[parent]; f == nil || !whole().MatchString(parent) || essential().MatchString(parent) {
+	f = w.byPath[parent]
+	if f == nil || !whole().MatchString(parent) || essential().MatchString(parent) {
 		return nil, ""
 	}
 	if missing := f.byName[path[dot+1:]]; missing != nil {

@@ -205,7 +205,8 @@ func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 	case len(listed) > 1:
 		return
 	case listed[0].IsValid():
-		if address = listed[0].String(); listed[0].IsGlobalUnicast() {
+		address = listed[0].String()
+		if listed[0].IsGlobalUnicast() {
 			c.try("", setField("hostPreparation.hostAliases",
 				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{u.Hostname()}}}))
 		}

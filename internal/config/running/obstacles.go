@@ -69,7 +69,8 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 	c := &checker{observed: o, file: o.render(d, target.kubernetes), target: target, accepted: map[string]bool{}}
 	nodes := map[string]survey.Node{}
 	for _, n := range o.Nodes {
-		if nodes[n.Name] = n; d.Host(n.Name) == nil {
+		nodes[n.Name] = n
+		if d.Host(n.Name) == nil {
 			c.refuse("", "the Node "+n.Name+" is not in the cluster file",
 				`Add a host with that name. If the machine is gone, run "kubectl delete node `+n.Name+`"`)
 		}

@@ -100,11 +100,13 @@ type assignment struct{ name, value string }
 func assignments(content string) (list []assignment) {
 	pending := ""
 	for line := range strings.Lines(content + "\n\n") {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {
 			continue
 		}
 		line, continues := strings.CutSuffix(line, `\`)
-		if pending += line + " "; continues {
+		pending += line + " "
+		if continues {
 			continue
 		}
 		if name, value, found := strings.Cut(pending, "="); found {

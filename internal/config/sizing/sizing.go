@@ -99,7 +99,8 @@ func For(nodes, podsPerNode int) (Size, error) {
 	}
 	s.ControlPlane = ControlPlane(nodes)
 	for _, row := range etcdHosts {
-		if s.Etcd = row.EtcdHost; nodes <= row.nodes {
+		s.Etcd = row.EtcdHost
+		if nodes <= row.nodes {
 			break
 		}
 	}
@@ -126,7 +127,8 @@ func For(nodes, podsPerNode int) (Size, error) {
 // nodes.
 func ControlPlane(nodes int) (m Machine) {
 	for _, row := range controlPlanes {
-		if m = row.Machine; nodes <= row.nodes {
+		m = row.Machine
+		if nodes <= row.nodes {
 			break
 		}
 	}

@@ -27,7 +27,8 @@ func (c *Client) TakeBackup(ctx context.Context, said func(string)) (info backup
 // cannot be restored, bad gives the reason.
 func (c *Client) TestBackup(ctx context.Context, place, name string, said func(string)) (bad string, err error) {
 	err = c.backup(ctx, protocol.BackupRequest{Test: true, Place: place, Name: name}, func(r protocol.BackupReply) {
-		if bad = r.Bad; bad == "" {
+		bad = r.Bad
+		if bad == "" {
 			said(r.Said)
 		}
 	})

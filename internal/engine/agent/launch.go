@@ -263,7 +263,8 @@ func sudoRefusal(stderr string) (reason Reason, what, fix string) {
 	} {
 		// Without a fixed description, quote sudo's own line.
 		for line := range strings.Lines(stderr) {
-			if line = strings.TrimSpace(line); strings.Contains(line, r.words) {
+			line = strings.TrimSpace(line)
+			if strings.Contains(line, r.words) {
 				r.what = cmp.Or(r.what, strings.TrimPrefix(line, "sudo: "))
 				return r.reason, strings.TrimSuffix(r.what, "."), r.fix
 			}

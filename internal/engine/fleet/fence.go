@@ -126,7 +126,8 @@ func (f *Fleet) WriteHistory(ctx context.Context, host, name string, content []b
 		if err != nil {
 			return err
 		}
-		if err = c.WriteHistory(ctx, name, content); err == nil || c.Alive() || !retry {
+		err = c.WriteHistory(ctx, name, content)
+		if err == nil || c.Alive() || !retry {
 			return err
 		}
 	}

@@ -180,7 +180,8 @@ func (f *Fleet) redial(ctx context.Context, members []*member) error {
 	logins.SetLimit(MaxHandshakes)
 	for i, m := range members {
 		logins.Go(func() error {
-			if failures[i] = m.acquire(ctx); failures[i] == nil {
+			failures[i] = m.acquire(ctx)
+			if failures[i] == nil {
 				defer m.release()
 				failures[i] = f.ensure(ctx, m)
 			}

@@ -49,7 +49,8 @@ type droppingConn struct {
 }
 
 func (c *droppingConn) Write(p []byte) (int, error) {
-	if c.broken = c.broken || c.link.down.Load(); c.broken {
+	c.broken = c.broken || c.link.down.Load()
+	if c.broken {
 		return len(p), nil
 	}
 	return c.Conn.Write(p)
@@ -162,8 +163,8 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 							}
 							return err
 						})
-						if err = errors.Join(err, f.Offline()); (err == nil) != (c.err == "") ||
-							err != nil && !strings.Contains(err.Error(), c.err) {
+						err = errors.Join(err, f.Offline())
+						if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 							t.Errorf("%s: got %v, want %q", host, err, c.err)
 						}
 					})

@@ -76,7 +76,8 @@ func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resourc
 		found, err := f.Look(ctx, name, limit, reports[name]...)
 		mu.Lock()
 		defer mu.Unlock()
-		if all[name] = found; err != nil {
+		all[name] = found
+		if err != nil {
 			lost[name] = err.Error()
 		}
 	})

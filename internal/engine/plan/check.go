@@ -83,8 +83,10 @@ func checkCycles(steps []Step) error {
 		id := steps[ready[0]].StepID
 		done[id] = true
 		for _, w := range by[id] {
-			if w.needed--; w.needed == 0 {
-				if unmet[w.step]--; unmet[w.step] == 0 {
+			w.needed--
+			if w.needed == 0 {
+				unmet[w.step]--
+				if unmet[w.step] == 0 {
 					ready = append(ready, w.step)
 				}
 			}
@@ -106,7 +108,8 @@ func findCycle(steps []Step, done map[StepID]bool) []string {
 	var names []string
 	for s := steps[slices.IndexFunc(steps, func(s Step) bool { return open(s.StepID) })]; ; {
 		seen := slices.Contains(names, s.String())
-		if names = append(names, s.String()); seen {
+		names = append(names, s.String())
+		if seen {
 			return names
 		}
 		for _, c := range s.Requires {

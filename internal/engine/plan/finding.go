@@ -94,7 +94,8 @@ func (f Finding) Classified() Finding {
 // WithSeverity converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a
 // warning if it has a remedy.
 func (f Finding) WithSeverity() Finding {
-	switch f = f.Classified(); {
+	f = f.Classified()
+	switch {
 	case f.Severity != "":
 	case f.Blocks:
 		f.Severity = SeverityError

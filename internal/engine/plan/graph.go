@@ -65,7 +65,8 @@ func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 	}
 	return func(id StepID) (steps []StepID) {
 		for _, w := range waiters[id] {
-			if w.spare--; w.spare < 0 {
+			w.spare--
+			if w.spare < 0 {
 				steps = append(steps, w.step)
 			}
 		}

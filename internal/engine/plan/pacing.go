@@ -77,7 +77,8 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 		}
 		seen[s.TargetHost()] = true
 		for _, rule := range pace.rules() {
-			if hosts[rule] = append(hosts[rule], s.TargetHost()); !slices.Contains(rules, rule) {
+			hosts[rule] = append(hosts[rule], s.TargetHost())
+			if !slices.Contains(rules, rule) {
 				rules = append(rules, rule)
 			}
 		}

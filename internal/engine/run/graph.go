@@ -188,7 +188,8 @@ func (e *execution) addDisruption(n *task) {
 	}
 	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
 	// hosts, because the steps after the drain disrupt it.
-	if n.until = e.tasks[n.Until]; n.until != nil {
+	n.until = e.tasks[n.Until]
+	if n.until != nil {
 		n.until.uncordons = true
 		if n.state == idle && n.until.state == waiting {
 			n.state = waiting

@@ -74,7 +74,8 @@ func (t *trials) begin(step plan.Key, group string) {
 }
 
 func (t *trials) end(step plan.Key, group string) {
-	if t.running[step][group]--; t.running[step][group] == 0 {
+	t.running[step][group]--
+	if t.running[step][group] == 0 {
 		delete(t.running[step], group)
 	}
 }

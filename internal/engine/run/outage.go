@@ -119,7 +119,8 @@ func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
 	if !down {
 		return s
 	}
-	if s.downSince = previous.downSince; s.downSince.IsZero() {
+	s.downSince = previous.downSince
+	if s.downSince.IsZero() {
 		s.downSince = time.Now()
 	}
 	s.expected = slices.ContainsFunc(append([]*task{n}, n.affects...), func(step *task) bool {
@@ -183,7 +184,8 @@ func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []s
 	}
 	holds := make([]bool, len(outages))
 	for i, o := range outages {
-		if holds[i], why = g.service(o.Service).decide(o, surveys[i]); why != "" {
+		holds[i], why = g.service(o.Service).decide(o, surveys[i])
+		if why != "" {
 			return why, false
 		}
 	}

@@ -102,7 +102,8 @@ func (e *execution) countTurns() {
 	p.inTurn, p.withDrained, p.stopped = newOccupancy(), newOccupancy(), ""
 	for _, h := range e.inTurn {
 		counts, stops := turnEffect(h)
-		if p.stopped = max(p.stopped, stops); counts { // max makes the choice repeatable
+		p.stopped = max(p.stopped, stops)
+		if counts { // max makes the choice repeatable
 			canary := h.turn.canary && (h.drain == nil || !h.drain.eviction.parked)
 			p.inTurn.add(h.name, h.pace, canary)
 			p.withDrained.add(h.name, h.pace, canary)

@@ -54,7 +54,8 @@ func pacedLab(pace plan.Pace, changed ...string) *turnKeeper {
 		g := plan.Group{Name: pool, AtOnce: 4, Canary: true, StopAfter: 2,
 			Members: []string{pool + "1", pool + "2", pool + "3", pool + "4"}}
 		for i, host := range g.Members {
-			if pace.Group = pool; pace.Zone != "" {
+			pace.Group = pool
+			if pace.Zone != "" {
 				pace.Zone = []string{"odd", "even"}[i%2]
 			}
 			l.pacing[host] = pace

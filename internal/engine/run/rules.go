@@ -114,7 +114,8 @@ func failuresStopRollingSteps(e *execution, n *task) string {
 func (e *execution) tooManyFailed(hosts []string, limit int) string {
 	hosts = slices.DeleteFunc(hosts, e.staysBroken)
 	slices.Sort(hosts)
-	if hosts = slices.Compact(hosts); limit == 0 || len(hosts) < limit {
+	hosts = slices.Compact(hosts)
+	if limit == 0 || len(hosts) < limit {
 		return ""
 	}
 	return words.Join(hosts, 5) + " failed, so no more hosts are disrupted"

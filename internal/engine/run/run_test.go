@@ -209,7 +209,8 @@ func TestBadConnection(t *testing.T) {
 			}}
 			l.step(plan.Step{StepID: id("m1", "a")}, adds)
 			l.apply = func(context.Context, plan.StepID) error {
-				if lost++; lost > 20 {
+				lost++
+				if lost > 20 {
 					return nil
 				}
 				return &agent.LostError{Host: "m1", Err: errors.New("connection reset")}

@@ -102,7 +102,8 @@ func (e *execution) run(ctx context.Context) error {
 			if e.releasePostponed() {
 				continue
 			}
-			if active = e.resumeParked(); active > 0 {
+			active = e.resumeParked()
+			if active > 0 {
 				continue
 			}
 			if e.stopping || ctx.Err() != nil || !e.resolveStall() {

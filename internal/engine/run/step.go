@@ -51,7 +51,8 @@ func (e *execution) step(ctx context.Context, n *task) error {
 			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
 				n.progressed, lost, pause = false, 0, shortestRetry
 			}
-			if lost++; lost == e.o.Attempts {
+			lost++
+			if lost == e.o.Attempts {
 				return fmt.Errorf("%w (after %d attempts)", err, lost)
 			}
 			e.updates <- stepUpdate{task: n, lost: true}

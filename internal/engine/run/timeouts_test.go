@@ -43,7 +43,8 @@ func TestRetries(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := 0
 				fails := func() error {
-					if n++; n > c.times {
+					n++
+					if n > c.times {
 						return nil
 					}
 					return c.err
@@ -223,7 +224,8 @@ func TestRestartIsNoticedSoonWithFewProbes(t *testing.T) {
 			l.members(1, plan.Group{AtOnce: 1}, func(int) plan.StepChange { return disrupts })
 			probes := 0
 			l.check = func(plan.StepID) (map[string]string, error) {
-				if probes++; time.Since(l.start) < c.back {
+				probes++
+				if time.Since(l.start) < c.back {
 					return map[string]string{"a": "it is starting"}, nil
 				}
 				return nil, nil

@@ -196,7 +196,8 @@ func (e *execution) endTurn(end turnEnd) {
 	case errors.Is(err, errInterrupted), e.connecting.Err() != nil:
 		e.interrupted()
 	default:
-		if t.state = turnFailed; t.inherited { // a repair elsewhere may need another round
+		t.state = turnFailed
+		if t.inherited { // a repair elsewhere may need another round
 			err = BlockedForNowError{err}
 		}
 		e.result.Failed = append(e.result.Failed, Failure{plan.StepID{Host: h.name, Name: TurnStep}, err})

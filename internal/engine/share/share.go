@@ -124,7 +124,8 @@ func (d *Distributor) join(ctx context.Context, h Host) *member {
 		err := h.Listen(ctx, protocol.ListenRequest{Address: m.address, Key: d.key})
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if m.listening = err == nil; err != nil {
+		m.listening = err == nil
+		if err != nil {
 			m.problem = listenProblem(m, err)
 		}
 	})
@@ -221,7 +222,8 @@ type watchedReader struct {
 
 func (w *watchedReader) Read(b []byte) (int, error) {
 	n, err := w.from.Read(b)
-	if w.read += n; w.read >= minUpload {
+	w.read += n
+	if w.read >= minUpload {
 		w.read = 0
 		w.progressed()
 	}

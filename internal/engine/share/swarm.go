@@ -132,7 +132,8 @@ func (s *swarm) recordFailure(m, source *member) {
 	}
 	m.avoids = append(m.avoids, source)
 	m.failures++
-	if source.complaints++; source.complaints == maxComplaints {
+	source.complaints++
+	if source.complaints == maxComplaints {
 		s.rejected++
 	}
 }

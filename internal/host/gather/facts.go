@@ -75,7 +75,8 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	}
 	f.FIPS = g.text("/proc/sys/crypto/fips_enabled") == "1"
 	f.KernelConfig = g.kernelConfig(f.Firewall)
-	if f.SELinux = g.selinux(); f.SELinux != "" {
+	f.SELinux = g.selinux()
+	if f.SELinux != "" {
 		f.ContainerPolicy = g.containerPolicy()
 	}
 	// the same check as containerd's pkg/apparmor

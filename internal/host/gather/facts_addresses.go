@@ -99,7 +99,8 @@ const dumps = 5
 // missing.
 func dump[T any](ask func() ([]T, error)) (list []T, err error) {
 	for range dumps {
-		if list, err = ask(); !errors.Is(err, netlink.ErrDumpInterrupted) {
+		list, err = ask()
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
 		}
 	}

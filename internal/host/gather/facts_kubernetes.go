@@ -62,7 +62,8 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		}
 	}
 	record, err := rotation.Parse(g.content(rotation.RecordPath))
-	if k.Keys = record.State; err != nil {
+	k.Keys = record.State
+	if err != nil {
 		g.recordError(err)
 	}
 	k.External, k.EventsFormed = g.external(), g.exists(facts.EventsFormedFile)
@@ -320,7 +321,8 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 func validAt(file []byte, now time.Time) bool {
 	for {
 		var block *pem.Block
-		if block, file = pem.Decode(file); block == nil {
+		block, file = pem.Decode(file)
+		if block == nil {
 			return false
 		}
 		if block.Type == "CERTIFICATE" {

@@ -20,7 +20,8 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	const kubelet = "/var/lib/kubelet/config.yaml"
 	unit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
 	_, limits, _ := strings.Cut(strings.ReplaceAll(g.settings(facts.ServiceLimitsFile), "Default", ""), "[Manager]")
-	if limits = strings.TrimSpace(limits); strings.Contains(g.settings(unit), limits) {
+	limits = strings.TrimSpace(limits)
+	if strings.Contains(g.settings(unit), limits) {
 		n.Limits = limits
 	}
 	config := container.ConfigPath
@@ -57,7 +58,8 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 		if i < 0 {
 			i, n.Pods = len(n.Pods), append(n.Pods, p)
 		}
-		if n.Pods[i].Count++; n.Pods[i].Count <= facts.MaxNamedPods {
+		n.Pods[i].Count++
+		if n.Pods[i].Count <= facts.MaxNamedPods {
 			n.Pods[i].Names = append(n.Pods[i].Names, pod.Name)
 		}
 	}

@@ -24,7 +24,8 @@ type changedFiles struct {
 
 func (f changedFiles) Stat(path string) (resource.Info, error) {
 	info, err := f.Files.Stat(path)
-	if info.ModTime = time.Unix(1, 0); slices.Contains(f.paths, path) {
+	info.ModTime = time.Unix(1, 0)
+	if slices.Contains(f.paths, path) {
 		info.ModTime = time.Unix(2, 0)
 	}
 	return info, err

@@ -217,7 +217,8 @@ func TestBestAddressesComeFirst(t *testing.T) {
 func TestDumpAsksAgain(t *testing.T) {
 	asked := 0
 	list, err := dump(func() ([]int, error) {
-		if asked++; asked < 3 {
+		asked++
+		if asked < 3 {
 			return []int{1}, netlink.ErrDumpInterrupted
 		}
 		return []int{1, 2}, nil

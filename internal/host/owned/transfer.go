@@ -16,7 +16,8 @@ func (l *List) Transfer(claims []resource.Claim, dryRun bool) (changed bool, err
 		return false, err
 	}
 	entries := transferred(l.entries, claims)
-	if changed = !reflect.DeepEqual(entries, l.entries); !changed || dryRun {
+	changed = !reflect.DeepEqual(entries, l.entries)
+	if !changed || dryRun {
 		return changed, nil
 	}
 	// The saved copies include private keys, which must not outlive the host's role.

@@ -57,12 +57,14 @@ func (f *follower) round(ctx context.Context) {
 	err = f.applyAll(ctx, missing)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.failed = err; err != nil {
+	f.failed = err
+	if err != nil {
 		f.overdue = missing
 		f.log.Printf("copying from %s: %v", f.peer.host, err)
 		return
 	}
-	if f.caughtUp = theirs.Version; len(missing) > 0 {
+	f.caughtUp = theirs.Version
+	if len(missing) > 0 {
 		f.log.Printf("caught up with %s: %d tags and manifests", f.peer.host, len(missing))
 	}
 }

@@ -65,11 +65,13 @@ func (s *server) byPassword(r *http.Request) string {
 	}
 	client, verified := source.IP(r.RemoteAddr), false
 	s.hashing.do(r.Context(), client, func() {
-		if _, verified = s.logins.Load(login); verified { // verified by an earlier request in the queue
+		_, verified = s.logins.Load(login)
+		if verified { // verified by an earlier request in the queue
 			return
 		}
 		u, known := s.users[name]
-		switch verified = hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash); {
+		verified = hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash)
+		switch {
 		case verified:
 			s.logins.Store(login, true)
 		case known:

@@ -23,7 +23,8 @@ func (l *refusalLog) print(to *log.Logger, message string) {
 	if time.Since(l.since) >= time.Minute {
 		l.since, l.count = time.Now(), 0
 	}
-	switch l.count++; {
+	l.count++
+	switch {
 	case l.count <= refusalsPerMinute:
 		to.Print(message)
 	case l.count == refusalsPerMinute+1:

@@ -58,7 +58,8 @@ func (t *fairQueue) enter(client netip.Addr) *sourceQueue {
 func (t *fairQueue) leave(client netip.Addr, q *sourceQueue) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if q.requests--; q.requests == 0 {
+	q.requests--
+	if q.requests == 0 {
 		delete(t.sources, client)
 	}
 }

@@ -236,7 +236,8 @@ func TestCrashAnywhere(t *testing.T) {
 		for _, h := range []*host{plane, etcdHost(t, plane)} {
 			done := 0
 			h.Before = func(op string) error {
-				if done++; done > n && !strings.HasSuffix(op, SettingsPath) {
+				done++
+				if done > n && !strings.HasSuffix(op, SettingsPath) {
 					crashed = true
 					return errors.New("crashed")
 				}

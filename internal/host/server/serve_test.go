@@ -1044,12 +1044,13 @@ func TestFileLock(t *testing.T) {
 	if err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
-	if _, busy, err = l.TryLock(protocol.Holder{Run: "run 2"}); err != nil || busy == nil ||
-		busy.Run != "run 1 with a long name" || busy.Who != "anna" {
+	_, busy, err = l.TryLock(protocol.Holder{Run: "run 2"})
+	if err != nil || busy == nil || busy.Run != "run 1 with a long name" || busy.Who != "anna" {
 		t.Errorf("second TryLock = %v, %v", busy, err)
 	}
 	release()
-	if release, busy, err = l.TryLock(protocol.Holder{Run: "run 2"}); err != nil || busy != nil {
+	release, busy, err = l.TryLock(protocol.Holder{Run: "run 2"})
+	if err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
 	defer func() { release() }()
@@ -1058,11 +1059,13 @@ func TestFileLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := release
-	if release, busy, err = l.TryLock(protocol.Holder{Run: "run 2"}); err != nil || busy != nil {
+	release, busy, err = l.TryLock(protocol.Holder{Run: "run 2"})
+	if err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
 	old()
-	if _, busy, err = l.TryLock(protocol.Holder{}); err != nil || busy == nil || busy.Run != "run 2" || busy.Who != "" {
+	_, busy, err = l.TryLock(protocol.Holder{})
+	if err != nil || busy == nil || busy.Run != "run 2" || busy.Who != "" {
 		t.Errorf("got the holder %v, %v; want run 2 without data from the previous holder", busy, err)
 	}
 }

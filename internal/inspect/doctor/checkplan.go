@@ -35,7 +35,8 @@ func (v *surveyResult) planChecks() []Check {
 				if o == Fail && (drift == condition.KernelDrifted || drift == condition.BridgeBypassed) {
 					reason = condition.NotSupported
 				}
-				if applicable = false; s.Application != "" { // the cluster itself is not affected
+				applicable = false
+				if s.Application != "" { // the cluster itself is not affected
 					outcome = Warn
 				}
 				list = append(list, Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{

@@ -112,7 +112,8 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		result.(*podnetwork.PodReachFound).Reached = []measure.Reached{got}
 	case testpod.Start:
 		result.(*testpod.Started).Address = netip.MustParseAddr("10.244.0.9")
-		if f.pods[r.Name] = true; f.start != "" {
+		f.pods[r.Name] = true
+		if f.start != "" {
 			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
 		}
 		if r.Trial != nil && slices.Contains(f.badCorefiles, r.Trial.Data["Corefile"]) {
@@ -122,7 +123,8 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 			result.(*testpod.Started).Failure = condition.New(condition.ImagePullFailed, "", "no image")
 		}
 	case testpod.Deploy:
-		if f.pods[r.Name] = true; f.deploy != "" {
+		f.pods[r.Name] = true
+		if f.deploy != "" {
 			result.(*testpod.Started).Failure = condition.New(f.deploy, "", string(f.deploy))
 		}
 	case testpod.Connect:

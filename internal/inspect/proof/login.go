@@ -62,7 +62,8 @@ func (p *Checker) compareLogins(ctx context.Context, host string, failure condit
 		} else if errors.Is(lost, run.ErrHostSkipped) {
 			continue
 		}
-		if failed = append(failed, h.Name); len(failed) == maxControls {
+		failed = append(failed, h.Name)
+		if len(failed) == maxControls {
 			break
 		}
 	}

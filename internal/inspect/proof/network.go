@@ -32,7 +32,8 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 				if v.Failed() && slices.Contains(traffic, v.Check) && restrictsTestPods(peers) {
 					v.Inconclusive, v.Message = true, v.Message+"; a NetworkPolicy in kube-system may forbid that"
 				}
-				if verdicts[i] = v; !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
+				verdicts[i] = v
+				if !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
 					resource.Sleep(ctx, retryPause) != nil {
 					return
 				}

@@ -20,7 +20,8 @@ type pausingFleet struct {
 }
 
 func (f *pausingFleet) lost() error {
-	if f.requestsLeft--; f.requestsLeft == 0 {
+	f.requestsLeft--
+	if f.requestsLeft == 0 {
 		f.until = time.Now().Add(9 * time.Minute)
 		clear(f.pods)
 	}

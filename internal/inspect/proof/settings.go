@@ -23,7 +23,8 @@ func (p *Checker) Planned(whole *plan.Plan) {
 		settings := settingsOf(pending, byHost.Of(host))
 		inEffect := lists.Filter(settings, func(r resource.Resource) bool { return !whole.Changes(host, r.ID()) })
 		s.mu.Lock()
-		if s.settings = inEffect; len(inEffect) == len(settings) {
+		s.settings = inEffect
+		if len(inEffect) == len(settings) {
 			s.unverified = nil
 		}
 		s.mu.Unlock()

@@ -54,7 +54,8 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
 		}
 	}
-	if s.Cluster = "untested"; len(nodes) > 0 {
+	s.Cluster = "untested"
+	if len(nodes) > 0 {
 		v := t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {})
 		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) { // without a baseline, a closed port may be intended
 			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))

@@ -129,7 +129,8 @@ func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
 	}
 	pod, stop := t.startPod(ctx, testpod.Start{Node: node, Image: image})
 	defer stop()
-	if r[facts.CheckStart] = pod.Failure; pod.Failure.Failed() {
+	r[facts.CheckStart] = pod.Failure
+	if pod.Failure.Failed() {
 		return
 	}
 	r[facts.CheckLog] = pod.Log
@@ -305,7 +306,8 @@ func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration,
 	err := errors.New("no control plane is reachable")
 	for _, host := range hosts {
 		api := kubeapi.API{Servers: []string{t.cluster.APIServer(*t.cluster.Host(host))}}
-		if err = t.query(ctx, host, limit, report(api), result); err == nil || ctx.Err() != nil {
+		err = t.query(ctx, host, limit, report(api), result)
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		t.mu.Lock()

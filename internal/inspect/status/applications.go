@@ -94,7 +94,8 @@ func (c *checker) addApplicationFindings() {
 			w.Reason, w.Message, w.Remedy = condition.NotChecked, "could not be checked", "Run the command again"
 		}
 		w.Remedy = resource.WorkloadAdvice(w.Condition(), w.Remedy)
-		if w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message); a.Why != "" {
+		w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message)
+		if a.Why != "" {
 			w.Message += ": " + a.Why
 		}
 		c.add(w)

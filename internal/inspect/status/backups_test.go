@@ -48,7 +48,8 @@ func TestBackupsAreWatched(t *testing.T) {
 			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", true, "members differ"},
 	} {
 		w := newWorld(t)
-		if c.found.Every = time.Hour; c.found.Told.IsZero() {
+		c.found.Every = time.Hour
+		if c.found.Told.IsZero() {
 			c.found.Told = ago(20 * 24 * time.Hour)
 		}
 		w.saved = c.found

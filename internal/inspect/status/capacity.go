@@ -27,7 +27,8 @@ type CapacityStatus struct {
 func capacityReport(c *cluster.Cluster, api kubeapi.API) kubenode.CapacityReport {
 	r := kubenode.CapacityReport{API: api}
 	for _, h := range c.With(v1alpha1.Worker) {
-		if r.Workers = append(r.Workers, h.Name); len(h.Roles) > 1 {
+		r.Workers = append(r.Workers, h.Name)
+		if len(h.Roles) > 1 {
 			r.Staying = append(r.Staying, h.Name)
 		}
 	}

@@ -58,7 +58,8 @@ func Certificates(ctx context.Context, s *engine.Session, host string) (Certific
 	}
 	list := v.certificateList(host)
 	keys, err := KnownKeys(s)
-	if list.Keys = append([]KeyStatus{}, keys...); err != nil {
+	list.Keys = append([]KeyStatus{}, keys...)
+	if err != nil {
 		list.NoKeys = err.Error()
 	}
 	return list, nil

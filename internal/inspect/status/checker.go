@@ -165,7 +165,8 @@ func (c *checker) runWithReport(k check, failure string) CheckStatus {
 		return CheckStatus{k.name, Unknown, "no API server is available"}
 	}
 	before := len(c.list)
-	if c.incomplete = failure; failure == "" {
+	c.incomplete = failure
+	if failure == "" {
 		k.evaluate()
 	}
 	if c.incomplete != "" {

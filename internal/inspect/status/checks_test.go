@@ -83,7 +83,8 @@ func TestCheckFindings(t *testing.T) {
 	}
 	taint := func(w *world) {
 		for i := range w.nodes {
-			if w.nodes[i].Taints = []string{controlPlaneTaint}; i >= 3 {
+			w.nodes[i].Taints = []string{controlPlaneTaint}
+			if i >= 3 {
 				w.nodes[i].Taints = []string{"gpu:NoSchedule"}
 			}
 		}

@@ -38,7 +38,8 @@ func TestEtcdText(t *testing.T) {
 		{func(w *world) {
 			for name, m := range w.members {
 				m.Members = append(m.Members[:2:2], etcd.Member{ID: "a3", Name: "cp3", Learner: true})
-				if m.Learner = name == "cp3"; m.Learner {
+				m.Learner = name == "cp3"
+				if m.Learner {
 					m.Members = nil
 				}
 				w.members[name] = m

@@ -42,7 +42,8 @@ func (f *findingList) warnWith(host string, c condition.Condition, remedy string
 // add adds the findings of a plan that need the user's attention.
 func (f *findingList) add(list ...plan.Finding) {
 	for _, p := range list {
-		if p = p.WithSeverity(); p.Severity != "" {
+		p = p.WithSeverity()
+		if p.Severity != "" {
 			f.list = append(f.list, p)
 		}
 	}

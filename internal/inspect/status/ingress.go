@@ -40,7 +40,8 @@ func (s IngressStatus) Text() string {
 func Ingress(ctx context.Context, s *engine.Session) *IngressStatus {
 	v := statusData{}
 	hosts, _ := s.FileHosts()
-	if v.cluster = withRuntimesInUse(s.Cluster(), hosts); !v.cluster.Addons.Ingress.Enabled {
+	v.cluster = withRuntimesInUse(s.Cluster(), hosts)
+	if !v.cluster.Addons.Ingress.Enabled {
 		return nil
 	}
 	if ready := engine.ReadyControlPlanes(v.cluster, hosts); len(ready) > 0 {

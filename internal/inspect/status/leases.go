@@ -87,7 +87,8 @@ func (v *statusData) leaseStatuses() []LeaseStatus {
 	for i, e := range v.elections() {
 		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}
 		if i < len(leases) {
-			if s.Holder, s.State = leases[i].Holder, Unhealthy; leases[i].Fresh {
+			s.Holder, s.State = leases[i].Holder, Unhealthy
+			if leases[i].Fresh {
 				s.State = Healthy
 			}
 		}

@@ -87,7 +87,8 @@ func workersFirst(v engine.Snapshot, s plan.Step) []plan.Step {
 	var workers, core []plan.Step
 	coreNames := cluster.Names(v.Cluster.CoreHosts())
 	for _, h := range recordedHosts(v) {
-		if s.Host = h.Name; slices.Contains(coreNames, h.Name) {
+		s.Host = h.Name
+		if slices.Contains(coreNames, h.Name) {
 			core = append(core, s)
 		} else {
 			workers = append(workers, s)

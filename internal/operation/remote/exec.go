@@ -92,7 +92,8 @@ func (e Exec) Run(ctx context.Context, connect fleet.Connect, progress func(fini
 	running.SetLimit(e.Parallel)
 	for i, h := range e.Hosts {
 		running.Go(func() error {
-			if outcomes[i] = e.runOn(ctx, connect, h); ctx.Err() == nil {
+			outcomes[i] = e.runOn(ctx, connect, h)
+			if ctx.Err() == nil {
 				progress(int(finished.Add(1)))
 			}
 			return nil

@@ -137,7 +137,8 @@ func TestValid(t *testing.T) {
 		var done []string
 		m.Before = func(op string) error {
 			verb, _, _ := strings.Cut(op, " ")
-			if done = append(done, verb); len(done) == failAt && verb != "start" {
+			done = append(done, verb)
+			if len(done) == failAt && verb != "start" {
 				return errors.New("interrupted")
 			}
 			return nil

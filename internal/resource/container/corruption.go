@@ -47,7 +47,8 @@ func corruptionIn(log []string) string {
 	for n, line := range slices.Backward(log) {
 		switch {
 		case strings.HasPrefix(line, "Starting "): // systemd's message; the latest run may have only just begun
-			if starts++; starts > 1 {
+			starts++
+			if starts > 1 {
 				return ""
 			}
 		case strings.HasPrefix(line, "Started "), strings.Contains(line, "successfully booted"):

@@ -39,13 +39,14 @@ func TestLogReports(t *testing.T) {
 		t.Errorf("%+v, %v", l, err)
 	}
 	said = ""
-	if l, err = look(container.LogReport{Name: "kubelet.service", Lines: 5, After: l.Cursor}); err != nil ||
+	l, err = look(container.LogReport{Name: "kubelet.service", Lines: 5, After: l.Cursor})
+	if err != nil ||
 		len(l.Lines) != 0 || l.Cursor != "s=1;i=2" ||
 		!strings.Contains(strings.Join(asked, " "), "--after-cursor=s=1;i=2") {
 		t.Errorf("got %+v, %v with journalctl arguments %q", l, err, asked)
 	}
-	if _, err = look(container.LogReport{Name: "nothing.service", Lines: 5}); err == nil ||
-		!strings.Contains(err.Error(), "systemd has no unit nothing.service") {
+	_, err = look(container.LogReport{Name: "nothing.service", Lines: 5})
+	if err == nil || !strings.Contains(err.Error(), "systemd has no unit nothing.service") {
 		t.Error(err)
 	}
 
@@ -82,19 +83,20 @@ func TestLogReports(t *testing.T) {
 	}
 	resourcetest.WriteFile(t, env, "/var/log/2",
 		"T stderr F one\nT stderr P tw\nT stderr F o\nT stdout F three\nT stderr F four\nT stdout F five\n")
-	if l, err = look(container.LogReport{Name: "etcd", Lines: 1, After: l.Cursor}); err != nil ||
-		!reflect.DeepEqual(l.Lines, []string{"four", "five"}) {
+	l, err = look(container.LogReport{Name: "etcd", Lines: 1, After: l.Cursor})
+	if err != nil || !reflect.DeepEqual(l.Lines, []string{"four", "five"}) {
 		t.Errorf("after the cursor: got %+v, %v", l, err)
 	}
-	if l, err = look(container.LogReport{Name: "etcd", Lines: 9, After: "c1 7"}); err != nil || len(l.Lines) != 5 {
+	l, err = look(container.LogReport{Name: "etcd", Lines: 9, After: "c1 7"})
+	if err != nil || len(l.Lines) != 5 {
 		t.Errorf("with the cursor of an older container: got %+v, %v", l, err)
 	}
-	if l, err = look(container.LogReport{Name: "etcd", Lines: 9, Previous: true}); err != nil ||
-		!reflect.DeepEqual(l.Lines, []string{"dies"}) {
+	l, err = look(container.LogReport{Name: "etcd", Lines: 9, Previous: true})
+	if err != nil || !reflect.DeepEqual(l.Lines, []string{"dies"}) {
 		t.Errorf("previous container: got %+v, %v", l, err)
 	}
-	if l, err = look(container.LogReport{Name: "job", Lines: 9, Previous: true}); err != nil ||
-		!reflect.DeepEqual(l.Lines, []string{"crashes"}) {
+	l, err = look(container.LogReport{Name: "job", Lines: 9, Previous: true})
+	if err != nil || !reflect.DeepEqual(l.Lines, []string{"crashes"}) {
 		t.Errorf("previous container in a crash loop: got %+v, %v", l, err)
 	}
 	for name, r := range map[string]struct {

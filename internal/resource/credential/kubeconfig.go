@@ -59,8 +59,8 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return o, nil
 	}
 	certificate, key := found.user.ClientCertificateData, found.user.ClientKeyData
-	if o.Values["problem"], err = certificateProblem(env, certificate, key, k.Request); err != nil ||
-		o.Values["problem"] != "" {
+	o.Values["problem"], err = certificateProblem(env, certificate, key, k.Request)
+	if err != nil || o.Values["problem"] != "" {
 		return o, err
 	}
 	wanted, err := k.text(env, certificate, key)

@@ -92,7 +92,8 @@ func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 		if err != nil {
 			return "", err
 		}
-		if lacks = k.missing(o); lacks == "" {
+		lacks = k.missing(o)
+		if lacks == "" {
 			return "", nil
 		}
 		return "waiting for the kubelet to join: " + lacks, nil

@@ -341,7 +341,8 @@ func secretsOn(t *testing.T, m *hosttest.Machine, env *resource.Env) []string {
 			continue
 		}
 		for line := range strings.Lines(resourcetest.Content(t, env, path)) {
-			if line = strings.TrimSpace(line); len(line) > 60 {
+			line = strings.TrimSpace(line)
+			if len(line) > 60 {
 				hidden = append(hidden, line, strings.TrimSpace(line[strings.Index(line, ":")+1:]))
 			}
 		}

@@ -256,7 +256,8 @@ func (e *evictor) evictDue(
 	asking.SetLimit(evictAtOnce)
 	for i, pod := range due {
 		asking.Go(func() error {
-			if answers[i] = checkReplaceable(ctx, c, pod); answers[i] == nil {
+			answers[i] = checkReplaceable(ctx, c, pod)
+			if answers[i] == nil {
 				answers[i] = c.Evict(ctx, pod)
 			}
 			return nil

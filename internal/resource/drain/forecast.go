@@ -66,7 +66,8 @@ func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Clust
 			return
 		}
 		all.AddPod(pod, d.evicts(pod))
-		if pods++; pods > maxForecastPods {
+		pods++
+		if pods > maxForecastPods {
 			cancel()
 		}
 	})

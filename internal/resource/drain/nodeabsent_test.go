@@ -26,7 +26,8 @@ func deletions(a *kubetest.API) []string {
 	for _, r := range a.Requests() {
 		if path, ok := strings.CutPrefix(r, "DELETE "); ok {
 			path, _, _ = strings.Cut(path, "?")
-			if path = path[strings.LastIndex(path, "/")+1:]; !slices.Contains(paths, path) {
+			path = path[strings.LastIndex(path, "/")+1:]
+			if !slices.Contains(paths, path) {
 				paths = append(paths, path)
 			}
 		}
@@ -125,7 +126,8 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 			a.Put(lease)
 			looked := false
 			env.Progress = func(m string) {
-				if looked = looked || strings.Contains(m, "checking whether it still runs"); looked && c.renews {
+				looked = looked || strings.Contains(m, "checking whether it still runs")
+				if looked && c.renews {
 					a.Put(strings.Replace(lease, "NOW", "LATER", 1))
 				}
 			}
@@ -149,7 +151,8 @@ func TestNodeDeletionNamesBlockingFinalizer(t *testing.T) {
 	a.Put(strings.Replace(unreachableNode, "name: m1", "name: m1, finalizers: [a.b/c]", 1))
 	var said []string
 	env.Progress = func(m string) {
-		if said = append(said, m); strings.Contains(m, "finalizer") {
+		said = append(said, m)
+		if strings.Contains(m, "finalizer") {
 			a.Remove(m1)
 		}
 	}

@@ -38,7 +38,8 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 		var progress, warnings string
 		env.Warn = func(m string) { warnings += m }
 		env.Progress = func(m string) {
-			if progress += m; replaced {
+			progress += m
+			if replaced {
 				a.Put(replica("c", "m2"))
 				a.Put(replica("d", "m2"))
 			}

@@ -142,7 +142,8 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 		asking.Go(func() error {
 			found[i].Member, unhealthy[i] = m, "it has never started"
 			for _, u := range m.ClientURLs {
-				if unhealthy[i] = etcd.Unhealthy(ctx, config, u); unhealthy[i] == "" {
+				unhealthy[i] = etcd.Unhealthy(ctx, config, u)
+				if unhealthy[i] == "" {
 					found[i].url = u
 					break
 				}

@@ -94,7 +94,8 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err := etcd.Defragment(ctx, config, d.URL); err != nil {
 		return fmt.Errorf("defragmenting: %w; the old database is intact. See the member's log, and apply again", err)
 	}
-	if s, err = d.status(ctx, env); err != nil || !full(s.Size, s.Quota) {
+	s, err = d.status(ctx, env)
+	if err != nil || !full(s.Size, s.Quota) {
 		return err
 	}
 	return fmt.Errorf("etcd still rejects writes: live data alone takes %s, more than %d%% of the quota. Raise "+

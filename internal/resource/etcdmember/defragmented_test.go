@@ -37,7 +37,8 @@ func TestFullEtcdIsFreed(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	raised := member(0)
-	if raised.Quota = 16 << 30; pendingChanges(t, raised, env) != "" {
+	raised.Quota = 16 << 30
+	if pendingChanges(t, raised, env) != "" {
 		t.Error("defragmentation is planned although the quota is doubled")
 	}
 	resourcetest.Settled(t, member(1), env)

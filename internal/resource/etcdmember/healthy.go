@@ -35,7 +35,8 @@ func (h Healthy) Check(ctx context.Context, env *resource.Env) (condition.Condit
 	}
 	why := "the member has never started"
 	for _, url := range h.URLs {
-		if why = etcd.Unhealthy(ctx, config, url); why == "" {
+		why = etcd.Unhealthy(ctx, config, url)
+		if why == "" {
 			return condition.Condition{}, nil
 		}
 	}

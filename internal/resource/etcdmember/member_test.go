@@ -85,7 +85,8 @@ func TestEtcdMember(t *testing.T) {
 	if err := c.Start("cp4", peer4); err != nil {
 		t.Fatal(err)
 	}
-	if o = resourcetest.Settled(t, m, env); o.Value("name") != "cp4" {
+	o = resourcetest.Settled(t, m, env)
+	if o.Value("name") != "cp4" {
 		t.Errorf("got %v", o)
 	}
 	// The member's address changes.

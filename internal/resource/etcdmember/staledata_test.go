@@ -62,7 +62,8 @@ func TestStaleDataResumes(t *testing.T) {
 		m, env, r := staleHost(t, c, "dead")
 		left := point
 		m.Before = func(string) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errors.New("interrupted")
 			}
 			return nil

@@ -23,7 +23,8 @@ func TestEtcdVote(t *testing.T) {
 	}
 	var said []string
 	env.Progress = func(message string) {
-		switch said = append(said, message); len(said) {
+		said = append(said, message)
+		switch len(said) {
 		case 1:
 			if err := c.Start("cp4", peer4); err != nil {
 				t.Error(err)

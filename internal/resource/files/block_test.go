@@ -123,7 +123,8 @@ func TestBlockLeavesWhatOthersWrote(t *testing.T) {
 func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 	asked := 0
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked++; asked < 3 {
+		asked++
+		if asked < 3 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))

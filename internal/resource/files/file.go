@@ -217,10 +217,12 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 	if !f.ShowMasked {
 		return resource.DiffLines(old, updated), ""
 	}
-	if lines = resource.DiffLines(resource.WithoutDigest(old), resource.WithoutDigest(updated)); len(lines) > 0 {
+	lines = resource.DiffLines(resource.WithoutDigest(old), resource.WithoutDigest(updated))
+	if len(lines) > 0 {
 		return lines, ""
 	}
-	if lines = resource.DiffLines(old, updated); len(lines) > 0 {
+	lines = resource.DiffLines(old, updated)
+	if len(lines) > 0 {
 		why = "the digest shows that a file the Pod reads at startup has changed"
 	}
 	return lines, why

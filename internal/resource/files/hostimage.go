@@ -156,7 +156,8 @@ func (h HostImage) fetch(ctx context.Context, env *resource.Env) (layers [][]byt
 		if err != nil {
 			return nil, err
 		}
-		if left -= len(layer); left < 0 {
+		left -= len(layer)
+		if left < 0 {
 			return nil, fmt.Errorf("the layers are larger than %d MiB", maxHostImage>>20)
 		}
 		layers = append(layers, layer)

@@ -47,7 +47,8 @@ func implicitDirectory() *imageNode {
 
 // add applies an entry to the tree. Entries must be added in order.
 func (t *imageTree) add(at entryID, e *tar.Header) error {
-	if t.entries++; t.entries > maxImageEntries {
+	t.entries++
+	if t.entries > maxImageEntries {
 		return fmt.Errorf("the image has more than %d entries", maxImageEntries)
 	}
 	if e.Typeflag == tar.TypeXGlobalHeader || inImage(e.Name) == "." {

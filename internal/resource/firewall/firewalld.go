@@ -89,7 +89,8 @@ func firewalldRules(ctx context.Context, env *resource.Env, command, zone string
 // Kubewright opened them before.
 func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded string) (string, error) {
 	standard, err := env.Output(ctx, command, "--get-default-zone")
-	if standard = strings.TrimSpace(standard); err != nil || f.Interface == "" {
+	standard = strings.TrimSpace(standard)
+	if err != nil || f.Interface == "" {
 		return standard, err
 	}
 	out, err := env.Exec.Run(ctx,
@@ -119,7 +120,8 @@ func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded st
 func networkManagerZone(ctx context.Context, env *resource.Env, device string) string {
 	connection, err := env.Output(ctx, "nmcli", "--escape", "no", "--get-values", "GENERAL.CONNECTION",
 		"device", "show", device)
-	if connection = strings.TrimSpace(connection); err != nil || connection == "" {
+	connection = strings.TrimSpace(connection)
+	if err != nil || connection == "" {
 		return ""
 	}
 	zone, err := env.Output(ctx, "nmcli", "--get-values", "connection.zone",

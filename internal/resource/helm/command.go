@@ -146,7 +146,8 @@ func errorText(stderr string) string {
 func shorten(message string) string {
 	var lines []string
 	for line := range strings.Lines(message) {
-		if line = kube.OneLine(line); line != "" {
+		line = kube.OneLine(line)
+		if line != "" {
 			lines = append(lines, line)
 		}
 	}

@@ -115,7 +115,8 @@ func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) 
 			return nil, fmt.Errorf("deleting %s: %w", old.ref(), err)
 		}
 	}
-	if _, err = c.Get(ctx, kube.NamespaceRef(r.Namespace)); kube.IsNotFound(err) {
+	_, err = c.Get(ctx, kube.NamespaceRef(r.Namespace))
+	if kube.IsNotFound(err) {
 		return []string{"--create-namespace"}, nil
 	}
 	return nil, err

@@ -107,7 +107,8 @@ func (h history) lastSuccess() (r revision, found bool) {
 // upgradeBase returns the revision whose manifest an upgrade replaces. Helm uses the deployed revision, or the newest
 // one if an interrupted operation has left none deployed. It reports false if the release needs an installation.
 func (h history) upgradeBase() (r revision, found bool) {
-	if r, found = h.lastSuccess(); found && r.status() != deployed {
+	r, found = h.lastSuccess()
+	if found && r.status() != deployed {
 		r = h.latest()
 	}
 	return r, found

@@ -77,7 +77,8 @@ func addForms(found map[string]bool, value string) {
 	forms := []string{quoted[1 : len(quoted)-1], inJSON[1 : len(inJSON)-1], strings.ReplaceAll(value, "'", "''"),
 		base64.StdEncoding.EncodeToString([]byte(value))}
 	for _, form := range append(forms, strings.Split(value, "\n")...) {
-		if form = strings.TrimSpace(form); form != "" {
+		form = strings.TrimSpace(form)
+		if form != "" {
 			found[form] = true
 		}
 	}
@@ -167,7 +168,8 @@ func (r redactor) message(s string) string {
 // change hides the values in the old and new content of a field.
 func (r redactor) change(c resource.Change) resource.Change {
 	differed := c.Old != c.New
-	if c.Old, c.New = r.text(c.Old), r.text(c.New); differed && c.Old == c.New {
+	c.Old, c.New = r.text(c.Old), r.text(c.New)
+	if differed && c.Old == c.New {
 		c.New = hiddenChanged
 	}
 	c.Lines = slices.Clone(c.Lines)

@@ -205,7 +205,8 @@ func (o observation) observed(state resource.State) resource.Observed {
 			return c.Action != resource.Delete
 		})
 		more := len(o.changes) - maxChanges - len(deletions)
-		if o.changes = append(o.changes[:maxChanges], deletions...); more > 0 {
+		o.changes = append(o.changes[:maxChanges], deletions...)
+		if more > 0 {
 			o.changes = append(o.changes, resource.Change{What: words.Count(more, "more change")})
 		}
 	}

@@ -24,7 +24,8 @@ func putRelease(t *testing.T, a *kubetest.API, revisions, manifest string) {
 	for _, r := range historyOf(revisions) {
 		secret := secretOf(t, r, manifest)
 		a.Put(string(asJSON(secret)))
-		if r, _, _ = shopWeb.parseRevision(secret); r.managed() {
+		r, _, _ = shopWeb.parseRevision(secret)
+		if r.managed() {
 			rec.Revisions, rec.Latest = append(rec.Revisions, r.fingerprint()), r.number()
 			a.Put(fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, data: {record.json: %q}, metadata: {namespace: kube-system,
  name: kubewright-release-shop.web, labels: {kubewright.dev/release-record: shop.web}}}`, asJSON(rec)))

@@ -67,7 +67,8 @@ func (s storedRelease) digest() string {
 
 // readStored reads the content of a revision. It fails if the content has changed since the revision was listed.
 func readStored(ctx context.Context, c *kube.Client, r revision) (stored storedRelease, err error) {
-	if err = readContent(ctx, c, r, &stored); err == nil && stored.digest() != r.digest {
+	err = readContent(ctx, c, r, &stored)
+	if err == nil && stored.digest() != r.digest {
 		return storedRelease{}, r.changed()
 	}
 	return stored, err

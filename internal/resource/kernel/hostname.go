@@ -45,7 +45,8 @@ func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed
 // staticName returns the hostname in the text of a hostname(5) file.
 func staticName(text string) string {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			return line
 		}
 	}

@@ -200,7 +200,8 @@ func (Local) RemoveIPSets(prefix string) error {
 // retryDump repeats a netlink dump that was interrupted by a concurrent change.
 func retryDump[T any](list func() ([]T, error)) (found []T, err error) {
 	for range 10 {
-		if found, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
+		found, err = list()
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
 		}
 	}

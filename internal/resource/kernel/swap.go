@@ -139,7 +139,8 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 	if err := env.Systemd.Disable(ctx, unit); err != nil {
 		return errors.Join(masked, err)
 	}
-	if u, err = env.Systemd.Unit(ctx, unit); err != nil || !u.MayStart() {
+	u, err = env.Systemd.Unit(ctx, unit)
+	if err != nil || !u.MayStart() {
 		return err
 	}
 	return resource.BlockedError{Reason: fmt.Sprintf("cannot mask or disable %s (%v); remove its unit file",

@@ -78,7 +78,8 @@ func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, erro
 	err := c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
 		_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
 		if !static && hasTokenVolume(pod) && startedBefore(pod, r.Before) {
-			if pods = append(pods, kube.NameOf(pod)); len(pods) == mostHolderPods {
+			pods = append(pods, kube.NameOf(pod))
+			if len(pods) == mostHolderPods {
 				enough()
 			}
 		}

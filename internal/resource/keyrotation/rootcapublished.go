@@ -56,7 +56,8 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
-	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
+	lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] })
+	if len(lacking) == 0 {
 		return condition.Condition{}, nil
 	}
 	why := fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,

@@ -74,13 +74,15 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 			if o := storedAt(s.prefix, key, s.builtIn); o.stale(value, s.want.Marker, s.want.Resources) {
 				stale = append(stale, o)
 			}
-			if read++; read%20000 == 0 {
+			read++
+			if read%20000 == 0 {
 				s.env.ReportProgress(fmt.Sprintf("reading etcd: %d objects", read))
 				stopped = interruption(ctx, s.env)
 			}
 			return len(stale) < most && stopped == nil
 		})
-		if stopped = cmp.Or(stopped, ctx.Err()); err == nil || stopped != nil {
+		stopped = cmp.Or(stopped, ctx.Err())
+		if err == nil || stopped != nil {
 			return stale, read, stopped
 		}
 		reasons = append(reasons, member+": "+err.Error())

@@ -101,7 +101,8 @@ const compareAttempts = 10
 func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string, ignored []string,
 	dryRun func() (*unstructured.Unstructured, error)) (live, trial *unstructured.Unstructured, err error) {
 	for range compareAttempts {
-		switch live, err = c.Get(ctx, kube.RefOf(want)); {
+		live, err = c.Get(ctx, kube.RefOf(want))
+		switch {
 		case kube.IsNotFound(err):
 			return nil, nil, nil
 		case err != nil:
@@ -112,7 +113,8 @@ func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructur
 			return live, live, nil
 		}
 		// A dry run returns the resource version that it started from.
-		if trial, err = dryRun(); err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {
+		trial, err = dryRun()
+		if err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {
 			return live, trial, err
 		}
 	}

@@ -143,8 +143,10 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 		return k.guardPods(ctx, c, o, live, live)
 	}
 	changes := objectChanges(live, trial)
-	if o = o.WithDetails(changes); len(changes) > 0 {
-		if o.Blocked, err = conflict(ctx, c, want); err != nil || o.Blocked != "" {
+	o = o.WithDetails(changes)
+	if len(changes) > 0 {
+		o.Blocked, err = conflict(ctx, c, want)
+		if err != nil || o.Blocked != "" {
 			return o, err
 		}
 	}

@@ -38,7 +38,8 @@ func (k Object) observeAbsent(ctx context.Context, c *kube.Client, want *unstruc
 	if r := kube.RefusalOf(rejection); r != nil {
 		return k.refused(ctx, c, o, r), nil
 	}
-	if o.Blocked, err = conflict(ctx, c, want); err == nil && o.Blocked == "" && k.hasInvalidPatch(rejection) {
+	o.Blocked, err = conflict(ctx, c, want)
+	if err == nil && o.Blocked == "" && k.hasInvalidPatch(rejection) {
 		o.Blocked = k.patchRejection(rejection, want)
 	}
 	return o, err

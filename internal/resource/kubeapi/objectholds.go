@@ -71,7 +71,8 @@ func appliedFields(manager string, live *unstructured.Unstructured, apiVersion s
 		if fields != nil || e["apiVersion"] != apiVersion || e["fieldsType"] != "FieldsV1" {
 			return nil
 		}
-		if fields, _ = e["fieldsV1"].(map[string]any); fields == nil {
+		fields, _ = e["fieldsV1"].(map[string]any)
+		if fields == nil {
 			return nil
 		}
 	}

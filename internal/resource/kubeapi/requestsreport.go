@@ -54,7 +54,8 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) > 0 {
 			return // approved, denied or failed
 		}
-		if pending++; pending > maxPendingRequests {
+		pending++
+		if pending > maxPendingRequests {
 			return
 		}
 		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(u)}

@@ -31,7 +31,8 @@ func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (any, error
 		for i, node := range r.Nodes {
 			requests.Go(func() (err error) {
 				// The first request can fail on a connection from before the node's last reboot.
-				if failures[i], err = c.PingKubelet(ctx, node); failures[i] != "" {
+				failures[i], err = c.PingKubelet(ctx, node)
+				if failures[i] != "" {
 					failures[i], err = c.PingKubelet(ctx, node)
 				}
 				return err

@@ -112,7 +112,8 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 	}
 	for {
 		l, at, err := e.read(ctx, c, now)
-		if l.Fresh = l.Holder != "" && !at.Equal(renewed); err != nil || l.Fresh {
+		l.Fresh = l.Holder != "" && !at.Equal(renewed)
+		if err != nil || l.Fresh {
 			return l, err
 		}
 		if time.Since(start) >= wait {

@@ -62,7 +62,8 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 				}
 			case len(addresses) > 0, s.Spec.LoadBalancerClass != nil, s.DeletionTimestamp != nil:
 			case now.Sub(s.CreationTimestamp.Time) > assignTime:
-				if found.Count++; found.Count <= maxPending {
+				found.Count++
+				if found.Count <= maxPending {
 					found.Pending = append(found.Pending, PendingService{Service: name})
 				}
 			}

@@ -42,7 +42,8 @@ type StuckPods struct {
 }
 
 func (s *StuckPods) add(p *corev1.Pod, message string) {
-	if s.Count++; s.Count == 1 || s.Message == "" && message != "" {
+	s.Count++
+	if s.Count == 1 || s.Message == "" && message != "" {
 		s.Namespace, s.Name, s.Message = p.Namespace, p.Name, kube.OneLine(message)
 	}
 }

@@ -31,7 +31,8 @@ func TestNode(t *testing.T) {
 	}
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {theirs: x, zone: b}},
 		spec: {podCIDR: 10.0.0.0/24, taints: [{key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"}, {key: theirs, value: x, effect: NoSchedule}]}}`)
-	if o, err = n.Observe(t.Context(), env); err != nil || !strings.Contains(resourcetest.FormatChanges(n.Diff(o)),
+	o, err = n.Observe(t.Context(), env)
+	if err != nil || !strings.Contains(resourcetest.FormatChanges(n.Diff(o)),
 		"label zone: b → a") || strings.Contains(resourcetest.FormatChanges(n.Diff(o)), "registered") {
 		t.Fatalf("error %v, got\n%s", err, resourcetest.FormatChanges(n.Diff(o)))
 	}

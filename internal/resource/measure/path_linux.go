@@ -72,7 +72,8 @@ func (p *Path) measure(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	e := echo{c: c, to: p.To, id: uint16(os.Getpid())}
-	if p.Took, p.Answers, err = e.try(ctx, smallPacket, firstReplyTimeout); err != nil || !p.Answers {
+	p.Took, p.Answers, err = e.try(ctx, smallPacket, firstReplyTimeout)
+	if err != nil || !p.Answers {
 		return err
 	}
 	wait := max(minReplyTimeout, 5*p.Took)

@@ -127,7 +127,8 @@ func waitConnected(s *os.File) error {
 		if err == nil && code != 0 {
 			err = unix.Errno(code)
 		}
-		if failed = err; failed != nil {
+		failed = err
+		if failed != nil {
 			return true
 		}
 		_, err = unix.Getpeername(int(fd))

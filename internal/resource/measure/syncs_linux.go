@@ -78,7 +78,8 @@ func createUnlinked(dir string) (*os.File, error) {
 }
 
 func withPercentiles(s Syncs, took []time.Duration) Syncs {
-	if s.Count = len(took); s.Count == 0 {
+	s.Count = len(took)
+	if s.Count == 0 {
 		return s
 	}
 	slices.Sort(took)

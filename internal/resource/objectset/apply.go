@@ -126,7 +126,8 @@ func (a applier) applyAll(ctx context.Context, objects []Object) error {
 		objects = remaining
 		return summarize(reasons), failure
 	})
-	if err = cmp.Or(failure, err); err == nil && why != "" {
+	err = cmp.Or(failure, err)
+	if err == nil && why != "" {
 		return fmt.Errorf("%s (retried for %s)", why, a.Wait)
 	}
 	return err

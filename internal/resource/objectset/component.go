@@ -44,11 +44,13 @@ func (k Component) load(records map[string]string) (set, error) {
 	if text, found := records[k.Name]; found {
 		var err error
 		// A corrupt record is replaced, because it must not keep a broken cluster from being repaired.
-		if s.stored, err = s.owner.decodeRecord(text); err != nil && !errors.Is(err, ownership.ErrCorrupt) {
+		s.stored, err = s.owner.decodeRecord(text)
+		if err != nil && !errors.Is(err, ownership.ErrCorrupt) {
 			return set{}, err
 		}
 	}
-	if s.current = s.stored; !s.stored.exists() {
+	s.current = s.stored
+	if !s.stored.exists() {
 		s.current.Members = s.stored.lookUp(k.Inherited)
 	}
 	s.current = s.current.with(s.stored.lookUp(k.Declared))

@@ -91,7 +91,8 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 			remaining = append(remaining, o)
 		}
 	}
-	if why = summarize(rejections); why == "" && err == nil && len(remaining) > 0 {
+	why = summarize(rejections)
+	if why == "" && err == nil && len(remaining) > 0 {
 		first := remaining[0].Member.Ref
 		why = c.Explain(ctx, describe(first)+" is being deleted", now, first)
 	}
@@ -111,7 +112,8 @@ func deleteOne(ctx context.Context, c *kube.Client, o leftover, webhooks *deadWe
 			return false, "", kubeapi.MarkTransient(err)
 		}
 		if err != nil {
-			if rejection = "deleting " + describe(r) + ": " + kubeapi.SafeMessage(err, d.live); isInvalid(err) {
+			rejection = "deleting " + describe(r) + ": " + kubeapi.SafeMessage(err, d.live)
+			if isInvalid(err) {
 				return false, "", errors.New(rejection)
 			}
 			return false, rejection, nil

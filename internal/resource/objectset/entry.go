@@ -92,7 +92,8 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	var d difference
 	if !e.handedOver(stored) {
 		x := examination{Entry: e, client: c, stored: stored}
-		if d, o.Blocked, err = x.run(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		d, o.Blocked, err = x.run(ctx)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return resource.Observed{}, fmt.Errorf("the comparison did not finish within %s; check for slow webhooks",
 				observeTime)
 		}
@@ -243,7 +244,8 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	}
 	want.SetNamespace(t.Ref.Namespace)
 	setMetadata(want, "labels", Label, e.Name)
-	if t.live, err = c.Get(ctx, t.Ref); kube.IsNotFound(err) {
+	t.live, err = c.Get(ctx, t.Ref)
+	if kube.IsNotFound(err) {
 		return t, checkOwnersExist(ctx, c, want)
 	}
 	if err != nil || e.CreateOnce { // an existing object stays untouched, so its owner is irrelevant

@@ -51,7 +51,8 @@ type verdict struct {
 // run returns the difference, and the reason if the entry is blocked.
 func (x *examination) run(ctx context.Context) (d difference, blocked string, err error) {
 	clusterScoped, err := x.clusterScoped(ctx)
-	if blocked = x.duplicates(clusterScoped); blocked != "" || err != nil {
+	blocked = x.duplicates(clusterScoped)
+	if blocked != "" || err != nil {
 		return d, blocked, err
 	}
 	verdicts, members := make([]verdict, len(x.Objects)), x.stored.lookUp(refsOf(x.Objects))
@@ -103,7 +104,8 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 				"manifest, or list the entry that creates it in after", o.Source, o.Ref, o.Ref.Namespace))
 		}
 		for _, c := range v.changes {
-			if lines += len(c.Lines); lines > maxLines && len(c.Lines) > 0 {
+			lines += len(c.Lines)
+			if lines > maxLines && len(c.Lines) > 0 {
 				c.Lines, c.Why = nil, "the difference is not shown, because too much changes"
 			}
 			d.Changes = append(d.Changes, c)

@@ -58,7 +58,8 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	if err != nil {
 		return decision{}, err
 	}
-	if m.APIVersion = kind.APIVersion; !kind.Namespaced {
+	m.APIVersion = kind.APIVersion
+	if !kind.Namespaced {
 		m.Namespace = ""
 	}
 	// The first case is a cluster-scoped object that is also recorded with an earlier default namespace. In the last

@@ -149,7 +149,8 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 	// kill a package manager.
 	_, interrupted := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
 		func(context.Context) (string, error) {
-			if err = j.converge(ctx); isTransient(err) {
+			err = j.converge(ctx)
+			if isTransient(err) {
 				return err.Error(), nil
 			}
 			return "", nil

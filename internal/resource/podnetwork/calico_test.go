@@ -62,7 +62,8 @@ func TestCalicoAddresses(t *testing.T) {
 	var links []string
 	for name, at := range map[string]int64{"before": 5, "between": 15, "on-host": 15, "after": 25} {
 		p := resourcetest.Sandbox(name, "default", name)
-		if p.CreatedAt, pods = at, append(pods, p); name != "on-host" {
+		p.CreatedAt, pods = at, append(pods, p)
+		if name != "on-host" {
 			links = append(links, podnetwork.CalicoLink(p))
 		}
 	}

@@ -181,7 +181,8 @@ func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.
 	// A lease that is still recent after the wait belongs to a sandbox that started meanwhile, and is kept.
 	_, err := resource.Poll(ctx, env, time.Second, leaseGrace+2*surveyTime, func(context.Context) (string, error) {
 		var err error
-		if s, f, err = l.inspect(ctx, env); err != nil || !slices.ContainsFunc(f.Leaked, s.recent) {
+		s, f, err = l.inspect(ctx, env)
+		if err != nil || !slices.ContainsFunc(f.Leaked, s.recent) {
 			return "", err
 		}
 		return fmt.Sprintf("waiting until the leases are %s old, because their Pods may be starting", leaseGrace), nil

@@ -69,7 +69,8 @@ func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read ku
 		return strays{}, err
 	}
 	found := strays{ranges: ranges}
-	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.unmanaged) > 0 {
+	found.strayPods, err = p.pods(ctx, env, found.ranges)
+	if err != nil || len(found.unmanaged) > 0 {
 		return found, err // the remaining Pods still need the bridge as their gateway
 	}
 	addresses, err := env.Kernel.Addresses(p.Bridge)

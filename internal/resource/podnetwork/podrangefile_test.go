@@ -60,7 +60,8 @@ func TestPodRangeFile(t *testing.T) {
 	resourcetest.Settled(t, f, env)
 	// A changed template also changes the file.
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
-	if o, err = f.Observe(t.Context(), env); err != nil || len(f.Diff(o)) != 1 {
+	o, err = f.Observe(t.Context(), env)
+	if err != nil || len(f.Diff(o)) != 1 {
 		t.Errorf("error %v, got %v", err, f.Diff(o))
 	}
 	resourcetest.Settled(t, f, env)

@@ -106,7 +106,8 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 			of := p.GetMetadata()
 			fewest, best = missed, PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
 		}
-		if tried++; fewest == 0 || tried == maxReachPods {
+		tried++
+		if fewest == 0 || tried == maxReachPods {
 			break
 		}
 	}

@@ -74,7 +74,8 @@ func (o *output) add(text string) (shown []string) {
 			continue
 		}
 		o.last = append(o.last[max(0, len(o.last)+1-maxLast):], line)
-		if o.lines++; o.lines <= maxShown {
+		o.lines++
+		if o.lines <= maxShown {
 			shown = append(shown, display(line))
 		} else if o.lines == maxShown+1 {
 			shown = append(shown, "(further output is only in "+outputFile+")")

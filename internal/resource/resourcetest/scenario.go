@@ -227,7 +227,8 @@ func (s Scenario) interrupt(t *testing.T) {
 		}
 		left := point
 		m.Before = func(string) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return cut
 			}
 			return nil

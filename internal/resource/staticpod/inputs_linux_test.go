@@ -124,7 +124,8 @@ func TestLostAuditLog(t *testing.T) {
 			if why := restartReason(t, r, env); (why != "") != c.lost {
 				t.Errorf("the reason is %q; want one: %t", why, c.lost)
 			}
-			if r.Digest = "new"; restartReason(t, r, env) != "" {
+			r.Digest = "new"
+			if restartReason(t, r, env) != "" {
 				t.Error("a Pod whose manifest changes is restarted twice")
 			}
 		})

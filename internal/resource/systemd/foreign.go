@@ -53,7 +53,8 @@ func foreignFiles(env *resource.Env, unit string) []foreignFile {
 func settingsOf(content string) []string {
 	var settings []string
 	for line := range strings.Lines(content) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' && line[0] != ';' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' && line[0] != ';' {
 			settings = append(settings, line)
 		}
 	}

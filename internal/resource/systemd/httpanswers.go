@@ -54,7 +54,8 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 		t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	} else if p.CA != "" {
 		var err error
-		if t.TLSClientConfig, err = p.TLS(env); errors.Is(err, fs.ErrNotExist) {
+		t.TLSClientConfig, err = p.TLS(env)
+		if errors.Is(err, fs.ErrNotExist) {
 			return condition.Newf(condition.NotChecked, p.Name, "cannot check %s yet: %v", p.Name, err), nil
 		} else if err != nil {
 			return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)

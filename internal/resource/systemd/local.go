@@ -64,7 +64,8 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 func (l *Local) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.users--; l.users > 0 {
+	l.users--
+	if l.users > 0 {
 		return
 	}
 	if l.idle != nil {

@@ -120,7 +120,8 @@ func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns
 	if config, err = t.isolate(out.Stdout); err != nil {
 		return err
 	}
-	if out, err = t.run(ctx, env, config); err != nil || strings.Contains(out.Stderr, "["+absentPlugin+"]") {
+	out, err = t.run(ctx, env, config)
+	if err != nil || strings.Contains(out.Stderr, "["+absentPlugin+"]") {
 		return err
 	}
 	return errors.New(out.Last())

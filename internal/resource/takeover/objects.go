@@ -94,7 +94,8 @@ func (f Fields) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 		if err != nil || patch == nil {
 			return err
 		}
-		if _, err = c.Patch(ctx, kube.RefOf(live), types.JSONPatchType, patch); kube.IsConflict(err) {
+		_, err = c.Patch(ctx, kube.RefOf(live), types.JSONPatchType, patch)
+		if kube.IsConflict(err) {
 			return resource.TransientError{Err: err}
 		}
 		return err

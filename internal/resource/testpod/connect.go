@@ -67,7 +67,8 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if err != nil {
 			return "", err
 		}
-		if result.Service = connectionFailure(reached[0], listener); c.Resolve {
+		result.Service = connectionFailure(reached[0], listener)
+		if c.Resolve {
 			result.Lookup = lookupFailure(reached[1:])
 		}
 		result.NodePort = ""

@@ -172,7 +172,8 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject
 		return s, deploymentRef(d.Name), err
 	}
 	pod := pods[0]
-	if s.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod)); s.Failure.Failed() {
+	s.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
+	if s.Failure.Failed() {
 		return s, podRef(pod.Name), nil
 	}
 	service, err := kube.Read[corev1.Service](ctx, c, serviceRef(d.Name))

@@ -159,7 +159,8 @@ func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, 
 		if err != nil {
 			return false, err
 		}
-		if queue = append(queue, more...); strings.Contains(groupOf(owner), ".") { // it may be a custom resource
+		queue = append(queue, more...)
+		if strings.Contains(groupOf(owner), ".") { // it may be a custom resource
 			queue = append(queue, metav1.OwnerReference{APIVersion: "apiextensions.k8s.io/v1",
 				Kind: "CustomResourceDefinition", Name: kind.Plural + "." + groupOf(owner)})
 		}

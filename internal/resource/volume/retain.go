@@ -41,7 +41,8 @@ func (c Claim) Ref() kube.Ref { return claimRef(c.Namespace, c.Name) }
 // readVolume clears Volume unless the volume exists and is bound to the claim. Any claim can name any volume.
 func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	name := c.Volume
-	if c.Volume = ""; !validName(name) {
+	c.Volume = ""
+	if !validName(name) {
 		return nil
 	}
 	v, err := kube.Read[corev1.PersistentVolume](ctx, client, volumeRef(name))

@@ -82,7 +82,8 @@ func marks(t *journal.Timeline, total time.Duration) []mark {
 		if m.Left {
 			begin -= markRoom
 		}
-		if m.Named = begin >= free; m.Named {
+		m.Named = begin >= free
+		if m.Named {
 			free = begin + markRoom
 		}
 		all = append(all, m)

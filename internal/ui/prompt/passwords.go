@@ -64,7 +64,8 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 	p.mu.Lock()
 	if known := p.worked[shared]; known != nil {
 		p.mu.Unlock()
-		if err = try(known); !errors.Is(err, ssh.ErrWrongPassword) {
+		err = try(known)
+		if !errors.Is(err, ssh.ErrWrongPassword) {
 			return err
 		}
 		p.mu.Lock()

@@ -26,7 +26,8 @@ func TestTypedPasswords(t *testing.T) {
 		var got []string
 		err := p.login(t.Context(), ssh.Account{Host: c.host, User: c.user, Bastion: c.host == "bastion"},
 			func(password []byte) error {
-				if got = append(got, string(password)); string(password) != c.right {
+				got = append(got, string(password))
+				if string(password) != c.right {
 					return ssh.ErrWrongPassword
 				}
 				return nil

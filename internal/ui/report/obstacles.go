@@ -17,7 +17,8 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 	hosts := map[plan.Finding][]string{}
 	for _, f := range findings {
 		host := f.Host
-		if f.Host = ""; hosts[f] == nil {
+		f.Host = ""
+		if hosts[f] == nil {
 			distinct = append(distinct, f)
 		}
 		hosts[f] = append(hosts[f], host)

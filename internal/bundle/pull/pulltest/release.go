@@ -100,7 +100,8 @@ func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 		./host-local ./ipvlan ./loopback ./macvlan ./portmap ./ptp ./sbr ./static ./tap ./tuning ./vlan`)...))
 	c[f+".sha256"] = sum(f)
 
-	if v = r.Versions["registry"]; v != "" {
+	v = r.Versions["registry"]
+	if v != "" {
 		f = assets("distribution/distribution", v) + "registry_" + v[1:] + "_linux_" + arch + ".tar.gz"
 		c[f] = gzipped(Tar(r.Binary, "LICENSE", "registry"))
 		c[f+".sha256"] = []byte(hexSum(c[f]) + "\n")
@@ -115,7 +116,8 @@ func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 	check(w.Close())
 	c[f+".asc"], c[path.Dir(f)+"/runc.sha256sum"] = signature.Bytes(), sums.Bytes()
 
-	if v = r.Versions["helm"]; v != "" {
+	v = r.Versions["helm"]
+	if v != "" {
 		f = "/get.helm.sh/helm-" + v + "-linux-" + arch + ".tar.gz"
 		c[f] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
 		var signature bytes.Buffer

@@ -142,7 +142,8 @@ type amounts map[corev1.ResourceName]int64
 func amountsOf(list corev1.ResourceList) amounts {
 	a := amounts{}
 	for name, q := range list {
-		if a[name] = q.Value(); name == corev1.ResourceCPU {
+		a[name] = q.Value()
+		if name == corev1.ResourceCPU {
 			a[name] = q.MilliValue()
 		}
 	}

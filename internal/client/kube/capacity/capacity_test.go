@@ -61,7 +61,8 @@ func TestStarved(t *testing.T) {
 		if Starved(p) != want {
 			t.Errorf("%s: starved is %t", why, !want)
 		}
-		if p.Status.NominatedNodeName = "w1"; Starved(p) {
+		p.Status.NominatedNodeName = "w1"
+		if Starved(p) {
 			t.Errorf("%s: the Pod counts as starved although it has a nominated node", why)
 		}
 	}

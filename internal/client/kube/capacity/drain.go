@@ -228,7 +228,8 @@ func (s simulation) place(p *resident) string {
 		case !welcome(h):
 			counts[hasNeighbors]++
 		default:
-			if s.moved[p] = h; !filled {
+			s.moved[p] = h
+			if !filled {
 				s.filled[h] = room.clone()
 			}
 			s.filled[h].put(p.Pod)

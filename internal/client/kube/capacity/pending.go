@@ -32,7 +32,8 @@ type Pods struct {
 const maxNames = 20
 
 func (l *Pods) add(p Pod) {
-	if l.Count++; l.Count <= maxNames {
+	l.Count++
+	if l.Count <= maxNames {
 		l.Names = append(l.Names, p.name)
 	}
 }

@@ -269,7 +269,8 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	from, _ := strconv.Atoi(query.Get("continue"))
 	limit, _ := strconv.Atoi(query.Get("limit"))
 	metadata := map[string]any{}
-	if items = items[min(from, len(items)):]; limit > 0 && len(items) > limit {
+	items = items[min(from, len(items)):]
+	if limit > 0 && len(items) > limit {
 		items, metadata["continue"] = items[:limit], strconv.Itoa(from+limit)
 	}
 	return map[string]any{"apiVersion": of.APIVersion, "kind": of.Kind + "List", "metadata": metadata,

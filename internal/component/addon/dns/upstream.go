@@ -52,7 +52,8 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	}
 	var known map[string]int
 	for _, k := range []class{{true, true}, {true, false}, {false, true}, {false, false}} {
-		if known = nodes[k]; len(known) > 0 {
+		known = nodes[k]
+		if len(known) > 0 {
 			break
 		}
 	}

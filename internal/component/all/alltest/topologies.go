@@ -85,7 +85,8 @@ func Topologies(t *testing.T) map[string]Recorded {
 	minor := func(api, as string) map[string]facts.Kubernetes {
 		is := running(version(plane, api), beside)
 		for name, k := range is {
-			if k.KubeletVersion = "v1.36.8"; strings.HasPrefix(name, "cp") {
+			k.KubeletVersion = "v1.36.8"
+			if strings.HasPrefix(name, "cp") {
 				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.17-0"
 				k.Settings = map[string]string{facts.Emulated: as}
 			}

@@ -37,7 +37,8 @@ func Goal(c component.Context, h v1alpha1.Host) plan.Goal {
 // Mark annotates a Pod with markers for the keys that it reads only at startup (see rotation.State). A key rotation
 // changes the markers, which restarts the Pod.
 func Mark(pod *corev1.Pod, marks ...string) {
-	if marks = slices.DeleteFunc(marks, func(m string) bool { return m == "" }); len(marks) > 0 {
+	marks = slices.DeleteFunc(marks, func(m string) bool { return m == "" })
+	if len(marks) > 0 {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, facts.KeysAnnotation, strings.Join(marks, ", "))
 	}
 }

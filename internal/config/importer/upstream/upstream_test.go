@@ -44,7 +44,8 @@ func TestUpstreamTable(t *testing.T) {
 			}
 			for name, gate := range settings.Gates {
 				row := strings.ToLower(component) + "-gate " + name
-				if versions[row] += minor; gate.Locked {
+				versions[row] += minor
+				if gate.Locked {
 					versions[row] += fmt.Sprintf("=%t", gate.Default)
 				}
 			}

@@ -226,7 +226,8 @@ func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (
 	if err := json.Unmarshal(b, &m); err != nil || m.Config.Digest == "" {
 		return "unavailable", nil, nil
 	}
-	if b, err = i.intactBlob(ctx, env, m.Config.Digest.String()); err != nil || b == nil {
+	b, err = i.intactBlob(ctx, env, m.Config.Digest.String())
+	if err != nil || b == nil {
 		return "incomplete", nil, err
 	}
 	var config imagespec.Image

@@ -50,7 +50,8 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	defer cancel()
 	stored, failure := i.list(limited, env)
 	var s facts.RuntimeStore
-	if s.Damage = i.reportedDamage(limited, env, failure); s.Damage == "" && failure != nil {
+	s.Damage = i.reportedDamage(limited, env, failure)
+	if s.Damage == "" && failure != nil {
 		s.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
 			i.headerDamage(env), i.missingDatabase(env))
 	} else if failure == nil {

@@ -149,7 +149,8 @@ func TestRebuildResumes(t *testing.T) {
 	var ops []string
 	var fresh *testContainerd
 	f.host.Before = func(op string) error {
-		if ops = append(ops, op); op == "start containerd.service" {
+		ops = append(ops, op)
+		if op == "start containerd.service" {
 			fresh = newContainerd(t, f.RootMachine)
 		}
 		if op == "start kubelet.service" && fresh.images["r/a:1"] == nil {

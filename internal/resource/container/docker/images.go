@@ -60,7 +60,8 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 	}
 	ids := map[string]string{}
 	for _, name := range names {
-		switch ids[name], err = i.API.imageID(ctx, name); {
+		ids[name], err = i.API.imageID(ctx, name)
+		switch {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 			return nil, errStopped
 		case err != nil:
