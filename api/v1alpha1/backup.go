@@ -145,8 +145,8 @@ func (v *validation) checkBackup(b Backup) {
 		if !bucketName().MatchString(s.Bucket) {
 			v.wrongOrMissing(field+".bucket", s.Bucket, "the name of a bucket")
 		}
-		if u, err := url.Parse(s.Endpoint); s.Endpoint != "" && (err != nil || u.Scheme != "https" &&
-			u.Scheme != "http" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" ||
+		if u, err := url.Parse(s.Endpoint); s.Endpoint != "" && (err != nil || (u.Scheme != "https" &&
+			u.Scheme != "http") || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" ||
 			u.RawQuery != "" || u.Fragment != "") {
 			v.reject(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
 				withoutSecrets(s.Endpoint))

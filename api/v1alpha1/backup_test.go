@@ -32,8 +32,8 @@ func TestStoreLoginAndProxy(t *testing.T) {
 		role + `, proxy: {url: "http://p", credentials: {username: a}}`: "proxy.credentials",
 	} {
 		_, err := parseStore("bucket: backups, " + store)
-		if (err == nil) != (wrong == "") || err != nil &&
-			(!strings.Contains(err.Error(), "backup.s3[0]."+wrong) || strings.Contains(err.Error(), "hunter2")) {
+		if (err == nil) != (wrong == "") || (err != nil &&
+			(!strings.Contains(err.Error(), "backup.s3[0]."+wrong) || strings.Contains(err.Error(), "hunter2"))) {
 			t.Errorf("%s: %v; want %q to be invalid, and no secret", store, err, wrong)
 		}
 	}

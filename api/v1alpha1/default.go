@@ -182,5 +182,5 @@ func (c *Cluster) nodes() int {
 // isNode reports whether a host becomes a Kubernetes node. Workers always do, and control plane hosts do unless they
 // are standalone.
 func (c *Cluster) isNode(h Host) bool {
-	return slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) && !c.ControlPlane.Standalone
+	return slices.Contains(h.Roles, Worker) || (slices.Contains(h.Roles, ControlPlane) && !c.ControlPlane.Standalone)
 }

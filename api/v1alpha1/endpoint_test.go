@@ -136,8 +136,8 @@ func TestLoadBalancers(t *testing.T) {
 			"host has the role loadbalancer, but the VIP runs on hosts with the role control-plane",
 	} {
 		_, err := Parse("cluster.yaml", []byte(endpointHosts+lb+"endpoint: "+endpoint+"\n"))
-		if said := fmt.Sprint(err); (err == nil) != (want == "") || err != nil &&
-			!strings.HasPrefix(said, "cluster.yaml:"+want) {
+		if said := fmt.Sprint(err); (err == nil) != (want == "") ||
+			(err != nil && !strings.HasPrefix(said, "cluster.yaml:"+want)) {
 			t.Errorf("%s: %v; want %q", endpoint, err, want)
 		}
 	}

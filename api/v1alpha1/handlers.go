@@ -50,7 +50,7 @@ func (v *validation) checkHostCombinations(c *Cluster) {
 			v.checkSeparate(field+".root", r.Root, c.KubeletOf(h).RootDir)
 		}
 		for _, handler := range r.Handlers {
-			if c.isNode(h) && (r.Name == Docker || r.Name == CRIO && handler.Shim != "") {
+			if c.isNode(h) && (r.Name == Docker || (r.Name == CRIO && handler.Shim != "")) {
 				v.reject(field, "containerd, or the handler in a pool without this host",
 					"%s uses %s, which does not support the runtime handler %s", h.Name, r.Name, handler.Name)
 				break

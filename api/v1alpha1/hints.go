@@ -68,7 +68,8 @@ func fieldHint(object, name string, siblings map[string]int) string {
 	}
 	equivalent := equivalentField(folded)
 	for _, sibling := range names {
-		if fold(sibling) == folded || strings.HasSuffix(equivalent, "."+sibling) && !strings.Contains(equivalent, " ") {
+		if fold(sibling) == folded ||
+			(strings.HasSuffix(equivalent, "."+sibling) && !strings.Contains(equivalent, " ")) {
 			return sibling
 		}
 	}
@@ -166,7 +167,7 @@ func addressHint(value, portField string) string {
 		return ""
 	}
 	switch {
-	case !isAddressOrName(host) || port == "" && !isURL:
+	case !isAddressOrName(host) || (port == "" && !isURL):
 		return ""
 	case port == "" || portField == "":
 		return "only the host, " + host

@@ -30,7 +30,7 @@ func TestPartsOfRanges(t *testing.T) {
 			part = PartOfAddresses
 		}
 		got, err := part(c.s, c.i, c.j)
-		if c.want != "" && err != nil || got != c.want {
+		if (c.want != "" && err != nil) || got != c.want {
 			t.Errorf("%s %s [%d, %d): got %q, %v, want %q", c.of, c.s, c.i, c.j, got, err, c.want)
 		}
 		if all, err := expandAddress(got); c.want != "" && (err != nil || len(all) != c.j-c.i) {

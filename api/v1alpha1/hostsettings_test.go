@@ -54,8 +54,8 @@ hosts:
 	} {
 		_, err := Parse("cluster.yaml", []byte(base+c.more+"\n"))
 		var invalid InvalidError
-		if c.says == "" && err != nil || c.says != "" &&
-			(!errors.As(err, &invalid) || len(invalid.Problems) != 1 || !strings.Contains(err.Error(), c.says)) {
+		if (c.says == "" && err != nil) || (c.says != "" &&
+			(!errors.As(err, &invalid) || len(invalid.Problems) != 1 || !strings.Contains(err.Error(), c.says))) {
 			t.Errorf("%.100s: got %v; want %q", c.more, err, c.says)
 		}
 	}

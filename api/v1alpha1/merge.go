@@ -90,7 +90,7 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 // that is empty or repeats an earlier entry is taken as a deliberate replacement.
 func (d *document) warnAboutReplacedList(earlier, later *yaml.Node, field string) {
 	name := strings.TrimPrefix(field, parent(field)+".")
-	if section(withoutPool(field)) != "hostPreparation" || name != "packages" && name != "kernelModules" {
+	if section(withoutPool(field)) != "hostPreparation" || (name != "packages" && name != "kernelModules") {
 		return
 	}
 	dropped := map[string]bool{}

@@ -70,7 +70,7 @@ func (d *document) read(content []byte) *yaml.Node {
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	var n, more yaml.Node
 	err := decoder.Decode(&n)
-	if errors.Is(err, io.EOF) || err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null") {
+	if errors.Is(err, io.EOF) || (err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null")) {
 		if !d.included { // checkComplete has better advice
 			d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
 		}
@@ -81,7 +81,7 @@ func (d *document) read(content []byte) *yaml.Node {
 	}
 	if err == nil {
 		err = decoder.Decode(&more)
-		if errors.Is(err, io.EOF) || err == nil && (len(more.Content) == 0 || more.Content[0].Tag == "!!null") {
+		if errors.Is(err, io.EOF) || (err == nil && (len(more.Content) == 0 || more.Content[0].Tag == "!!null")) {
 			return n.Content[0] // a file may end with ---
 		}
 		if err == nil {

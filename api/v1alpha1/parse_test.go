@@ -202,7 +202,7 @@ func TestDataDirOfEtcd(t *testing.T) {
 		"/var/lib/containerd": false,
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"runtime: {root: /data/containerd}\netcd:\n  dataDir: "+dir+"\n"))
-		if (err == nil) != ok || err != nil && !strings.Contains(err.Error(), "cluster.yaml:10:12: etcd.dataDir: ") {
+		if (err == nil) != ok || (err != nil && !strings.Contains(err.Error(), "cluster.yaml:10:12: etcd.dataDir: ")) {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}
@@ -426,7 +426,7 @@ func TestRuntimeRoot(t *testing.T) {
 		"/var/lib/dpkg": false, "data": false, "/data/": false, "/data/../etc": false,
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"runtime:\n  root: "+root+"\n"))
-		if (err == nil) != ok || err != nil && !strings.Contains(err.Error(), "cluster.yaml:9:9: runtime.root: ") {
+		if (err == nil) != ok || (err != nil && !strings.Contains(err.Error(), "cluster.yaml:9:9: runtime.root: ")) {
 			t.Errorf("%s: %v", root, err)
 		}
 	}

@@ -76,7 +76,7 @@ func (r Rollout) Skippable(workers int) int {
 func parseMaxUnavailable(text string) (n int, percent bool) {
 	digits, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.Atoi(digits)
-	if err != nil || n < 1 || n > maxUnavailableHosts || percent && n > 100 {
+	if err != nil || n < 1 || n > maxUnavailableHosts || (percent && n > 100) {
 		return 0, false
 	}
 	return n, percent
@@ -105,7 +105,7 @@ func (v *validation) checkRollouts(c *Cluster) {
 	}
 	for i, h := range v.hosts {
 		p, field := c.PoolOf(h), v.fields[i]+".labels"
-		hasZone := h.Labels[ZoneLabel] != "" || p != nil && p.Labels[ZoneLabel] != ""
+		hasZone := h.Labels[ZoneLabel] != "" || (p != nil && p.Labels[ZoneLabel] != "")
 		if c.RolloutOf(h).OneZoneAtATime && !hasZone && slices.Contains(h.Roles, Worker) && !v.rejected[field] {
 			v.reject(field, "the label "+ZoneLabel+" on the host or its pool",
 				"%s has no zone, but rollout.oneZoneAtATime is set", h.Name)

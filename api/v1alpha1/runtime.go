@@ -18,7 +18,7 @@ type CRIORuntime struct {
 
 // External reports whether the user installs and configures the runtime.
 func (r Runtime) External() bool {
-	return r.Name == Docker && r.Docker.External || r.Name == CRIO && r.CRIO.External
+	return (r.Name == Docker && r.Docker.External) || (r.Name == CRIO && r.CRIO.External)
 }
 
 // defaultRoot returns a runtime's standard data directory.
@@ -51,7 +51,7 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 
 func (v *validation) checkHostRuntimes(c *Cluster) {
 	for i, h := range v.hosts {
-		if h.Runtime == (HostRuntime{}) || i > 0 && v.fields[i] == v.fields[i-1] {
+		if h.Runtime == (HostRuntime{}) || (i > 0 && v.fields[i] == v.fields[i-1]) {
 			continue
 		}
 		field, r := v.fields[i]+".runtime", c.RuntimeOf(h)

@@ -101,7 +101,7 @@ func (d *document) blame(found []typo) {
 				return affected[section(p.Field)] || !d.isSet(p.Field)
 			}
 			return slices.ContainsFunc(found, func(t typo) bool {
-				return !t.legal || p.Line >= t.Line-1 && p.Line <= t.Line+1
+				return !t.legal || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
 			})
 		})
 		d.problems, d.warnings = append(summarized(found), others...), nil

@@ -400,7 +400,7 @@ func (v *validation) checkQualified(field, name string) {
 	if !found {
 		prefix, short = "", name
 	}
-	if found && (len(prefix) > 253 || !dnsName().MatchString(prefix)) || !labelName().MatchString(short) {
+	if (found && (len(prefix) > 253 || !dnsName().MatchString(prefix))) || !labelName().MatchString(short) {
 		v.reject(field, "[prefix/]name, where prefix is a DNS name and name has at most 63 letters, digits, -, _ and .",
 			"%q is invalid", name)
 	}
@@ -460,7 +460,7 @@ func (v *validation) checkTimeSync(t TimeSync) {
 
 func isAddressOrName(s string) bool {
 	_, err := netip.ParseAddr(s)
-	return err == nil || dnsName().MatchString(s) && strings.Trim(s, "0123456789.") != ""
+	return err == nil || (dnsName().MatchString(s) && strings.Trim(s, "0123456789.") != "")
 }
 
 func (v *validation) checkRuntime(r Runtime) {
@@ -515,7 +515,7 @@ func (v *validation) checkRegistries(list []Registry) {
 		}
 		for n, m := range r.Mirrors {
 			u, err := url.Parse(m)
-			if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
+			if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" || u.User != nil ||
 				u.RawQuery != "" || u.Fragment != "" {
 				v.reject(fmt.Sprintf("%s.mirrors[%d]", at, n),
 					"https://host[:port][/path], or http://, without credentials", "%q is invalid",

@@ -193,7 +193,7 @@ func (v *validation) checkIngressOnHosts(c *Cluster) {
 	virtualIP := e.Kind == KeepalivedEndpoint && onWorker(e.Keepalived.Role)
 	localBalancer := len(workers) > 0 && (e.Kind == LocalEndpoint || e.Local)
 	check("apiServer.port", c.APIServer.Port, virtualIP || localBalancer || onWorker(ControlPlane))
-	check("registry.port", c.Registry.Port, c.HasRegistry() && virtualIP || onWorker(RegistryRole))
+	check("registry.port", c.Registry.Port, (c.HasRegistry() && virtualIP) || onWorker(RegistryRole))
 }
 
 // checkCount reports whether a list or map is within its limit, and otherwise records a problem.

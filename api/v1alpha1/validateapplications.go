@@ -139,8 +139,11 @@ func (v *validation) checkChartSource(field string, c Chart) {
 		if !chartName().MatchString(c.Chart) {
 			v.wrongOrMissing(at, withoutSecrets(c.Chart), "only the chart's name in the repository, such as podinfo")
 		}
-		if u, err := url.Parse(c.Repository); err != nil || u.Scheme != "https" && u.Scheme != "http" ||
-			u.Hostname() == "" || u.User != nil || strings.ContainsAny(c.Repository, "?# ") {
+		if u, err := url.Parse(c.Repository); err != nil ||
+			(u.Scheme != "https" && u.Scheme != "http") ||
+			u.Hostname() == "" ||
+			u.User != nil ||
+			strings.ContainsAny(c.Repository, "?# ") {
 			v.wrongOrMissing(field+".repository", withoutSecrets(c.Repository),
 				"https://host[:port][/path], or http://, without credentials")
 		}

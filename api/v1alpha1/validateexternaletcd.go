@@ -78,6 +78,7 @@ func isEndpoint(s string) bool {
 
 // notInPrefix reports whether a character is invalid in an etcd key prefix.
 func notInPrefix(r rune) bool {
-	return !(r == '/' || r == '-' || r == '_' || r == '.' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' &&
-		r <= 'Z')
+	return !(r == '/' || r == '-' || r == '_' || r == '.' || (r >= '0' && r <= '9') || (r >= 'a' && r <= 'z') ||
+		(r >= 'A' &&
+			r <= 'Z'))
 }

@@ -248,7 +248,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 		switch {
 		case s == "":
 			v.wrongOrMissing(at, s, want)
-		case len(s) > 253 || !isAddressOrName(name) || wildcard && err == nil || strings.Contains(s, "%"):
+		case len(s) > 253 || !isAddressOrName(name) || (wildcard && err == nil) || strings.Contains(s, "%"):
 			v.reject(at, cmp.Or(addressHint(s, ""), want), "%q is invalid", s)
 		}
 	}

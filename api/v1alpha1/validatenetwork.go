@@ -250,8 +250,10 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 	done := map[string]bool{}
 	for i, h := range v.hosts {
 		field := v.fields[i]
-		if done[field] || !c.isNode(h) && !slices.Contains(h.Roles, ControlPlane) ||
-			v.hasProblem(field+".address") || v.hasProblem(field+".internalAddresses") {
+		if done[field] ||
+			(!c.isNode(h) && !slices.Contains(h.Roles, ControlPlane)) ||
+			v.hasProblem(field+".address") ||
+			v.hasProblem(field+".internalAddresses") {
 			continue
 		}
 		done[field] = true

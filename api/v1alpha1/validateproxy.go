@@ -31,7 +31,7 @@ func (v *validation) checkProxy(p Proxy) {
 // checkProxyURL validates the url of the proxy at field. It rejects a login in the URL without showing it.
 func (v *validation) checkProxyURL(field, address string) {
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isHostAndPort(u.Host) ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || !isHostAndPort(u.Host) ||
 		strings.TrimSuffix(address, "/") != u.Scheme+"://"+u.Host {
 		v.wrongOrMissing(field+".url", withoutSecrets(address[max(0, strings.LastIndex(address, "@")):]),
 			"http://host[:port] or https://host[:port]; put credentials in "+field+".credentials")

@@ -22,8 +22,8 @@ hosts: [{name: a, address: 10.0.0.1, roles: [control-plane]}], runtime: {proxy: 
 		`url: "http://p", credentials: {username: me}`: "credentials",
 	} {
 		_, err := Parse("cluster.yaml", []byte(strings.Replace(file, "PROXY", proxy, 1)))
-		if (err == nil) != (wrong == "") || err != nil &&
-			(!strings.Contains(err.Error(), "runtime.proxy."+wrong) || strings.Contains(err.Error(), "hunter2")) {
+		if (err == nil) != (wrong == "") || (err != nil &&
+			(!strings.Contains(err.Error(), "runtime.proxy."+wrong) || strings.Contains(err.Error(), "hunter2"))) {
 			t.Errorf("%s: %v; want %q to be invalid, and no password", proxy, err, wrong)
 		}
 	}

@@ -71,7 +71,7 @@ func TestWarnings(t *testing.T) {
 	} {
 		_, warnings, err := ParseWithWarnings("f", []byte(small+c[0]))
 		expected := len(warnings) == 1 && warnings[0].Line == 8 && strings.Contains(warnings[0].String(), c[1])
-		if err != nil || c[1] == "" && len(warnings) > 0 || c[1] != "" && !expected {
+		if err != nil || (c[1] == "" && len(warnings) > 0) || (c[1] != "" && !expected) {
 			t.Errorf("%s: got %v and warnings %v, want %q", c[0], err, warnings, c[1])
 		}
 	}

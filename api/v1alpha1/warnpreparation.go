@@ -58,7 +58,7 @@ func (v *validation) warnAboutPreparation(p HostPreparation) {
 	}
 	v.warnAboutUnbundled(field+"packageManagers.apt.packages", m.Apt.Packages)
 	// A file that configures only dnf or zypper has no hosts that use the bundle's packages.
-	if m.Apt.isSet() || !m.Dnf.isSet() && !m.Zypper.isSet() {
+	if m.Apt.isSet() || (!m.Dnf.isSet() && !m.Zypper.isSet()) {
 		v.warnAboutUnbundled(field+"packages", p.Packages)
 	}
 }

@@ -34,8 +34,9 @@ func TestSetComparesVersions(t *testing.T) {
 		other := sample("linux/arm64")
 		c.change(other)
 		got, why := NewSet(sample("linux/amd64"), other).For("linux/arm64")
-		if (got == other) != (c.want == "") || (why == nil) != (c.want == "") ||
-			why != nil && !strings.Contains(why.Reason, c.want) {
+		if (got == other) != (c.want == "") ||
+			(why == nil) != (c.want == "") ||
+			(why != nil && !strings.Contains(why.Reason, c.want)) {
 			t.Errorf("%s: got %s and %+v, want %q", name, got.Name(), why, c.want)
 		}
 	}

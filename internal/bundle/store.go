@@ -211,7 +211,7 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 		return v1.Hash{}, 0, fmt.Errorf("storing a blob: %w", err)
 	}
 	h := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	if want != (v1.Hash{}) && h != want || s.Check(h, n) == nil {
+	if (want != (v1.Hash{}) && h != want) || s.Check(h, n) == nil {
 		return h, n, nil
 	}
 	if err := errors.Join(f.Chmod(0o644), f.Sync()); err != nil {

@@ -276,8 +276,10 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(v.Faults) != 1 || v.Faults[0].Wrong != c.wrong || v.Faults[0].Digest != c.blob.String() ||
-				c.breaks != nil && !slices.Equal(v.Faults[0].Breaks, c.breaks) {
+			if len(v.Faults) != 1 ||
+				v.Faults[0].Wrong != c.wrong ||
+				v.Faults[0].Digest != c.blob.String() ||
+				(c.breaks != nil && !slices.Equal(v.Faults[0].Breaks, c.breaks)) {
 				t.Errorf("faults are %+v", v.Faults)
 			}
 			put(t, s, "shared") // storing the blob again repairs it

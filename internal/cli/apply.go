@@ -77,7 +77,7 @@ resume.`,
 			if err != nil {
 				return err
 			}
-			if f.rollbackOnFailure && (f.limit != nil || in.saved != nil && in.saved.Limit != nil) {
+			if f.rollbackOnFailure && (f.limit != nil || (in.saved != nil && in.saved.Limit != nil)) {
 				return cmdline.Usagef("--rollback-on-failure cannot be combined with --limit")
 			}
 			if err := f.checkConsent(c, in); err != nil {
@@ -182,7 +182,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	automatic := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, w.Session, err)
 	var r *rollback.Target
 	var obstacle error
-	if automatic || f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err) {
+	if automatic || (f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err)) {
 		r, obstacle = possibleRollback(ctx, w)
 	}
 	previews := r != nil && obstacle == nil && f.reopensQuickly(w)
@@ -227,7 +227,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 func rollbackMayHelp(err error) bool {
 	left, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, network := errors.AsType[*status.PodNetworkError](err)
-	return incomplete && len(left.Result.Failed) > 0 || network
+	return (incomplete && len(left.Result.Failed) > 0) || network
 }
 
 // withTroubleshootingHints suggests doctor after a failed apply. It adds nothing to JSON output or after an interrupt.
@@ -235,7 +235,7 @@ func withTroubleshootingHints(ctx context.Context, output, file string, err erro
 	left, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
 	_, network := errors.AsType[*status.PodNetworkError](err)
-	if output != "text" || ctx.Err() != nil || !incomplete && !unreachable && !network {
+	if output != "text" || ctx.Err() != nil || (!incomplete && !unreachable && !network) {
 		return err
 	}
 	if incomplete && onlyBlocked(left) {

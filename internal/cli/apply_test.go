@@ -68,8 +68,8 @@ func TestToDoctor(t *testing.T) {
 		{"another run holds the locks", t.Context(), "text", &run.BusyError{Host: "cp1"}, false},
 	} {
 		got := withTroubleshootingHints(c.ctx, c.output, clusterFile, c.err)
-		if !errors.Is(got, c.err) || got != nil &&
-			strings.HasSuffix(got.Error(), "run \"kubewright doctor\"") != c.says {
+		if !errors.Is(got, c.err) ||
+			(got != nil && strings.HasSuffix(got.Error(), "run \"kubewright doctor\"") != c.says) {
 			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
 	}
@@ -202,7 +202,8 @@ func TestAgree(t *testing.T) {
 			cmd.SetIn(terminal(t, c.typed))
 			cmd.SetErr(&out)
 			if err := confirmPlan(cmd, c.p, c.consent, c.saved, "prod"); !errors.Is(err, c.want) ||
-				!strings.HasSuffix(out.String(), c.asked) || c.asked == "" && out.Len() > 0 {
+				!strings.HasSuffix(out.String(), c.asked) ||
+				(c.asked == "" && out.Len() > 0) {
 				t.Errorf("prompted %q and returned %v", out.String(), err)
 			}
 		})

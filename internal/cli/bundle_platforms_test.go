@@ -183,8 +183,9 @@ func TestPushPlatforms(t *testing.T) {
 				}
 				d, builds := pulledBuilds(t, host)
 				platforms := strings.Count(s.want, ",") + 1
-				if builds != s.want || d.MediaType.IsIndex() != (platforms > 1) ||
-					platforms > 1 && bytes.Count(d.Manifest, []byte(`"digest"`)) != platforms {
+				if builds != s.want ||
+					d.MediaType.IsIndex() != (platforms > 1) ||
+					(platforms > 1 && bytes.Count(d.Manifest, []byte(`"digest"`)) != platforms) {
 					t.Errorf("%+v: the tag has %s:\n%s", s, builds, d.Manifest)
 				}
 				if i := out.Images[0]; i.Digest != d.Digest.String() || len(i.Platforms) != platforms ||

@@ -75,7 +75,7 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if err := f.print(c.OutOrStdout(), result, contents.Bundle); err != nil {
 		return err
 	}
-	if f.failOn == "any" && result.HasFindings() || f.failOn == "patchable" && result.Fixes.ChangeClusterFile() {
+	if (f.failOn == "any" && result.HasFindings()) || (f.failOn == "patchable" && result.Fixes.ChangeClusterFile()) {
 		return cmdline.ExitError{Code: exitFailed}
 	}
 	return nil

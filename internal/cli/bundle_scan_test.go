@@ -106,7 +106,7 @@ func TestSBOMNamesAnOperatingSystemOnlyForOneRelease(t *testing.T) {
 		if err != nil {
 			message += err.Error()
 		}
-		if !strings.Contains(message, want.message) || want.message == "" && message != "" {
+		if !strings.Contains(message, want.message) || (want.message == "" && message != "") {
 			t.Errorf("%q: got the message %q, want %q", flags, message, want.message)
 		}
 		for text := range strings.FieldsSeq(want.has) {

@@ -80,7 +80,7 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 			}
 		}
 		for _, name := range k.offered {
-			if slices.Contains(*named, string(name)) || others[name] != nil && *others[name] {
+			if slices.Contains(*named, string(name)) || (others[name] != nil && *others[name]) {
 				names = append(names, name)
 			}
 		}

@@ -22,7 +22,7 @@ func TestEtcdRecoverWantsConsent(t *testing.T) {
 		{"--from c1 more", "unknown command"},
 	} {
 		_, err := runCLI(append([]string{"etcd", "recover"}, strings.Fields(c.args)...)...)
-		if err == nil || !strings.Contains(err.Error(), c.want) || c.args != "" && exitCode(err) != exitUsage {
+		if err == nil || !strings.Contains(err.Error(), c.want) || (c.args != "" && exitCode(err) != exitUsage) {
 			t.Errorf("%s: %v", c.args, err)
 		}
 	}

@@ -25,7 +25,7 @@ func TestHelp(t *testing.T) {
 	root.InitDefaultCompletionCmd()
 	walk(root, func(c *cobra.Command) {
 		text, err := runCLI(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
-		if err != nil || !strings.Contains(text, c.CommandPath()) && !c.Hidden || strings.Contains(text, "\t") {
+		if err != nil || (!strings.Contains(text, c.CommandPath()) && !c.Hidden) || strings.Contains(text, "\t") {
 			t.Errorf("%s --help: %v\n%s", c.CommandPath(), err, text)
 		}
 		for line := range strings.Lines(text) {

@@ -49,7 +49,7 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 			return in, fmt.Errorf("%q: %w; expected a range such as 192.0.2.[11-13]", text, err)
 		}
 		// For compatibility with existing scripts, a named range in --hosts counts as one host for --control-planes.
-		asOne = asOne || i >= len(args) && h.Name != "" && len(addresses) > 1
+		asOne = asOne || (i >= len(args) && h.Name != "" && len(addresses) > 1)
 		if !single || h.Name != "" {
 			addresses = []string{h.Address}
 		}

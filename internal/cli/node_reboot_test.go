@@ -22,7 +22,7 @@ func TestRebootFlags(t *testing.T) {
 		{flags: rebootFlags{timeout: time.Second}, names: []string{"w1"}},
 	} {
 		err := c.flags.validate(c.names, c.hasRun)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
 	}

@@ -54,8 +54,9 @@ func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
 			before, _ := os.ReadFile(path)
 			out, code := c.run(command + path)
 			after, _ := os.ReadFile(path)
-			if code == 0 || string(after) != string(before) ||
-				!strings.Contains(out, "overwrite "+path) && !strings.Contains(out, path+" already exists") {
+			if code == 0 ||
+				string(after) != string(before) ||
+				(!strings.Contains(out, "overwrite "+path) && !strings.Contains(out, path+" already exists")) {
 				t.Fatalf("%s%s exits with %d:\n%s", command, path, code, out)
 			}
 		}

@@ -124,7 +124,7 @@ func fields(path string, t reflect.Type, within []reflect.Type) (all []string) {
 		f := t.Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
-		case name == "-" || !f.IsExported() && !f.Anonymous:
+		case name == "-" || (!f.IsExported() && !f.Anonymous):
 		case f.Anonymous && name == "":
 			all = append(all, fields(path, f.Type, within)...)
 		default:

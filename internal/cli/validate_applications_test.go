@@ -31,9 +31,10 @@ func TestValidateReadsApplications(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		out, err := runCLI("validate", file, "-o", format)
 		out += fmt.Sprint(err)
-		if exitCode(err) != exitUsage || !strings.Contains(out, "db: no such file") ||
+		if exitCode(err) != exitUsage ||
+			!strings.Contains(out, "db: no such file") ||
 			!strings.Contains(out, "web.yaml:5: the key is already in line 2") ||
-			format == "text" && !strings.Contains(out, "cluster.yaml:8:3: charts[0]: ") {
+			(format == "text" && !strings.Contains(out, "cluster.yaml:8:3: charts[0]: ")) {
 			t.Errorf("invalid files, as %s: %s", format, out)
 		}
 	}
@@ -70,7 +71,9 @@ func TestValidateFindsMistakesWithoutACluster(t *testing.T) {
 		}
 		writeText(t, dir+c.file, c.content)
 		out, err := runCLI("validate", dir+"cluster.yaml", "-o", "json")
-		if (err != nil) != c.fails || !strings.Contains(out, c.want) || c.want == "" && strings.Contains(out, c.file) {
+		if (err != nil) != c.fails ||
+			!strings.Contains(out, c.want) ||
+			(c.want == "" && strings.Contains(out, c.file)) {
 			t.Errorf("%s: got %v and %s, want %s", c.content, err, out, c.want)
 		}
 	}

@@ -28,7 +28,8 @@ func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 		names = append(names, "calico")
 	}
 	// An external Docker still needs cri-dockerd.
-	if r := c.RuntimeOf(h); c.HasKubelet(h) && (r.Name == v1alpha1.CRIO && !r.External() || r.Name == v1alpha1.Docker) {
+	if r := c.RuntimeOf(h); c.HasKubelet(h) && ((r.Name == v1alpha1.CRIO && !r.External()) ||
+		r.Name == v1alpha1.Docker) {
 		names = append(names, r.Name)
 	}
 	if IsRegistry(h) {

@@ -60,8 +60,8 @@ type authentication struct {
 
 // admits reports whether a path can be requested without credentials.
 func (a authentication) admits(path string) bool {
-	return a.Anonymous == nil || a.Anonymous.Enabled &&
-		(len(a.Anonymous.Conditions) == 0 || slices.Contains(a.Anonymous.Conditions, anonymousPath{path}))
+	return a.Anonymous == nil || (a.Anonymous.Enabled &&
+		(len(a.Anonymous.Conditions) == 0 || slices.Contains(a.Anonymous.Conditions, anonymousPath{path})))
 }
 
 // flagFile decodes the user-supplied file that a host receives at a path, and returns its source, or "" if

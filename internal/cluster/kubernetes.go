@@ -28,8 +28,8 @@ func (c *Cluster) Nodes() []v1alpha1.Host {
 
 // IsNode reports whether a host registers as a node.
 func (c *Cluster) IsNode(h v1alpha1.Host) bool {
-	return slices.Contains(h.Roles, v1alpha1.Worker) || slices.Contains(h.Roles, v1alpha1.ControlPlane) &&
-		!c.ControlPlane.Standalone
+	return slices.Contains(h.Roles, v1alpha1.Worker) ||
+		(slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.ControlPlane.Standalone)
 }
 
 // HasKubelet reports whether a host runs a kubelet, because it is a node or runs static Pods.

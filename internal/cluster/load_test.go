@@ -41,8 +41,9 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 		switch {
 		case len(c.says) == 0 && err != nil:
 			t.Errorf("%+v: %v", c, err)
-		case len(c.says) == 0 && (c.policy != "" && string(got.AuditPolicy) != policy || c.policy == "" &&
-			got.AuditPolicy != nil || (c.corefile != "") != (len(got.Corefile) > 0)):
+		case len(c.says) == 0 && ((c.policy != "" && string(got.AuditPolicy) != policy) ||
+			(c.policy == "" && got.AuditPolicy != nil) ||
+			(c.corefile != "") != (len(got.Corefile) > 0)):
 			t.Errorf("%+v: got policy %q and Corefile %q", c, got.AuditPolicy, got.Corefile)
 		}
 		for _, says := range c.says {

@@ -9,8 +9,9 @@ import (
 // for a host that has not joined, and while a restore or the replacement of a compromised key is in progress.
 func (c Context) Rollout(h v1alpha1.Host) string {
 	f := c.Hosts[h.Name]
-	joined := f.Kubernetes.Joined || len(f.Kubernetes.Manifests) > 0 ||
-		!c.Cluster.HasKubelet(h) && f.Identity.Cluster != ""
+	joined := f.Kubernetes.Joined ||
+		len(f.Kubernetes.Manifests) > 0 ||
+		(!c.Cluster.HasKubelet(h) && f.Identity.Cluster != "")
 	if !joined || !c.Running || c.Restore != nil || c.Restored != nil || c.Urgent {
 		return ""
 	}

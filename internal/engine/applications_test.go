@@ -341,7 +341,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 				if got := strings.Join(c.cluster.log, ", "); got != c.want {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
-				if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+				if (err == nil) != (c.wantErr == "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
 					t.Errorf("got the error %v, want %q", err, c.wantErr)
 				}
 				if (shown >= 3) == c.cluster.skip {

@@ -142,7 +142,7 @@ func (x *execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Sna
 	if err := x.runSteps(ctx, p); err != nil {
 		return err
 	}
-	if x.result.Done == 0 || hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced)) {
+	if x.result.Done == 0 || (hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced))) {
 		x.onlyUnhealthy = onlyChecksFailed(p, x.result)
 		return &IncompleteError{p, x.result}
 	}

@@ -257,7 +257,7 @@ func TestLoopRules(t *testing.T) {
 				if got := strings.Join(target.log, ", "); got != c.want || confirmations != 1 {
 					t.Errorf("got %q after %d confirmations, want %q after one", got, confirmations, c.want)
 				}
-				if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+				if (err == nil) != (c.wantErr == "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
 					t.Errorf("got the error %v, want %q", err, c.wantErr)
 				}
 			})

@@ -89,7 +89,7 @@ func removesClusterFile(c plan.ResourceChange) bool {
 // run's work is complete.
 func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	c := x.latest.Complete
-	if r == nil || !r.begun && (err != nil || c == nil || len(c.File) == 0) {
+	if r == nil || (!r.begun && (err != nil || c == nil || len(c.File) == 0)) {
 		return
 	}
 	log := r.Store.Log()
@@ -132,7 +132,7 @@ func keepers(round plannedRound) map[string]bool {
 	hosts, blocked := map[string]bool{}, round.plan.BlockedHosts()
 	for _, h := range round.Cluster.CoreHosts() {
 		f, reachable := round.Hosts[h.Name]
-		member := f.Identity.Cluster == round.ID || f.Identity.Cluster == "" && round.Complete != nil
+		member := f.Identity.Cluster == round.ID || (f.Identity.Cluster == "" && round.Complete != nil)
 		if reachable && round.ID != "" && member && blocked[h.Name] == "" && round.plan.Missing[h.Name] == "" {
 			hosts[h.Name] = slices.Contains(h.Roles, v1alpha1.ControlPlane)
 		}

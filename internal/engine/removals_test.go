@@ -138,7 +138,7 @@ func TestWarningsOfAllRoundsAreEmittedOnce(t *testing.T) {
 	c := &removingCluster{}
 	c.findings = []plan.Finding{{Warning: true, Message: "always"}, {Message: "harmless"}}
 	c.observe = func(c *stagedCluster, _ context.Context, step string, o *resource.Observed) error {
-		if step == "two" || step == "manifest b" && c.finished("manifest a") {
+		if step == "two" || (step == "manifest b" && c.finished("manifest a")) {
 			o.Warning, o.Remedy = step, "Fix it"
 		}
 		return nil

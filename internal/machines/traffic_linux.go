@@ -44,7 +44,7 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 	for _, c := range cuts {
 		a, b := ports[c[0]], ports[c[1]]
 		switch {
-		case b == "" || a == "" && c[0] != allPeers:
+		case b == "" || (a == "" && c[0] != allPeers):
 			continue // the machine no longer exists
 		case c[0] == allPeers:
 			drop(&forward, fmt.Sprintf("iifname %q", b))

@@ -119,7 +119,7 @@ func TestAPIServersVerifyKubeletsOnlyAfterTheLastAdoptedHost(t *testing.T) {
 						verifies = strings.Contains(string(f.Content), "--kubelet-certificate-authority")
 					}
 					certificate, _ := each.(credential.KubeletCertificate)
-					issues = issues || certificate.Required && certificate.Request.Trust != ""
+					issues = issues || (certificate.Required && certificate.Request.Trust != "")
 				}
 			}
 			if err != nil || verifies == postponed || issues != postponed {

@@ -150,7 +150,7 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 			continue
 		}
 		k.Hosts, k.Stores = append(k.Hosts, c.Hosts...), append(k.Stores, c.Stores...)
-		if k.Test == nil || c.Test != nil && c.Test.Time.After(k.Test.Time) {
+		if k.Test == nil || (c.Test != nil && c.Test.Time.After(k.Test.Time)) {
 			k.Test = c.Test
 		}
 	}

@@ -21,8 +21,8 @@ func TestBadSetting(t *testing.T) {
 		runs := false // whether the service runs for 3 of every 13 seconds, or not at all
 		for _, h := range f.hosts {
 			h.machine.SetProgram("service-health", func(context.Context, resource.Command) (resource.Output, error) {
-				if bad := strings.Contains(h.config(), "version 2"); !h.answers() || bad &&
-					(!runs || time.Now().Unix()%13 >= 3) {
+				if bad := strings.Contains(h.config(), "version 2"); !h.answers() ||
+					(bad && (!runs || time.Now().Unix()%13 >= 3)) {
 					return resource.Output{Code: 1, Stderr: "unknown flag: --no-such-flag\n"}, nil
 				}
 				return resource.Output{}, nil

@@ -153,7 +153,7 @@ func (a *action) applyToAdoption(r resource.Resource) {
 // checkClaim enforces that a host gets its identity only after the records that keep an apply from doing harm.
 func (a *action) checkClaim(r resource.Resource) {
 	k := a.m.facts.Kubernetes
-	if _, is := r.(files.Identity); is && (k.Adoption == "" || a.m.data[facts.MainEtcd] && !k.Formed) {
+	if _, is := r.(files.Identity); is && (k.Adoption == "" || (a.m.data[facts.MainEtcd] && !k.Formed)) {
 		a.violation("%s writes the identity first", a.step)
 	}
 }
@@ -161,7 +161,7 @@ func (a *action) checkClaim(r resource.Resource) {
 // checkAdoptionStop enforces that services stop only after the backup, and in their host's turn or the last apply.
 func (a *action) checkAdoptionStop() {
 	stage := a.m.facts.Kubernetes.Adoption
-	if stage != "" && (!a.backup || stage != facts.AdoptionChanging && stage != facts.AdoptionFinishing) {
+	if stage != "" && (!a.backup || (stage != facts.AdoptionChanging && stage != facts.AdoptionFinishing)) {
 		a.violation("%s stops a service in stage %q; a backup exists: %t", a.step, stage, a.backup)
 	}
 }

@@ -24,7 +24,7 @@ func (c drainCommand) try(w *clusterModel) {
 	}
 	_ = run() // it may fail because of the faults
 	w.heal()
-	if err := run(); err != nil && !c.pinned || !m.cordoned {
+	if err := run(); (err != nil && !c.pinned) || !m.cordoned {
 		w.violation("the drain does not converge, with the node cordoned: %t: %v", m.cordoned, err)
 	}
 }

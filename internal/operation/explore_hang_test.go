@@ -26,7 +26,7 @@ func (w *clusterModel) hangs(host, service string) bool {
 func (w *clusterModel) reason(host string, p resource.Probe) condition.Condition {
 	name := p.ID().Name
 	_, http := p.(systemd.HTTPAnswers)
-	if http && (w.hangs(host, name) || name == apiServer && w.hangs(host, facts.MainEtcd)) {
+	if http && (w.hangs(host, name) || (name == apiServer && w.hangs(host, facts.MainEtcd))) {
 		return condition.Condition{Reason: condition.NoResponse, Message: name + " did not respond within 3s"}
 	}
 	return condition.Condition{Reason: condition.NotReady, Message: "unhealthy"}

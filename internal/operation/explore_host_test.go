@@ -266,7 +266,7 @@ func (a *action) apply(r resource.Resource) error {
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}
-		if node := a.machines[r.Node]; node.pinned || node.blocked != nil && node.blocked() {
+		if node := a.machines[r.Node]; node.pinned || (node.blocked != nil && node.blocked()) {
 			return resource.BlockedError{Reason: "a budget forbids the eviction"}
 		}
 		a.checkDrain(a.step, r.Node)

@@ -79,7 +79,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	switch r := r.(type) {
 	case files.File:
 		digest, exists := m.files[r.Path]
-		if pod := podOf(r.ID()); !exists || pod != "" && k.Manifests[pod+".yaml"] == "" {
+		if pod := podOf(r.ID()); !exists || (pod != "" && k.Manifests[pod+".yaml"] == "") {
 			return absent, true
 		}
 		if r.Path == checkpoint.Config && k.KubeletVersion != cmp.Or(w.wantedKubelet(host), k.KubeletVersion) {
@@ -169,7 +169,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return w.observeNode(r.API, present().WithDetails(pods), node.registered && !node.drained)
 	case kubenode.Node:
 		node := w.machines[r.Name]
-		return w.observeNode(r.API, absent, !node.registered || node.drained && !node.rebootCordon || r.Kubelet != "")
+		return w.observeNode(r.API, absent, !node.registered || (node.drained && !node.rebootCordon) || r.Kubelet != "")
 	case drain.NodeAbsent:
 		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}

@@ -79,7 +79,7 @@ func (m *podModel) roll(a *modelApp) {
 	if a.busy && m.random.IntN(40) == 0 {
 		a.replicas = 2 + m.random.IntN(3)
 	}
-	if a.desired == nil || a.busy && m.random.IntN(90) == 0 && len(a.pods) == a.replicas {
+	if a.desired == nil || (a.busy && m.random.IntN(90) == 0 && len(a.pods) == a.replicas) {
 		a.desired = append(a.desired, 0)
 	}
 	newest := len(a.desired) - 1

@@ -61,9 +61,9 @@ func (w *clusterModel) failsForEntry(p resource.Probe) bool {
 		return !network
 	case kubenode.Ready:
 		_, hadImages := w.existing[p.Name]
-		return !network || !hadImages && w.machines[p.Name].files[workFile(runtime.CollectedImages)] != "done"
+		return !network || (!hadImages && w.machines[p.Name].files[workFile(runtime.CollectedImages)] != "done")
 	case workload.Rollout:
-		return p.Name == "coredns" && (noDNS || !network) || p.Name == "metrics-server" && !network
+		return (p.Name == "coredns" && (noDNS || !network)) || (p.Name == "metrics-server" && !network)
 	}
 	return false
 }

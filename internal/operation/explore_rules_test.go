@@ -40,7 +40,7 @@ func (w *clusterModel) checkPrerequisites(step plan.StepID, harm string) {
 // checkStop enforces that a ready service stops only if its quorum survives, and on one host at a time.
 func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	host := step.Host
-	if !w.round.applies() && !w.round.reboots() || !w.ready(host, service) {
+	if (!w.round.applies() && !w.round.reboots()) || !w.ready(host, service) {
 		return
 	}
 	w.checkTurn(step, host)
@@ -144,7 +144,7 @@ func (w *clusterModel) converge(err error) {
 		if m.forced || m.facts.Kubernetes.Restoring != nil {
 			w.violation("%s ends in the middle of a recovery or a restore", h.Name)
 		}
-		if m.drained || c.IsNode(h) && !m.registered || m.data[facts.MainEtcd] != c.HasMember(h) {
+		if m.drained || (c.IsNode(h) && !m.registered) || m.data[facts.MainEtcd] != c.HasMember(h) {
 			w.violation("%s ends drained: %t, registered: %t, with data of %v", h.Name, m.drained, m.registered, m.data)
 		}
 		for _, service := range m.services() {

@@ -156,7 +156,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	for _, id := range baseline.planned {
 		// A step without changes is given a dummy change so that it can fail. Unless the test is exhaustive, this is
 		// done only once per test cluster.
-		if *exhaustive || applies && !baseline.rollout || baseline.worked[id] {
+		if *exhaustive || (applies && !baseline.rollout) || baseline.worked[id] {
 			singles = append(singles, injection{kind: stepFails, host: id.Host, subject: id.Name})
 		}
 		if baseline.restarted[id] {

@@ -93,7 +93,7 @@ func afterConfirm(ask func(*plan.Plan) error, confirmed func(*plan.Plan)) func(*
 func isRefused(p *plan.Plan) bool {
 	blocked := p.BlockedHosts()
 	mayRun := func(s plan.StepChange) bool { return s.HasWork() && blocked[s.Host] == "" }
-	return blocked[""] != "" || len(blocked) > 0 && !slices.ContainsFunc(p.Steps, mayRun)
+	return blocked[""] != "" || (len(blocked) > 0 && !slices.ContainsFunc(p.Steps, mayRun))
 }
 
 // changedHosts returns the hosts whose machine or Node the steps change. Writing a record does not count.

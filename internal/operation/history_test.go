@@ -269,8 +269,8 @@ func TestRunStopsIfAnotherChangedTheClusterSinceItPlanned(t *testing.T) {
 					})
 					_, stopped := errors.AsType[*run.SupersededError](err)
 					after, _ := f.written()
-					if c.want == "" && err != nil ||
-						c.want != "" && (!stopped || !strings.Contains(err.Error(), c.want) || after != before) {
+					if (c.want == "" && err != nil) ||
+						(c.want != "" && (!stopped || !strings.Contains(err.Error(), c.want) || after != before)) {
 						t.Errorf("after %d writes: %v", after-before, err)
 					}
 				})

@@ -121,7 +121,7 @@ func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host, skipped
 		untouched = rollout.Skippable(c, hosts)
 	}
 	for _, name := range hostsOf(request, skipped) {
-		if f, answered := hosts[name]; !answered && !untouched[name] || f.Reboot.UnderWay {
+		if f, answered := hosts[name]; (!answered && !untouched[name]) || f.Reboot.UnderWay {
 			awaited[name] = true
 		}
 	}

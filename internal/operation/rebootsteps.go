@@ -274,7 +274,7 @@ func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 	}
 	for _, o := range p.outages(h) {
 		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd
-		if len(o.Others) == 0 || isEtcd && len(o.Others) == 1 {
+		if len(o.Others) == 0 || (isEtcd && len(o.Others) == 1) {
 			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
 		}
 	}

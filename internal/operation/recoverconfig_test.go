@@ -123,7 +123,7 @@ func TestWhoRemembersNoClusterFile(t *testing.T) {
 			"Name another control plane, or write the file again with these hosts: c1 at 10.0.0.1 (control-plane)"},
 	} {
 		err := checkStoredFile("c1", c.host, []byte(c.content), false)
-		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if (c.want == "" && err != nil) || (c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want))) {
 			t.Errorf("want %q: %v", c.want, err)
 		}
 	}

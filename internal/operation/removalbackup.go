@@ -24,7 +24,7 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 	healthy := false
 	for _, hosts := range []map[string]facts.Host{v.Hosts, v.Former} {
 		for _, h := range hosts {
-			healthy = healthy || h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0
+			healthy = healthy || (h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0)
 		}
 	}
 	switch {

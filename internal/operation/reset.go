@@ -157,7 +157,7 @@ func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 // mayReset returns an error if the host belongs to another cluster or is not the machine that the inventory records.
 func (r resetScope) mayReset(name string, i facts.Identity) error {
 	switch of := fmt.Sprintf("%s (%s)", i.ClusterName, i.Cluster); {
-	case i.Cluster == "" || r.cluster != "" && i.Cluster == r.cluster:
+	case i.Cluster == "" || (r.cluster != "" && i.Cluster == r.cluster):
 	case r.unclear == "":
 		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s, and not to this file's cluster %s",
 			name, of, r.name)

@@ -96,7 +96,7 @@ func TestWhatMayBeReset(t *testing.T) {
 		r := resetScope{inFile: clustertest.Model(t).Hosts, named: []string{c.name}, left: left,
 			hosts: hosts, cluster: c.cluster, unclear: c.unclear}
 		err := r.mayReset(c.name, c.i)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s of %q in a reset of %q: %v", c.name, c.i.Cluster, c.cluster, err)
 		}
 	}
@@ -181,7 +181,7 @@ func TestWhoIsNeeded(t *testing.T) {
 			"old": runningHosts("old", false, "c1", "old")}, named: []string{"old"}, want: "no quorum to confirm"},
 	} {
 		err := checkSafeToReset(clustertest.Model(t), c.hosts, c.named)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

@@ -95,7 +95,7 @@ func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host
 		f, answered := hosts[name]
 		member, known := isMember(etcd, hosts, name)
 		switch {
-		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || known && !member || inventory.EtcdBelongsToUser(c, f):
+		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || (known && !member) || inventory.EtcdBelongsToUser(c, f):
 		case c.Host(name) != nil:
 			stay = append(stay, name)
 		case member:
@@ -136,7 +136,7 @@ func isMember(etcd string, hosts map[string]facts.Host, name string) (member, kn
 		}
 		known = true
 		member = member || slices.ContainsFunc(e.Members, func(m facts.EtcdMember) bool {
-			return m.ID == id || id == "" && m.Name == name
+			return m.ID == id || (id == "" && m.Name == name)
 		})
 	}
 	return member, known

@@ -55,7 +55,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 		if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(v.Cluster, f) {
 			p.Etcd = append(p.Etcd, name)
 		}
-		if k.CAs[pki.Kubernetes].Key || h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		if k.CAs[pki.Kubernetes].Key || (h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
 			p.ControlPlanes = append(p.ControlPlanes, name)
 		}
 	}

@@ -292,8 +292,8 @@ func backupInventory(a *backup.Archive) (i facts.Inventory) {
 // the cluster file.
 func oldHosts(c *v1alpha1.Cluster, i facts.Inventory) []facts.InventoryHost {
 	return slices.DeleteFunc(slices.Clone(i.Hosts), func(old facts.InventoryHost) bool {
-		return !slices.Contains(old.Roles, string(v1alpha1.ControlPlane)) &&
-			!slices.Contains(old.Roles, string(v1alpha1.Etcd)) ||
+		return (!slices.Contains(old.Roles, string(v1alpha1.ControlPlane)) &&
+			!slices.Contains(old.Roles, string(v1alpha1.Etcd))) ||
 			slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return h.Address == old.Address })
 	})
 }

@@ -19,7 +19,7 @@ func TestRestoreNeedsOnlyTheBundlesOfCoreHosts(t *testing.T) {
 		r := restoration{apply: Apply{Components: all.Standard(clustertest.Everything())}}
 		_, err := r.restoredCluster(engine.Snapshot{Cluster: w.Cluster, Hosts: w.Hosts, ID: "x",
 			Details: details{keys: w.Keys}})
-		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--platform linux/arm64") {
+		if (err != nil) != refused || (refused && !strings.Contains(err.Error(), "--platform linux/arm64")) {
 			t.Errorf("without a bundle for %s: %v", host, err)
 		}
 	}

@@ -231,7 +231,7 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 	api := kubeapi.API{Servers: c.APIServers(executor)}
 	var steps []plan.Step
 	for _, n := range v.Nodes {
-		if h := c.Host(n.Name); h == nil && slices.Contains(r.hostsThen, n.Name) || h != nil && !c.IsNode(*h) {
+		if h := c.Host(n.Name); (h == nil && slices.Contains(r.hostsThen, n.Name)) || (h != nil && !c.IsNode(*h)) {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
 				Resources: []resource.Resource{drain.NodeAbsent{API: api, Name: n.Name}}})
 		}

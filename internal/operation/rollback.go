@@ -87,5 +87,5 @@ func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
 		return true // an add-on
 	}
 	pending, exists := stored.Pending[s.Host]
-	return pending.Canary && slices.Contains(pending.Steps, string(s.Key())) || !exists && s.Group != ""
+	return (pending.Canary && slices.Contains(pending.Steps, string(s.Key()))) || (!exists && s.Group != "")
 }

@@ -530,7 +530,7 @@ func TestResetAll(t *testing.T) {
 		first := h.index(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Host[0] == 'c' })
 		for _, name := range f.names {
 			done := h.index(func(v event.Event) bool { return v.Kind == event.StepDone && v.Host == name })
-			if done < 0 || name[0] != 'c' && done > first {
+			if done < 0 || (name[0] != 'c' && done > first) {
 				t.Errorf("%s is done at event %d, the first control plane begins at %d", name, done, first)
 			}
 		}
@@ -558,7 +558,7 @@ func TestInterruptedReset(t *testing.T) {
 			t.Errorf("%v, reported %d times", err, h.count(event.RunInterrupted, ""))
 		}
 		if h.index(func(v event.Event) bool {
-			return v.Kind == event.StepStarted && v.Host[0] == 'c' || v.Kind == event.StepFailed
+			return (v.Kind == event.StepStarted && v.Host[0] == 'c') || v.Kind == event.StepFailed
 		}) >= 0 {
 			t.Errorf("another reset started, or a step failed: %+v", h.events)
 		}
@@ -804,7 +804,8 @@ func TestLockTimeout(t *testing.T) {
 			})
 			s.Close()
 			time.Sleep(c.ends)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) ||
+			if (err == nil) != (c.want == "") ||
+				(err != nil && !strings.Contains(err.Error(), c.want)) ||
 				asked != (c.want == "") {
 				t.Errorf("%s: %v, asked: %v", c.name, err, asked)
 			}

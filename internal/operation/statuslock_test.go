@@ -38,7 +38,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 			}
 			dead := false
 			for _, found := range status.Findings {
-				dead = dead || found.Host == "c1" && strings.HasPrefix(found.Message, "the host is unreachable")
+				dead = dead || (found.Host == "c1" && strings.HasPrefix(found.Message, "the host is unreachable"))
 				if found.Host != "" && found.Host != "c1" && strings.Contains(found.Message, "the host is") {
 					t.Errorf("%s: %s", found.Host, found.Message)
 				}

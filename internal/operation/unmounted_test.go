@@ -66,9 +66,9 @@ func TestMissingMountBlocksOnlyItsHost(t *testing.T) {
 			w := clusterWithMount(t, c.host, facts.DeclaredMount{Point: c.point})
 			steps, problems := all.Standard(clustertest.Everything())(w)
 			got := clustertest.Blocking(problems)
-			if c.blocks != (len(got) > 0) || len(got) > 1 || c.blocks &&
+			if c.blocks != (len(got) > 0) || len(got) > 1 || (c.blocks &&
 				(!strings.HasPrefix(got[0], c.host+": "+c.point+" is not mounted") ||
-					!strings.Contains(got[0], `"mount `+c.point+`"`)) {
+					!strings.Contains(got[0], `"mount `+c.point+`"`))) {
 				t.Errorf("the plan is blocked by %q", got)
 			}
 			for _, s := range steps {

@@ -29,7 +29,7 @@ func TestDecompressors(t *testing.T) {
 					t.Fatal(err)
 				}
 				got, err := io.ReadAll(r)
-				if whole := len(content) == len(packed); whole != (err == nil) || whole && !bytes.Equal(got, text) {
+				if whole := len(content) == len(packed); whole != (err == nil) || (whole && !bytes.Equal(got, text)) {
 					t.Errorf("%d bytes decompressed to %d: %v", len(content), len(got), err)
 				}
 				if got, err := io.ReadAll(other); err != nil || !bytes.Equal(got, text) {

@@ -12,13 +12,13 @@ func FuzzKubeletRootIn(f *testing.F) {
 		{`KUBELET_KUBEADM_ARGS="--root-dir=/da`, ""},
 		{"", ""},
 	} {
-		if root, known := KubeletRootIn(c.content); known != (c.want != "") || known && root != c.want {
+		if root, known := KubeletRootIn(c.content); known != (c.want != "") || (known && root != c.want) {
 			f.Errorf("%s: got %s, %t; want %q", c.content, root, known, c.want)
 		}
 		f.Add(c.content)
 	}
 	f.Fuzz(func(t *testing.T, content string) {
-		if root, known := KubeletRootIn(content); !path.IsAbs(root) || !known && root != DefaultKubeletRoot {
+		if root, known := KubeletRootIn(content); !path.IsAbs(root) || (!known && root != DefaultKubeletRoot) {
 			t.Errorf("got %q, %t", root, known)
 		}
 	})

@@ -112,7 +112,7 @@ func (m *masking) line(line string) string {
 	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[in:]):
 		m.next = false // below "authorization:" in the kubelet's configuration
 		return line
-	case m.indent >= 0 && (m.next || in > m.indent || m.items && in == m.indent && line[in] == '-'):
+	case m.indent >= 0 && (m.next || in > m.indent || (m.items && in == m.indent && line[in] == '-')):
 		m.next = false
 		m.trackQuote(line)
 		return nothing
@@ -204,7 +204,7 @@ func maskWords(line string) string {
 	line = withoutTokens(line)
 	return hideMatches(line, secretPatterns().word.FindAllStringIndex(line, -1), func(from, to int) bool {
 		known := secretPatterns().digest.MatchString(line[:from]) ||
-			secretPatterns().sshType.MatchString(line[:from]) && strings.HasPrefix(line[from:to], "AAAA")
+			(secretPatterns().sshType.MatchString(line[:from]) && strings.HasPrefix(line[from:to], "AAAA"))
 		return !known && slices.ContainsFunc(strings.Split(strings.TrimRight(line[from:to], "="), "/"), looksRandom)
 	})
 }
@@ -228,8 +228,8 @@ func looksRandom(word string) bool {
 	if len(word) < 20 {
 		return false
 	}
-	return secretPatterns().hex.MatchString(word) && strings.ContainsAny(word, "0123456789") ||
-		strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != word && strings.ToUpper(word) != word
+	return (secretPatterns().hex.MatchString(word) && strings.ContainsAny(word, "0123456789")) ||
+		(strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != word && strings.ToUpper(word) != word)
 }
 
 // Hidden is the placeholder for masked text.

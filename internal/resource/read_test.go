@@ -19,7 +19,7 @@ func TestReadIfExistsNeverTruncates(t *testing.T) {
 			t.Fatal(err)
 		}
 		content, err := resource.ReadIfExists(env, "/etc/f")
-		if fits && (err != nil || len(content) != size) || !fits && (err == nil || content != nil) {
+		if (fits && (err != nil || len(content) != size)) || (!fits && (err == nil || content != nil)) {
 			t.Errorf("a file of %d bytes reads as %d bytes, %v", size, len(content), err)
 		}
 	}

@@ -39,7 +39,7 @@ func TestFitFailsOnlyTheLargestResults(t *testing.T) {
 	for name, size := range sizes {
 		var text string
 		why := found.Get(resource.ID{Kind: "text", Name: name}, &text)
-		if size <= 60 && len(text) != size || size > 60 && !strings.Contains(why, "too much to send") {
+		if (size <= 60 && len(text) != size) || (size > 60 && !strings.Contains(why, "too much to send")) {
 			t.Errorf("%s: got %d bytes, %q", name, len(text), why)
 		}
 	}

@@ -26,7 +26,8 @@ func StaticPods(ctx context.Context, env *Env, name string) ([]*cri.PodSandbox, 
 		// distinguishes etcd from etcd-events, since a node may have any name
 		component := s.GetLabels()["component"]
 		return s.GetAnnotations()["kubernetes.io/config.source"] != "file" ||
-			!strings.HasPrefix(s.GetMetadata().GetName(), name+"-") || component != "" && component != name
+			!strings.HasPrefix(s.GetMetadata().GetName(), name+"-") ||
+			(component != "" && component != name)
 	}), err
 }
 

@@ -48,7 +48,7 @@ func (g *progress) event(v event.Event, now time.Time) {
 		host = v.Host
 	}
 	h := g.hosts[host]
-	if h == nil || v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped {
+	if h == nil || (v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped) {
 		return
 	}
 	h.failed, h.skipped, h.ended = h.failed || v.Kind == event.StepFailed, h.skipped || v.Kind == event.StepSkipped, now

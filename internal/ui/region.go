@@ -49,7 +49,7 @@ type region struct {
 // Optionally, the cursor is left below the live rows, where the next program would write if this program is killed.
 func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
-	if !resized && len(stays) == 0 && below == r.below && slices.Equal(rows, r.rows) ||
+	if (!resized && len(stays) == 0 && below == r.below && slices.Equal(rows, r.rows)) ||
 		len(stays)+len(rows)+len(r.rows) == 0 {
 		return nil
 	}

@@ -107,8 +107,9 @@ func (t *terminal) draw() {
 	now := time.Now()
 	width, height := t.size()
 	t.mu.Lock()
-	if t.paused || t.closed || !t.changed && now.Unix() == t.second && width == t.region.width &&
-		height == t.region.height {
+	if t.paused ||
+		t.closed ||
+		(!t.changed && now.Unix() == t.second && width == t.region.width && height == t.region.height) {
 		t.mu.Unlock()
 		return
 	}

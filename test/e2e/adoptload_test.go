@@ -168,7 +168,7 @@ func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt, pla
 		failure := fmt.Sprintf("%s logs or exec on %s: %v", a.at.Format(clock), a.node, a.err)
 		mayBeStarting := slices.Contains(planes, a.node) &&
 			strings.Contains(failure, "Forbidden (user=kube-apiserver-kubelet-client")
-		if distrust.MatchString(failure) && !mayBeStarting || a.at.Sub(failingSince[a.node]) > longestRestart {
+		if (distrust.MatchString(failure) && !mayBeStarting) || a.at.Sub(failingSince[a.node]) > longestRestart {
 			t.Error(failure)
 		} else {
 			testlog.Print(t, failure)

@@ -87,7 +87,7 @@ func TestBundles(t *testing.T) {
 				t.Errorf("part %s has incomplete metadata: %+v", p.Name, p)
 			}
 			for _, blob := range p.Blobs {
-				if blob.Title == "" || p.Kind == bundle.Packages && blob.Licences == "" {
+				if blob.Title == "" || (p.Kind == bundle.Packages && blob.Licences == "") {
 					t.Errorf("a blob of %s has incomplete metadata: %+v", p.Name, blob)
 				}
 			}
@@ -118,7 +118,7 @@ func TestBundleIsReadByOthers(t *testing.T) {
 	from := store(t)
 	for i, v := range versions(t) {
 		for _, p := range showJSON(t, v).Parts {
-			if p.Kind != bundle.Image || i > 0 && !strings.HasSuffix(p.Name, ":"+v) {
+			if p.Kind != bundle.Image || (i > 0 && !strings.HasSuffix(p.Name, ":"+v)) {
 				continue
 			}
 			var got struct{ Labels map[string]string }

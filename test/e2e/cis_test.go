@@ -86,7 +86,7 @@ func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 					seen[r.ID] = true
 					count[map[bool]string{true: "automated ", false: "manual "}[r.Scored]+r.Status]++
 					healed, excused := page.excused[r.ID]
-					if want := !excused || hardened && healed; want != (r.Status == "PASS") {
+					if want := !excused || (hardened && healed); want != (r.Status == "PASS") {
 						t.Errorf("%s: %s %s is %s; documented as passing: %t\n%.300s",
 							machine, r.ID, r.What, r.Status, want, r.Actual)
 					}

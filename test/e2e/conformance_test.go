@@ -43,7 +43,7 @@ func TestConformance(t *testing.T) {
 		}
 	}
 	testlog.Printf(t, "%d of %d cases passed", passed, suite.cases)
-	if passed == 0 || *conformanceOnly == "" && passed != suite.cases {
+	if passed == 0 || (*conformanceOnly == "" && passed != suite.cases) {
 		t.Error("not all cases passed")
 	}
 
@@ -120,6 +120,6 @@ func (o operator) runConformance(t *testing.T) []conformanceResult {
 	return slices.DeleteFunc(reports[0].SpecReports, func(r conformanceResult) bool {
 		// A case that skips itself gives a reason. The cases that were not selected have none.
 		unselected := (r.State == "skipped" || r.State == "pending") && r.Failure.Message == ""
-		return unselected || r.LeafNodeType != "It" && r.State == "passed"
+		return unselected || (r.LeafNodeType != "It" && r.State == "passed")
 	})
 }

@@ -77,7 +77,7 @@ func (d dayOne) follow(t *testing.T, s tutorialSection) {
 		var r output
 		err := poll(t, limit, c.line, func() error {
 			r = d.reader.run(t, "-c", c.line)
-			if r.code != 0 || limit > 0 && !mentionsAll(r, c.prints...) {
+			if r.code != 0 || (limit > 0 && !mentionsAll(r, c.prints...)) {
 				return fmt.Errorf("exit code %d:\n%s%s", r.code, r.stdout, r.stderr)
 			}
 			return nil

@@ -61,7 +61,7 @@ func (o operator) checkPreflight(t *testing.T) {
 		if c.Outcome != doctor.Pass && c.Outcome != doctor.Warn && c.Name != "disk latency" {
 			t.Errorf("on fresh machines, check reports %+v", c)
 		}
-		if c.Outcome == doctor.Pass || c.Outcome == doctor.Warn && c.Value != "" {
+		if c.Outcome == doctor.Pass || (c.Outcome == doctor.Warn && c.Value != "") {
 			passed[c.Name] = true
 		}
 	}

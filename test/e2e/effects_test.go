@@ -205,7 +205,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 	c.printed(t, "apply", "--yes")
 	c.awaitTraffic(t)
 	interrupts := regexp.MustCompile(`Pods cannot reach other nodes|to Services fail|hostNetwork will be evicted`)
-	if done, failed := c.traffic.counts(); done == 0 || failed > 0 && !interrupts.MatchString(plan) {
+	if done, failed := c.traffic.counts(); done == 0 || (failed > 0 && !interrupts.MatchString(plan)) {
 		t.Errorf("unannounced interruption: %s", c.traffic.end())
 	}
 	status := c.printed(t, "status")

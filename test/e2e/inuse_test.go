@@ -206,7 +206,7 @@ func (w *shopWatcher) requireReady(t testing.TB, want int) {
 	w.stop()
 	testlog.Printf(t, "fewest ready Pods in %d samples: %v; %d evictions; %d edits", w.samples, w.fewest,
 		len(w.evicted), w.edits)
-	if _, edited := w.fewest["busy"]; len(w.evicted) == 0 || edited && w.edits < 3 {
+	if _, edited := w.fewest["busy"]; len(w.evicted) == 0 || (edited && w.edits < 3) {
 		t.Error("too little happened to prove anything")
 	}
 	for name, fewest := range w.fewest {

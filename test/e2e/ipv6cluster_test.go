@@ -125,7 +125,7 @@ func (c ipCluster) applyFile(t *testing.T, file string, observers ...func(event.
 		step := v.Host + " " + v.Step
 		if _, running := unfinished[step]; v.Kind == event.StepDone {
 			delete(unfinished, step)
-		} else if v.Kind == event.StepStarted || running && v.Message != "" {
+		} else if v.Kind == event.StepStarted || (running && v.Message != "") {
 			unfinished[step] = v.Message
 		}
 		for _, observe := range observers {

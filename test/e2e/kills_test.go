@@ -64,7 +64,7 @@ func (p *progress) advances(v event.Event) bool {
 		p.reached, p.resources = map[string]bool{}, map[string]int{}
 	}
 	point := fmt.Sprint(v.Kind, "|", v.Host, "|", v.Step, "|", v.Resource)
-	if p.reached[point] || v.Kind != event.StepStarted && v.Kind != event.ResourceDone && v.Kind != event.StepDone {
+	if p.reached[point] || (v.Kind != event.StepStarted && v.Kind != event.ResourceDone && v.Kind != event.StepDone) {
 		return false
 	}
 	p.reached[point] = true

@@ -434,8 +434,8 @@ func TestLaunch(t *testing.T) {
 		}
 		on("pkill -ABRT -f 'agent [0-9a-f]{24}$'") // Go prints a stack trace
 		rest, err := io.ReadAll(r.stream)
-		if err != nil || !strings.Contains(r.stream.Stderr(), "goroutine") &&
-			!strings.Contains(r.stream.Stderr(), "rip ") {
+		if err != nil ||
+			(!strings.Contains(r.stream.Stderr(), "goroutine") && !strings.Contains(r.stream.Stderr(), "rip ")) {
 			t.Errorf("after a crash: %q, %v; stderr: %q", bytes.TrimSpace(rest), err, r.stream.Stderr())
 		}
 		l.leavesNothing()

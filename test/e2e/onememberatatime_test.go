@@ -71,7 +71,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 		block(failing, "2381") // the port of its health check
 		refusal, refused := s.until(func(v event.Event) bool {
 			return v.Kind == event.StepFailed ||
-				v.Kind == event.StepWaiting && strings.Contains(v.Message, "stopping it on")
+				(v.Kind == event.StepWaiting && strings.Contains(v.Message, "stopping it on"))
 		})
 		testlog.Printf(t, "%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
 		if !refused || !strings.Contains(refusal.Message, failing+": ") ||

@@ -254,8 +254,8 @@ func (p planned) names(host, process string) bool {
 			return false // A component's ownership record restarts nothing.
 		}
 		return slices.ContainsFunc(names, func(name string) bool {
-			return of == host && (strings.HasSuffix(what, " "+name) || strings.HasSuffix(what, "/"+name+".yaml")) ||
-				strings.HasPrefix(what, "object ") && strings.HasSuffix(what, "/"+name)
+			return (of == host && (strings.HasSuffix(what, " "+name) || strings.HasSuffix(what, "/"+name+".yaml"))) ||
+				(strings.HasPrefix(what, "object ") && strings.HasSuffix(what, "/"+name))
 		})
 	})
 }

@@ -248,7 +248,7 @@ func (f *sickFleet) rebootAll(t *testing.T) {
 			lastDrained = node
 		}
 		// A drain that was not postponed must not wait for its timeout.
-		if v.Host == databaseWorker && strings.Contains(v.Message, postponed) || drains && node == databaseWorker {
+		if (v.Host == databaseWorker && strings.Contains(v.Message, postponed)) || (drains && node == databaseWorker) {
 			f.kube(t, inShop+"delete pdb database --ignore-not-found")
 		}
 	}, "node", "reboot", "--all", "--timeout", "5m")

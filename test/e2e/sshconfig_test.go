@@ -121,7 +121,7 @@ func TestLikeSSH(t *testing.T) {
 			h.write(t, "mine", c.known)
 			h.write(t, "ssh_known_hosts", c.system)
 			ours, err := h.whoAndWhere(t, ssh.Target{Name: "db", Address: "db_1"})
-			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
+			if (err == nil) != (c.fails == "") || (err != nil && !strings.Contains(err.Error(), c.fails)) {
 				t.Errorf("expected the error %q: %v", c.fails, err)
 			}
 			theirs := run(t, "env", h.command("SSH_ASKPASS=./askpass", "SSH_ASKPASS_REQUIRE=force", "ssh", "-Fconfig",

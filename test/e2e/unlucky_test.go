@@ -44,8 +44,8 @@ func TestUnlucky(t *testing.T) {
 	}
 	if r := o.run(t, "plan"); r.code != 1 || !strings.Contains(r.stdout, "Problem: m5 (") ||
 		!strings.Contains(r.stdout, "): unreachable: ") ||
-		strings.Contains(r.stdout, "to create") &&
-			!strings.Contains(r.stdout, "Plan: 0 to create, 0 to change, 0 to remove") {
+		(strings.Contains(r.stdout, "to create") &&
+			!strings.Contains(r.stdout, "Plan: 0 to create, 0 to change, 0 to remove")) {
 		t.Errorf("with m5 down and all other hosts done, plan exited with %d:\n%s", r.code, r.stdout)
 	}
 	f.machines(t, "start", "m5")
@@ -135,7 +135,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			case event.StepDone, event.StepFailed:
 				delete(stuck[v.Host], v.Step)
 			}
-			return v.Kind == event.ResourceDone || v.Kind == event.StepStarted && v.Host == dying && v.Step == step
+			return v.Kind == event.ResourceDone || (v.Kind == event.StepStarted && v.Host == dying && v.Step == step)
 		})
 		if !more {
 			break
@@ -149,7 +149,9 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 		}
 		where := v.Host + " " + v.Step
 		done[where]++
-		if done[where]%2 != 0 || tries[where] == 3 || v.Host == dying && dead ||
+		if done[where]%2 != 0 ||
+			tries[where] == 3 ||
+			(v.Host == dying && dead) ||
 			slices.Max(slices.Collect(maps.Values(stuck[v.Host]))) == 3 {
 			continue
 		}

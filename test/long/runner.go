@@ -54,7 +54,8 @@ func (r runner) run(ctx context.Context, tests []assessment) (err error) {
 	var s summary
 	start := time.Now()
 	for _, t := range runOrder(tests) {
-		if deadline, limited := ctx.Deadline(); ctx.Err() != nil || limited && t.expectedTime() > time.Until(deadline) {
+		if deadline, limited := ctx.Deadline(); ctx.Err() != nil ||
+			(limited && t.expectedTime() > time.Until(deadline)) {
 			s.notRun = append(s.notRun, t.Name)
 			continue
 		}

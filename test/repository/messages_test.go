@@ -93,10 +93,10 @@ func (c stringConstants) matchesWording(f *ast.File, n ast.Node) bool {
 			return false
 		}
 		called := types.ExprString(n.Fun)
-		return regexpSearch.MatchString(called) && !strings.Contains(called, "QuoteMeta") ||
-			stringSearch.MatchString(called) && word.MatchString(c.textOf(f, n.Args[1]))
+		return (regexpSearch.MatchString(called) && !strings.Contains(called, "QuoteMeta")) ||
+			(stringSearch.MatchString(called) && word.MatchString(c.textOf(f, n.Args[1])))
 	case *ast.BinaryExpr:
-		if n.Op != token.EQL && n.Op != token.NEQ || !isMessage(n.X) {
+		if (n.Op != token.EQL && n.Op != token.NEQ) || !isMessage(n.X) {
 			return false
 		}
 		// A variable called "why" may also hold a one-word code.

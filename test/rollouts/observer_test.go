@@ -226,7 +226,7 @@ func (o *observer) noteEviction(pod *corev1.Pod) {
 // noteLoss records that a Pod is no longer ready.
 func (o *observer) noteLoss(old, pod *corev1.Pod) {
 	workload := pod.Labels[workloadLabel]
-	wasRebooted := pod.Status.Reason == shutdownReason || hasRestarted(pod) && !hasRestarted(old)
+	wasRebooted := pod.Status.Reason == shutdownReason || (hasRestarted(pod) && !hasRestarted(old))
 	switch {
 	case !isEvicted(pod) && !wasRebooted:
 		o.ownLoss[workload] = time.Now()

@@ -104,7 +104,7 @@ func (o *oracle) mayStopTheRun(w workload) bool {
 // maySplit reports whether the scheduler may put a workload's Pods on different nodes, of which only one can attach
 // their volume.
 func (o *oracle) maySplit(w workload) bool {
-	return o.isChangedByUser(w) || w.Replicas > 1 && (o.Nodes > 2 || w.Tolerant)
+	return o.isChangedByUser(w) || (w.Replicas > 1 && (o.Nodes > 2 || w.Tolerant))
 }
 
 func (o *oracle) budgetMayBlock(w workload) bool {
@@ -112,7 +112,7 @@ func (o *oracle) budgetMayBlock(w workload) bool {
 	case w.Budget != openBudget:
 		return w.Budget == closedBudget
 	case o.isChangedByUser(w): // the user's new Pods count against the budget, and may be slow or have no place
-		return w.NewPods == readyLate || w.Placement != anywhere && w.Placement != together
+		return w.NewPods == readyLate || (w.Placement != anywhere && w.Placement != together)
 	case w.Placement == spread, w.Placement == full: // a replacement may wait for the reboot of another node
 		return o.Concurrent
 	}
@@ -122,7 +122,7 @@ func (o *oracle) budgetMayBlock(w workload) bool {
 func (o *oracle) checkLastReplicasStay(r commandRun) {
 	for _, lost := range r.outages {
 		w := o.workload(lost.workload)
-		isUnavoidable := o.Nodes == 1 || w.isConfined() || w.Placement == sharedClaim || w.Tolerant && lost.returned
+		isUnavoidable := o.Nodes == 1 || w.isConfined() || w.Placement == sharedClaim || (w.Tolerant && lost.returned)
 		if o.wantsSeveral(w) && !isUnavoidable && !lost.raced {
 			o.violate(2, "%s (new Pods: %q) lost its last ready replica, %s on %s",
 				w.Name, w.NewPods, lost.pod, lost.node)

@@ -290,7 +290,7 @@ func (d dice) addDependencies(all []workload) {
 	}
 	for other := range all {
 		w := &all[other]
-		if w.Kind == daemonSet && d.oneIn(2) || w.hasReplicas() && other != i && d.oneIn(6) {
+		if (w.Kind == daemonSet && d.oneIn(2)) || (w.hasReplicas() && other != i && d.oneIn(6)) {
 			w.Needs = all[i].Name
 		}
 	}

@@ -220,7 +220,7 @@ func (s *screen) clear(command byte, what int) {
 		s.rows[s.y] = nil
 	}
 	for y := range s.rows {
-		if command == 'J' && (what == 0 && y > s.y || what == 1 && y < s.y || what == 2) {
+		if command == 'J' && ((what == 0 && y > s.y) || (what == 1 && y < s.y) || what == 2) {
 			s.rows[y] = nil
 		}
 	}

@@ -294,7 +294,7 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 		}
 		if cached, err := loadRecord(b.store, c.name, key, &record{}); err != nil {
 			return err
-		} else if !cached || update && len(c.sysrootPackages) > 0 {
+		} else if !cached || (update && len(c.sysrootPackages) > 0) {
 			missing = append(missing, c)
 		}
 	}
@@ -327,7 +327,7 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 // wait.
 func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry, say func(string),
 	do func(dir string) error) (unchanged bool, err error) {
-	if cached, err := loadRecord(b.store, name, key, n); err != nil || cached && !again {
+	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
 		return cached, err
 	}
 	start := time.Now()
@@ -345,7 +345,7 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 		return false, fmt.Errorf("locking: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
-	if cached, err := loadRecord(b.store, name, key, n); err != nil || cached && !again {
+	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
 		return cached, err
 	}
 	dir, err := b.store.TempDir()

@@ -111,7 +111,7 @@ type combined struct{ Name, Identifier, Import string }
 // underscores, and a prefix avoids clashes with keywords and other names.
 func identifier(command string) string {
 	return "main_" + strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') {
 			return r
 		}
 		return '_'

@@ -171,8 +171,8 @@ func TestChoose(t *testing.T) {
 		{"v1.36.12", "linux/amd64", "", "bundle pull --kubernetes v1.36.12"},
 	} {
 		r, err := choose(releases, c.version, c.platform)
-		if c.says == "" && (err != nil || r.Kubernetes != c.want) || c.says != "" &&
-			(err == nil || !strings.Contains(err.Error(), c.says)) {
+		if (c.says == "" && (err != nil || r.Kubernetes != c.want)) ||
+			(c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says))) {
 			t.Errorf("%q on %q: %s, %v", c.version, c.platform, r.Kubernetes, err)
 		}
 	}

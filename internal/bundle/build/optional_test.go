@@ -74,8 +74,9 @@ func TestChooseOptional(t *testing.T) {
 		{with: "a", without: "a", says: "both --with and --without"},
 	} {
 		got, err := r.chooseOptional(strings.Fields(c.held), strings.Fields(c.with), strings.Fields(c.without))
-		if strings.Join(got, " ") != c.want || (err == nil) != (c.says == "") ||
-			err != nil && !strings.Contains(err.Error(), c.says) {
+		if strings.Join(got, " ") != c.want ||
+			(err == nil) != (c.says == "") ||
+			(err != nil && !strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
 	}

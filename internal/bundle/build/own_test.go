@@ -42,8 +42,9 @@ func TestBuildOwn(t *testing.T) {
 		t.Errorf("the bundle has %d parts", len(b.Parts))
 	}
 	for _, p := range b.Parts {
-		if p.Source != "distro.example/mine v1.0.0" || p.Sum != "" || p.Kind == bundle.Programs &&
-			!slices.Equal(p.Blobs[0].Commands, []string{"first", "second"}) {
+		if p.Source != "distro.example/mine v1.0.0" ||
+			p.Sum != "" ||
+			(p.Kind == bundle.Programs && !slices.Equal(p.Blobs[0].Commands, []string{"first", "second"})) {
 			t.Errorf("a part has incorrect metadata: %+v", p)
 		}
 	}

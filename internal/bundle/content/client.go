@@ -54,7 +54,10 @@ func ParseMirrors(list []string) (map[string]*url.URL, error) {
 			return nil, errors.New("expected ORIGIN=URL, where ORIGIN is a host such as docker.io")
 		case mirrors[origin] != nil:
 			return nil, fmt.Errorf("%s is given twice: remove one", origin)
-		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
+		case err != nil ||
+			(u.Scheme != "https" && u.Scheme != "http") ||
+			u.Host == "" ||
+			u.User != nil ||
 			strings.ContainsAny(to, "?#"):
 			return nil, fmt.Errorf("%s: expected a URL such as https://HOST/PATH, without credentials or a query",
 				origin)

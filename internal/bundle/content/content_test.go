@@ -61,7 +61,7 @@ func TestParseReference(t *testing.T) {
 		"quay.io/a:1" + digest:        "quay.io/a" + digest,
 		"{{ .Image }}":                "", "a/../b": "", "Nginx": "", "a@sha256:12": "", "a:\x1b": "", "": "",
 	} {
-		if ref, err := parseReference(image); (err != nil) != (want == "") || err == nil && ref.String() != want {
+		if ref, err := parseReference(image); (err != nil) != (want == "") || (err == nil && ref.String() != want) {
 			t.Errorf("%q: got %q, %v; want %q", image, ref, err, want)
 		}
 	}
@@ -198,8 +198,9 @@ func TestFetchFromRepository(t *testing.T) {
 		"v2.0.0": "set chart to its path", "8.0.0": "set version: 8.0.0+up4"} {
 		got, _ := prepareChart(t, p, web(version), settings)
 		text := fmt.Sprint(got.Err)
-		if want == "" && (got.Err != nil || string(got.Archive) != archive) || !strings.Contains(text, want) ||
-			want != "" && (got.Archive != nil || !strings.Contains(text, `"kubewright bundle collect"`)) ||
+		if (want == "" && (got.Err != nil || string(got.Archive) != archive)) ||
+			!strings.Contains(text, want) ||
+			(want != "" && (got.Archive != nil || !strings.Contains(text, `"kubewright bundle collect"`))) ||
 			strings.Contains(text, "secret") {
 			t.Errorf("%s: %d bytes, %v; want %q", version, len(got.Archive), got.Err, want)
 		}

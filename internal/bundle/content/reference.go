@@ -25,7 +25,7 @@ type reference struct {
 // parseReference expands an image name from a Pod as container runtimes do.
 func parseReference(image string) (reference, error) {
 	host, rest, nested := strings.Cut(image, "/")
-	if !nested || !strings.ContainsAny(host, ".:") && host != "localhost" && host == strings.ToLower(host) {
+	if !nested || (!strings.ContainsAny(host, ".:") && host != "localhost" && host == strings.ToLower(host)) {
 		host, rest = "docker.io", image
 	}
 	m := referencePattern.FindStringSubmatch(rest)

@@ -176,7 +176,7 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 	}
 	prepare(request)
 	r, err := (&http.Client{Transport: c.transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
-		if len(via) > 10 || request.URL.Scheme == "https" && r.URL.Scheme != "https" {
+		if len(via) > 10 || (request.URL.Scheme == "https" && r.URL.Scheme != "https") {
 			return finalError{errors.New("too many redirects, or a redirect from HTTPS to HTTP; specify another --mirror")}
 		}
 		prepare(r)

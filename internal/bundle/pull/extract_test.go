@@ -32,7 +32,7 @@ func FuzzExtract(f *testing.F) {
 		checkError(t, os.Mkdir(dir, 0o700), "")
 		lacks, failed := extract(bytes.NewReader(archive), []string{"bin/a"}, dir)
 		info, err := os.Lstat(filepath.Join(dir, "a"))
-		if err == nil && info.Mode() != 0o700 || failed == nil && (err == nil) != (len(lacks) == 0) {
+		if (err == nil && info.Mode() != 0o700) || (failed == nil && (err == nil) != (len(lacks) == 0)) {
 			t.Errorf("extracted file: %v, %v; reported as missing: %q", info, err, lacks)
 		}
 		checkError(t, fs.WalkDir(os.DirFS(outer), ".", func(name string, _ fs.DirEntry, err error) error {

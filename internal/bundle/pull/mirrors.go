@@ -30,7 +30,10 @@ func parseMirrors(list, known []string) (mirrors, error) {
 				strings.Join(known, ", "))
 		case m[origin] != nil:
 			return nil, build.Invalid("--mirror is given twice for %s: remove one", name)
-		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
+		case err != nil ||
+			(u.Scheme != "https" && u.Scheme != "http") ||
+			u.Host == "" ||
+			u.User != nil ||
 			strings.ContainsAny(to, "?#"):
 			return nil, build.Invalid("--mirror %s: expected a URL such as https://HOST/PATH, without credentials or a query",
 				name)

@@ -28,7 +28,7 @@ import (
 // checkError fails the test unless err contains want or, if want is empty, err is nil.
 func checkError(t testing.TB, err error, want string) {
 	t.Helper()
-	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+	if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 		t.Fatalf("got %v, want %q", err, want)
 	}
 }

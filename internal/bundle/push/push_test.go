@@ -17,7 +17,8 @@ func TestTargets(t *testing.T) {
 		"me:secret@harbor.example/k8s": "", "harbor.example/k8s:1": "", "harbor.example/../other": "",
 	} {
 		got, err := ParseTarget(text)
-		if err == nil && got.Mirror() != want || err != nil && (want != "" || strings.Contains(err.Error(), "secret")) {
+		if (err == nil && got.Mirror() != want) ||
+			(err != nil && (want != "" || strings.Contains(err.Error(), "secret"))) {
 			t.Errorf("%q: %s, %v; want %q", text, got.Mirror(), err, want)
 		}
 	}

@@ -50,7 +50,7 @@ func download(ctx context.Context, address string) (fs.FS, error) {
 }
 
 func checkRedirect(next *http.Request, previous []*http.Request) error {
-	if len(previous) > 10 || previous[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+	if len(previous) > 10 || (previous[0].URL.Scheme == "https" && next.URL.Scheme != "https") {
 		return errors.New("too many redirects, or a redirect from HTTPS to HTTP")
 	}
 	return nil

@@ -60,7 +60,7 @@ func main() { language.ParseAcceptLanguage("en") }`,
 		}
 		c := db.Scan(bundleWith(t, "example v1.0.0", string(binary))).Components[0]
 		f, found := lists.Find(c.Findings, func(f Finding) bool { return f.hasID("CVE-2022-32149") })
-		if found != affected || found && f.Modules[0].Fixed != "v0.3.8" || len(c.Unchecked) > 0 {
+		if found != affected || (found && f.Modules[0].Fixed != "v0.3.8") || len(c.Unchecked) > 0 {
 			t.Errorf("x/text %q: got %+v and unchecked %q, want a finding: %t", requirement, f, c.Unchecked, affected)
 		}
 	}
@@ -94,7 +94,7 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 		t.Logf("%s %s: %d modules, %d findings", name, c.Version, len(c.binaries), len(c.Findings))
 		recognized := false
 		for m, binaries := range c.binaries {
-			recognized = recognized || m.Own && len(binaries) > 0
+			recognized = recognized || (m.Own && len(binaries) > 0)
 		}
 		if !recognized || len(c.Unchecked) > 0 {
 			t.Errorf("%s: own module found in a binary: %t; unchecked: %q", name, recognized, c.Unchecked)

@@ -91,7 +91,7 @@ func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Differen
 			return d, err
 		}
 		switch order := strings.Compare(was.Name, is.Name); {
-		case !moreNow || moreThen && order < 0:
+		case !moreNow || (moreThen && order < 0):
 			d.Back.add(was.Name)
 			was, err, moreThen = nextThen()
 		case !moreThen || order > 0:

@@ -144,9 +144,9 @@ func isRegenerated(u unstructured.Unstructured) bool {
 	return slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
 		return o.Controller != nil && *o.Controller
 	}) ||
-		u.GetKind() == "ConfigMap" && u.GetName() == "kube-root-ca.crt" || u.GetKind() == "ServiceAccount" &&
-		u.GetName() == "default" ||
-		u.GetKind() == "Secret" && kind == "kubernetes.io/service-account-token"
+		(u.GetKind() == "ConfigMap" && u.GetName() == "kube-root-ca.crt") || (u.GetKind() == "ServiceAccount" &&
+		u.GetName() == "default") ||
+		(u.GetKind() == "Secret" && kind == "kubernetes.io/service-account-token")
 }
 
 // strip removes the fields that the API server and controllers set, so that the object can be created again.

@@ -237,6 +237,6 @@ type failureTracker struct {
 
 func (a *failureTracker) Read(b []byte) (int, error) {
 	n, err := a.from.Read(b)
-	a.failed = a.failed || err != nil && !errors.Is(err, io.EOF)
+	a.failed = a.failed || (err != nil && !errors.Is(err, io.EOF))
 	return n, err
 }

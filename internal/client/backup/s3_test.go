@@ -85,7 +85,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 func wantError(t *testing.T, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") ||
-		err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2")) {
+		(err != nil && (!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2"))) {
 		t.Errorf("got error %v, want %q and no secret", err, want)
 	}
 }

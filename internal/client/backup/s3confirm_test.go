@@ -175,7 +175,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			}
 
 			_, err = h.copyTo(t.Context(), storeAt(t, server), fresh)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got error %v, want %q", err, c.want)
 			}
 			kept := old.Name

@@ -139,8 +139,8 @@ func (s S3) advice(err error) string {
 	switch {
 	case status == http.StatusProxyAuthRequired || r.StatusCode == http.StatusProxyAuthRequired:
 		return "the proxy requires a valid login: check proxy.credentials"
-	case status == http.StatusForbidden || s.Proxy != "" && r.StatusCode == http.StatusForbidden && isBare(r) &&
-		r.RequestID == "":
+	case status == http.StatusForbidden ||
+		(s.Proxy != "" && r.StatusCode == http.StatusForbidden && isBare(r) && r.RequestID == ""):
 		return "the proxy denied the request: allow the store's host name and port in the proxy"
 	case isBare(r) && r.Code == "NoSuchBucket":
 		return "the server did not respond like an S3 store: check endpoint, bucket and pathStyle"

@@ -125,7 +125,7 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list 
 	for i, h := range hashes {
 		groups[h] = append(groups[h], members[i])
 		for j, other := range hashes {
-			differ = differ || other.Compacted == h.Compacted && other.Of != h.Of && i != j
+			differ = differ || (other.Compacted == h.Compacted && other.Of != h.Of && i != j)
 		}
 	}
 	if !differ {

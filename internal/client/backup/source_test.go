@@ -49,8 +49,11 @@ func TestCompareMembers(t *testing.T) {
 		{"two of two differ", []etcd.Hash{same, other}, 0, "", "no majority of members agrees"},
 	} {
 		list, warning, err := compare(members[:len(c.hashes)], c.hashes, 7)
-		if len(list) != c.agree || !strings.Contains(warning, c.warning) || (warning == "") != (c.warning == "") ||
-			(err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+		if len(list) != c.agree ||
+			!strings.Contains(warning, c.warning) ||
+			(warning == "") != (c.warning == "") ||
+			(err == nil) != (c.err == "") ||
+			(err != nil && !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%s: %v, %q, %v", c.name, list, warning, err)
 		}
 	}

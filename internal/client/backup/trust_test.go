@@ -94,7 +94,7 @@ func (o origin) edit(t *testing.T, content, from, to []byte) []byte {
 // wantText fails unless got contains want, or both are empty.
 func wantText(t *testing.T, what, got, want string) {
 	t.Helper()
-	if !strings.Contains(got, want) || want == "" && got != "" {
+	if !strings.Contains(got, want) || (want == "" && got != "") {
 		t.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }

@@ -54,7 +54,7 @@ func BudgetCause(err error) string {
 // request, a list has expired, or a prerequisite does not exist yet.
 func IsTransient(err error) bool {
 	// A full etcd stays full until its alarm is disarmed.
-	if errors.Is(err, context.Canceled) || err != nil && strings.Contains(err.Error(), "database space exceeded") {
+	if errors.Is(err, context.Canceled) || (err != nil && strings.Contains(err.Error(), "database space exceeded")) {
 		return false
 	}
 	if _, ok := errors.AsType[*UnreachableError](err); ok {

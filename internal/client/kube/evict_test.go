@@ -63,7 +63,8 @@ func TestEvict(t *testing.T) {
 				a.Put(o)
 			}
 			err := open(t, a).Evict(t.Context(), c.pod)
-			if (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) ||
+			if (err != nil) != (c.err != "") ||
+				(err != nil && !strings.Contains(err.Error(), c.err)) ||
 				kube.BudgetCause(err) != c.cause {
 				t.Errorf("error %v, budget cause %q", err, kube.BudgetCause(err))
 			}

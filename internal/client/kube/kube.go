@@ -310,7 +310,7 @@ func (c *Client) result(u *unstructured.Unstructured, err error) (*unstructured.
 // *UnreachableError, and otherwise err.
 func (c *Client) noteFailure(err error) error {
 	code := status(err)
-	if err == nil || errors.Is(err, context.Canceled) || code != 0 && code < http.StatusInternalServerError {
+	if err == nil || errors.Is(err, context.Canceled) || (code != 0 && code < http.StatusInternalServerError) {
 		return err
 	}
 	c.lost.Store(true)

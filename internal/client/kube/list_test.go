@@ -63,7 +63,7 @@ func TestVisit(t *testing.T) {
 				t.Errorf("visited %q, %v; want %q", got, err, c.want)
 			}
 			if all, err := client.ListMetadata(t.Context(), kube.NodeRef(""), q); !c.isErr(err) ||
-				err != nil && all != nil {
+				(err != nil && all != nil) {
 				t.Errorf("ListMetadata returns %d objects, %v", len(all), err)
 			}
 		})

@@ -131,7 +131,7 @@ func (a *keyAgent) unattendedSince(t time.Time) bool {
 func (a *keyAgent) waitedSince(t time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.lastSlow.After(t) || !a.signing.IsZero() && time.Since(a.signing) > a.slowAfter
+	return a.lastSlow.After(t) || (!a.signing.IsZero() && time.Since(a.signing) > a.slowAfter)
 }
 
 // sign requests a signature. The caller must have the turn.

@@ -161,7 +161,7 @@ func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, al
 // maySignLater reports whether the attempt failed for lack of a signature that another attempt may get.
 func (h *handshake) maySignLater() bool {
 	return errors.Is(h.signErr, errAgentBusy) ||
-		errors.Is(h.signErr, errNotConfirmed) && !h.login.agent.unattendedSince(h.began)
+		(errors.Is(h.signErr, errNotConfirmed) && !h.login.agent.unattendedSince(h.began))
 }
 
 func (h *handshake) agentError(err error) error {

@@ -93,7 +93,8 @@ func (l *login) usedKeys() (keys []ssh.PublicKey) {
 	for _, s := range l.signers {
 		_, held := s.(agentKey)
 		key := s.PublicKey()
-		used := l.signedWith == nil && !held || l.signedWith != nil && sameKey(plainKey(key), plainKey(l.signedWith))
+		used := (l.signedWith == nil && !held) ||
+			(l.signedWith != nil && sameKey(plainKey(key), plainKey(l.signedWith)))
 		if used && l.password == nil && expiryNote(key) == "" {
 			keys = append(keys, key)
 		}

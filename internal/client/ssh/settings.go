@@ -103,8 +103,9 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 	}
 	host := strings.ToLower(s.host())
 	dots, _ := strconv.Atoi(cmp.Or(s.value("canonicalizemaxdots"), "1"))
-	if !s.enabled("canonicalizehostname") || strings.Count(host, ".") > dots ||
-		s.value("canonicalizehostname") != "always" && (s.enabled("proxyjump") || s.enabled("proxycommand")) {
+	if !s.enabled("canonicalizehostname") ||
+		strings.Count(host, ".") > dots ||
+		(s.value("canonicalizehostname") != "always" && (s.enabled("proxyjump") || s.enabled("proxycommand"))) {
 		return host, nil
 	}
 	if s.enabled("canonicaldomains") {

@@ -47,7 +47,7 @@ func plainKey(key ssh.PublicKey) ssh.PublicKey {
 // revokes reports whether a revoked key is the key that a host presents, or the CA of its certificate.
 func revokes(revoked, shown ssh.PublicKey) bool {
 	cert := asCertificate(shown)
-	return sameKey(plainKey(revoked), plainKey(shown)) || cert != nil && sameKey(revoked, cert.SignatureKey)
+	return sameKey(plainKey(revoked), plainKey(shown)) || (cert != nil && sameKey(revoked, cert.SignatureKey))
 }
 
 func withMarker(keys []knownKey, marker string) []knownKey {
@@ -67,7 +67,7 @@ func (t trust) algorithms() (list []string, known bool) {
 	for _, a := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
 		ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256} {
 		if slices.ContainsFunc(plain, func(k knownKey) bool {
-			return k.key.Type() == a || k.key.Type() == ssh.KeyAlgoRSA && strings.HasPrefix(a, "rsa-")
+			return k.key.Type() == a || (k.key.Type() == ssh.KeyAlgoRSA && strings.HasPrefix(a, "rsa-"))
 		}) {
 			list = append(list, a)
 		} else {

@@ -159,8 +159,8 @@ func listItems(object map[string]any) ([]any, bool) {
 	metadata, _ := object["metadata"].(map[string]any)
 	value, present := object["items"]
 	items, hasItems := value.([]any)
-	hasItems = hasItems || present && value == nil
-	return items, hasItems && (kind == "List" || strings.HasSuffix(kind, "List") && metadata["name"] == nil)
+	hasItems = hasItems || (present && value == nil)
+	return items, hasItems && (kind == "List" || (strings.HasSuffix(kind, "List") && metadata["name"] == nil))
 }
 
 // itemNode returns the node of a list's item. If the items come from a merge key, it returns the list's node.

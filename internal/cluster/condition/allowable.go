@@ -54,7 +54,7 @@ type Allowed struct {
 // Has reports whether refusals with the given reason are overridden. Two reasons must be named, because scripts that
 // always pass --force would otherwise spread every bad change, and take over kubeadm's hosts without drains.
 func (a Allowed) Has(r Reason) bool {
-	return a.All && r != Regression && r != AdoptionUnfinished || slices.Contains(a.Reasons, r)
+	return (a.All && r != Regression && r != AdoptionUnfinished) || slices.Contains(a.Reasons, r)
 }
 
 // AcceptsRegression reports whether a host may fail its test after a change.

@@ -18,7 +18,7 @@ func TestNewClassifiesQuotedErrors(t *testing.T) {
 		"dial unix /run/containerd/containerd.sock: connect: connection refused":     RuntimeDown,
 		"etcdserver: request timed out | context deadline exceeded":                  EtcdTimeout,
 	} {
-		if got := New(Crashed, "etcd", text); got.Cause != want || !got.Is(Crashed) || want != "" && !got.Is(want) {
+		if got := New(Crashed, "etcd", text); got.Cause != want || !got.Is(Crashed) || (want != "" && !got.Is(want)) {
 			t.Errorf("%q has the cause %q, want %q", text, got.Cause, want)
 		}
 	}

@@ -45,7 +45,7 @@ func (all Mounts) For(dir string) []DeclaredMount {
 	var visit func(path string, inside bool)
 	visit = func(path string, inside bool) {
 		for _, m := range all.Declared {
-			if visited[m.Point] || !Within(path, m.Point) && (!inside || !Within(m.Point, path)) {
+			if visited[m.Point] || (!Within(path, m.Point) && (!inside || !Within(m.Point, path))) {
 				continue
 			}
 			visited[m.Point] = true

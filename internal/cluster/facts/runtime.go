@@ -47,7 +47,7 @@ func (h Host) HasFormerRuntime() bool {
 			return false
 		}
 		return r.Name != h.Kubernetes.Runtime &&
-			(slices.Contains(h.Carries, r.Unit) || r.Name == "docker" && h.Docker.Bundled)
+			(slices.Contains(h.Carries, r.Unit) || (r.Name == "docker" && h.Docker.Bundled))
 	})
 }
 

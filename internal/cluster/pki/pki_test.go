@@ -105,7 +105,7 @@ func TestCA(t *testing.T) {
 		"corrupt certificate": {encode(certificateBlock, []byte("x")), ca.Key, "cannot parse"},
 	} {
 		_, err := ParseCA(c.certificate, c.key)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

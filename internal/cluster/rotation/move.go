@@ -135,7 +135,7 @@ func First(w Wanted, now time.Time) (Record, error) {
 	r := Record{}.successor()
 	for name, wanted := range w.Keys {
 		switch {
-		case wanted.Source() != "" || name == Kubelet && wanted.Generation > 0:
+		case wanted.Source() != "" || (name == Kubelet && wanted.Generation > 0):
 			k, secret, err := newKey(name, wanted.Generation, w, now)
 			if err != nil {
 				return Record{}, fmt.Errorf("%s: %w", name.Title(), err)

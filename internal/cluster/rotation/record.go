@@ -41,8 +41,10 @@ func Parse(content []byte) (Record, error) {
 	}
 	unknown := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
 		k := r.Keys[name]
-		return !slices.Contains(Names(), name) || !k.Stage.Reached(Made) || k.Generation < 1 ||
-			!k.Recorded() && (k.Stage != Done || k.Bridge != "")
+		return !slices.Contains(Names(), name) ||
+			!k.Stage.Reached(Made) ||
+			k.Generation < 1 ||
+			(!k.Recorded() && (k.Stage != Done || k.Bridge != ""))
 	})
 	if err != nil || r.Serial < 1 || unknown {
 		return Record{}, fmt.Errorf("%s is corrupt. If another control plane node has an intact copy, move this "+

@@ -132,7 +132,7 @@ func (s State) At(name Name, stage Stage) string {
 	if k.Stage.Reached(stage) {
 		generation = k.Generation
 	}
-	if !k.Recorded() || generation <= 1 && name != Kubelet || generation == 0 {
+	if !k.Recorded() || (generation <= 1 && name != Kubelet) || generation == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s %d", name, generation)

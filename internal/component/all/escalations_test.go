@@ -105,7 +105,7 @@ func checkEscalation(x resource.Escalation) (problem string) {
 		return "its advice suggests apply"
 	case x.Fix == nil:
 		return ""
-	case x.Action == "" && !x.Routine || x.After == 0:
+	case (x.Action == "" && !x.Routine) || x.After == 0:
 		return "the plan cannot describe its fix"
 	case destructive:
 		return "its fix is destructive"

@@ -205,10 +205,10 @@ func (d difference) covers(name string) bool {
 		return !strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "Node ") && !strings.HasPrefix(name, "Secret ")
 	}
 	matches, err := path.Match(d.of, name)
-	return d.of == name || err == nil && matches && strings.HasPrefix(name, "/")
+	return d.of == name || (err == nil && matches && strings.HasPrefix(name, "/"))
 }
 
-func fits(row, is string) bool { return row == is || row == anyValue && is != "" }
+func fits(row, is string) bool { return row == is || (row == anyValue && is != "") }
 
 func (d difference) String() string {
 	name := d.of

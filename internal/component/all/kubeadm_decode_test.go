@@ -180,7 +180,7 @@ func withoutZeros(fields map[string]any, booleans bool) {
 		case nil:
 			delete(fields, name)
 		default:
-			if v == "" || v == "0" || v == "0s" || v == 0.0 || v == false && booleans {
+			if v == "" || v == "0" || v == "0s" || v == 0.0 || (v == false && booleans) {
 				delete(fields, name)
 			}
 		}
@@ -327,7 +327,7 @@ func TestDecoder(t *testing.T) {
 		{"x.txt", "nothing", ""},
 	} {
 		got, err := decoder{authority: "CA"}.file(tt.file, []byte(tt.content))
-		if (err != nil) != (tt.want == "") || err == nil && inJSON(got) != tt.want {
+		if (err != nil) != (tt.want == "") || (err == nil && inJSON(got) != tt.want) {
 			t.Errorf("%s with %q: %s, %v; want %s", tt.file, tt.content, inJSON(got), err, tt.want)
 		}
 	}
@@ -346,7 +346,7 @@ func TestDecoder(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := decoder{}.object(object)
-		if (err != nil) != (tt.want == "") || err == nil && inJSON(got) != tt.want {
+		if (err != nil) != (tt.want == "") || (err == nil && inJSON(got) != tt.want) {
 			t.Errorf("%s: %s, %v; want %s", tt.object, inJSON(got), err, tt.want)
 		}
 	}

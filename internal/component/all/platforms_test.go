@@ -177,8 +177,8 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 				}
 				added = added[:last]
 			}
-			if len(added) != min(len(c.want), 1) || c.want != "" &&
-				(added[0].Host != c.host || !added[0].Blocks || !strings.Contains(added[0].String(), c.want)) {
+			if len(added) != min(len(c.want), 1) || (c.want != "" &&
+				(added[0].Host != c.host || !added[0].Blocks || !strings.Contains(added[0].String(), c.want))) {
 				t.Fatalf("the new findings are %v, want %q", added, c.want)
 			}
 			if len(steps) != len(before) {

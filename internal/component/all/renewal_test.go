@@ -79,8 +79,9 @@ func TestEveryCertificateIsRenewed(t *testing.T) {
 				plane.Grants, plane.signer)
 		}
 		for name, h := range hosts {
-			if len(h.Certificates) != h.certificates || h.programs != min(1, h.certificates) ||
-				name != "cp1" && len(plane.Grants[name]) != h.certificates {
+			if len(h.Certificates) != h.certificates ||
+				h.programs != min(1, h.certificates) ||
+				(name != "cp1" && len(plane.Grants[name]) != h.certificates) {
 				t.Errorf("%q: %s renews %d of %d certificates, by %d programs and %d grants", more, name,
 					len(h.Certificates), h.certificates, h.programs, len(plane.Grants[name]))
 			}

@@ -73,7 +73,7 @@ func TestUpgradeOfFleets(t *testing.T) {
 				}
 				steps, _ := f.steps()
 				left := slices.DeleteFunc(f.left(steps), func(s string) bool {
-					return f.full != "" && strings.HasPrefix(s, f.full+" ") || strings.HasSuffix(s, " "+f.full)
+					return (f.full != "" && strings.HasPrefix(s, f.full+" ")) || strings.HasSuffix(s, " "+f.full)
 				})
 				if len(left) > 0 {
 					t.Errorf("these steps remain after runs without faults: %v", left)
@@ -299,8 +299,9 @@ func (f *upgradeFleet) allowed(s plan.Step) {
 			lack++
 		}
 		switch {
-		case plane && f.serves[name] != "v1.37.1" && (s.Name == "kube-proxy" || s.Name == "cluster records" ||
-			s.Name == "kubelet" && worker):
+		case plane && f.serves[name] != "v1.37.1" && (s.Name == "kube-proxy" ||
+			s.Name == "cluster records" ||
+			(s.Name == "kubelet" && worker)):
 			f.t.Errorf("%s begins while the API server of %s is older", s.StepID, name)
 		case s.Name == "kubelet" && worker && f.sick && f.serves["cp1"] != "" && !strings.Contains(f.text, "name: cp2"):
 			f.t.Errorf("%s begins while there is no API server", s.StepID)
@@ -364,8 +365,8 @@ func (f *upgradeFleet) undisturbed(s plan.Step) {
 	}
 	network := s.Name == "kube-proxy" || s.Name == "pod network" ||
 		f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
-	if restarts := len(kubelets) + len(others); len(kubelets) > 0 && restarts > 1 ||
-		len(drains) > 0 && (restarts > 0 || network) {
+	if restarts := len(kubelets) + len(others); (len(kubelets) > 0 && restarts > 1) ||
+		(len(drains) > 0 && (restarts > 0 || network)) {
 		f.t.Errorf("%s begins while %v are running", s.StepID, f.busy)
 	}
 }

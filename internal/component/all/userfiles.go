@@ -40,7 +40,7 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 		s := &steps[i]
 		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r resource.Resource) bool {
 			if !ofUser(r) ||
-				!ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/") {
+				(!ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/")) {
 				return false
 			}
 			problems = append(problems,

@@ -28,7 +28,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		_, answered := in.Hosts[h.Name]
-		if !answered || !in.Cluster.HasKubelet(h) && !in.Cluster.Balancer(h) && !cluster.IsRegistry(h) {
+		if !answered || (!in.Cluster.HasKubelet(h) && !in.Cluster.Balancer(h) && !cluster.IsRegistry(h)) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}

@@ -89,7 +89,8 @@ func TestSteps(t *testing.T) {
 		if keep := steps[0].Resources[0].(helm.Removed).Keep; !maps.Equal(keep, c.keep) {
 			t.Errorf("%s: keeps %v, want %v", name, keep, c.keep)
 		}
-		if !strings.Contains(fmt.Sprint(findings), c.finding) || c.finding == "" && len(findings) > 0 ||
+		if !strings.Contains(fmt.Sprint(findings), c.finding) ||
+			(c.finding == "" && len(findings) > 0) ||
 			slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Application == "" || !f.Blocks }) {
 			t.Errorf("%s: got the findings %v, want %q for one chart", name, findings, c.finding)
 		}

@@ -84,7 +84,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
-	if !beside || !transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name]) {
+	if !beside || (!transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name])) {
 		list = append(list, component.Member(main, h.Name))
 	}
 	asked := main.Hosts

@@ -72,7 +72,8 @@ func TestGuard(t *testing.T) {
 				}
 				said = append(said, p.Message)
 			}
-			if got := strings.Join(said, "\n"); !strings.HasPrefix(got, c.says) || c.says == "" && got != "" ||
+			if got := strings.Join(said, "\n"); !strings.HasPrefix(got, c.says) ||
+				(c.says == "" && got != "") ||
 				len(said) > 1 {
 				t.Errorf("got %q; want %q", got, c.says)
 			}

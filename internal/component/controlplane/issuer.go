@@ -38,7 +38,7 @@ func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []
 	if !slices.ContainsFunc(planes, func(h v1alpha1.Host) bool {
 		f, answered := hosts[h.Name]
 		has := accepted(f)
-		return !answered || len(has) > 0 && !slices.Contains(has, wanted[0])
+		return !answered || (len(has) > 0 && !slices.Contains(has, wanted[0]))
 	}) {
 		return wanted
 	}

@@ -177,8 +177,9 @@ func (x External) servers() []etcd.Server {
 	all := map[string]etcd.Server{}
 	for _, name := range slices.Sorted(maps.Keys(x.Found)) {
 		for _, s := range slices.Concat(x.Found[name].File, x.Found[name].Machine) {
-			if known, is := all[s.URL]; !is || known.Cluster == "" || known.Unhealthy != "" && s.Cluster != "" &&
-				s.Unhealthy == "" {
+			if known, is := all[s.URL]; !is ||
+				known.Cluster == "" ||
+				(known.Unhealthy != "" && s.Cluster != "" && s.Unhealthy == "") {
 				all[s.URL] = s
 			}
 		}
@@ -191,8 +192,8 @@ func (x External) servers() []etcd.Server {
 func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		switch k := hosts[name].Kubernetes; {
-		case c.Etcd.External.Wanted() && (k.Formed && k.External == "" && k.Adoption == "" || k.Etcd.Data &&
-			k.Manifests[facts.MainEtcd+".yaml"] != ""):
+		case c.Etcd.External.Wanted() && ((k.Formed && k.External == "" && k.Adoption == "") ||
+			(k.Etcd.Data && k.Manifests[facts.MainEtcd+".yaml"] != "")):
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be added to an existing cluster: its data is in etcd members that "+

@@ -165,7 +165,7 @@ func (m *membership) plan() {
 		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
 		_, stale := m.stale[h.Name]
 		// A learner that never started has acknowledged nothing, so it can start with an empty data directory.
-		unused := is.Name == "" && (!stale || is.Learner && is.ID != data.DataMember)
+		unused := is.Name == "" && (!stale || (is.Learner && is.ID != data.DataMember))
 		switch {
 		case !answered || f.Mounts.Unmounted(m.Etcd.DataDir):
 			if listed {
@@ -176,7 +176,7 @@ func (m *membership) plan() {
 			// member ID.
 			dead, fresh = append(dead, change{h, is}), append(fresh, change{host: h})
 			m.replaced[h.Name] = is.ID
-		case blocked[h.Name], !stale && data.Log && (!listed || data.ID != "" && data.ID != is.ID):
+		case blocked[h.Name], !stale && data.Log && (!listed || (data.ID != "" && data.ID != is.ID)):
 			// Its data belongs to another member and is left untouched. planStale or Guard has reported why.
 			staying[is.ID] = true
 		case !listed:

@@ -80,8 +80,8 @@ func TestMayRecover(t *testing.T) {
 		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts,
 			Bundle: bundle.NewSet(testBundle())},
 			Etcd: cl.MainEtcd()}, c.host)
-		if c.want == "" && (err != nil || again != c.again) || c.want != "" &&
-			(err == nil || !strings.Contains(err.Error(), c.want)) {
+		if (c.want == "" && (err != nil || again != c.again)) ||
+			(c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want))) {
 			t.Errorf("%s: %v, %v; want %q", c.name, again, err, c.want)
 		}
 	}

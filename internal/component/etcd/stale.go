@@ -63,8 +63,10 @@ func staleMembers(in MembershipInput) []StaleMember {
 	var stale []StaleMember
 	for _, h := range in.Etcd.Hosts {
 		data := in.etcdOn(h.Name)
-		if in.dataUnknown(h.Name) || !data.Log || data.Quorum ||
-			data.DataDir != "" && data.DataDir != in.Etcd.DataDir { // see guard.movesData
+		if in.dataUnknown(h.Name) ||
+			!data.Log ||
+			data.Quorum ||
+			(data.DataDir != "" && data.DataDir != in.Etcd.DataDir) { // see guard.movesData
 			continue
 		}
 		s := StaleMember{Host: h.Name}
@@ -204,8 +206,10 @@ func splitBrain(in MembershipInput) []plan.Finding {
 	for _, a := range sides {
 		for _, b := range sides {
 			x, y := in.etcdOn(a.Name), in.etcdOn(b.Name)
-			if !x.Quorum || !y.Quorum || len(x.Members) == 0 ||
-				listsMember(x.Members, y.ID) && !differentClusters(x, y) {
+			if !x.Quorum ||
+				!y.Quorum ||
+				len(x.Members) == 0 ||
+				(listsMember(x.Members, y.ID) && !differentClusters(x, y)) {
 				continue
 			}
 			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,

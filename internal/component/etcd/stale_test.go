@@ -122,7 +122,7 @@ func TestStaleMembers(t *testing.T) {
 				t.Errorf("this data is set aside: %v", m.stale)
 			}
 			said := summarize(Membership{Problems: append(m.Problems, Guard(cl, cl.MainEtcd(), c.hosts)...)})
-			if !strings.Contains(said, c.says) || c.says == "" && said != "" {
+			if !strings.Contains(said, c.says) || (c.says == "" && said != "") {
 				t.Errorf("the findings are %q; want %q", said, c.says)
 			}
 		})

@@ -470,7 +470,7 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 				}
 			}
 		}
-		if limit >= 0 != c.limit || raised < 0 || c.limit && raised > limit {
+		if limit >= 0 != c.limit || raised < 0 || (c.limit && raised > limit) {
 			t.Errorf("%+v: the limits file is at index %d, fs.nr_open at %d", c, limit, raised)
 		}
 	}

@@ -65,7 +65,7 @@ func checkAcceptRA(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 // checkFamilies blocks a node or control plane host that has no internal address in an IP family of the Pod CIDRs.
 // Validation of the cluster file cannot check addresses that are detected on the host.
 func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	if len(h.InternalAddresses) == 0 || !c.IsNode(h) && !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+	if len(h.InternalAddresses) == 0 || (!c.IsNode(h) && !slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
 		return nil
 	}
 	var has4, has6 bool

@@ -115,7 +115,7 @@ func TestIPv6Findings(t *testing.T) {
 				got = append(got, p.Message)
 			}
 		}
-		if len(got) != min(1, len(c.want)) || len(got) == 1 && !strings.Contains(got[0], c.want) {
+		if len(got) != min(1, len(c.want)) || (len(got) == 1 && !strings.Contains(got[0], c.want)) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -40,7 +40,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 		ipForward:      c.PodsUseIPv4() && f.KernelConfig.NoForwarding,
 		ipv6Forwarding: c.PodsUseIPv6() && f.KernelConfig.NoIPv6Forwarding,
 	}
-	if !disabled[ipForward] && !disabled[ipv6Forwarding] || f.Identity.Cluster == "" || !c.IsNode(h) {
+	if (!disabled[ipForward] && !disabled[ipv6Forwarding]) || f.Identity.Cluster == "" || !c.IsNode(h) {
 		return finding, false
 	}
 	all := wanted(c, h, f)
@@ -135,10 +135,10 @@ func (q parameter) lastIn(settings []facts.Setting) (line facts.Setting, set boo
 // setBy reports whether s sets q. A glob pattern skips the parameters that any of the other lines names explicitly.
 func (q parameter) setBy(s facts.Setting, others []facts.Setting) bool {
 	sets := func(name string) bool {
-		return s.Name == name || globMatches(s.Name, name) &&
-			!slices.ContainsFunc(others, func(o facts.Setting) bool { return o.Name == name })
+		return s.Name == name || (globMatches(s.Name, name) &&
+			!slices.ContainsFunc(others, func(o facts.Setting) bool { return o.Name == name }))
 	}
-	return s.Value != "" && (sets(q.name) || q.name == ipForward && sets(allForwarding))
+	return s.Value != "" && (sets(q.name) || (q.name == ipForward && sets(allForwarding)))
 }
 
 // globMatches reports whether pattern is a glob(7) pattern that matches a parameter. Both use dot notation.

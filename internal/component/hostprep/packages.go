@@ -73,7 +73,7 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 // may have no repository access.
 func source(in component.Context, h v1alpha1.Host, f facts.Host) *ospackage.Source {
 	m := in.Cluster.PreparationOf(h).PackageManagers.ByName()[f.Packages]
-	if m.Source == v1alpha1.FromBundle || m.Source == "" && (Provides(in.BundleOf(h), f) || len(m.Packages) == 0) {
+	if m.Source == v1alpha1.FromBundle || (m.Source == "" && (Provides(in.BundleOf(h), f) || len(m.Packages) == 0)) {
 		return nil
 	}
 	return &ospackage.Source{URL: m.URL(), Suite: m.Suite, Key: in.Cluster.PackageKeys[h.Pool][f.Packages]}

@@ -43,7 +43,7 @@ func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys 
 		}
 	}
 	for _, f := range hosts {
-		o.exists = o.exists || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f)
+		o.exists = o.exists || f.Kubernetes.Formed || (f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f))
 	}
 	k.observeRecord(o)
 	k.observeCAs(o)
@@ -96,7 +96,7 @@ func (o *observation) agreedContent(path string, found func(f facts.Host) string
 // observeCAs finds the CAs that the record does not list, and the hosts that have their keys.
 func (k *Keyring) observeCAs(o *observation) {
 	for _, name := range pki.CAs() {
-		if o.keys.Certificates[name] != "" || name == pki.Etcd && o.lacksEtcdCA() {
+		if o.keys.Certificates[name] != "" || (name == pki.Etcd && o.lacksEtcdCA()) {
 			continue
 		}
 		content, agree := o.agreedContent(credential.CACertificatePath(name),
@@ -107,7 +107,7 @@ func (k *Keyring) observeCAs(o *observation) {
 		trusted := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
 		keyPath := credential.CAKeyPath(name)
 		hasKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
-		if content == "" || !trusted && hasKey {
+		if content == "" || (!trusted && hasKey) {
 			o.lacking = append(o.lacking, credential.CACertificatePath(name))
 			continue
 		}
@@ -136,7 +136,7 @@ func (o *observation) lacksEtcdCA() bool {
 // observeSharedFiles is like observeCAs, for the other files that control planes share.
 func (k *Keyring) observeSharedFiles(o *observation) {
 	for _, path := range credential.SharedFiles() {
-		if o.keys.Shared[path] != "" || path == credential.EncryptionConfig && !o.keys.Encrypts {
+		if o.keys.Shared[path] != "" || (path == credential.EncryptionConfig && !o.keys.Encrypts) {
 			continue
 		}
 		digest, agree := o.agreedContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })

@@ -114,7 +114,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 				want string
 				are  []string
 			}{{tt.blocks, blocking}, {tt.warns, warning}} {
-				if (w.want == "") != (len(w.are) == 0) || w.want != "" && !strings.Contains(w.are[0], w.want) {
+				if (w.want == "") != (len(w.are) == 0) || (w.want != "" && !strings.Contains(w.are[0], w.want)) {
 					t.Errorf("problems are %q; want %q", w.are, w.want)
 				}
 			}

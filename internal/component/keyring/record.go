@@ -73,16 +73,16 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 	recorded, without := keys.Key(rotation.Encryption).Recorded(), saved != nil
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
-		if digest := k.Shared[path]; digest != "" && !keys.Knows(path, digest) ||
-			!recorded && k.Settings[facts.Encryption] != "" {
+		if digest := k.Shared[path]; (digest != "" && !keys.Knows(path, digest)) ||
+			(!recorded && k.Settings[facts.Encryption] != "") {
 			return true
 		}
-		without = without || k.Formed && component.HasAPIServer(hosts[h.Name])
+		without = without || (k.Formed && component.HasAPIServer(hosts[h.Name]))
 	}
 	if recorded {
 		return keys.Files[path] != ""
 	}
-	return saved[path] != nil || !without && c.Encrypts()
+	return saved[path] != nil || (!without && c.Encrypts())
 }
 
 // recorded returns the content of a key file as stored in the key rotation state.

@@ -125,7 +125,7 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	needed := r.cluster.With(v1alpha1.ControlPlane)
 	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
 	// objects.
-	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
+	if m.Name == rotation.Etcd || (m.Name == rotation.Encryption && m.To == rotation.Retiring) {
 		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
 	w.add("unreachable hosts", r.unreachable(needed), back)
@@ -257,7 +257,7 @@ func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key
 		switch old := began.Before(k.Since[rotation.Issued]); {
 		case !old && began.After(newest[client]):
 			newest[client] = began
-		case !old || r.isControlPlaneAdmin(u) || age >= clientWindow || u.Pod != "" && age >= podWindow:
+		case !old || r.isControlPlaneAdmin(u) || age >= clientWindow || (u.Pod != "" && age >= podWindow):
 		case u.Last.After(lastOld[client]):
 			lastOld[client] = u.Last
 		}

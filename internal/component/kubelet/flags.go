@@ -77,7 +77,7 @@ var labels = []string{
 func mayLabel(name string) bool {
 	namespace, _, found := strings.Cut(name, "/")
 	within := func(domain string) bool { return namespace == domain || strings.HasSuffix(namespace, "."+domain) }
-	if !found || !within("kubernetes.io") && !within("k8s.io") {
+	if !found || (!within("kubernetes.io") && !within("k8s.io")) {
 		return true
 	}
 	return slices.Contains(labels, name) || within("kubelet.kubernetes.io") || within("node.kubernetes.io")

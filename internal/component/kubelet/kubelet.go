@@ -108,7 +108,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
 		// order.
 		if checkpointsUnproven(in, h) ||
-			transition.StaleCheckpoints(in, h) && !transition.Drains(in, h) && !restartsPods(in, h) {
+			(transition.StaleCheckpoints(in, h) && !transition.Drains(in, h) && !restartsPods(in, h)) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
 		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)

@@ -29,7 +29,7 @@ func shutdownDefaults(config map[string]any) map[string]any {
 		}
 	}
 	gates, _ := config["featureGates"].(map[string]any)
-	if gate := gates["GracefulNodeShutdown"]; gate == false || gate == nil && gates["AllBeta"] == false {
+	if gate := gates["GracefulNodeShutdown"]; gate == false || (gate == nil && gates["AllBeta"] == false) {
 		return nil
 	}
 	return map[string]any{"shutdownGracePeriod": defaultShutdown.String(),

@@ -31,7 +31,7 @@ func DefaultMode(in component.Context) string {
 	named := in.Cluster.KubeProxy.Mode
 	open := !exists || named == v1alpha1.IPTables || named == v1alpha1.IPVS
 	old := func(h v1alpha1.Host) bool { return tooOld(in.Hosts[h.Name]) }
-	if iptables || open && slices.ContainsFunc(in.Cluster.Nodes(), old) {
+	if iptables || (open && slices.ContainsFunc(in.Cluster.Nodes(), old)) {
 		return v1alpha1.IPTables
 	}
 	return v1alpha1.NFTables
@@ -43,7 +43,7 @@ func DefaultMode(in component.Context) string {
 func recordedDefault(in component.Context) (iptables, exists bool) {
 	ask := func(f facts.Host) {
 		k := f.Kubernetes
-		iptables, exists = iptables || k.DefaultIPTables, exists || k.Formed || k.Joined && f.Identity.Cluster != ""
+		iptables, exists = iptables || k.DefaultIPTables, exists || k.Formed || (k.Joined && f.Identity.Cluster != "")
 	}
 	for _, h := range in.Cluster.CoreHosts() {
 		ask(in.Hosts[h.Name])

@@ -51,7 +51,7 @@ func TestPlanWarnsIfNodePortsCloseOnAllNodes(t *testing.T) {
 		_, findings := Steps(input(t, "kubeProxy: {"+setting+"}\n", withPublicAddress()))
 		warns := len(findings) == 1 && findings[0].Warning && !findings[0].Blocks &&
 			strings.Contains(findings[0].Message, "NodePorts are closed")
-		if warns != want || !want && len(findings) > 0 {
+		if warns != want || (!want && len(findings) > 0) {
 			t.Errorf("%s: got the findings %v; want a warning: %t", setting, findings, want)
 		}
 	}

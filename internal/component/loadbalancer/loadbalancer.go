@@ -36,7 +36,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
-		if !answered || !in.Cluster.Balancer(h) && !in.Cluster.UsesLoadBalancer(h) {
+		if !answered || (!in.Cluster.Balancer(h) && !in.Cluster.UsesLoadBalancer(h)) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},

@@ -126,7 +126,7 @@ func TestWebhookIsRetried(t *testing.T) {
 	running := false
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		write := r.Method == http.MethodPatch
-		running = running || write && strings.Contains(r.URL.Path, "/deployments/") && !r.URL.Query().Has("dryRun")
+		running = running || (write && strings.Contains(r.URL.Path, "/deployments/") && !r.URL.Query().Has("dryRun"))
 		if running || !write || !strings.Contains(r.URL.Path, "/namespaces/ns/configmaps/") {
 			return nil
 		}
@@ -148,8 +148,8 @@ func TestOwnWebhookIsAwaited(t *testing.T) {
 	var failures atomic.Int32
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		write := r.Method == http.MethodPatch
-		registered = registered || write && strings.Contains(r.URL.Path, "webhookconfigurations/") &&
-			!r.URL.Query().Has("dryRun")
+		registered = registered ||
+			(write && strings.Contains(r.URL.Path, "webhookconfigurations/") && !r.URL.Query().Has("dryRun"))
 		if !registered || !write || !strings.Contains(r.URL.Path, "/namespaces/ns/") || failures.Add(-1) < 0 {
 			return nil
 		}

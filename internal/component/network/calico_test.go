@@ -112,7 +112,7 @@ func TestOtherRelease(t *testing.T) {
 		in := input(t, "network: {plugin: calico, calico: {manifest: m.yaml}}\n")
 		in.Cluster.CalicoManifest = []byte(manifest)
 		r, problems := releaseOf(in)
-		if says == "" && (len(problems) > 0 || r.images["calico-node"] != "example.com/n:4" || len(r.roles) != 3) ||
+		if (says == "" && (len(problems) > 0 || r.images["calico-node"] != "example.com/n:4" || len(r.roles) != 3)) ||
 			!strings.Contains(fmt.Sprint(problems), says) {
 			t.Errorf("want %q: %v, %v", says, problems, r.images)
 		}

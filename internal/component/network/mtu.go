@@ -42,8 +42,8 @@ var flannelOptions = regexp.MustCompile(`\b(args|command|env|envFrom)\b`)
 // patchesFlannel reports whether a patch may override the settings of flannel that the network section implies.
 func patchesFlannel(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Patches, func(p v1alpha1.Patch) bool {
-		return p.Target.Name == "kube-flannel-cfg" || p.Target.Name == "kube-flannel-ds" &&
-			flannelOptions.MatchString(fmt.Sprint(p.Patch, p.JSONPatch))
+		return p.Target.Name == "kube-flannel-cfg" ||
+			(p.Target.Name == "kube-flannel-ds" && flannelOptions.MatchString(fmt.Sprint(p.Patch, p.JSONPatch)))
 	})
 }
 

@@ -86,8 +86,9 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 			isCalico && !speaksBGP(n) && has(facts.CalicoBGPRoutes)},
 		// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
 		{"kubeProxy.mode", "rules of the previous mode remain",
-			mode == v1alpha1.NFTables && isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables) ||
-				mode == v1alpha1.IPVS && has(facts.ProxyIPTables) || mode == v1alpha1.IPTables && has(facts.ProxyIPVS)},
+			(mode == v1alpha1.NFTables && isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables)) ||
+				(mode == v1alpha1.IPVS && has(facts.ProxyIPTables)) ||
+				(mode == v1alpha1.IPTables && has(facts.ProxyIPVS))},
 		{"kubeProxy.disabled", "kube-proxy's rules remain", c.KubeProxy.Disabled && !has(facts.ProxyPod) &&
 			has(facts.ProxyNFTables, facts.ProxyIPTables, facts.ProxyIPVS)},
 	} {

@@ -102,7 +102,7 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 		stride := (len(group) + maxTested - 1) / maxTested
 		for i, h := range group {
 			a, _ := netip.ParseAddr(cluster.NodeAddress(h))
-			if !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) || i%stride != 0 && !c.RunsStaticPods(h) {
+			if !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) || (i%stride != 0 && !c.RunsStaticPods(h)) {
 				continue
 			}
 			addresses[h.Name] = a.Unmap()

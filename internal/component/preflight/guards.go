@@ -76,7 +76,9 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 	}
 	for _, h := range c.Hosts {
 		f, reachable := hosts[h.Name]
-		if f.Kubernetes.Formed || f.Kubernetes.Joined || !reachable && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		if f.Kubernetes.Formed ||
+			f.Kubernetes.Joined ||
+			(!reachable && slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
 			return nil
 		}
 	}

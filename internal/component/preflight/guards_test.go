@@ -42,7 +42,7 @@ func TestAdoptedClusterDoesNotOutgrowItsPodCIDR(t *testing.T) {
 		for i, h := range c.Nodes()[:len(tc.joined)] {
 			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: tc.joined[i]}}
 		}
-		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked || tc.blocked && got[0].Loss == "" {
+		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked || (tc.blocked && got[0].Loss == "") {
 			t.Errorf("%+v: got %v", tc, got)
 		}
 	}

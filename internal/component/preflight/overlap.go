@@ -119,7 +119,7 @@ func (r clusterRange) leadsToCluster(network v1alpha1.Network, n facts.Network, 
 		return n.Prefix == r.Prefix
 	}
 	hostGateway := network.Plugin == v1alpha1.Flannel && network.Flannel.Backend != v1alpha1.VXLAN
-	return network.Plugin == v1alpha1.Routed || hostGateway && n.Gateway.IsValid()
+	return network.Plugin == v1alpha1.Routed || (hostGateway && n.Gateway.IsValid())
 }
 
 func describeRoute(n facts.Network) string {

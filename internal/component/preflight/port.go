@@ -29,7 +29,7 @@ func PortConflicts(needed []component.Port, listeners []measure.Listener) []stri
 	var list []string
 	for _, p := range needed {
 		i := slices.IndexFunc(listeners, func(l measure.Listener) bool {
-			ours := strings.HasPrefix(l.Process, p.Process) || p.Process == component.Kernel && l.PID == 0
+			ours := strings.HasPrefix(l.Process, p.Process) || (p.Process == component.Kernel && l.PID == 0)
 			return l.Network == p.Protocol && int(l.Port) == p.Number && !ours
 		})
 		if i < 0 {

@@ -96,7 +96,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy: "Keep runtime.name: " + from.Name +
 				" until the upgrade is complete, and change the runtime afterwards"}
 	}
-	if from.Name == v1alpha1.CRIO && from.External() || to.Name == v1alpha1.CRIO && to.External() {
+	if (from.Name == v1alpha1.CRIO && from.External()) || (to.Name == v1alpha1.CRIO && to.External()) {
 		return plan.Finding{Host: h.Name, Blocks: true,
 			Message: change + ", but Pods cannot be migrated to or from the host's own CRI-O",
 			Remedy:  "Keep runtime.name: " + from.Name + ", or remove the host from the cluster and add it again"}

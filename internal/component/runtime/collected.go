@@ -87,7 +87,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 	s.unloadable = map[string]obstacle{}
 	own, b := namesOf(imagesOf(in, h)), in.BundleOf(h)
 	for _, image := range all.Images {
-		if slices.Contains(own, image.Name) || !image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker) {
+		if slices.Contains(own, image.Name) || (!image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker)) {
 			continue
 		}
 		manifest := image.Manifests[b.Platform]

@@ -60,8 +60,9 @@ func TestCollectedSteps(t *testing.T) {
 					got += fmt.Sprintf("%s %s ", s.Host, r.Names)
 				}
 			}
-			if got != c.want || !strings.Contains(fmt.Sprint(findings), c.warning) ||
-				c.warning == "" && findings != nil {
+			if got != c.want ||
+				!strings.Contains(fmt.Sprint(findings), c.warning) ||
+				(c.warning == "" && findings != nil) {
 				t.Errorf("got %q and %v; want %q and %q", got, findings, c.want, c.warning)
 			}
 			if pinned := collectedNames(in, *in.Cluster.Host("w1")); len(pinned) != c.pinned {

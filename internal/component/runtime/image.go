@@ -24,7 +24,8 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.P
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
 	// With standalone control planes, the first rollouts would time out while slow workers are prepared.
-	if in.Hosts[h.Name].Kubernetes.Joined || !in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h) {
+	if in.Hosts[h.Name].Kubernetes.Joined ||
+		(!in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h)) {
 		s.Provides = append(s.Provides, component.NodeImages)
 	}
 	return s

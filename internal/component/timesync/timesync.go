@@ -85,7 +85,7 @@ func Servers(in Input) []v1alpha1.Host {
 func (in *Input) isServer(h v1alpha1.Host) bool {
 	t := &in.Cluster.TimeSync
 	named := slices.Contains(t.ServerHosts, h.Name) ||
-		len(t.ServerHosts)+len(t.Servers) == 0 && slices.Contains(h.Roles, v1alpha1.ControlPlane)
+		(len(t.ServerHosts)+len(t.Servers) == 0 && slices.Contains(h.Roles, v1alpha1.ControlPlane))
 	if t.Mode != chrony || !named {
 		return false
 	}

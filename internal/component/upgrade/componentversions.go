@@ -57,11 +57,11 @@ func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
 		want, has, untested := chosen[name], bundled[name], b.UntestedVersions[name] != ""
 		f := plan.Finding{Subject: name}
 		switch {
-		case want == has || want == "" && !untested:
+		case want == has || (want == "" && !untested):
 			continue
 		case has == "" || patch.IsNewer(want, has):
 			f = lacksPatch(b, name, request)
-		case want == "" || untested && patch.IsNewer(has, want):
+		case want == "" || (untested && patch.IsNewer(has, want)):
 			f.Message = fmt.Sprintf("the bundle %s has the untested %s %s, which the cluster file does not choose",
 				b.Name(), name, has)
 			f.Remedy = fmt.Sprintf("To use it, set versions.%s: %s. Otherwise run %s; if another cluster needs this "+
@@ -102,7 +102,7 @@ func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string
 	target, needed := b.Versions(), w.Cluster.OptionalComponents()
 	maps.DeleteFunc(target, func(name, _ string) bool {
 		// Stage reports changes of Kubernetes.
-		return name == "kubernetes" || slices.Contains(b.Optional, name) && !slices.Contains(needed, name)
+		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))
 	})
 	// The record also covers unreachable hosts, but earlier releases keep none.
 	newest := maps.Collect(maps.All(recorded))

@@ -71,8 +71,8 @@ func TestPreview(t *testing.T) {
 			v.Found[host] = found
 		}
 		got := v.Findings()
-		if c.says == "" && len(got) > 0 ||
-			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
+		if (c.says == "" && len(got) > 0) ||
+			(c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says))) {
 			t.Errorf("%s: got %+v; want %q", c.name, got, c.says)
 		}
 	}

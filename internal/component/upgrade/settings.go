@@ -183,7 +183,7 @@ func enabledAlphaAPIs(config string) (keys []string) {
 	for _, key := range slices.Sorted(maps.Keys(enabled)) {
 		_, rest, _ := strings.Cut(key, "/")
 		version, _, _ := strings.Cut(rest, "/")
-		if enabled[key] && (strings.Contains(version, "alpha") || key == "api/all" && !overridden) {
+		if enabled[key] && (strings.Contains(version, "alpha") || (key == "api/all" && !overridden)) {
 			keys = append(keys, key)
 		}
 	}

@@ -366,8 +366,8 @@ func TestAlphaAPIsWhileEmulating(t *testing.T) {
 				"kubernetesVersion: v1.37.3\napiServer: {extraArgs: {runtime-config: '"+config+"'}}\n")
 			w.Bundles = []*bundle.Bundle{{Kubernetes: "v1.37.3"}, {Kubernetes: "v1.36.8"}}
 			got := stateOf(w).CheckSettingsOnUpgradePath(contextOf(w, w.Bundles[0]), w.Bundles[0])
-			if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0].Blocks ||
-				!strings.Contains(got[0].Message, "("+want+") while emulating v1.36.8")) {
+			if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Blocks ||
+				!strings.Contains(got[0].Message, "("+want+") while emulating v1.36.8"))) {
 				t.Errorf("%s from %s: got %v, want a warning of %q", config, from, got, want)
 			}
 		}

@@ -165,8 +165,8 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 		return Stage{Bundle: wanted}, lacks
 	}
 	before, lacks := w.bundleForMinor(reached, wanted, servers)
-	began := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > reached }) || lacks == nil &&
-		w.newerEtcd(before) != ""
+	began := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > reached }) ||
+		(lacks == nil && w.newerEtcd(before) != "")
 	if lacks != nil && !began {
 		return Stage{Bundle: wanted}, lacks
 	}
@@ -178,7 +178,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 			on, next.Kubernetes)}}
 	}
 	waits := w.secondStageBlockers(wanted, servers)
-	if began || ahead && waits == nil {
+	if began || (ahead && waits == nil) {
 		now := Stage{Bundle: next}
 		if !began {
 			now.Previous = before
@@ -358,8 +358,9 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	}
 	var found *bundle.Bundle
 	for _, b := range w.Bundles { // the bundles are sorted newest first
-		if Minor(b.Kubernetes) != version || b.Platform != wanted.Platform || runs != "" &&
-			semver.Compare(b.Kubernetes, runs) < 0 {
+		if Minor(b.Kubernetes) != version ||
+			b.Platform != wanted.Platform ||
+			(runs != "" && semver.Compare(b.Kubernetes, runs) < 0) {
 			continue
 		}
 		if found == nil || b.Kubernetes == runs {

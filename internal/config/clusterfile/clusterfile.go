@@ -431,7 +431,7 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	for _, h := range spec.Hosts {
 		is[h.Name] = h
 		was, before := f.hosts[h.Name]
-		if _, wanted := want[h.Name]; !wanted || before && want[h.Name].Address != "" && !reflect.DeepEqual(h, was) {
+		if _, wanted := want[h.Name]; !wanted || (before && want[h.Name].Address != "" && !reflect.DeepEqual(h, was)) {
 			return nil, fmt.Errorf("%s: %w", f.file, errByHand)
 		}
 	}

@@ -212,7 +212,7 @@ func TestAddPutsAHostInAnExistingPool(t *testing.T) {
 	for pool, exists := range map[string]bool{"gpu": true, "cpu": false} {
 		got, err := Add("cluster.yaml", []byte(flow+"\npools: [{name: gpu}]\n"), []v1alpha1.Role{v1alpha1.Worker},
 			v1alpha1.Host{Name: "m6", Address: "10.0.0.16", Pool: pool})
-		if (err == nil) != exists || exists && !strings.Contains(string(got), "roles: [worker], pool: gpu}") {
+		if (err == nil) != exists || (exists && !strings.Contains(string(got), "roles: [worker], pool: gpu}")) {
 			t.Errorf("%s: %v\n%s", pool, err, got)
 		}
 	}

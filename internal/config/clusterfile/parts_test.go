@@ -38,7 +38,7 @@ func TestEditsChangeOnlyTheIncludingFile(t *testing.T) {
 		edited, err := c.edit(v1alpha1.JoinParts([]v1alpha1.Part{{Content: raw},
 			{Path: "base.yaml", Content: []byte(base)}}))
 		if got := string(OnDisk(raw, edited)); !strings.Contains(fmt.Sprint(err), c.refusal) ||
-			c.refusal == "" && got != top+c.want {
+			(c.refusal == "" && got != top+c.want) {
 			t.Errorf("case %d: got %q, %v", i, got, err)
 		}
 	}

@@ -85,7 +85,7 @@ func overrideMissing(parent *yaml.Node, key string, top *yaml.Node) {
 		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, own)
 	}
 	source := child(own, "source").Value
-	replaces := key == "proxy" || source != "" && source != child(top, "source").Value
+	replaces := key == "proxy" || (source != "" && source != child(top, "source").Value)
 	for i := 0; top.Kind == yaml.MappingNode && !replaces && i < len(top.Content); i += 2 {
 		overrideMissing(own, top.Content[i].Value, top.Content[i+1])
 	}

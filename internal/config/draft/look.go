@@ -111,8 +111,9 @@ func internalAddresses(hosts []Host) []string {
 		}
 		of := slices.DeleteFunc(slices.Clone(h.Found.Addresses), func(a netip.Addr) bool { return !a.Is4() })
 		given, err := netip.ParseAddr(h.Address)
-		if len(of) == 0 || err == nil && slices.Contains(h.Found.Addresses, given.Unmap()) || err != nil &&
-			len(of) == 1 {
+		if len(of) == 0 ||
+			(err == nil && slices.Contains(h.Found.Addresses, given.Unmap())) ||
+			(err != nil && len(of) == 1) {
 			continue
 		}
 		list[i] = of[0].String()

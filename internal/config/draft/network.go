@@ -55,7 +55,7 @@ func (n NetworkChart) Section(c *v1alpha1.Cluster) (string, error) {
 	}
 	for _, h := range c.Hosts {
 		if slices.Contains(h.Roles, v1alpha1.Worker) ||
-			slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.ControlPlane.Standalone {
+			(slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.ControlPlane.Standalone) {
 			data.Nodes++
 		}
 	}

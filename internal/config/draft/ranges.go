@@ -26,7 +26,7 @@ func CountMachines(hosts []Host) int {
 // there.
 func (h Host) cut(n int) []Host {
 	size := h.size()
-	if names, _ := v1alpha1.Names(h.Name); n <= 0 || n >= size || h.Name != "" && len(names) != size {
+	if names, _ := v1alpha1.Names(h.Name); n <= 0 || n >= size || (h.Name != "" && len(names) != size) {
 		return []Host{h}
 	}
 	part := func(i, j int) Host { // both ranges are valid

@@ -228,7 +228,7 @@ func TestCases(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := convert(t, c.input())
 			checkReport(t, r)
-			if len(r.Problems) > 0 || c.complete && r.Count(NotCarried) > 0 {
+			if len(r.Problems) > 0 || (c.complete && r.Count(NotCarried) > 0) {
 				t.Errorf("%d keys were not carried over; problems: %v", r.Count(NotCarried), r.Problems)
 			}
 			expect := func(text string, present, absent []string) {

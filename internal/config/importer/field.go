@@ -111,7 +111,7 @@ func (f *field) set(text string, from ...*node) {
 
 func (f *field) typed(text string, quoted bool) (value any, want string) {
 	kind := f.typ.Kind()
-	if kind == reflect.String || kind == reflect.Interface && quoted {
+	if kind == reflect.String || (kind == reflect.Interface && quoted) {
 		return text, ""
 	}
 	if b, ok := parseBool(text); ok && (kind == reflect.Bool || kind == reflect.Interface) {
@@ -168,7 +168,7 @@ func (f *field) take(n *node) {
 				item.refuse("expected name=value")
 			}
 		}
-	case f.isList || n.kind == list && f.value == nil && (kind == reflect.Interface || f.parent.name == "extraArgs"):
+	case f.isList || (n.kind == list && f.value == nil && (kind == reflect.Interface || f.parent.name == "extraArgs")):
 		f.isList = true // a string field gets the items joined by commas
 		for _, item := range n.items() {
 			if item.kind == mapping && kind == reflect.Interface {

@@ -226,7 +226,7 @@ func kubeProxyFlags() action {
 // kube-api-qps to kubeAPIQPS. If there is no such field, validation reports the flag.
 func configField(component, shape string) action {
 	return func(f *field, n *node) {
-		parts := strings.FieldsFunc(n.name, func(r rune) bool { return r < '0' || r > '9' && r < 'a' || r > 'z' })
+		parts := strings.FieldsFunc(n.name, func(r rune) bool { return r < '0' || (r > '9' && r < 'a') || r > 'z' })
 		for i := 1; i < len(parts); i++ {
 			if strings.Contains(" api cfs cidr gc qos qps ", " "+parts[i]+" ") {
 				parts[i] = strings.ToUpper(parts[i])
@@ -257,8 +257,8 @@ func config(component string) action {
 // override Kubewright's defaults, such as the time for a graceful node shutdown.
 func ignoreUnset(n *node) {
 	zeroMatters := n.name == "tcpEstablishedTimeout" || n.name == "tcpCloseWaitTimeout"
-	if n.peek() == "0s" && !zeroMatters || n.peek() == "0" &&
-		slices.Contains([]string{"flushFrequency", "infoBufferSize", "verbosity", "burst", "qps"}, n.name) {
+	if (n.peek() == "0s" && !zeroMatters) || (n.peek() == "0" &&
+		slices.Contains([]string{"flushFrequency", "infoBufferSize", "verbosity", "burst", "qps"}, n.name)) {
 		n.ignored = true
 		n.explain(NotNeeded, zeroIsDefault)
 	}

@@ -123,8 +123,8 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 		case values[n] != values[winner]:
 			lose(n, "other hosts have a different value, but this setting is cluster-wide in the cluster file")
 		default:
-			if lacks["control-plane"] && !strings.HasPrefix(n.name, "etcd") ||
-				lacks["worker"] && strings.Contains(n.name, "kubelet") {
+			if (lacks["control-plane"] && !strings.HasPrefix(n.name, "etcd")) ||
+				(lacks["worker"] && strings.Contains(n.name, "kubelet")) {
 				c.note("%s is set only for hosts with some roles; the imported value applies to all hosts.", n.name)
 			}
 			return false
@@ -204,7 +204,7 @@ func (c *conversion) finishHosts() {
 	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
 		all := c.file.at(path)
 		same := !slices.ContainsFunc(hosts, func(h *field) bool {
-			return h.at(path).value != hosts[0].at(path).value || all.isSet() && h.at(path).value != all.value
+			return h.at(path).value != hosts[0].at(path).value || (all.isSet() && h.at(path).value != all.value)
 		})
 		for _, h := range append(hosts, c.file) {
 			f := h.at(path)

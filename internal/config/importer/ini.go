@@ -57,7 +57,7 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 			if !ok || len(all) == 0 {
 				return nil, at.errorf("unclosed quote")
 			}
-			if strings.Contains(all[0], "=") || line[0] == '[' && strings.HasSuffix(line, "]") {
+			if strings.Contains(all[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
 				return nil, at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
 			}
 			into, assignments = &node{place: at, name: all[0], kind: mapping}, all[1:]

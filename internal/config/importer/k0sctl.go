@@ -13,7 +13,7 @@ import (
 func (c *conversion) k0sctl() {
 	for _, doc := range c.roots {
 		switch kind := strings.ToLower(doc.get("kind").peek()); {
-		case kind == "clusterconfig" || kind == "cluster" && apiGroup(doc) == "k0s.k0sproject.io":
+		case kind == "clusterconfig" || (kind == "cluster" && apiGroup(doc) == "k0s.k0sproject.io"):
 			c.k0sConfig(c.file, doc)
 		case kind == "cluster" || kind == "":
 			c.k0sHosts(doc.get("spec.hosts").children())

@@ -62,7 +62,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	}
 	// A document without an address belongs to the host that ran "kubeadm init", or to the only host of its role.
 	if isInit := doc.get("kind").peek() == "InitConfiguration"; h == nil && address == nil &&
-		(len(flagged) == 1 || isInit && len(flagged) > 0) && (name.empty() || flagged[0].Name == "") {
+		(len(flagged) == 1 || (isInit && len(flagged) > 0)) && (name.empty() || flagged[0].Name == "") {
 		h = hosts.byName[flagged[0].Address]
 		c.note("The %s was applied to %s, the first host in --%s.", doc.get("kind").peek(), flagged[0].Address, role)
 	}

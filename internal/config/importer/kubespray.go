@@ -138,8 +138,8 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 			internalAddresses(f, n)
 		}},
 		{"access_ip access_ip6", func(f *field, n *node) {
-			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil || !inside.isSet() &&
-				n.peek() == f.at("address").String() {
+			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil ||
+				(!inside.isSet() && n.peek() == f.at("address").String()) {
 				internalAddresses(f, n)
 			}
 			n.explain(NotCarried, "hosts connect to each other directly at their internalAddresses, without NAT")

@@ -59,7 +59,7 @@ func (n *node) refuse(format string, a ...any) {
 	}
 }
 
-func (n *node) empty() bool { return n == nil || n.raw == "" && len(n.kids) == 0 }
+func (n *node) empty() bool { return n == nil || (n.raw == "" && len(n.kids) == 0) }
 
 // children returns the keys or items of a node, except for ignored ones.
 func (n *node) children() (kids []*node) {

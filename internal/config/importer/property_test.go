@@ -48,10 +48,10 @@ func within(path, outer string) bool {
 func keysAt(r *Report, file, path string, line int) []Key {
 	flag := strings.TrimSuffix(strings.TrimSuffix(path, ".name"), ".value")
 	return slices.DeleteFunc(slices.Clone(r.Keys), func(k Key) bool {
-		return k.File != file || !(within(k.Key, path) && k.Line == line ||
-			k.Key != path && within(path, k.Key) && k.Line <= line ||
-			strings.Contains(flag, "xtraArgs[") && within(k.Key, flag) &&
-				k.Key != flag+".value" && k.Key != flag+".name")
+		return k.File != file || !((within(k.Key, path) && k.Line == line) ||
+			(k.Key != path && within(path, k.Key) && k.Line <= line) ||
+			(strings.Contains(flag, "xtraArgs[") && within(k.Key, flag) &&
+				k.Key != flag+".value" && k.Key != flag+".name"))
 	})
 }
 
@@ -65,8 +65,10 @@ func checkReport(t *testing.T, r *Report) {
 	}
 	walk(docs[0], "", 0, func(_ *yaml.Node, path string, _ int) { has[path] = true })
 	for _, k := range r.Keys {
-		if (k.Outcome == Carried) != (k.Reason == "") || k.Outcome == "" || k.Line < 1 ||
-			k.Outcome == Carried && len(k.Fields) == 0 ||
+		if (k.Outcome == Carried) != (k.Reason == "") ||
+			k.Outcome == "" ||
+			k.Line < 1 ||
+			(k.Outcome == Carried && len(k.Fields) == 0) ||
 			slices.ContainsFunc(k.Fields, func(f string) bool { return !has[f] }) {
 			t.Errorf("%+v in\n%s", k, r.Content)
 		}
@@ -115,7 +117,7 @@ func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Repor
 					r := convert(t, in)
 					checkReport(t, r)
 					walk(documents(file.Data)[i], "", 0, func(y *yaml.Node, leaf string, line int) {
-						if len(y.Content) > 0 || !within(leaf, path) && path != "" {
+						if len(y.Content) > 0 || (!within(leaf, path) && path != "") {
 							return
 						}
 						keys := keysAt(r, name, leaf, line)

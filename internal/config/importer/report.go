@@ -103,7 +103,7 @@ func (c *conversion) report() (*Report, error) {
 // true inside such a section.
 func explainDisabled(n *node, disabled bool) {
 	// The settings of an add-on that is left out as a whole stay together.
-	if n.refused || !disabled && n.outcome == NotCarried && !n.get("enabled").isFalse() {
+	if n.refused || (!disabled && n.outcome == NotCarried && !n.get("enabled").isFalse()) {
 		return
 	}
 	disabled = disabled || n.get("enabled").isFalse()

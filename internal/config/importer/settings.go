@@ -103,7 +103,7 @@ func (c *conversion) version(f *field, n *node) {
 		return
 	}
 	if i := slices.IndexFunc(c.Versions, func(v string) bool {
-		return newestLabel().MatchString(text) || m != nil && strings.HasPrefix(v, "v"+m[1]+".")
+		return newestLabel().MatchString(text) || (m != nil && strings.HasPrefix(v, "v"+m[1]+"."))
 	}); i >= 0 {
 		version.set(c.Versions[i], n)
 		version.note = "kubernetesVersion is " + c.Versions[i] + ": the newest supported patch of the source's version."

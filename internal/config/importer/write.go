@@ -65,7 +65,8 @@ func (w *written) node(f *field, path string) *yaml.Node {
 		w.byPath[path] = f // the path refers to the field, not to its items
 		return scalarNode(strings.Join(joined, ","))
 	}
-	if short := width(y) <= 90; short && (f.parent != nil && f.parent.isList || f.isList && kids[0].value != nil ||
+	if short := width(y) <= 90; short && ((f.parent != nil && f.parent.isList) ||
+		(f.isList && kids[0].value != nil) ||
 		f.name == "ssh") {
 		y.Style = yaml.FlowStyle
 	}

@@ -57,7 +57,7 @@ func (r *reader) containerd() {
 		case s.field() == runcOptions+"BinaryName" && path.Base(r.text(s.area, s.path...)) == "runc":
 			return true
 		}
-		return defaults.keeps(s) || isFormerDefault(s) || !defaults.has(s.area, s.path...) && isZero(s.value)
+		return defaults.keeps(s) || isFormerDefault(s) || (!defaults.has(s.area, s.path...) && isZero(s.value))
 	})
 	if s, set := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; set {
 		delete(r.settings, s.key())

@@ -22,14 +22,16 @@ func (r *reader) kubelet() {
 	})
 	// Many guides set these. The first repeats the configuration, and no program reads the second.
 	r.remove(kubeletUnit, func(s setting) bool {
-		return s.flag() == "cgroup-driver" && s.value == "systemd" || s.field() == "Environment.KUBE_PROXY_MODE"
+		return (s.flag() == "cgroup-driver" && s.value == "systemd") || s.field() == "Environment.KUBE_PROXY_MODE"
 	})
 	config := r.document(r.text(kubeletUnit, "--config"), unmarshalYAML)
 	r.flatten(kubeletConfig, config)
 	r.remove(kubeletConfig, func(s setting) bool {
 		// kubeadm writes zeros for the fields that are not set.
-		return s.value == "0s" && s.path[0] != "evictionSoftGracePeriod" || s.value == "" && s.leaf() != "resolvConf" ||
-			s.path[0] == "logging" && isZero(s.value) || isContainerdSocket(s.value) ||
+		return (s.value == "0s" && s.path[0] != "evictionSoftGracePeriod") ||
+			(s.value == "" && s.leaf() != "resolvConf") ||
+			(s.path[0] == "logging" && isZero(s.value)) ||
+			isContainerdSocket(s.value) ||
 			oneOf(s.field(), "serverTLSBootstrap registerWithTaints")
 	})
 	for field, value := range map[string]any{"address": "0.0.0.0", "port": 10250, "enableServer": true,

@@ -24,7 +24,7 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
 	}
-	if current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == "" ||
+	if (current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == "") ||
 		!current.settings.has(kubeletConfig, "kind") {
 		c.refuse(h.Name, "cannot find the configuration of the kubelet or of containerd",
 			"Start their binaries directly from kubelet.service and containerd.service, as kubeadm's packages do")

@@ -44,8 +44,9 @@ func objectSettings(ref kube.Ref, object map[string]any) settings {
 	all, area := settings{}, ref.String()
 	all.flatten(area, map[string]any{"spec": object["spec"], "data": object["data"], "rules": object["rules"]})
 	all.remove(area, func(s setting) bool {
-		return oneOf(s.leaf()+"="+encode(s.value), serverDefaults) || oneOf(s.leaf(), derivedFields) ||
-			s.leaf() == "image" && slices.Contains(s.path, entryWith("name", ref.Name))
+		return oneOf(s.leaf()+"="+encode(s.value), serverDefaults) ||
+			oneOf(s.leaf(), derivedFields) ||
+			(s.leaf() == "image" && slices.Contains(s.path, entryWith("name", ref.Name)))
 	})
 	var config map[string]any
 	if text := all.text(area, "data", "config.conf"); ref == proxyConfigMap && text != "" &&

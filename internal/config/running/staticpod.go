@@ -79,7 +79,7 @@ func (r *reader) mount(program string, m corev1.VolumeMount, v corev1.Volume) {
 	if p := v.HostPath; p != nil {
 		value.HostPath = path.Join(p.Path, m.SubPath)
 		value.directory = slices.Contains(r.details.Directories, value.HostPath) ||
-			m.SubPath == "" && p.Type != nil && strings.HasPrefix(string(*p.Type), "Directory")
+			(m.SubPath == "" && p.Type != nil && strings.HasPrefix(string(*p.Type), "Directory"))
 		if p.Type == nil || *p.Type == "" {
 			r.request.Paths = append(r.request.Paths, value.HostPath)
 		}

@@ -202,7 +202,7 @@ func parseFacts(lines []string) (probed, error) {
 			f.refused = append(f.refused, r)
 		}
 	}
-	if f.uid < 0 || f.system == "" && !f.runs {
+	if f.uid < 0 || (f.system == "" && !f.runs) {
 		return f, errors.New("the host did not report the user ID and platform")
 	}
 	return f, nil

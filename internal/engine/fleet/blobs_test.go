@@ -28,7 +28,7 @@ func TestOnlyBlobsOfTheStoreAreShared(t *testing.T) {
 	b.AddSteps([]plan.Step{{Resources: []resource.Resource{file}}})
 	b.AddFile("backup", "/backup")
 	for digest, want := range map[string]bool{"layer": true, "backup": false, file.Digest: false, "unknown": false} {
-		if size, got := b.shareable(digest); got != want || got && size != 7 {
+		if size, got := b.shareable(digest); got != want || (got && size != 7) {
 			t.Errorf("shareable(%s) = %d, %t; want %t", digest, size, got, want)
 		}
 	}

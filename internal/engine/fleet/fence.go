@@ -46,7 +46,7 @@ func (c *fence) observe(m *member, last history.LastRun, self agent.Holder) erro
 
 func (c *fence) expects(m *member, last history.LastRun, self agent.Holder) bool {
 	if before, read := c.known[m]; read {
-		return last.ID == before.ID || last.ID == self.Run || last.ID == "" && c.resets[m]
+		return last.ID == before.ID || last.ID == self.Run || (last.ID == "" && c.resets[m])
 	}
 	// The host was unreachable at first, and may have missed any number of earlier runs.
 	return !last.Time.After(self.Since) || slices.ContainsFunc(slices.Collect(maps.Values(c.known)),

@@ -77,7 +77,7 @@ func (f *Fleet) beforeReconnect(ctx context.Context, m *member) error {
 	f.mu.Lock()
 	client, paused := f.clients[m], f.pauses.active()
 	f.mu.Unlock()
-	if client == nil || !paused && client.Alive() && f.holdsMajority() {
+	if client == nil || (!paused && client.Alive() && f.holdsMajority()) {
 		return nil
 	}
 	return f.awaitNetwork(ctx)
@@ -89,7 +89,7 @@ func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	f.mu.Lock()
 	before, clients := f.pauses, maps.Clone(f.clients)
 	f.mu.Unlock()
-	if before.command == nil || len(clients) < 2 || !before.active() && before.command.Err() != nil {
+	if before.command == nil || len(clients) < 2 || (!before.active() && before.command.Err() != nil) {
 		return nil
 	}
 	// Cleanups ignore an interrupt, but must not wait for the network after one.

@@ -164,7 +164,7 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 							return err
 						})
 						err = errors.Join(err, f.Offline())
-						if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+						if (err == nil) != (c.err == "") || (err != nil && !strings.Contains(err.Error(), c.err)) {
 							t.Errorf("%s: got %v, want %q", host, err, c.err)
 						}
 					})

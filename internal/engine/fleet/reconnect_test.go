@@ -62,7 +62,7 @@ func TestStepsRunOnlyOnThePlannedMachine(t *testing.T) {
 			identity = c.then
 			f.members["m1"].client.Close()
 			_, err = f.LockedHost(t.Context(), "m1")
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})

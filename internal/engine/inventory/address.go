@@ -158,7 +158,7 @@ func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
 	if slices.ContainsFunc(o.ranges, func(p netip.Prefix) bool { return p.Contains(a) }) {
 		return false
 	}
-	return o.cluster.RunsStaticPods(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
+	return o.cluster.RunsStaticPods(h) || (!o.unreachable[a.String()] && !o.sans.Reserved(a.String()))
 }
 
 // SharedAddresses returns a blocking finding for each new host that also has another host's node address, and would

@@ -54,7 +54,7 @@ func TestIdentify(t *testing.T) {
 			t.Errorf("%s: got ID %q, want %q", c.name, id, c.id)
 		}
 		switch {
-		case c.problem == "" && len(problems) > 0 || c.problem != "" && len(problems) != 1:
+		case (c.problem == "" && len(problems) > 0) || (c.problem != "" && len(problems) != 1):
 			t.Errorf("%s: %v", c.name, problems)
 		case c.problem != "":
 			if p := problems[0]; !strings.HasPrefix(p.String(), c.problem) || !p.Blocks || p.Host != c.blocks ||

@@ -29,7 +29,7 @@ func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 			continue
 		}
 		for _, h := range hosts[name].Inventory.Hosts {
-			if old, ok := known[h.Name]; !ok || old.Machine == "" || old.Left && !h.Left {
+			if old, ok := known[h.Name]; !ok || old.Machine == "" || (old.Left && !h.Left) {
 				known[h.Name] = h
 			}
 		}

@@ -59,8 +59,9 @@ func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 	}
 	owner = m.known[m.owners[machine][0]]
 	stays := m.cluster.Host(owner.Name)
-	return owner, HadCoreRole(owner) || own.Machine != "" && own.Address == h.Address ||
-		stays != nil && stays.Address == owner.Address
+	return owner, HadCoreRole(owner) ||
+		(own.Machine != "" && own.Address == h.Address) ||
+		(stays != nil && stays.Address == owner.Address)
 }
 
 // Conflicts blocks the plan if a worker claims the machine ID of a host that was removed from the cluster file. If the

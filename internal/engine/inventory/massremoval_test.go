@@ -113,7 +113,7 @@ func TestMassRemovalIsReported(t *testing.T) {
 			if len(problems) != 1 || !problems[0].Blocks || problems[0].Host != "" || problems[0].Remedy == "" ||
 				!strings.Contains(problems[0].Message,
 					"this cluster file removes "+c.message) || problems[0].Loss == "" ||
-				c.loss != "" && problems[0].Loss != c.loss {
+				(c.loss != "" && problems[0].Loss != c.loss) {
 				t.Errorf("got %+v", problems)
 			}
 			// Hosts that no step removes do not count toward the limit on removed hosts.

@@ -30,7 +30,7 @@ func RenamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []stri
 			// A clone has the same machine ID, but a different address and no cluster yet.
 			same := was.Machine == machine && (was.Address == h.Address || f.Identity.Cluster != "")
 			stays := c.Host(name)
-			if !same || slices.Contains(forget, name) || stays != nil && stays.Address == was.Address {
+			if !same || slices.Contains(forget, name) || (stays != nil && stays.Address == was.Address) {
 				continue
 			}
 			was.Left = false // the machine was removed earlier but is in the cluster file again

@@ -102,8 +102,9 @@ func TestDamagedJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := journal.ReadRun(dir, name)
-		if len(got) != c.events || (err == nil) != (c.want == "") || err != nil &&
-			!strings.Contains(err.Error(), c.want) {
+		if len(got) != c.events ||
+			(err == nil) != (c.want == "") ||
+			(err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %d events, %v", name, len(got), err)
 		}
 	}

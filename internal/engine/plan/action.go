@@ -48,5 +48,5 @@ func (s Step) Unavailable() bool { return s.Action == Unavailable{} }
 // preventsCleanup reports whether resources of the step's host could not be computed. Resources that no step mentions
 // are then not known to be orphaned.
 func (s Step) preventsCleanup() bool {
-	return s.Action == Incomplete{} || s.Unavailable() && s.Application == ""
+	return s.Action == Incomplete{} || (s.Unavailable() && s.Application == "")
 }

@@ -106,14 +106,15 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
 	for _, c := range d.steps {
 		filesInUse = filesInUse || c.changes(c.Together)
-		if c.Rolls() && c.Installs() || c.dropsReferenceTo(d.removals) ||
-			len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0 {
+		if (c.Rolls() && c.Installs()) ||
+			c.dropsReferenceTo(d.removals) ||
+			(len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0) {
 			first.Requires = append(first.Requires, After(c.StepID))
 		}
 	}
 	var ids []resource.ID
 	for _, id := range d.removals {
-		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || isPlainFile(id) && !filesInUse
+		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || (isPlainFile(id) && !filesInUse)
 		if isSetting && first.Rollout != "" && len(replaced[id]) == 0 {
 			ids = append(ids, id)
 		} else {

@@ -19,7 +19,7 @@ func (s *StepChange) Removes() bool {
 
 // destroys reports whether every change of one of the step's resources is destructive.
 func (s *StepChange) destroys(id resource.ID) bool {
-	return s.Resets() || s.Phase != CleanupPhase && kinds.TraitsOf(id).Risk == resource.RiskDestructive
+	return s.Resets() || (s.Phase != CleanupPhase && kinds.TraitsOf(id).Risk == resource.RiskDestructive)
 }
 
 // target identifies a resource regardless of which host applies it. The host is empty for a cluster-wide resource.
@@ -72,7 +72,7 @@ func (p *Plan) Announcement() Announcement {
 		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
-		warned[f.Host] = warned[f.Host] || f.Warning && f.Host != ""
+		warned[f.Host] = warned[f.Host] || (f.Warning && f.Host != "")
 	}
 	for _, s := range p.Graph {
 		a.leaving[s.Leaves] = warned[s.Leaves]
@@ -112,7 +112,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 		s := &later.Steps[i]
 		findings = append(findings, a.unannouncedDeletions(s)...)
 		for _, r := range s.Changes {
-			destructive := s.destroys(r.Resource) || s.Phase == CleanupPhase && a.incomplete[s.Host]
+			destructive := s.destroys(r.Resource) || (s.Phase == CleanupPhase && a.incomplete[s.Host])
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}

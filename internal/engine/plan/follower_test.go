@@ -44,7 +44,7 @@ func TestFollower(t *testing.T) {
 		for _, u := range got.Unhealthy {
 			ids = append(ids, u.Resource)
 		}
-		if len(ids) != len(c.want) || len(ids) > 0 && ids[0] != c.want[0] {
+		if len(ids) != len(c.want) || (len(ids) > 0 && ids[0] != c.want[0]) {
 			t.Errorf("%s: failing probes = %v; want %v", c.name, ids, c.want)
 		}
 	}

@@ -21,7 +21,7 @@ type Limit struct {
 // deletes reports whether the step removes a host or orphaned resources, or deletes API objects.
 func (s *StepChange) deletes() bool {
 	return s.Leaves != "" || len(s.deletions()) > 0 || slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
-		return r.Action == Remove || ofCluster(r.Resource) && s.destroys(r.Resource)
+		return r.Action == Remove || (ofCluster(r.Resource) && s.destroys(r.Resource))
 	})
 }
 
@@ -33,10 +33,10 @@ func (p *Plan) Restrict(l Limit) {
 	kept := []StepChange{}
 	for _, s := range p.Steps {
 		shared := slices.Contains(l.Shared, s.Key())
-		if s.Phase == RecordPhase && !shared || s.Phase == SuccessPhase { // they do not count as left
+		if (s.Phase == RecordPhase && !shared) || s.Phase == SuccessPhase { // they do not count as left
 			continue
 		}
-		if (shared || l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope) && !s.deletes() {
+		if (shared || (l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope)) && !s.deletes() {
 			kept = append(kept, s)
 			continue
 		}

@@ -12,7 +12,7 @@ func (p *Plan) LoginWarnings(belongs func(host string) bool) []Finding {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		_, reboots := s.Action.(Reboot)
-		if host := s.TargetHost(); !seen[host] && s.HasWork() && (reboots || s.mayTakeTurn() && belongs(host)) {
+		if host := s.TargetHost(); !seen[host] && s.HasWork() && (reboots || (s.mayTakeTurn() && belongs(host))) {
 			seen[host], hosts = true, append(hosts, host)
 		}
 	}

@@ -90,5 +90,5 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 }
 
 func (s *StepChange) mayTakeTurn() bool {
-	return s.Rolls() || s.Group != "" && s.Disturbs() || s.Until != StepID{}
+	return s.Rolls() || (s.Group != "" && s.Disturbs()) || s.Until != StepID{}
 }

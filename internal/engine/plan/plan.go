@@ -233,7 +233,7 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 			c.Unknown = append(c.Unknown, Remark{Resource: id, Text: o.Reason})
 			continue
 		case seen && o.Blocked != "":
-			c.BlockedForNow = c.BlockedForNow || o.Temporary && len(c.Blocked) == 0
+			c.BlockedForNow = c.BlockedForNow || (o.Temporary && len(c.Blocked) == 0)
 			c.Blocked = append(c.Blocked, Remark{Resource: id, Text: o.Blocked})
 			continue
 		}

@@ -190,7 +190,7 @@ func TestSave(t *testing.T) {
 		"kind: Cluster\n": "", `{"kind": "Cluster"}`: "", `{"kind": "SavedPlan", "version": 2}`: "version 2",
 	} {
 		_, ok, err := plan.ParseSaved([]byte(content))
-		if ok != (want != "") || ok && (err == nil || !strings.Contains(err.Error(), want)) {
+		if ok != (want != "") || (ok && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("ParseSaved(%s) = %t, %v", content, ok, err)
 		}
 	}

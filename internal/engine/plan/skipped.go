@@ -45,7 +45,7 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 		}
 	}
 	for i := range p.Steps {
-		if s := &p.Steps[i]; s.switchesTogether() || s.disconnects() && !spared[s.Disconnects] {
+		if s := &p.Steps[i]; s.switchesTogether() || (s.disconnects() && !spared[s.Disconnects]) {
 			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
 				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
 					hostrange.Format(live), s.Display())}}

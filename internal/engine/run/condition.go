@@ -109,7 +109,7 @@ func (e *execution) considerNoOp(n, because *task) {
 	for _, c := range n.needs {
 		t := c.tally("")
 		v, why := c.judge(t)
-		if v == pending || v == unsatisfiable && t.unfinished > 0 {
+		if v == pending || (v == unsatisfiable && t.unfinished > 0) {
 			return
 		}
 		if why != nil {

@@ -9,7 +9,7 @@ import (
 // finishedFor reports whether a step counts as finished for a step that waits on the given host. On its own host it
 // does as soon as it is healthy again; for other hosts, only once it has stayed healthy.
 func (n *task) finishedFor(host string) bool {
-	return n.state == done || n.state == running && n.healthy && n.Host == host
+	return n.state == done || (n.state == running && n.healthy && n.Host == host)
 }
 
 // recordEarlyStart notes which unfinished steps a ready step relies on. They can still fail after it is done, so the

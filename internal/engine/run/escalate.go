@@ -82,7 +82,7 @@ func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Pr
 	}
 	progress := e.progress(n)
 	err = h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: []resource.Resource{x.Fix}}, func(v agent.Progress) {
-		changed = changed || v.Phase == agent.End && v.Changed
+		changed = changed || (v.Phase == agent.End && v.Changed)
 		progress(v)
 	})
 	return changed, err

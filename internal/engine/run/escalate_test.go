@@ -52,7 +52,7 @@ func TestEscalations(t *testing.T) {
 				l.check = func(s plan.StepID) (map[string]string, error) {
 					mu.Lock()
 					defer mu.Unlock()
-					if time.Since(start) > c.recovers || restarted[s.Host] > 0 && len(restarted) > 1 {
+					if time.Since(start) > c.recovers || (restarted[s.Host] > 0 && len(restarted) > 1) {
 						return nil, nil
 					}
 					return map[string]string{probe.ID().String(): "hangs"}, nil

@@ -88,7 +88,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		e.addEviction(n)
 		if n.state == waiting && n.Scope() != plan.ClusterScope {
 			n.target.steps = append(n.target.steps, n)
-			n.target.sick = n.target.sick || !n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0
+			n.target.sick = n.target.sick || (!n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0)
 		}
 	}
 	e.leader = newLeader(e.order)
@@ -160,8 +160,8 @@ func (e *execution) addGroups(p *plan.Plan) {
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
 		g := e.groups[n.Group]
-		left[n.TargetHost()] = left[n.TargetHost()] || g != nil && n.state == waiting
-		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
+		left[n.TargetHost()] = left[n.TargetHost()] || (g != nil && n.state == waiting)
+		if g != nil && (n.state == failed || (n.change != nil && len(n.change.Unhealthy) > 0)) {
 			g.markUnhealthy(n.TargetHost(), n.Key())
 		}
 		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {

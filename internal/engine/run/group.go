@@ -110,7 +110,7 @@ func (g *group) forgetRecovered(atWork func(host string) bool) {
 // An unreachable host counts as healthy here.
 func (g *group) isHealthy(host string) bool {
 	u := g.unhealthy[host]
-	return len(u) == 0 || len(u) == 1 && u[reasonUnreachable]
+	return len(u) == 0 || (len(u) == 1 && u[reasonUnreachable])
 }
 
 // countsOn reports whether a host is known to be healthy, so that its group can rely on it while other hosts are

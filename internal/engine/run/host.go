@@ -142,6 +142,6 @@ func (h *hostState) isBack() bool {
 	}
 	return !slices.ContainsFunc(h.steps, func(n *task) bool {
 		staysDrained := n.until != nil && n.state == done && n.until.state != done
-		return staysDrained || n.state == failed && (n.isVital() || n.rollout != nil)
+		return staysDrained || (n.state == failed && (n.isVital() || n.rollout != nil))
 	})
 }

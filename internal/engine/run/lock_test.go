@@ -108,7 +108,7 @@ func TestLock(t *testing.T) {
 						t.Error("Lock kept its other locks while waiting")
 					}
 					asked = asked[:min(len(asked), 5)] // each retry repeats these five calls
-				} else if (err == nil) != (c.want == "") || err != nil && err.Error() != c.want {
+				} else if (err == nil) != (c.want == "") || (err != nil && err.Error() != c.want) {
 					t.Errorf("%v, want %q", err, c.want)
 				}
 				if got := strings.Join(asked, " "); got != c.asked {

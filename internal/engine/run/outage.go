@@ -111,7 +111,7 @@ func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
 				mu.Lock()
 				defer mu.Unlock()
 				s.unhealthy[instance.Name] = why
-				down = down || answered && instance.Name == o.Instance.Name
+				down = down || (answered && instance.Name == o.Instance.Name)
 			}
 		})
 	}

@@ -69,7 +69,7 @@ func TestOutages(t *testing.T) {
 					l.mu.Lock()
 					defer l.mu.Unlock()
 					ran := l.at("end "+s.String()) >= 0
-					if ran && c.broken || !ran && time.Since(l.start) < c.down[s.Host] {
+					if (ran && c.broken) || (!ran && time.Since(l.start) < c.down[s.Host]) {
 						return map[string]string{"unit-active etcd": "connection refused"}, nil
 					}
 					return nil, nil

@@ -132,7 +132,7 @@ func (e *execution) repairsDespiteStop(n *task, c need) bool {
 	for _, other := range c.of {
 		unchanged := other.state == waiting || other.state == ready || other.state == skipped ||
 			errors.Is(other.err, ErrNotBegun)
-		if other.state == done || other.Group != "" && unchanged && !other.down() {
+		if other.state == done || (other.Group != "" && unchanged && !other.down()) {
 			healthy++
 		}
 	}

@@ -64,7 +64,7 @@ func inEachGroup(r func(*execution, *task, *group) string) rule {
 // beforeTurn applies a rule to the steps that would begin a turn.
 func beforeTurn(r rule) rule {
 	return func(e *execution, n *task) string {
-		if t := n.target.turn; !n.needsTurn() || t != nil && t.state == turnOpen {
+		if t := n.target.turn; !n.needsTurn() || (t != nil && t.state == turnOpen) {
 			return ""
 		}
 		return r(e, n)
@@ -84,7 +84,7 @@ func failuresStopDisruptions(e *execution, n *task, g *group) string {
 	}
 	broken := slices.Collect(maps.Keys(g.failed))
 	for other, of := range g.trials.broken[n.Key()] {
-		if of == g && !e.o.Rollback || of.failed[other] {
+		if (of == g && !e.o.Rollback) || of.failed[other] {
 			broken = append(broken, other)
 		}
 	}
@@ -131,7 +131,7 @@ func enoughStayHealthy(_ *execution, n *task, g *group) string {
 	// Another host may have been lost since this one was drained.
 	restarts := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
 	others := lists.Count(g.Members, func(host string) bool { return host != n.TargetHost() && g.countsOn(host) })
-	if !costs && !restarts || others >= g.MinHealthy {
+	if (!costs && !restarts) || others >= g.MinHealthy {
 		return ""
 	}
 	return fmt.Sprintf("%d of the other %s must be healthy to disrupt this host, and %d %s", g.MinHealthy, g.Name,
@@ -153,7 +153,7 @@ func slotIsFree(_ *execution, n *task, g *group) string {
 	if n.wasUnhealthy {
 		taken -= g.disrupted // they may be waiting for this host to restore a quorum
 	}
-	if taken < g.AtOnce || n.target.occupies(g) || n.rollout != g && !n.beginsDisruption(g) {
+	if taken < g.AtOnce || n.target.occupies(g) || (n.rollout != g && !n.beginsDisruption(g)) {
 		return ""
 	}
 	return groupIsFull(g)
@@ -170,7 +170,7 @@ func groupHasOneCanary(_ *execution, n *task, g *group) string {
 	firstChange := !g.passed[n.Key()] && g.trials.running[n.Key()][g.Name] > 0
 	drained := n.until == nil && n.stopsService() && !n.repairs() &&
 		slices.ContainsFunc(n.target.slots, func(s slot) bool { return s.step.until != nil })
-	if g.Canary && ((firstHost || firstChange) && n.queuesIn(g) || firstChange && drained) {
+	if g.Canary && (((firstHost || firstChange) && n.queuesIn(g)) || (firstChange && drained)) {
 		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
 	}
 	return ""
@@ -179,8 +179,8 @@ func groupHasOneCanary(_ *execution, n *task, g *group) string {
 // clusterHasOneCanary tries a change in one group first. A slot that a host keeps for its test does not exempt it.
 func clusterHasOneCanary(_ *execution, n *task, g *group) string {
 	keptSlot := n.target.check.holdsSlots() && n.stopsService() && !n.repairs()
-	if g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g) ||
-		keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group) {
+	if (g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g)) ||
+		(keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group)) {
 		return "the canary host must finish this step first"
 	}
 	return ""

@@ -216,8 +216,9 @@ func TestBadConnection(t *testing.T) {
 				return &agent.LostError{Host: "m1", Err: errors.New("connection reset")}
 			}
 			r, err := l.run(t, t.Context())
-			if err != nil || further && (r.Done != 1 || time.Since(l.start) > time.Minute) || !further &&
-				(len(r.Failed) != 1 || lost != 5) {
+			if err != nil ||
+				(further && (r.Done != 1 || time.Since(l.start) > time.Minute)) ||
+				(!further && (len(r.Failed) != 1 || lost != 5)) {
 				t.Errorf("progress %t: %+v, %v after %d lost connections and %v", further, r, err, lost, time.Since(l.start))
 			}
 		})
@@ -376,7 +377,7 @@ func TestCure(t *testing.T) {
 				l.step(plan.Step{StepID: id("m1", "a"),
 					Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}}}}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
-					if time.Since(start) >= c.healthyAt || c.cured && begins == 2 {
+					if time.Since(start) >= c.healthyAt || (c.cured && begins == 2) {
 						return nil, nil
 					}
 					return map[string]string{"static-pod etcd": "it is down"}, nil

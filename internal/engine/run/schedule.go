@@ -160,7 +160,7 @@ func (e *execution) run(ctx context.Context) error {
 		e.o.Waits(nil)
 	}
 	unstarted := func(n *task) bool { return n.state == waiting || n.state == ready }
-	if slices.ContainsFunc(e.order, unstarted) || e.checksDue() || e.stopping && len(e.inTurn) > 0 {
+	if slices.ContainsFunc(e.order, unstarted) || e.checksDue() || (e.stopping && len(e.inTurn) > 0) {
 		e.result.Interrupted = true
 	}
 	return ctx.Err()

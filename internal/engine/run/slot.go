@@ -17,7 +17,7 @@ func (e *execution) takeSlots(n *task) {
 		repairs := n.repairs()
 		for _, g := range n.groups {
 			// A repair does not extend a slot that is kept for a test, because it may depend on the next host.
-			if !repairs || h.disruptedIn(g) && !h.check.holdsSlots() {
+			if !repairs || (h.disruptedIn(g) && !h.check.holdsSlots()) {
 				h.take(n, g)
 			}
 			g.markUnhealthy(h.name, n.Key())
@@ -71,5 +71,5 @@ func (n *task) tests(success bool) bool {
 	if n.unproven {
 		return false
 	}
-	return !n.wasUnhealthy || !success && n.rollout.unhealthy[n.TargetHost()][reasonUnreachable]
+	return !n.wasUnhealthy || (!success && n.rollout.unhealthy[n.TargetHost()][reasonUnreachable])
 }

@@ -24,7 +24,7 @@ func (n *task) disruptive() bool { return n.until != nil || n.change.Disturbs() 
 func (n *task) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
 
 func (n *task) onUnhealthyHost() bool {
-	return n.wasUnhealthy || len(n.groups) > 0 && !n.groups[0].isHealthy(n.TargetHost())
+	return n.wasUnhealthy || (len(n.groups) > 0 && !n.groups[0].isHealthy(n.TargetHost()))
 }
 
 // repairs reports whether a step restarts a service that is down. Such a step is exempt from the limit of disrupted
@@ -36,7 +36,7 @@ func (n *task) repairs() bool {
 
 // needsSlot reports whether a step that has work needs a slot in its groups.
 func (n *task) needsSlot() bool {
-	return n.rollout != nil || len(n.groups) > 0 && n.disruptive() && !n.repairs()
+	return n.rollout != nil || (len(n.groups) > 0 && n.disruptive() && !n.repairs())
 }
 
 // free reports whether a step can run without raising the number of disrupted hosts in any group.
@@ -63,7 +63,7 @@ func (n *task) beginsDisruption(g *group) bool {
 
 // queuesIn reports whether a step must wait for the canaries of one of its groups.
 func (n *task) queuesIn(g *group) bool {
-	return n.rollout == g && !n.wasUnhealthy || n.beginsDisruption(g)
+	return (n.rollout == g && !n.wasUnhealthy) || n.beginsDisruption(g)
 }
 
 // needsTurn reports whether a step that has work may run only during its host's turn.

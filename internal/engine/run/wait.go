@@ -36,7 +36,7 @@ func (e *execution) waits(active int) []Wait {
 	}
 	var list []Wait
 	for _, n := range e.order {
-		if listed[n.Host] || n.state != waiting && n.state != ready {
+		if listed[n.Host] || (n.state != waiting && n.state != ready) {
 			continue
 		}
 		listed[n.Host] = true

@@ -145,7 +145,10 @@ func TestFirewalls(t *testing.T) {
 				}
 				took := n.install(t.Context(), blobs, c.parallel, n.hosts...)
 				delay := took - time.Duration(blobs*c.hosts/c.parallel)*time.Second
-				if n.uploads > c.shares*blobs || n.notes > c.notes || c.shares > 2 && n.notes == 0 || delay > c.delay {
+				if n.uploads > c.shares*blobs ||
+					n.notes > c.notes ||
+					(c.shares > 2 && n.notes == 0) ||
+					delay > c.delay {
 					t.Errorf("%d uploads, %d notes, and a delay of %s", n.uploads, n.notes, delay)
 				}
 			})

@@ -122,7 +122,7 @@ type address struct {
 // changes daily.
 func (a address) temporary() bool {
 	// The flag that means temporary for IPv6 means secondary for IPv4.
-	return a.flags&unix.IFA_F_DEPRECATED != 0 || a.ip.Is6() && a.flags&unix.IFA_F_TEMPORARY != 0
+	return a.flags&unix.IFA_F_DEPRECATED != 0 || (a.ip.Is6() && a.flags&unix.IFA_F_TEMPORARY != 0)
 }
 
 // looksVirtual reports whether the address looks like a virtual IP: a /32 or /128 on an interface that also has an

@@ -20,7 +20,7 @@ func (g *gatherer) docker(unit resource.UnitState) facts.Docker {
 		_ = json.Unmarshal(g.content(facts.DockerConfig), &config) // apply rewrites a damaged file
 		return facts.Docker{Bundled: true, Root: config.Root}
 	// removed packages leave init scripts behind
-	case unit.Load != "loaded" || !unit.Runs() && !g.hasProgram("dockerd"):
+	case unit.Load != "loaded" || (!unit.Runs() && !g.hasProgram("dockerd")):
 		return facts.Docker{}
 	}
 	d := facts.Docker{External: true, Unreachable: facts.DockerUnit + " is " + unit.Active}

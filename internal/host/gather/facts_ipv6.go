@@ -35,7 +35,7 @@ func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink
 		link := facts.AutoconfiguredLink{Name: l.Attrs().Name}
 		name := link.AcceptRA()
 		known := slices.ContainsFunc(managed, func(s facts.Setting) bool { return s.Name == name && s.Value == "2" })
-		if !known && !learned[l.Attrs().Index] || clusterLinks.MatchString(link.Name) {
+		if (!known && !learned[l.Attrs().Index]) || clusterLinks.MatchString(link.Name) {
 			continue
 		}
 		if value, _ := g.env.Kernel.Sysctl(name); value == "1" || value == "2" { // unreadable if the link is gone

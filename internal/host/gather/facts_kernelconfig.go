@@ -106,12 +106,15 @@ func parseSysctls(text string) []facts.Setting {
 	var list []facts.Setting
 	managed := false
 	for i, line := range strings.Split(text, "\n") {
-		managed = strings.HasPrefix(line, files.BlockBegin) || managed && !strings.HasPrefix(line, files.BlockEnd)
+		managed = strings.HasPrefix(line, files.BlockBegin) || (managed && !strings.HasPrefix(line, files.BlockEnd))
 		name, value := setting(line, "=")
 		name, dash := strings.CutPrefix(name, "-")
 		exclusion := dash && !strings.Contains(line, "=")
-		if name == "" || strings.ContainsAny(name, "#;") || value == "" && !exclusion ||
-			len(name)+len(value) > maxSettingLength || len(list) == maxSettings {
+		if name == "" ||
+			strings.ContainsAny(name, "#;") ||
+			(value == "" && !exclusion) ||
+			len(name)+len(value) > maxSettingLength ||
+			len(list) == maxSettings {
 			continue
 		}
 		list = append(list, facts.Setting{Line: i + 1, Name: facts.DottedSysctl(strings.TrimPrefix(name, "/")),
@@ -126,8 +129,8 @@ func parseModprobe(text string) []facts.Setting {
 	var list []facts.Setting
 	for i, line := range strings.Split(text, "\n") {
 		words := strings.Fields(line)
-		disables := len(words) > 1 && words[0] == "blacklist" ||
-			len(words) > 2 && words[0] == "install" && slices.Contains([]string{"true", "false"}, path.Base(words[2]))
+		disables := (len(words) > 1 && words[0] == "blacklist") ||
+			(len(words) > 2 && words[0] == "install" && slices.Contains([]string{"true", "false"}, path.Base(words[2])))
 		if disables && len(words[1]) <= maxSettingLength && len(list) < maxSettings {
 			list = append(list, disabledModule(i+1, words[1], words[0]))
 		}

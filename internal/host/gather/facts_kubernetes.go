@@ -359,7 +359,7 @@ func onLoopback(urls string) string {
 		if err != nil {
 			continue
 		}
-		if a, err := netip.ParseAddr(parsed.Hostname()); err == nil && a.IsLoopback() ||
+		if a, err := netip.ParseAddr(parsed.Hostname()); (err == nil && a.IsLoopback()) ||
 			parsed.Hostname() == "localhost" {
 			return u
 		}

@@ -43,7 +43,7 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 		}
 		resolvConf := sandboxResolvConf(k, pod.Sandbox) // as old as the Pod
 		server := clusterNameServer(pod.Name, parseResolvConf(g.settings(resolvConf)))
-		if current != nil && server == current[1] || g.older(resolvConf, kubelet) {
+		if (current != nil && server == current[1]) || g.older(resolvConf, kubelet) {
 			p.NameServer = server
 		}
 		// A setting changes both of its files, whereas each alone has other causes. An adoption writes them all.

@@ -34,7 +34,7 @@ func (g *gatherer) needsReboot(f facts.Host) bool {
 		release, isKernel := strings.CutPrefix(file, "vmlinuz-")
 		return isKernel && newerKernel(release, f.Kernel)
 	}
-	return slices.ContainsFunc(files, newer) || f.Packages == "dnf" && g.corePackagesChanged()
+	return slices.ContainsFunc(files, newer) || (f.Packages == "dnf" && g.corePackagesChanged())
 }
 
 // corePackagesChanged makes the check of "dnf needs-restarting -r", which is too slow for every plan and is often not

@@ -42,7 +42,7 @@ func (g *gatherer) wildcards(domains []string) []string {
 	var list []string
 	for _, domain := range domains {
 		found, err := g.env.Measure.Resolves(ctx, "kubewright.invalid."+strings.TrimSuffix(domain, ".")+".")
-		if found || err != nil && slices.Contains(parseResolvConf(g.text(facts.PodsResolvConf)).Wildcards, domain) {
+		if found || (err != nil && slices.Contains(parseResolvConf(g.text(facts.PodsResolvConf)).Wildcards, domain)) {
 			list = append(list, domain)
 		}
 	}

@@ -220,7 +220,7 @@ func (l *List) Adopt(found []Found) error {
 // keep saves a copy of a regular file, from which Kept can read it.
 func (l *List) keep(file string) error {
 	i, err := l.files.Stat(file)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && i.Type != 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && i.Type != 0) {
 		return nil
 	}
 	if err != nil {
@@ -388,7 +388,7 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 	dirty := false
 	for _, r := range readers {
 		t, ok := r.(resource.Triggered)
-		if !ok || !slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes) {
+		if !ok || (!slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes)) {
 			continue
 		}
 		i := slices.IndexFunc(l.marks, func(m mark) bool { return m.ID == r.ID() })

@@ -71,7 +71,7 @@ func TestFetchRequiresAMinimumRate(t *testing.T) {
 				_ = there.Close()
 			})
 			got, err := io.ReadAll(&pacedReader{conn: here, minBytes: 5, window: 10 * time.Second})
-			if (err == nil) != want || want && string(got) != content {
+			if (err == nil) != want || (want && string(got) != content) {
 				t.Errorf("with one byte every %s, the result is %q, %v", pause, got, err)
 			}
 		})

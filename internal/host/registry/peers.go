@@ -94,7 +94,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	// Only listed peers may write, because a removed host keeps its valid certificate. Unlisted hosts may read, because
 	// a new host must replicate before this host learns about it.
 	host := r.TLS.PeerCertificates[0].Subject.CommonName
-	writes := r.URL.Path == takePath || r.URL.Path != listPath && !isRead(r)
+	writes := r.URL.Path == takePath || (r.URL.Path != listPath && !isRead(r))
 	if _, listed := s.peers[host]; writes && !listed {
 		return apiError(http.StatusForbidden, "DENIED", host+" is not a peer of "+s.Host+" and may only read")
 	}

@@ -89,7 +89,7 @@ func TestPeersWriteOnlyFromTheirAddresses(t *testing.T) {
 		a.log.SetOutput(&logged)
 		peer := f.server("b", map[string]string{"a": f.listen(a)}, source.Addresses{"b": {ip(c.from)}}).peers["a"]
 		_, err := peer.call(t.Context(), takePath, listing{})
-		if c.allowed && err != nil || !c.allowed && refusedWith(err) != http.StatusForbidden {
+		if (c.allowed && err != nil) || (!c.allowed && refusedWith(err) != http.StatusForbidden) {
 			t.Errorf("a write from %s: %v", c.from, err)
 		}
 		if strings.Contains(logged.String(), "from "+c.from) == c.allowed {

@@ -98,7 +98,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 func (s Settings) granted(peer *x509.Certificate, of resource.ID, asRegistry bool) (pki.Request, error) {
 	host := peer.Subject.CommonName
 	r, ok := s.Grants[host][of.String()]
-	if !ok || !slices.Contains(peer.DNSNames, host) || asRegistry && !slices.Contains(r.DNSNames, registry.PeerName) {
+	if !ok || !slices.Contains(peer.DNSNames, host) || (asRegistry && !slices.Contains(r.DNSNames, registry.PeerName)) {
 		return pki.Request{}, fmt.Errorf("the last apply did not authorize certificate %q for host %q", of, host)
 	}
 	return r, nil

@@ -39,8 +39,9 @@ func TestSignerChecksTheSourceAddress(t *testing.T) {
 		h.Host, h.Sources = "e1", source.Addresses{"e1": c.own}
 		check(t, plane.runAt(250*day))
 		err := h.runAt(250 * day)
-		if renewed := c.refusedFrom == ""; h.upToDate() != renewed || (err == nil) != renewed ||
-			!renewed && !strings.Contains(err.Error(), "comes from "+c.refusedFrom+",") {
+		if renewed := c.refusedFrom == ""; h.upToDate() != renewed ||
+			(err == nil) != renewed ||
+			(!renewed && !strings.Contains(err.Error(), "comes from "+c.refusedFrom+",")) {
 			t.Errorf("%s: renewed %v, %v", name, h.upToDate(), err)
 		}
 	}

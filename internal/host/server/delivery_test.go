@@ -39,7 +39,7 @@ func TestDelivery(t *testing.T) {
 			}()
 			var got bytes.Buffer
 			_, err := io.Copy(&got, iotest.OneByteReader(d))
-			if want := test.end; want != io.EOF && !errors.Is(err, want) || want == io.EOF && err != nil {
+			if want := test.end; (want != io.EOF && !errors.Is(err, want)) || (want == io.EOF && err != nil) {
 				t.Errorf("ends with %v, want %v", err, want)
 			}
 			if want := bytes.Join(bytesOf(test.pieces), nil); !bytes.Equal(got.Bytes(), want) {

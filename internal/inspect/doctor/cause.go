@@ -41,7 +41,7 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		d.apply(r, measured)
 	}
 	for _, c := range d.Checks.Checks {
-		if c.Outcome == NotChecked || c.Name == checkPlan && c.Outcome == Fail {
+		if c.Outcome == NotChecked || (c.Name == checkPlan && c.Outcome == Fail) {
 			d.Unknown = append(d.Unknown, c)
 		}
 	}

@@ -54,7 +54,7 @@ func (r rule) evidence(measured, findings []plan.Finding) (list []plan.Finding) 
 		add(f, f.Is(r.measured...))
 	}
 	for _, f := range findings {
-		add(f, f.Is(r.findings...) || f.Severity == plan.SeverityError && f.Is(r.errors...))
+		add(f, f.Is(r.findings...) || (f.Severity == plan.SeverityError && f.Is(r.errors...)))
 	}
 	return list
 }

@@ -37,7 +37,7 @@ func symptomIs(list ...condition.Reason) link {
 
 // sameHost reports whether the symptom is on the host of the evidence, or is about the cluster and involves that host.
 func sameHost(e, f plan.Finding) bool {
-	return e.Host != "" && (f.Host == e.Host || f.Host == "" && slices.Contains(f.Condition().Peers(), e.Host))
+	return e.Host != "" && (f.Host == e.Host || (f.Host == "" && slices.Contains(f.Condition().Peers(), e.Host)))
 }
 
 func sameSubject(e, f plan.Finding) bool { return e.Subject == f.Subject }
@@ -66,12 +66,12 @@ func needsKubelet(e, f plan.Finding) bool {
 // needsRuntime links the failures of a host's container runtime, and of what needs it.
 func needsRuntime(e, f plan.Finding) bool {
 	return needsKubelet(e, f) ||
-		sameHost(e, f) && (isRuntime(f) || f.Is(condition.RuntimeDown) || workloadNamespace(f) != "")
+		(sameHost(e, f) && (isRuntime(f) || f.Is(condition.RuntimeDown) || workloadNamespace(f) != ""))
 }
 
 // needsService links evidence about the kubelet or the runtime to the failures of what needs that service.
 func needsService(e, f plan.Finding) bool {
-	return programOf(e) == "kubelet" && needsKubelet(e, f) || isRuntime(e) && needsRuntime(e, f)
+	return (programOf(e) == "kubelet" && needsKubelet(e, f)) || (isRuntime(e) && needsRuntime(e, f))
 }
 
 // costsQuorum links evidence about the host of an etcd member to the lack of a quorum in that etcd cluster.

@@ -22,7 +22,7 @@ type checkSet map[check]bool
 
 // covers reports whether the set holds a check, or all checks of its name or of its host.
 func (s checkSet) covers(k check) bool {
-	return s[k] || s[check{name: k.name, subject: anySubject}] || k.host != "" && s[everyCheck(k.host)]
+	return s[k] || s[check{name: k.name, subject: anySubject}] || (k.host != "" && s[everyCheck(k.host)])
 }
 
 // anySubject stands for all subjects and hosts of a check.

@@ -135,7 +135,7 @@ func (f *fakeCluster) StoreStatusBaseline(_ context.Context, b *facts.StatusBase
 func expect(t *testing.T, name string, err error, want string) {
 	t.Helper()
 	_, fromGate := errors.AsType[*Error](err)
-	if want == "" && err != nil || want != "" && (!fromGate || !strings.Contains(err.Error(), want)) {
+	if (want == "" && err != nil) || (want != "" && (!fromGate || !strings.Contains(err.Error(), want))) {
 		t.Errorf("%s: got the error %v, want %q", name, err, want)
 	}
 }
@@ -270,7 +270,7 @@ func TestRegressionOutlastsKillsRerunsAndExclusions(t *testing.T) {
 			expect(t, name, g.Check(t.Context(), c.scope), c.want)
 
 			b := f.StatusBaseline()
-			if (b == nil) != c.cleared || b != nil && len(b.Failed) != 1 {
+			if (b == nil) != c.cleared || (b != nil && len(b.Failed) != 1) {
 				t.Errorf("%s: the record is %s; want it cleared: %t, or with the failure", name, f.stored, c.cleared)
 			}
 			if accepts := c.allow.RegressionsOn != nil; accepts != (len(f.warnings) == 1) {

@@ -50,7 +50,7 @@ func (o observation) problems() map[check]plan.Finding {
 // ignores reports whether a check's results before and after a run cannot be compared.
 func (o observation) ignores(name string) bool {
 	isSampled := name == status.CheckKubelets && len(o.Nodes) > status.MaxProbedNodes
-	return isSampled || name == status.CheckScheduling && o.holdsNodes
+	return isSampled || (name == status.CheckScheduling && o.holdsNodes)
 }
 
 // remedies returns the remedy of each finding, by the finding without its remedy.

@@ -99,9 +99,9 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 	for _, h := range c.Hosts {
 		of, reachable := hosts[h.Name]
 		earlier, pending := p.record.proofs.Pending[h.Name]
-		if of.Identity.Cluster != "" && (running || pending) || pending && !reachable {
+		if (of.Identity.Cluster != "" && (running || pending)) || (pending && !reachable) {
 			p.hosts[h.Name] = &subject{name: h.Name}
-			if earlier.Canary && len(earlier.Settings) > 0 || earlier.Failure.Reason == condition.Reverted {
+			if (earlier.Canary && len(earlier.Settings) > 0) || earlier.Failure.Reason == condition.Reverted {
 				earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
 				p.hosts[h.Name].unverified = &earlier
 			}

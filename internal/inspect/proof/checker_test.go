@@ -273,7 +273,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(c.before)
 			err := f.change(t, c.host, c.after)
-			if (err == nil) != (c.failure == "") || err != nil && !strings.Contains(err.Error(), c.failure) {
+			if (err == nil) != (c.failure == "") || (err != nil && !strings.Contains(err.Error(), c.failure)) {
 				t.Errorf("%s: got the error %v, want %q", name, err, c.failure)
 			}
 			if got := strings.Join(f.warnings, "\n"); (got == "") != (c.warning == "") ||

@@ -116,7 +116,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	var best Verdict
 	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
 		r, first := c.tester.testService(limited, s), !best.Failed() || best.Inconclusive
-		if n := len(r.Passed()); n > len(passed) || first && n == len(passed) {
+		if n := len(r.Passed()); n > len(passed) || (first && n == len(passed)) {
 			passed, best = r.Passed(), r.Verdict()
 		}
 		if v := r.Verdict(); !first || !v.Failed() || v.Inconclusive {

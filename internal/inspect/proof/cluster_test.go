@@ -54,7 +54,7 @@ func (p *Checker) runGuard(t *testing.T, kind run.CheckKind, step *plan.StepChan
 // expect checks that an error and the warnings contain the given texts, or are absent if those are empty.
 func (f *fakeFleet) expect(t *testing.T, name string, err error, failure, warning string) {
 	t.Helper()
-	if (err == nil) != (failure == "") || err != nil && !strings.Contains(err.Error(), failure) {
+	if (err == nil) != (failure == "") || (err != nil && !strings.Contains(err.Error(), failure)) {
 		t.Errorf("%s: got the error %v, want %q", name, err, failure)
 	}
 	if got := strings.Join(f.warnings, "\n"); (got == "") != (warning == "") || !strings.Contains(got, warning) {

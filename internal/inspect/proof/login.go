@@ -45,7 +45,7 @@ func (p *Checker) login(ctx context.Context, host string) (failure condition.Con
 // needsLogin reports whether a host cannot pass without a login. Otherwise a setting that locks the user out would
 // reach all hosts over the open connections.
 func needsLogin(p facts.PendingProof) bool {
-	return p.Canary && len(p.Settings) > 0 || p.Failure.Reason == condition.LoginFailed
+	return (p.Canary && len(p.Settings) > 0) || p.Failure.Reason == condition.LoginFailed
 }
 
 // compareLogins returns an error if logins also fail on other hosts that have the same SSH settings and no untested

@@ -61,8 +61,10 @@ func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Ver
 func (t *Tester) awaitConclusive(ctx context.Context, patience time.Duration, test func(site) Verdict) Verdict {
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, test)
-		if !v.Inconclusive || v.Is(condition.Denied, condition.PolicyBroken, condition.OverQuota, condition.NodeFull) ||
-			attempt > 0 && time.Since(start) >= patience || resource.Sleep(ctx, retryPause) != nil {
+		if !v.Inconclusive ||
+			v.Is(condition.Denied, condition.PolicyBroken, condition.OverQuota, condition.NodeFull) ||
+			(attempt > 0 && time.Since(start) >= patience) ||
+			resource.Sleep(ctx, retryPause) != nil {
 			return v
 		}
 	}
@@ -83,7 +85,7 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 			start = time.Now()
 		}
 		mayRecover := !v.Inconclusive || v.Is(condition.NotChecked, condition.NotReady)
-		if !v.Failed() || attempt > 0 && (!mayRecover || time.Since(start) >= patience) {
+		if !v.Failed() || (attempt > 0 && (!mayRecover || time.Since(start) >= patience)) {
 			return v
 		}
 		if attempt == 0 {

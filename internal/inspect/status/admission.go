@@ -16,7 +16,7 @@ func (c *checker) addAdmissionFindings() {
 	for _, p := range c.rejected {
 		hooks := c.webhooksBehind(p.Condition, kubehealth.CreatePods)
 		switch {
-		case p.Reason == condition.WebhookFailed || p.Reason == condition.NoResponse && len(hooks) > 0:
+		case p.Reason == condition.WebhookFailed || (p.Reason == condition.NoResponse && len(hooks) > 0):
 			outages = addOutage(outages, c.webhookOutage(p, hooks), p.Namespace)
 		case p.Reason == condition.PolicyBroken:
 			outages = addOutage(outages, admissionOutage{reason: p.Reason, cause: ": " + p.Message,

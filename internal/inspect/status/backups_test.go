@@ -62,7 +62,7 @@ func TestBackupsAreWatched(t *testing.T) {
 		}
 		var told []plan.Finding
 		for _, one := range s.Findings {
-			if strings.Contains(one.Message, "backup") || c.finds != "" && strings.Contains(one.Message, c.finds) {
+			if strings.Contains(one.Message, "backup") || (c.finds != "" && strings.Contains(one.Message, c.finds)) {
 				told = append(told, one)
 			}
 		}

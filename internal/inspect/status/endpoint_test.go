@@ -83,8 +83,8 @@ func TestVRRPHosts(t *testing.T) {
 			}
 			f := checker{statusData: &v}
 			f.addVIPFindings(e)
-			if c.wrong == "" && len(f.list) > 0 || c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong ||
-				f.list[0].Remedy == "") {
+			if (c.wrong == "" && len(f.list) > 0) ||
+				(c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong || f.list[0].Remedy == "")) {
 				t.Errorf("got findings %+v", f.list)
 			}
 		})

@@ -273,7 +273,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 			queryError = h.Name + ": " + why
 		}
 		for _, one := range servers {
-			if known, is := said[one.URL]; !is || known.ID == "" || known.Unhealthy != "" && one.ID != "" {
+			if known, is := said[one.URL]; !is || known.ID == "" || (known.Unhealthy != "" && one.ID != "") {
 				said[one.URL] = one
 			}
 			if one.Unhealthy != "" {

@@ -24,7 +24,7 @@ func (v *statusData) runsAPIServer(node string) bool {
 func (v *statusData) hostTargets(node string) []target {
 	guardsTargets := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
 	if !v.runsAPIServer(node) ||
-		!v.cluster.Network.IgnoresPolicies() && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets) {
+		(!v.cluster.Network.IgnoresPolicies() && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets)) {
 		return nil
 	}
 	return v.remotePods(node)
@@ -83,7 +83,7 @@ func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding 
 	}
 	// Calico's own policy types drop packets. Nothing is known about the user's plugin.
 	n := v.cluster.Network
-	if n.Plugin == v1alpha1.NoPlugin || n.UsesCalico() && m.Obstacle == measure.NoAnswer {
+	if n.Plugin == v1alpha1.NoPlugin || (n.UsesCalico() && m.Obstacle == measure.NoAnswer) {
 		one.Severity = plan.SeverityWarning
 		one.Message += "; a policy of the network plugin may block this traffic"
 	}

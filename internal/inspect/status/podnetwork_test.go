@@ -258,7 +258,7 @@ func TestAwaitPods(t *testing.T) {
 				if took := time.Since(start); took < c.least || took > c.most || (took > 0) != (told == 1) {
 					t.Errorf("took %s and reported %d times", took, told)
 				}
-				if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+				if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 					t.Errorf("got error %v; want %q", err, c.want)
 				}
 			})

@@ -133,7 +133,7 @@ func (v *statusData) remotePods(node string) []target {
 	for i := range all {
 		p := all[(begin+i)%len(all)]
 		// Pods on an unreachable host may be down too.
-		if on[p.Node] || len(on) > maxPodTargets || v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "" {
+		if on[p.Node] || len(on) > maxPodTargets || (v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "") {
 			continue
 		}
 		on[p.Node] = true

@@ -23,8 +23,8 @@ func (c *checker) addPrerequisiteFindings() {
 	}
 	c.parts.Nodes, c.parts.Addons = slices.Clone(c.parts.Nodes), slices.Clone(c.parts.Addons)
 	for i, n := range c.parts.Nodes {
-		if missing.Plugin && (kubenode.NodeFound{Why: n.Why}).LacksPlugin() ||
-			missing.CloudController && n.Reason == condition.NodeUninitialized {
+		if (missing.Plugin && (kubenode.NodeFound{Why: n.Why}).LacksPlugin()) ||
+			(missing.CloudController && n.Reason == condition.NodeUninitialized) {
 			c.parts.Nodes[i].State = Unknown
 		}
 	}

@@ -28,7 +28,7 @@ func (c *checker) addSchedulableFinding() {
 		reserved := slices.Contains(n.Taints, controlPlaneTaint) && (!managed || declaresTaint(h, controlPlaneTaint))
 		taints := unplannedTaints(n, h, reserved)
 		switch {
-		case !n.Ready || hasWorkers && reserved:
+		case !n.Ready || (hasWorkers && reserved):
 		case n.Cordoned:
 			reasons = append(reasons, n.Name+" is cordoned")
 			remedy = cmp.Or(remedy, "When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
@@ -66,7 +66,7 @@ func declaresTaint(h v1alpha1.Host, taint string) bool {
 func unplannedTaints(n kubenode.NodeFound, h v1alpha1.Host, reserved bool) []string {
 	return slices.DeleteFunc(slices.Clone(n.Taints), func(taint string) bool {
 		automatic := strings.HasPrefix(taint, "node.cloudprovider.kubernetes.io/") ||
-			strings.HasPrefix(taint, "node.kubernetes.io/") && !strings.HasPrefix(taint, outOfServiceKey+":")
-		return automatic || reserved && taint == controlPlaneTaint || declaresTaint(h, taint)
+			(strings.HasPrefix(taint, "node.kubernetes.io/") && !strings.HasPrefix(taint, outOfServiceKey+":"))
+		return automatic || (reserved && taint == controlPlaneTaint) || declaresTaint(h, taint)
 	})
 }

@@ -199,7 +199,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 		"the state of the etcd member is unknown: no certificate", "cannot read the certificates: a disk hangs"} {
 		found := false
 		for _, f := range s.Findings {
-			found = found || f.Severity == plan.SeverityError && f.Message == want
+			found = found || (f.Severity == plan.SeverityError && f.Message == want)
 		}
 		if !found {
 			t.Errorf("missing finding (%s) in %+v", want, s.Findings)

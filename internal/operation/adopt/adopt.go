@@ -162,7 +162,7 @@ func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	// The warning about a patch upgrade promises that Pods keep running, and that apply can roll back.
 	_, ofUpgrade := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
 	r.Findings = slices.DeleteFunc(r.Findings, func(f plan.Finding) bool {
-		return f.Reason == condition.AdoptionUnfinished || !f.Blocks && slices.Contains(ofUpgrade, f)
+		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(ofUpgrade, f))
 	})
 	for _, step := range r.Steps {
 		for i, each := range step.Resources {

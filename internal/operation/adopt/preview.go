@@ -52,7 +52,7 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 	warnOn("these nodes are drained, and their remaining Pods restart: %s", drains)
 	warnOn("all Pods on %s restart without a drain, because containerd is replaced and no other node can run them",
 		func(h v1alpha1.Host) bool { return w.replacesContainerd(h) && !drains(h) })
-	warn(len(w.Cluster.With(v1alpha1.ControlPlane)) == 1 || !externalEtcd && len(w.Cluster.EtcdHosts()) < 3,
+	warn(len(w.Cluster.With(v1alpha1.ControlPlane)) == 1 || (!externalEtcd && len(w.Cluster.EtcdHosts()) < 3),
 		"the API is unavailable while a control plane restarts, which happens up to three times")
 	warn(true, "API servers get Kubewright's TLS ciphers, event rate limit and restriction of anonymous requests, "+
 		"unless the cluster file overrides them. They verify kubelet certificates only after the last host")

@@ -63,7 +63,7 @@ func TestKeyEdits(t *testing.T) {
 					}
 				}
 			}
-			if got != c.want || !strings.Contains(says, c.says) || c.says == "" && says != "" {
+			if got != c.want || !strings.Contains(says, c.says) || (c.says == "" && says != "") {
 				t.Errorf("%s with file %q: got %q, %q; want %q, %q", c.name, c.file, got, says, c.want, c.says)
 			}
 		}

@@ -43,7 +43,7 @@ func TestRollbackRefusesFiles(t *testing.T) {
 	} {
 		r := &Target{Spec: parse(t, c.target), Latest: parse(t, c.current)}
 		err := r.CheckFile(r.Latest, "")
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("from %q to %q: got %v, want %q", c.current, c.target, err, c.want)
 		}
 	}
@@ -72,7 +72,7 @@ func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
 		a := Change{File: []byte("edited"), Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec},
 			Bundles: []*bundle.Bundle{b}, Hosts: map[string]facts.Host{"c1": host}}}
 		for _, err := range []error{r.CheckPlan(a, r.Log, &plan.Plan{}), r.CheckUndo(a)} {
-			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "runtime of c1") {
+			if (err != nil) != c.refused || (err != nil && !strings.Contains(err.Error(), "runtime of c1")) {
 				t.Errorf("%s: got %v", name, err)
 			}
 		}
@@ -189,7 +189,7 @@ func TestRollbackRefusesVersions(t *testing.T) {
 			r.Log.Revisions = []history.Revision{{Number: 2}}
 			err = r.CheckUndo(a)
 		}
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

@@ -88,7 +88,7 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
 	applications := namedfiles.OfApplications(spec)
 	for _, f := range uploads(spec) {
-		if readable[f.Path] && strings.HasSuffix(f.Field, ".source") || publicField.MatchString(f.Field) {
+		if (readable[f.Path] && strings.HasSuffix(f.Field, ".source")) || publicField.MatchString(f.Field) {
 			public = lists.AppendNew(public, f.Path)
 		} else if !slices.Contains(applications, f) {
 			secret = lists.AppendNew(secret, f.Path)

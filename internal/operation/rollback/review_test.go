@@ -44,7 +44,7 @@ func TestRollbackUploadsOnlyNamedOrRecordedFiles(t *testing.T) {
 		}
 
 		err := r.CheckFile(r.Latest, dir)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: from %q to %q: got %v, want %q", name, c.local, c.stored, err, c.want)
 		}
 	}

@@ -64,9 +64,9 @@ func (r *Target) Superseded() bool {
 	name := history.FileName(r.File)
 	otherFile := func(later history.Revision) bool { return later.Number > r.Revision && later.File != name }
 	return slices.ContainsFunc(r.Log.Revisions, otherFile) ||
-		r.Kubernetes() != "" && slices.ContainsFunc(r.Servers, func(s upgrade.Server) bool {
+		(r.Kubernetes() != "" && slices.ContainsFunc(r.Servers, func(s upgrade.Server) bool {
 			return s.Version != r.Kubernetes()
-		})
+		}))
 }
 
 // LiftsHolds reports whether the file may pass hosts that stay broken. If no other file has followed, it may be what

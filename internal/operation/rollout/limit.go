@@ -55,7 +55,7 @@ func changedMembership(v engine.Snapshot, counts func(host string) bool) string 
 		case worker && !counts(h.Name), h.Left:
 		case v.Cluster.Host(h.Name) == nil:
 			return h.Name + " is leaving the cluster"
-		case worker && !was.Left && (!known || reachable && f.Identity.Cluster == ""):
+		case worker && !was.Left && (!known || (reachable && f.Identity.Cluster == "")):
 		case !known, was.Left, reachable && f.Identity.Cluster == "":
 			return h.Name + " has not joined the cluster yet"
 		case !slices.Equal(slices.Sorted(slices.Values(h.Roles)), slices.Sorted(slices.Values(was.Roles))):

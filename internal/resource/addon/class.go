@@ -76,7 +76,7 @@ func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, own kube.
 	all := kube.Ref{APIVersion: own.APIVersion, Kind: own.Kind}
 	err = kube.Visit(ctx, c, all, kube.Query{}, func(class *metav1.PartialObjectMetadata) {
 		for _, name := range k.Annotations {
-			found = found || class.Name != own.Name && class.Annotations[name] == "true"
+			found = found || (class.Name != own.Name && class.Annotations[name] == "true")
 		}
 	})
 	if err != nil {

@@ -39,7 +39,7 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return resource.Observed{}, err
 	}
 	component := want.GetLabels()[kubeapi.ComponentLabel]
-	if live == nil || (kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live) {
+	if live == nil || ((kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live)) {
 		return k.Object.Observe(ctx, env)
 	}
 	o := resource.Observed{State: resource.Present}

@@ -146,7 +146,7 @@ func TestValid(t *testing.T) {
 		failed := resource.Ensure(t.Context(), env, v)
 		m.Before = nil
 		is, err := Read(t.Context(), env)
-		if err != nil || is.Down || is.Memory.Policy == "" || is.CPU.Policy != "" && is.Configured == v.Wanted {
+		if err != nil || is.Down || is.Memory.Policy == "" || (is.CPU.Policy != "" && is.Configured == v.Wanted) {
 			t.Errorf("state after %q: %+v, %v", done, is, err)
 		}
 		if failed == nil {

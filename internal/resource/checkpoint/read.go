@@ -43,7 +43,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 		return is, err
 	}
 	content, err := resource.ReadIfExists(env, Config)
-	if err != nil || content == nil && is == (facts.Checkpoints{}) {
+	if err != nil || (content == nil && is == (facts.Checkpoints{})) {
 		return is, err
 	}
 	var fields map[string]any

@@ -33,7 +33,7 @@ const crashLines = 3000
 // it does not.
 func LoggedCorruption(ctx context.Context, env *resource.Env, unit string) string {
 	// A unit that was stopped may have been repaired since.
-	if u, err := env.Systemd.Unit(ctx, unit); err != nil || !u.Runs() && u.Active != "failed" {
+	if u, err := env.Systemd.Unit(ctx, unit); err != nil || (!u.Runs() && u.Active != "failed") {
 		return ""
 	}
 	lines, _ := env.Systemd.Log(ctx, unit, crashLines) // without a log, there is no evidence

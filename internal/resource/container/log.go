@@ -30,7 +30,7 @@ func parseLogLine(line string, begun map[string]string) (text, stream string, go
 		return begun[docker.Stream] + text, docker.Stream, !ends
 	}
 	fields := strings.SplitN(line, " ", 4)
-	if len(fields) != 4 || fields[1] != "stdout" && fields[1] != "stderr" {
+	if len(fields) != 4 || (fields[1] != "stdout" && fields[1] != "stderr") {
 		return line, "", false
 	}
 	return begun[fields[1]] + fields[3], fields[1], strings.HasPrefix(fields[2], "P")

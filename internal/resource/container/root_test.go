@@ -27,7 +27,7 @@ func TestOwnRoot(t *testing.T) {
 		"root='/edited'\n":                                 "", // RootMoved could not rewrite this line
 	} {
 		got, own := RootIn([]byte("# Kubewright wrote this\n" + body))
-		if own != (want != "") || own && got != want {
+		if own != (want != "") || (own && got != want) {
 			t.Errorf("the root of %q is %q (own: %t), want %q", body, got, own, want)
 		}
 	}

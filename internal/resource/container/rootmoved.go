@@ -69,7 +69,7 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return o, err
 	}
 	// Emptying a former root that contains the current one would delete the live data.
-	if taken && !isSpare(env, r.To) || isWithin(r.To, from) || isWithin(from, r.To) {
+	if (taken && !isSpare(env, r.To)) || isWithin(r.To, from) || isWithin(from, r.To) {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}

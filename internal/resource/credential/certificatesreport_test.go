@@ -36,8 +36,8 @@ func TestCertificatesReport(t *testing.T) {
 	var got []string
 	for _, c := range found.([]credential.CertificateFound) {
 		got = append(got, c.Path+" "+c.Name+" "+c.Problem)
-		if c.Problem == "" && c.CA != (c.Name == "kubernetes") || c.Name == "kubernetes-admin" &&
-			time.Until(c.Until) > time.Hour {
+		if (c.Problem == "" && c.CA != (c.Name == "kubernetes")) ||
+			(c.Name == "kubernetes-admin" && time.Until(c.Until) > time.Hour) {
 			t.Errorf("got %+v", c)
 		}
 	}

@@ -122,7 +122,7 @@ func kubeletPairs(env *resource.Env) ([]string, error) {
 		return nil, err
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
-		return !strings.HasPrefix(name, pairPrefix) && name != "kubelet-client.key.tmp" ||
+		return (!strings.HasPrefix(name, pairPrefix) && name != "kubelet-client.key.tmp") ||
 			name == path.Base(currentPair)
 	}), nil
 }

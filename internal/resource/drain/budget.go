@@ -46,8 +46,8 @@ func (b budget) describe() string {
 // allowsUnready reports whether an unready Pod may be evicted although the budget allows no disruption.
 func (b budget) allowsUnready() bool {
 	policy := b.Spec.UnhealthyPodEvictionPolicy
-	return policy != nil && *policy == policyv1.AlwaysAllow ||
-		b.Status.CurrentHealthy >= b.Status.DesiredHealthy && b.Status.DesiredHealthy > 0
+	return (policy != nil && *policy == policyv1.AlwaysAllow) ||
+		(b.Status.CurrentHealthy >= b.Status.DesiredHealthy && b.Status.DesiredHealthy > 0)
 }
 
 // budgetIndex finds the budgets of a Pod.

@@ -24,7 +24,7 @@ func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.No
 // Observe records whether the node is "cordoned", "leaving" and "rebooting" (yes or no). A missing node is Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, node, err := kubenode.Read(ctx, env, o.API, o.Node)
-	if o.API.NotCreatedYet(err) || err == nil && node == nil {
+	if o.API.NotCreatedYet(err) || (err == nil && node == nil) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {

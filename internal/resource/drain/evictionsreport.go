@@ -113,7 +113,7 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 	var system, others, last []*corev1.Pod
 	sampled := sets.New[string]()
 	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
-		if len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName) || pod.DeletionTimestamp != nil {
+		if (len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName)) || pod.DeletionTimestamp != nil {
 			return
 		}
 		if downToOne.Has(capacity.Workload(pod)) && kube.IsPodReady(pod) && (Drain{Returns: true}).evicts(pod) {

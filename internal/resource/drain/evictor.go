@@ -93,7 +93,7 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 			return "", e.downError()
 		case err == nil:
 			e.pollErr = nil
-		case ctx.Err() == nil || e.remaining == nil && e.pollErr == nil: // API servers may restart during a drain
+		case ctx.Err() == nil || (e.remaining == nil && e.pollErr == nil): // API servers may restart during a drain
 			e.pollErr = err
 		}
 		return e.String(), nil

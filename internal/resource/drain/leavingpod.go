@@ -22,7 +22,7 @@ import (
 func staysOnNode(pod *corev1.Pod) bool {
 	_, mirror := pod.Annotations[corev1.MirrorPodAnnotationKey]
 	owner := metav1.GetControllerOfNoCopy(pod)
-	return mirror || kube.IsTerminated(pod) || owner != nil && owner.Kind == "DaemonSet"
+	return mirror || kube.IsTerminated(pod) || (owner != nil && owner.Kind == "DaemonSet")
 }
 
 // workloadsOf returns the sorted names of the workloads of Pods. A Pod without a controller stands for itself.

@@ -132,10 +132,10 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 				}
 			}
 			err := (drain.NodeAbsent{API: api, Name: "m1"}).Apply(t.Context(), env, resource.Observed{})
-			if (err != nil) != c.fails || c.fails &&
+			if (err != nil) != c.fails || (c.fails &&
 				!strings.Contains(err.Error(),
 					"the kubelet of m1 is running 1 Pod, such as default/web-0, that would be re-created "+
-						"elsewhere and run twice. Drain the node") {
+						"elsewhere and run twice. Drain the node")) {
 				t.Errorf("%v", err)
 			}
 			if there := a.Object(m1) != nil; there != c.fails {

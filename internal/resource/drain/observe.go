@@ -64,14 +64,14 @@ type PodToEvict struct {
 // Observe records Details. A missing or dead node is Absent.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
-	if d.API.NotCreatedYet(err) || err == nil && node == nil {
+	if d.API.NotCreatedYet(err) || (err == nil && node == nil) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	untainted := kubenode.LacksTaints(node, d.Taints)
-	if d.Dead && unresponsiveReason(node) != "" || d.TaintOnly && !untainted {
+	if (d.Dead && unresponsiveReason(node) != "") || (d.TaintOnly && !untainted) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	pods, err := c.PodsOn(ctx, d.Node)

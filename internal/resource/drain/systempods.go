@@ -40,7 +40,7 @@ func (e irreplaceableError) Error() string {
 func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) error {
 	owner := metav1.GetControllerOfNoCopy(pod)
 	if !isSystemPod(pod) || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil || owner == nil ||
-		owner.APIVersion != "apps/v1" || owner.Kind != "ReplicaSet" && owner.Kind != "DaemonSet" {
+		owner.APIVersion != "apps/v1" || (owner.Kind != "ReplicaSet" && owner.Kind != "DaemonSet") {
 		return nil
 	}
 	u, err := c.Get(ctx, kube.Ref{APIVersion: "apps/v1", Kind: owner.Kind, Namespace: pod.Namespace, Name: owner.Name})

@@ -29,8 +29,8 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 			a.Put(object)
 		}
 		a.SetFailure(func(r *http.Request) *kubetest.Failure {
-			if strings.HasSuffix(r.URL.Path, "/replicasets") || r.URL.Path == "/api/v1/pods" &&
-				!strings.Contains(r.URL.RawQuery, "spec.nodeName") {
+			if strings.HasSuffix(r.URL.Path, "/replicasets") ||
+				(r.URL.Path == "/api/v1/pods" && !strings.Contains(r.URL.RawQuery, "spec.nodeName")) {
 				t.Errorf("the drain reads other workloads: %s", r.URL)
 			}
 			return nil

@@ -46,7 +46,7 @@ func TestRetired(t *testing.T) {
 			r.DataDir, r.Servers = "/var/lib/etcd", servers
 			resourcetest.WriteFile(t, env, "/var/lib/etcd/member/snap/db", "data")
 			err := resource.Ensure(ctx, env, r)
-			if (err == nil) != (tt.says == "") || err != nil && !strings.Contains(err.Error(), tt.says) {
+			if (err == nil) != (tt.says == "") || (err != nil && !strings.Contains(err.Error(), tt.says)) {
 				t.Errorf("got %v; want %q", err, tt.says)
 			}
 			if protected, err := etcdmember.Protected(env, r.DataDir); err != nil || protected != (tt.says != "") {

@@ -145,7 +145,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 			o.Values["digest"] = "not last"
 		}
 	}
-	if before+b.withMarkers()+after != f.Text || b.Last && after != "" {
+	if before+b.withMarkers()+after != f.Text || (b.Last && after != "") {
 		f.Observe(&o)
 	}
 	return o, nil

@@ -183,7 +183,7 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 	switch {
 	case f.Secret:
 		c.Why = "secret content is not shown"
-	case f.Content == nil || !ok || o.Text == "" && o.Value("digest") != resource.DigestOf(nil):
+	case f.Content == nil || !ok || (o.Text == "" && o.Value("digest") != resource.DigestOf(nil)):
 		c.Old, c.New = resource.ShortDigest(o.Value("digest")), resource.ShortDigest(f.Digest)
 	default:
 		c.Lines, c.Why = f.lines(o.Text, text)

@@ -123,8 +123,9 @@ func FuzzImageTree(f *testing.F) {
 		}
 		types := map[string]byte{}
 		_ = tree.root.walk(".", func(name string, n *imageNode) error {
-			if _, twice := types[name]; twice || !fs.ValidPath(name) ||
-				name != "." && types[path.Dir(name)] != tar.TypeDir {
+			if _, twice := types[name]; twice ||
+				!fs.ValidPath(name) ||
+				(name != "." && types[path.Dir(name)] != tar.TypeDir) {
 				t.Errorf("the tree has %q", name)
 			}
 			types[name] = n.header.Typeflag

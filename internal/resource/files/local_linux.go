@@ -201,7 +201,7 @@ func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
 			return err
 		}
 	}
-	if fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0 {
+	if fi.Mode()&fs.ModeSymlink != 0 || (fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0) {
 		return nil // symlinks have no mode
 	}
 	return l.tree.Chmod(in, a.Mode&(fs.ModePerm|fs.ModeSetgid))

@@ -149,7 +149,7 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 // installed reports whether the file was installed from this blob, or from one with the same content compressed
 // differently.
 func (p Program) installed(o resource.Observed) bool {
-	return o.Value("blob") == p.Blob || p.Content != "" && o.Value("content") == p.Content
+	return o.Value("blob") == p.Blob || (p.Content != "" && o.Value("content") == p.Content)
 }
 
 // Diff reports how the file differs from the blob, and lists the missing commands.
@@ -191,7 +191,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 func (p Program) hasCommand(o resource.Observed, command string) bool {
 	linked := o.Value(command+" type") == "link" && o.Value(command+" target") == path.Base(p.Path)
 	if t := o.Value(command + " type"); p.Replaceable {
-		return t == "file" || t == "link" && !linked
+		return t == "file" || (t == "link" && !linked)
 	}
 	return linked
 }

@@ -87,7 +87,7 @@ func (r DropRulesReport) blockingRules(table string) []string {
 			chain = ""
 		case drop != nil:
 			conditions := strings.TrimSpace(neutralWords.ReplaceAllString(drop[1], ""))
-			if conditions == "" && blocksRest || conditions != "" && r.selectsPods(conditions) {
+			if (conditions == "" && blocksRest) || (conditions != "" && r.selectsPods(conditions)) {
 				list = append(list, "chain "+chain+": "+line)
 			}
 		case passesOn.MatchString(line) && !strings.HasPrefix(line, "ct state"):

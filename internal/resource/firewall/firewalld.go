@@ -140,7 +140,7 @@ func firewalld(ctx context.Context, env *resource.Env, command, zone, verb strin
 		args := map[string][]string{}
 		for _, r := range rules {
 			w := was[r.key()]
-			if w == firewallClosed || w == firewallNow && permanent || w == firewallBoot && !permanent {
+			if w == firewallClosed || (w == firewallNow && permanent) || (w == firewallBoot && !permanent) {
 				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
 			}
 		}

@@ -52,8 +52,8 @@ func firewalld(m *hosttest.Machine) {
 			case verb == "list":
 				return resource.Output{Stdout: strings.Join(set[strings.TrimSuffix(what, "s")], " ") + "\n"}, nil
 			case verb == "add":
-				if what == "source" && !slices.Contains(c.Args, "--zone=trusted") || what != "source" &&
-					!slices.Contains(c.Args, "--zone=public") {
+				if (what == "source" && !slices.Contains(c.Args, "--zone=trusted")) ||
+					(what != "source" && !slices.Contains(c.Args, "--zone=public")) {
 					return resource.Output{Code: 1, Stderr: "wrong zone"}, nil
 				}
 				set[what] = append(set[what], value)
@@ -174,8 +174,8 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 			program, args = "firewall-cmd", []string{"--permanent", "--list-ports"}
 		}
 		out, err := env.Exec.Run(t.Context(), resource.Command{Name: program, Args: args})
-		if _, list, _ := strings.Cut("\n"+out.Stdout, ":\n"); err != nil || strings.TrimSpace(list) != c.asked &&
-			strings.TrimSpace(out.Stdout) != c.asked {
+		if _, list, _ := strings.Cut("\n"+out.Stdout, ":\n"); err != nil ||
+			(strings.TrimSpace(list) != c.asked && strings.TrimSpace(out.Stdout) != c.asked) {
 			t.Errorf("from %q to %q leaves %q open", c.first, c.then, out.Stdout)
 		}
 		for range 2 {

@@ -48,8 +48,8 @@ func (r Release) crdDrift(ctx context.Context, c *kube.Client, crds []object) []
 // templates of a release. Two owners would overwrite each other in every run.
 func (r Release) ownedByOther(live *unstructured.Unstructured) bool {
 	for key, value := range live.GetLabels() {
-		if key == ChartLabel && slices.Contains(r.Others, value) ||
-			key != ChartLabel && strings.HasPrefix(key, "kubewright.dev/") {
+		if (key == ChartLabel && slices.Contains(r.Others, value)) ||
+			(key != ChartLabel && strings.HasPrefix(key, "kubewright.dev/")) {
 			return true
 		}
 	}

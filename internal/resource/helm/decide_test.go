@@ -57,7 +57,7 @@ func TestDecide(t *testing.T) {
 		h := historyOf(c.history)
 		d := decide(&releaseState{Entry: shopWeb, history: h, proof: recorded, record: record{Latest: len(h)}},
 			c.digest)
-		if d.action != c.action || !strings.Contains(d.why, c.why) || c.why == "" && d.why != "" {
+		if d.action != c.action || !strings.Contains(d.why, c.why) || (c.why == "" && d.why != "") {
 			t.Errorf("%q with the %s digest: got %v, want %s because of %q", c.history, c.digest, d, c.action, c.why)
 		}
 	}

@@ -61,7 +61,7 @@ func (d difference) changes(hide redactor) []resource.Change {
 // of the release, and may be starting or in need of a repair.
 func (d difference) webhookIsDown() bool {
 	r := kube.RefusalOf(d.err)
-	return r != nil && r.Unreachable || d.err != nil && strings.Contains(d.err.Error(), "conversion webhook for ")
+	return (r != nil && r.Unreachable) || (d.err != nil && strings.Contains(d.err.Error(), "conversion webhook for "))
 }
 
 // compareEach calls compare for several objects at a time, and returns the results in order.
@@ -90,7 +90,7 @@ func compareObject(ctx context.Context, c *kube.Client, o object) difference {
 func findDrift(ctx context.Context, c *kube.Client, objects []object, deployedAt time.Time) []difference {
 	all := compareEach(objects, func(o object) difference {
 		d := compareObject(ctx, c, o)
-		if d.Live == nil || d.err == nil && len(d.Changes) == 0 {
+		if d.Live == nil || (d.err == nil && len(d.Changes) == 0) {
 			return d
 		}
 		rest := withoutControlledFields(o.Unstructured, d.Live, deployedAt)
@@ -101,7 +101,7 @@ func findDrift(ctx context.Context, c *kube.Client, objects []object, deployedAt
 	})
 	return slices.DeleteFunc(all, func(d difference) bool {
 		expires := d.GetKind() == "Job" && lookUp(d.Object, "spec", "ttlSecondsAfterFinished") != nil
-		return d.err == nil && (!d.differs() || expires && (d.Live == nil || d.Live.GetDeletionTimestamp() != nil))
+		return d.err == nil && (!d.differs() || (expires && (d.Live == nil || d.Live.GetDeletionTimestamp() != nil)))
 	})
 }
 
@@ -117,7 +117,9 @@ func withoutControlledFields(want, live *unstructured.Unstructured, deployedAt t
 	rest := want.DeepCopy()
 	for _, e := range live.GetManagedFields() {
 		byHook := e.Time != nil && e.Time.Time.Before(deployedAt)
-		if e.Manager == helmManager || e.Manager == kube.FieldManager || isManualTool(e.Manager) && !byHook ||
+		if e.Manager == helmManager ||
+			e.Manager == kube.FieldManager ||
+			(isManualTool(e.Manager) && !byHook) ||
 			e.FieldsV1 == nil {
 			continue
 		}

@@ -123,7 +123,7 @@ func (s *releaseState) approval() kube.Ref {
 
 // save replaces the record with the existing revisions. It does nothing without a proof.
 func (s *releaseState) save(ctx context.Context, c *kube.Client) error {
-	if s.proof == unproven || s.proof == recorded && slices.Equal(s.record.Revisions, s.history.fingerprints()) {
+	if s.proof == unproven || (s.proof == recorded && slices.Equal(s.record.Revisions, s.history.fingerprints())) {
 		return nil
 	}
 	s.record.Revisions = nil

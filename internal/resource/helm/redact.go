@@ -58,7 +58,7 @@ func collect(found map[string]bool, path []string, value, byDefault any) {
 			addForms(found, strconv.FormatFloat(v, 'g', -1, 64)) // templates print large numbers this way
 		}
 	case string:
-		if secret || byDefault != value && !namesImage(path) {
+		if secret || (byDefault != value && !namesImage(path)) {
 			addForms(found, v)
 		}
 	}
@@ -67,8 +67,8 @@ func collect(found map[string]bool, path []string, value, byDefault any) {
 // namesImage reports whether a path is the conventional one for an image's name or a part of it.
 func namesImage(path []string) bool {
 	n := len(path)
-	return n > 0 && path[n-1] == "image" || n > 1 && path[n-2] == "image" &&
-		slices.Contains([]string{"registry", "repository", "name", "tag", "digest"}, path[n-1])
+	return (n > 0 && path[n-1] == "image") || (n > 1 && path[n-2] == "image" &&
+		slices.Contains([]string{"registry", "repository", "name", "tag", "digest"}, path[n-1]))
 }
 
 func addForms(found map[string]bool, value string) {

@@ -69,7 +69,7 @@ func (m *Machine) resolve(name string, follow bool) (string, error) {
 // firstLink splits a path after its first symbolic link.
 func (m *Machine) firstLink(name string, follow bool) (through, rest string, found bool) {
 	for i := 1; i <= len(name); i++ {
-		if i < len(name) && name[i] != '/' || i == len(name) && !follow {
+		if (i < len(name) && name[i] != '/') || (i == len(name) && !follow) {
 			continue
 		}
 		if n := m.nodes[name[:i]]; n != nil && n.kind == link {

@@ -110,8 +110,8 @@ func (m *Machine) swapUnitStopped(name string) {
 // sysctl returns a parameter, or nil if it does not currently exist.
 func (m *Machine) sysctl(name string) *sysctl {
 	s := m.sysctls[name]
-	if s == nil || s.module != "" && (m.modules[s.module] == nil ||
-		m.modules[s.module].state != resource.ModuleLoaded) {
+	if s == nil ||
+		(s.module != "" && (m.modules[s.module] == nil || m.modules[s.module].state != resource.ModuleLoaded)) {
 		return nil
 	}
 	return s

@@ -209,7 +209,7 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 // restoreSysctl restores a parameter's original value, if the parameter still exists.
 func restoreSysctl(env *resource.Env, name, was string) error {
 	value, err := env.Kernel.Sysctl(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && normalize(value) == normalize(was) {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && normalize(value) == normalize(was)) {
 		return nil
 	}
 	if err == nil {

@@ -172,6 +172,6 @@ func systemUser(name string) bool {
 
 // isInternal reports whether the client is Kubewright or a controller in kube-controller-manager.
 func (u CredentialUse) isInternal() bool {
-	return u.Program == kube.FieldManager || u.Program == "kube-controller-manager" && u.Pod == "" &&
-		strings.HasPrefix(u.User, "system:serviceaccount:kube-system:")
+	return u.Program == kube.FieldManager || (u.Program == "kube-controller-manager" && u.Pod == "" &&
+		strings.HasPrefix(u.User, "system:serviceaccount:kube-system:"))
 }

@@ -47,7 +47,7 @@ func (a API) NotCreatedYet(err error) bool {
 		return false
 	}
 	u, unreachable := errors.AsType[*kube.UnreachableError](err)
-	return errors.Is(err, fs.ErrNotExist) || unreachable && !u.Before
+	return errors.Is(err, fs.ErrNotExist) || (unreachable && !u.Before)
 }
 
 // MarkTransient wraps err in a TransientError if it may resolve by itself.

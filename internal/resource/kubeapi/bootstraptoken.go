@@ -82,7 +82,7 @@ func tokenRef(id string) kube.Ref {
 // counts as absent if no client can provide it.
 func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := b.API.Open(ctx, env)
-	if b.API.NotCreatedYet(err) || err == nil && env.Secret == nil {
+	if b.API.NotCreatedYet(err) || (err == nil && env.Secret == nil) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {

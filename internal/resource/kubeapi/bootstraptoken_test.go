@@ -85,7 +85,7 @@ func TestWhatIsNoBootstrapToken(t *testing.T) {
 		"abc-ef.0123456789abcdef", "abcdef.01234567.9abcdef", "abcdef.0123456789abcdeä", "abcdef:0123456789abcdef",
 	} {
 		env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte(token), nil }
-		if o, err := b.Observe(t.Context(), env); err == nil || token != "" && strings.Contains(err.Error(), token) {
+		if o, err := b.Observe(t.Context(), env); err == nil || (token != "" && strings.Contains(err.Error(), token)) {
 			t.Errorf("%q: %v, %v", token, o, err)
 		}
 	}

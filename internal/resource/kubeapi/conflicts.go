@@ -94,7 +94,7 @@ func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured
 	}
 	own, holders := labels.SelectorFromSet(d.Spec.Template.Labels), map[string]string{}
 	err := c.EachPod(ctx, "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
-		if pod.DeletionTimestamp != nil || pod.Namespace == d.Namespace && own.Matches(labels.Set(pod.Labels)) {
+		if pod.DeletionTimestamp != nil || (pod.Namespace == d.Namespace && own.Matches(labels.Set(pod.Labels))) {
 			return
 		}
 		for _, port := range hostPorts(pod.Spec) {

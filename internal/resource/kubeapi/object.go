@@ -54,7 +54,7 @@ func NewObject(api API, object any) (Object, error) {
 // other objects unchanged.
 func (k Object) WithPodAnnotation(name, value string) (_ Object, isWorkload bool) {
 	var u unstructured.Unstructured
-	if u.UnmarshalJSON(k.Object) != nil || u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet" {
+	if u.UnmarshalJSON(k.Object) != nil || (u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet") {
 		return k, false
 	}
 	// Neither call can fail for a workload without null fields that was decoded from JSON.

@@ -98,7 +98,7 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 	live, trial *unstructured.Unstructured) (resource.Observed, error) {
 	existing, ready := podCounts(live)
 	removes := existing > 0 && slices.ContainsFunc(resource.DetailsOf[[]fieldDiff](o), fieldDiff.inPodTemplate)
-	if kind := live.GetKind(); kind != "DaemonSet" && kind != "Deployment" || k.API.New && !removes {
+	if kind := live.GetKind(); (kind != "DaemonSet" && kind != "Deployment") || (k.API.New && !removes) {
 		return o, nil
 	}
 	if !removes {

@@ -38,7 +38,7 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 		}
 		err = resource.Ensure(t.Context(), env, k)
 		_, retried := errors.AsType[resource.TransientError](err)
-		if c.applies && err != nil || !c.applies && !retried {
+		if (c.applies && err != nil) || (!c.applies && !retried) {
 			t.Errorf("%s: Ensure = %v", c.name, err)
 		}
 		a.SetFailure(nil)

@@ -223,8 +223,9 @@ type secrets string
 // hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"),
 // private keys, and flags and URLs that contain a secret.
 func (s secrets) hide(path, value string) bool {
-	if s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData.")) ||
-		strings.Contains(value, "PRIVATE KEY-----") || embedsSecret(value) {
+	if (s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData."))) ||
+		strings.Contains(value, "PRIVATE KEY-----") ||
+		embedsSecret(value) {
 		return true
 	}
 	// Like kubectl, other tools keep a JSON copy of the object in an annotation.

@@ -83,7 +83,7 @@ func appliedFields(manager string, live *unstructured.Unstructured, apiVersion s
 // identifying fields of an item) or "v:VALUE" for a list item, and "." for the field itself. A field that is owned as a
 // whole, or not at all, has no owned children.
 func fieldApplied(owned map[string]any, live, want any) bool {
-	if _, itself := owned["."]; len(owned) == 0 || itself && len(owned) == 1 {
+	if _, itself := owned["."]; len(owned) == 0 || (itself && len(owned) == 1) {
 		return reflect.DeepEqual(live, want)
 	}
 	switch want := want.(type) {
@@ -108,7 +108,7 @@ func mapApplied(owned, live, want map[string]any) bool {
 		is, there := live[name]
 		field, known := owned["f:"+name]
 		below, ok := field.(map[string]any)
-		if !there || known && !ok || !fieldApplied(below, is, value) {
+		if !there || (known && !ok) || !fieldApplied(below, is, value) {
 			return false
 		}
 	}

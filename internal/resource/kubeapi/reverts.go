@@ -45,7 +45,7 @@ func isInstaller(manager string) bool {
 func isWithin(path, parent string) bool {
 	rest, found := strings.CutPrefix(path, parent)
 	// The dots in the keys of a ConfigMap or Secret are not separators.
-	return found && (rest == "" || rest[0] == '[' || rest[0] == '.' && !strings.HasPrefix(parent, "data."))
+	return found && (rest == "" || rest[0] == '[' || (rest[0] == '.' && !strings.HasPrefix(parent, "data.")))
 }
 
 // ownedFields returns the leaves of an object's metadata.managedFields.

@@ -43,7 +43,7 @@ type StuckPods struct {
 
 func (s *StuckPods) add(p *corev1.Pod, message string) {
 	s.Count++
-	if s.Count == 1 || s.Message == "" && message != "" {
+	if s.Count == 1 || (s.Message == "" && message != "") {
 		s.Namespace, s.Name, s.Message = p.Namespace, p.Name, kube.OneLine(message)
 	}
 }

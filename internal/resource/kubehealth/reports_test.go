@@ -75,7 +75,7 @@ func TestLeases(t *testing.T) {
 			rejectWrites(a, "/leases/")
 			r := LeasesReport{api, []Election{{Namespace: "kube-system", Name: "l", Duration: 15 * time.Second}}}
 			got := look[[]Lease](t, a, env, r)[0]
-			if got.Fresh != c.fresh || !c.fresh && *got.Rejection != webhookFailure() {
+			if got.Fresh != c.fresh || (!c.fresh && *got.Rejection != webhookFailure()) {
 				t.Errorf("got %+v", got)
 			}
 		})

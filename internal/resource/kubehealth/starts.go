@@ -172,8 +172,11 @@ func (a startAnalysis) sandboxVerdict(p *corev1.Pod, first time.Time, message st
 func hasSpecialSandbox(p *corev1.Pod, message string) bool {
 	_, multus := p.Annotations["k8s.v1.cni.cncf.io/networks"]
 	security := cmp.Or(p.Spec.SecurityContext, &corev1.PodSecurityContext{})
-	return multus || p.Spec.RuntimeClassName != nil || p.Spec.HostUsers != nil && !*p.Spec.HostUsers ||
-		len(security.Sysctls) > 0 || containsAny(message, "OOM-killed", "memory limit", "FQDN", "seccomp", "apparmor")
+	return multus ||
+		p.Spec.RuntimeClassName != nil ||
+		(p.Spec.HostUsers != nil && !*p.Spec.HostUsers) ||
+		len(security.Sysctls) > 0 ||
+		containsAny(message, "OOM-killed", "memory limit", "FQDN", "seccomp", "apparmor")
 }
 
 func (a startAnalysis) judgeContainer(p *corev1.Pod, c corev1.ContainerStatus) verdict {

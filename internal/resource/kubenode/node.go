@@ -93,7 +93,7 @@ type nodeDetails struct {
 // Observe records nodeDetails. A missing node is Absent.
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := Read(ctx, env, n.API, n.Name)
-	if n.API.NotCreatedYet(err) || err == nil && live == nil {
+	if n.API.NotCreatedYet(err) || (err == nil && live == nil) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {

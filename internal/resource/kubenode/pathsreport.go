@@ -58,7 +58,7 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 			continue
 		}
 		info, err := env.Files.Stat(path)
-		if errors.Is(err, fs.ErrNotExist) && slices.Contains(files, path) || info.Link != "" && dangles(env, path) {
+		if (errors.Is(err, fs.ErrNotExist) && slices.Contains(files, path)) || (info.Link != "" && dangles(env, path)) {
 			result.Missing = append(result.Missing, MissingPath{path, info.Link})
 		}
 	}

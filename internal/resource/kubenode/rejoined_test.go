@@ -27,7 +27,7 @@ func TestRejoined(t *testing.T) {
 		a.Put(`{apiVersion: v1, kind: Pod, spec: {nodeName: m1}, status: {` + c.pod + `},
 metadata: {namespace: a, name: p, ownerReferences: [{kind: DaemonSet, name: net, controller: true}]}}`)
 		got, err := kubenode.Rejoined{API: api, Node: "m1", DaemonSets: []string{"a/net"}}.Check(t.Context(), env)
-		if err != nil || !strings.Contains(got.Message, c.want) || c.want == "" && got.Failed() {
+		if err != nil || !strings.Contains(got.Message, c.want) || (c.want == "" && got.Failed()) {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
 	}

@@ -79,7 +79,7 @@ func parseSockets(r io.Reader, network string) ([]socket, error) {
 		if len(fields) < 10 {
 			continue
 		}
-		if state := fields[3]; network == "tcp" && state != listening || network == "udp" && state != noPeer {
+		if state := fields[3]; (network == "tcp" && state != listening) || (network == "udp" && state != noPeer) {
 			continue
 		}
 		address, port, err := parseEndpoint(fields[1])
@@ -96,7 +96,7 @@ func parseSockets(r io.Reader, network string) ([]socket, error) {
 func parseEndpoint(s string) (netip.Addr, uint16, error) {
 	host, port, _ := strings.Cut(s, ":")
 	b, err := hex.DecodeString(host)
-	if err != nil || len(b) != 4 && len(b) != 16 {
+	if err != nil || (len(b) != 4 && len(b) != 16) {
 		return netip.Addr{}, 0, fmt.Errorf("invalid address in %q", s)
 	}
 	for i := 0; i < len(b); i += 4 {

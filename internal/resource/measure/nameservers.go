@@ -43,8 +43,8 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	_, err := r.LookupNS(limited, name)
 	n := NameServer{Address: server, Took: time.Since(start)}
 	// NXDOMAIN and a refusal both count as a response.
-	if failed, ok := errors.AsType[*net.DNSError](err); ok && !failed.IsNotFound &&
-		(failed.IsTimeout || failed.IsTemporary && failed.Err != "server misbehaving") || err != nil && !ok {
+	if failed, ok := errors.AsType[*net.DNSError](err); (ok && !failed.IsNotFound &&
+		(failed.IsTimeout || (failed.IsTemporary && failed.Err != "server misbehaving"))) || (err != nil && !ok) {
 		n.Took, n.Why = 0, err.Error()
 		if ok {
 			n.Why = failed.Err

@@ -85,7 +85,7 @@ func TestRequired(t *testing.T) {
 				t.Fatal(err)
 			}
 			if (o.Blocked == "") != (c.command == "") ||
-				c.command != "" && !strings.Contains(o.Blocked, `"`+c.command+`"`) {
+				(c.command != "" && !strings.Contains(o.Blocked, `"`+c.command+`"`)) {
 				t.Errorf("blocked by %q; want the command %q", o.Blocked, c.command)
 			}
 		})

@@ -166,7 +166,7 @@ func (h host) mounted(m facts.DeclaredMount) bool {
 		return true
 	}
 	source := h.holding(m.BindSource)
-	return source == nil || mayHang(source) || source.Major == top.Major && source.Minor == top.Minor
+	return source == nil || mayHang(source) || (source.Major == top.Major && source.Minor == top.Minor)
 }
 
 func (h host) hasAutomount(point string) bool {

@@ -201,7 +201,7 @@ func (p Pruner) observeComponents(ctx context.Context, env *resource.Env, all ..
 func (p Pruner) readUIDs(ctx context.Context, env *resource.Env, c *kube.Client, s *set) error {
 	return concurrently(len(s.current.Members), func(i int) error {
 		m := &s.current.Members[i]
-		if !s.own(m.Ref) || p.New && m.UID != "" { // every request delays API servers that have just started
+		if !s.own(m.Ref) || (p.New && m.UID != "") { // every request delays API servers that have just started
 			return nil
 		}
 		live, err := p.ReadComponentObject(ctx, env.Memo, c, m.Ref)

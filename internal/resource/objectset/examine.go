@@ -175,7 +175,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	switch {
 	case err == nil || isDisconnected(err):
 		return v, err
-	case refused || isInvalid(err) && !x.redefined[groupKind(t.Ref)]:
+	case refused || (isInvalid(err) && !x.redefined[groupKind(t.Ref)]):
 		return verdict{problem: t.explain(err)}, nil
 	case len(v.changes) > 0:
 		return v, nil

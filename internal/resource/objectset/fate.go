@@ -64,7 +64,7 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	}
 	// The first case is a cluster-scoped object that is also recorded with an earlier default namespace. In the last
 	// case, the other entry's step may be running, so the result must not depend on the object's label.
-	if s.own(m.Ref) || s.handedOver(m.Ref) || s.others(m.Ref) && !s.removed {
+	if s.own(m.Ref) || s.handedOver(m.Ref) || (s.others(m.Ref) && !s.removed) {
 		return decision{fate: forgotten}, nil
 	}
 	d, err := s.owner.decideUndeclared(ctx, c, m)

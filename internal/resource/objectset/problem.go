@@ -44,10 +44,10 @@ func isDisconnected(err error) bool {
 
 // changesImmutableField reports whether the API server rejected an update that a new object could make.
 func changesImmutableField(err error) bool {
-	return cannotExpand(err) || apierrors.IsInvalid(err) && kube.RefusalOf(err) == nil &&
+	return cannotExpand(err) || (apierrors.IsInvalid(err) && kube.RefusalOf(err) == nil &&
 		slices.ContainsFunc([]string{"immutable", "Forbidden: updates to", "may not change", "cannot change",
 			"updates to parameters are forbidden"},
-			func(text string) bool { return strings.Contains(err.Error(), text) })
+			func(text string) bool { return strings.Contains(err.Error(), text) }))
 }
 
 // target is an object that is prepared for a request.

@@ -101,7 +101,7 @@ func parseApt(out string) (t transaction) {
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
 		case len(f) < 2:
-		case f[0] == "Inst" || f[0] == "Conf" && !slices.Contains(t.installs, withoutArch(f[1])):
+		case f[0] == "Inst" || (f[0] == "Conf" && !slices.Contains(t.installs, withoutArch(f[1]))):
 			t.installs = append(t.installs, withoutArch(f[1]))
 		case f[0] == "Remv" || f[0] == "Purg":
 			t.removals = append(t.removals, withoutArch(f[1]))

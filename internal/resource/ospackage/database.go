@@ -44,7 +44,7 @@ func (s packageState) present() bool { return s.status != "" && s.status != "con
 
 // remains reports whether anything is left of the package that was not there before Kubewright installed it.
 func (s packageState) remains(hadConfig bool) bool {
-	return s.present() || s.status != "" && !hadConfig
+	return s.present() || (s.status != "" && !hadConfig)
 }
 
 // Installed returns the sorted names of all installed packages. The manager is "apt", "dnf" or "zypper".

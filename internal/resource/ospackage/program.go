@@ -38,7 +38,7 @@ func (p program) run(ctx context.Context, args ...string) (resource.Output, erro
 		return out, fmt.Errorf("running %s: %w", p.name, err)
 	}
 	// These zypper(8) exit codes mean success: a reboot is needed, zypper was updated, a repository was skipped.
-	if out.Code == 0 || p.name == "zypper" && slices.Contains([]int{102, 103, 106}, out.Code) {
+	if out.Code == 0 || (p.name == "zypper" && slices.Contains([]int{102, 103, 106}, out.Code)) {
 		return out, nil
 	}
 	for line := range strings.Lines(out.Stderr + out.Stdout) {

@@ -56,7 +56,7 @@ type flannelDetails struct {
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	text, err := resource.ReadIfExists(env, flannelFile)
-	if err != nil || text == nil && !flannelSettled(ctx, env) {
+	if err != nil || (text == nil && !flannelSettled(ctx, env)) {
 		return o, err
 	}
 	live, _, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
@@ -123,7 +123,7 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 		return []resource.Change{{What: flannelFile, Old: "missing or damaged", New: "rewritten",
 			Why: "flannel is restarted: no Pod can start without this file"}}
 	}
-	if d == nil || slices.Equal(d.Subnets, d.Ranges) && d.Announced {
+	if d == nil || (slices.Equal(d.Subnets, d.Ranges) && d.Announced) {
 		return nil
 	}
 	var is, wanted string

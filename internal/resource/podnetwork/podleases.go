@@ -41,7 +41,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	held := map[string][]netip.Addr{}
 	for _, name := range names {
 		a, err := netip.ParseAddr(name)
-		if err != nil || within(ranges, a) && !mixed {
+		if err != nil || (within(ranges, a) && !mixed) {
 			continue // the directory also has other files, such as "lock"
 		}
 		id, err := container.LeaseHolder(env, path.Join(dir, name))

@@ -77,8 +77,11 @@ func TestPodReachReport(t *testing.T) {
 					missed++
 				}
 			}
-			if name := strings.Trim(got.Namespace+"/"+got.Pod, "/"); err != nil || !ok || name != c.want ||
-				missed != c.missed || c.want != "" && len(got.Reached) != len(targets) {
+			if name := strings.Trim(got.Namespace+"/"+got.Pod, "/"); err != nil ||
+				!ok ||
+				name != c.want ||
+				missed != c.missed ||
+				(c.want != "" && len(got.Reached) != len(targets)) {
 				t.Errorf("got %+v, %v; want %q with %d unreached targets", found, err, c.want, c.missed)
 			}
 		})

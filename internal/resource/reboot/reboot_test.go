@@ -101,8 +101,9 @@ func TestCommand(t *testing.T) {
 		expect := func(c Command, wantStarts int, want string) {
 			t.Helper()
 			err := resource.Ensure(t.Context(), env, c)
-			if starts != wantStarts || (err == nil) != (want == "") ||
-				err != nil && !strings.Contains(err.Error(), want) {
+			if starts != wantStarts ||
+				(err == nil) != (want == "") ||
+				(err != nil && !strings.Contains(err.Error(), want)) {
 				t.Fatalf("%d starts, %v; want %d starts, %q", starts, err, wantStarts, want)
 			}
 		}

@@ -55,7 +55,7 @@ func (r HungPodRestarted) ID() resource.ID {
 func (r HungPodRestarted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	c, _ := runningStaticPod(ctx, env, r.Name) // a runtime that does not respond is no evidence of a hang
-	if c != nil && (suspended(env, c.ID) || env.Kernel.Now().Sub(c.Created) > startupTime && r.silent(ctx, env)) {
+	if c != nil && (suspended(env, c.ID) || (env.Kernel.Now().Sub(c.Created) > startupTime && r.silent(ctx, env))) {
 		o.Values = map[string]string{"container": c.ID}
 	}
 	return o, nil

@@ -118,7 +118,7 @@ func replaced(env *resource.Env, p resource.Process, mount string) bool {
 	host, err := env.Files.Stat(mount)
 	switch {
 	case mounted.Type.IsDir():
-		return errors.Is(err, fs.ErrNotExist) || err == nil && host.Type.IsDir() && host.Inode != mounted.Inode
+		return errors.Is(err, fs.ErrNotExist) || (err == nil && host.Type.IsDir() && host.Inode != mounted.Inode)
 	case !mounted.Type.IsRegular():
 		return false
 	}

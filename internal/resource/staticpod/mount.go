@@ -37,7 +37,7 @@ func With(has []Mount, more ...Mount) []Mount {
 }
 
 func (m Mount) within(other Mount) bool {
-	return m.Path == other.Path || strings.HasPrefix(m.Path, other.Path+"/") && (other.Writable || !m.Writable)
+	return m.Path == other.Path || (strings.HasPrefix(m.Path, other.Path+"/") && (other.Writable || !m.Writable))
 }
 
 // split converts mounts into volume mounts and volumes, sorted by name.

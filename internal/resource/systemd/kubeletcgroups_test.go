@@ -26,7 +26,8 @@ func TestKubeletRestartsAfterItsRuntimeOnlyIfItUsedCgroupfs(t *testing.T) {
 		m.SetClock(2 * time.Minute)
 
 		for range 2 {
-			if err := resource.Ensure(t.Context(), env, systemd.KubeletCgroups{Runtime: []string{runtime}}); err != nil {
+			if err := resource.Ensure(t.Context(), env,
+				systemd.KubeletCgroups{Runtime: []string{runtime}}); err != nil {
 				t.Fatal(err)
 			}
 		}

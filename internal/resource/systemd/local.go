@@ -120,7 +120,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	// systemd checks only the file that it loaded, and misses a new file in /etc that overrides a package's unit file.
 	if from := text("FragmentPath"); strings.HasPrefix(strings.TrimPrefix(from, "/usr"), "/lib/") {
 		before, err := os.Lstat("/etc/systemd/system/" + u.Name)
-		u.Reload = u.Reload || err == nil && before.Mode().IsRegular()
+		u.Reload = u.Reload || (err == nil && before.Mode().IsRegular())
 	}
 	if since, _ := properties["ActiveEnterTimestamp"].(uint64); since > 0 {
 		u.Since = time.UnixMicro(int64(since))

@@ -54,7 +54,8 @@ func (r Restarted) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", r.Name, err)
 	}
 	s, _ := env.Systemd.Service(ctx, r.Name) // on error, decide by the age alone
-	if u.Runs() && suspended(env, u, s) || u.Active == "active" && env.Kernel.Now().Sub(u.Since).Abs() > startGrace {
+	if (u.Runs() && suspended(env, u, s)) ||
+		(u.Active == "active" && env.Kernel.Now().Sub(u.Since).Abs() > startGrace) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil

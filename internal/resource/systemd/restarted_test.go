@@ -35,7 +35,7 @@ func TestRestartOfHungUnits(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/proc/8/stat", "8 (a) "+c.child+" 7")
 		p := systemd.UnitActive{Name: unit}
 		why, err := p.Check(t.Context(), env)
-		if err != nil || why.Failed() != c.fails || c.fails && p.Escalation(why).Fix == nil {
+		if err != nil || why.Failed() != c.fails || (c.fails && p.Escalation(why).Fix == nil) {
 			t.Errorf("%s: the probe reports %q, %v", name, why, err)
 		}
 		if err := resource.Ensure(t.Context(), env, systemd.Restarted{Name: unit}); err != nil ||

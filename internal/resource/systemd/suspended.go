@@ -15,7 +15,7 @@ import (
 
 // suspended reports whether a running service is frozen, or a signal has stopped one of its processes.
 func suspended(env *resource.Env, u resource.UnitState, s resource.ServiceState) bool {
-	if u.Frozen || s.Main != 0 && s.Main.Suspended(env) {
+	if u.Frozen || (s.Main != 0 && s.Main.Suspended(env)) {
 		return true
 	}
 	if s.Cgroup == "" || s.LeavesChildren {

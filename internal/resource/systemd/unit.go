@@ -78,7 +78,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	if o.Value("reload") != "" && (on || running(o)) {
 		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}
-	if enabled == "masked" && on || enabled != "masked" && u.Masked {
+	if (enabled == "masked" && on) || (enabled != "masked" && u.Masked) {
 		changes = append(changes,
 			resource.Change{What: "masked", Old: resource.YesNo(!u.Masked), New: resource.YesNo(u.Masked)})
 	}
@@ -91,7 +91,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive", Action: resource.Stop,
 			Disturbs: active != "deactivating"})
 	}
-	if enabled == "masked" && !on || u.Masked {
+	if (enabled == "masked" && !on) || u.Masked {
 		return changes
 	}
 	if !enabledMatches(enabled, u.Enabled) {
@@ -239,7 +239,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 		}
 		unmasked = true
 	}
-	if s.Reload || unmasked || on && s.Load == "not-found" {
+	if s.Reload || unmasked || (on && s.Load == "not-found") {
 		if err := sd.DaemonReload(ctx); err != nil {
 			return err
 		}
@@ -300,7 +300,7 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 			return err
 		}
 	}
-	if unmask || s.Reload && running(previous) {
+	if unmask || (s.Reload && running(previous)) {
 		if err := env.Systemd.DaemonReload(ctx); err != nil {
 			return err
 		}

@@ -112,7 +112,7 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 func (n Node) watches(pod *corev1.Pod) bool {
 	return slices.Contains(n.Watched, string(pod.UID)) ||
-		!hasTerminated(pod) && slices.Contains(n.Controllers, controllerOf(pod))
+		(!hasTerminated(pod) && slices.Contains(n.Controllers, controllerOf(pod)))
 }
 
 // controllerToWatch returns the value of UnreadyPod.Controller.

@@ -55,7 +55,7 @@ func samplesOf(registry string, images []string) (samples []string) {
 	for _, image := range images {
 		repository, _, _ := strings.Cut(image, "@")
 		host, _, hasPath := strings.Cut(repository, "/")
-		if !hasPath || !strings.ContainsAny(host, ".:") && host != "localhost" { // Docker omits its default registry
+		if !hasPath || (!strings.ContainsAny(host, ".:") && host != "localhost") { // Docker omits its default registry
 			host = "docker.io"
 		}
 		if host == registry && !sampled[repository] && len(samples) < maxRepositories {

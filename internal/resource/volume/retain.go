@@ -52,7 +52,7 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", volumeRef(name), err)
 	}
-	if to := v.Spec.ClaimRef; c.volumeDeleted || to != nil && claimRef(to.Namespace, to.Name) == c.Ref() {
+	if to := v.Spec.ClaimRef; c.volumeDeleted || (to != nil && claimRef(to.Namespace, to.Name) == c.Ref()) {
 		c.Volume, c.provisioned = name, v.Annotations["pv.kubernetes.io/provisioned-by"] != ""
 	}
 	return nil

@@ -42,7 +42,7 @@ func NewScope(customResources bool, timeout time.Duration) Scope {
 }
 
 // Includes reports whether CheckReady reads an object.
-func (s Scope) Includes(r kube.Ref) bool { return Awaited(r) || s.CustomResources && mayBeCustom(r) }
+func (s Scope) Includes(r kube.Ref) bool { return Awaited(r) || (s.CustomResources && mayBeCustom(r)) }
 
 // mayBeCustom reports whether an object's group has a dot, as that of every custom resource does. This excludes volume
 // claims and Services, which may become ready only through a later entry. kstatus considers the remaining built-in
@@ -141,7 +141,7 @@ func (s Scope) checkFirstStatus(ctx context.Context, c *kube.Client, silent []*u
 	checked := map[string]bool{}
 	for _, u := range silent {
 		kind := u.GroupVersionKind().String()
-		if checked[kind] || !recent(started) && !recent(u.GetCreationTimestamp().Time) {
+		if checked[kind] || (!recent(started) && !recent(u.GetCreationTimestamp().Time)) {
 			continue
 		}
 		checked[kind] = true

@@ -31,5 +31,5 @@ func awaitUncordon(nodes []*corev1.Node, pods []*corev1.Pod) bool {
 func stoppedByShutdown(pod *corev1.Pod) bool {
 	s := pod.Status
 	return s.Phase == corev1.PodSucceeded ||
-		s.Phase == corev1.PodFailed && (s.Reason == "Terminated" || s.Reason == "NodeShutdown")
+		(s.Phase == corev1.PodFailed && (s.Reason == "Terminated" || s.Reason == "NodeShutdown"))
 }

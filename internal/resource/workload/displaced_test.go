@@ -36,7 +36,7 @@ spec: {selector: {matchLabels: {app: b}}}, status: {observedGeneration: 1, repli
 		}
 		why, err := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b",
 			DuringDrains: c.duringDrains}.Check(t.Context(), env)
-		if err != nil || !strings.Contains(why.Message, c.want) || c.want == "" && why.Failed() {
+		if err != nil || !strings.Contains(why.Message, c.want) || (c.want == "" && why.Failed()) {
 			t.Errorf("%s: got %q, %v; want %q", c.name, why, err, c.want)
 		}
 	}

@@ -112,7 +112,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	nodes = asUnreachable(nodes, env.Skipped)
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
-	if err == nil && (p.After.HoldBack(nodes, pods) || p.DuringDrains && awaitUncordon(nodes, pods)) {
+	if err == nil && (p.After.HoldBack(nodes, pods) || (p.DuringDrains && awaitUncordon(nodes, pods))) {
 		return condition.Condition{}, nil
 	}
 	if err == nil || p.Kind == "DaemonSet" {

@@ -25,7 +25,7 @@ func TestRolloutIgnoresSkippedNodes(t *testing.T) {
 				status: {conditions: [{type: Ready, status: %q}]}}`, node, ready))
 		}
 		why, err := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "a", Name: "b"}.Check(t.Context(), env)
-		if err != nil || why.Failed() == passes || !passes && why.Progress != 5 {
+		if err != nil || why.Failed() == passes || (!passes && why.Progress != 5) {
 			t.Errorf("without %s: got %#v, %v", skipped, why, err)
 		}
 	}

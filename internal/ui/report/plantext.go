@@ -107,7 +107,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 	hosts := map[plan.Finding][]string{}
 	var order []plan.Finding
 	for _, q := range p.Problems {
-		if q.Warning || q.Harmless() && !t.o.Notes {
+		if q.Warning || (q.Harmless() && !t.o.Notes) {
 			continue // warnings are written after the summary
 		}
 		host := q.Host
@@ -171,7 +171,7 @@ func (t *planWriter) change(r plan.ResourceChange) {
 	}
 	for _, c := range r.Changes {
 		// The "+" prefix already shows that a resource is new, so omit details that say only that.
-		if r.Action != plan.Create || c.What != resource.WhatPresent && len(c.Lines) == 0 || c.Why != "" {
+		if r.Action != plan.Create || (c.What != resource.WhatPresent && len(c.Lines) == 0) || c.Why != "" {
 			color := ""
 			if c.Disturbs {
 				color = colorOf(r.Impact())

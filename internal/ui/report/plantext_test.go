@@ -172,7 +172,7 @@ func TestWarningsAtTheEnd(t *testing.T) {
 	} {
 		got := planText(t, p, planOptions{Columns: c.columns, Rows: c.rows})
 		n := strings.Count(got, "\nWarnings\n")
-		if n != c.want || n == 2 && !strings.Contains(got, "\n  m2: file /etc/old is removed\n\nPlan: ") {
+		if n != c.want || (n == 2 && !strings.Contains(got, "\n  m2: file /etc/old is removed\n\nPlan: ")) {
 			t.Errorf("%s: the warnings appear %d times, want %d:\n%s", c.name, n, c.want, got)
 		}
 	}

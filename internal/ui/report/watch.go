@@ -79,7 +79,7 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	// this many rows remain for problems.
 	const few = 6
 	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1
-	if n <= beside || n > room-len(rows) && beside >= few {
+	if n <= beside || (n > room-len(rows) && beside >= few) {
 		for _, line := range sums {
 			rows = append(rows, ui.Row{Text: line})
 		}

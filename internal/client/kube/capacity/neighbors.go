@@ -109,7 +109,7 @@ func (s simulation) neighborFilter(p *resident) filter {
 	for _, t := range p.seeks {
 		counts := s.count(t)
 		first := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
-		all = append(all, func(h *host) bool { return counts[t.domain(h)] > 0 || first && t.domain(h) != "" })
+		all = append(all, func(h *host) bool { return counts[t.domain(h)] > 0 || (first && t.domain(h) != "") })
 	}
 	for _, t := range p.avoids {
 		counts := s.count(t)
@@ -144,7 +144,7 @@ func (s simulation) spreadFilter(p *resident, c corev1.TopologySpreadConstraint)
 	for _, h := range s.nodes {
 		selected := ptr.Deref(c.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
 		tolerated := ptr.Deref(c.NodeTaintsPolicy, ignore) == ignore ||
-			s.excluded[h] == "" && p.tolerates(h.node.Spec.Taints)
+			(s.excluded[h] == "" && p.tolerates(h.node.Spec.Taints))
 		if domain := t.domain(h); domain != "" && selected && tolerated {
 			eligible[domain] = counts[domain]
 		}

@@ -224,8 +224,8 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 	switch {
 	case r.Method == http.MethodGet && ref.Name == "":
 		return a.list(ref, r.URL.Query())
-	case r.Method == http.MethodPatch && r.Header.Get("Content-Type") == applyPatch || r.Method == http.MethodPatch &&
-		there != nil:
+	case (r.Method == http.MethodPatch && r.Header.Get("Content-Type") == applyPatch) ||
+		(r.Method == http.MethodPatch && there != nil):
 		return a.patch(r, ref, there)
 	case there == nil:
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Message: ref.String() +

@@ -103,7 +103,7 @@ func addService(values map[string]any, addresses []netip.Addr) {
 // reject only the Service, while the kubelets would point new Pods at an address where nothing answers.
 func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
 	// With only kubelet.clusterDNS, the kubelets do not follow the Service, whose address may come from a patch.
-	if dns := c.Addons.CoreDNS; dns.Disabled || dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0 {
+	if dns := c.Addons.CoreDNS; dns.Disabled || (dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0) {
 		return nil
 	}
 	for _, want := range c.DNSServiceAddresses() {

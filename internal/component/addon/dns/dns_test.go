@@ -162,7 +162,7 @@ func TestTheServiceKeepsItsAddress(t *testing.T) {
 	} {
 		got := GuardAddress(input(t, c.file, nil).Cluster, strings.Fields(c.current))
 		if (got == nil) != (c.want == "") ||
-			got != nil && !(got[0].Blocks && strings.Contains(got[0].Message, c.want)) {
+			(got != nil && !(got[0].Blocks && strings.Contains(got[0].Message, c.want))) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

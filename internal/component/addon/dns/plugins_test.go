@@ -20,7 +20,7 @@ func TestCorefileWithAPluginThatWasLeftOut(t *testing.T) {
 		in := input(t, "", nil)
 		in.Cluster.Corefile = []byte(corefile)
 		_, problems := Steps(in)
-		if len(problems) != min(len(want), 1) || want != "" && !strings.Contains(problems[0].Message, want) {
+		if len(problems) != min(len(want), 1) || (want != "" && !strings.Contains(problems[0].Message, want)) {
 			t.Errorf("%q: %v, want %q", corefile, problems, want)
 		}
 		in.BundleOf(v1alpha1.Host{}).Parts[0].Verified = "its signature"

@@ -23,7 +23,7 @@ func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 		o, isObject := r.(kubeapi.Object)
 		updated := slices.ContainsFunc(s.Changes,
 			func(c plan.ResourceChange) bool { return c.Resource == r.ID() && c.Action == plan.Update })
-		needed := isObject && (o.Ref().Kind == "Deployment" || o.Ref().Kind == "ConfigMap" && updated)
+		needed := isObject && (o.Ref().Kind == "Deployment" || (o.Ref().Kind == "ConfigMap" && updated))
 		if needed && json.Unmarshal(o.Object, &fields) != nil {
 			return nil, 0 // the API rejects such a patch
 		}

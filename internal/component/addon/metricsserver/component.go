@@ -33,7 +33,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // mayRun reports whether metrics-server can be scheduled on h: on workers, or on control plane nodes if the cluster has
 // no workers.
 func mayRun(c *cluster.Cluster, h v1alpha1.Host) bool {
-	return slices.Contains(h.Roles, v1alpha1.Worker) || c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0
+	return slices.Contains(h.Roles, v1alpha1.Worker) || (c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0)
 }
 
 func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {

@@ -19,8 +19,10 @@ import (
 // deletion of its kubelet checkpoints comes after all other changes.
 func ManagesPods(c component.Context, h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return k.Kubelet && (OlderKubelet(c, h) && len(k.Manifests) > 0 || ChangesRuntimeLast(c, h) ||
-		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && DropsCheckpointsLast(c, h))
+	return k.Kubelet && ((OlderKubelet(c, h) && len(k.Manifests) > 0) ||
+		ChangesRuntimeLast(c, h) ||
+		(k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane)) ||
+		(len(k.Manifests) > 0 && DropsCheckpointsLast(c, h)))
 }
 
 // steady reports whether a host is currently healthy, so that a change of its kubelet or runtime can wait for all other

@@ -30,13 +30,13 @@ func IsControlPlane(f facts.Host) bool {
 	k := f.Kubernetes
 	hasManifest := func(name string) bool { return k.Manifests[name+".yaml"] != "" }
 	return slices.ContainsFunc(component.ControlPlanePods(), hasManifest) ||
-		len(k.Manifests) > 0 && k.CAs[pki.Kubernetes].Key
+		(len(k.Manifests) > 0 && k.CAs[pki.Kubernetes].Key)
 }
 
 // RetireMember returns the resource that allows the data of a host's former etcd member to be deleted. It returns nil
 // if the host has no static Pod manifest for that etcd cluster, or if the member belongs to an external etcd.
 func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f facts.Host) []resource.Resource {
-	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || !e.Events() && c.Cluster.Etcd.External.Wanted() {
+	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || (!e.Events() && c.Cluster.Etcd.External.Wanted()) {
 		return nil
 	}
 	member := f.Kubernetes.EtcdOf(e.Name)

@@ -30,8 +30,8 @@ func EmulatedVersion(c component.Context) string {
 func ReplacesAPIServer(c component.Context, f facts.Host) bool {
 	is := component.APIVersion(f)
 	own := c.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] != "" // the user sets the emulated version
-	return is != "" && (is != ControlPlaneBundle(c).Kubernetes || !own &&
-		f.Kubernetes.Settings[facts.Emulated] != EmulatedVersion(c))
+	return is != "" && (is != ControlPlaneBundle(c).Kubernetes ||
+		(!own && f.Kubernetes.Settings[facts.Emulated] != EmulatedVersion(c)))
 }
 
 // Upgrades reports whether any API server of a running cluster runs or emulates a version other than the desired one.

@@ -72,7 +72,7 @@ func damagedDir(root string, labels map[string]string) string {
 		return ""
 	}
 	info, err := os.Lstat(filepath.Join(root, s.Dir, s.File))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() != s.Size {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size() != s.Size) {
 		return filepath.Join(root, s.Dir)
 	}
 	return ""

@@ -22,7 +22,7 @@ func (i Images) missingDatabase(env *resource.Env) string {
 		return ""
 	}
 	name := path.Join(i.root(), mainDatabase)
-	if info, err := env.Files.Stat(name); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size == 0 {
+	if info, err := env.Files.Stat(name); errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size == 0) {
 		return name + " is missing or empty"
 	}
 	return ""
