@@ -101,7 +101,9 @@ func (b *Backup) setDefaults(cluster string) {
 	b.Directory = cmp.Or(b.Directory, DefaultBackups)
 	for i := range b.S3 {
 		s := &b.S3[i]
-		s.Name, s.Region, s.Prefix = cmp.Or(s.Name, s.Bucket), cmp.Or(s.Region, "us-east-1"), cmp.Or(s.Prefix, cluster)
+		s.Name = cmp.Or(s.Name, s.Bucket)
+		s.Region = cmp.Or(s.Region, "us-east-1")
+		s.Prefix = cmp.Or(s.Prefix, cluster)
 		if s.PathStyle == nil {
 			// AWS's wildcard certificates do not cover the host name of a bucket with a dot.
 			s.PathStyle = new(s.Endpoint != "" || strings.Contains(s.Bucket, "."))
@@ -134,7 +136,8 @@ func (v *validation) checkBackup(b Backup) {
 		if _, err := age.ParseX25519Recipient(r); err != nil {
 			what := "%q is not an age public key"
 			if strings.HasPrefix(strings.ToUpper(r), "AGE-SECRET-KEY") {
-				r, what = "AGE-SECRET-KEY-…", "%s is a secret key, which must not be in the cluster file"
+				r = "AGE-SECRET-KEY-…"
+				what = "%s is a secret key, which must not be in the cluster file"
 			}
 			v.reject(fmt.Sprintf("backup.recipients[%d]", i),
 				"an age public key, which starts with age1; create one with \"kubewright backup key\"", what, r)

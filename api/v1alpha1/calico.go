@@ -43,7 +43,8 @@ func (n Network) IgnoresPolicies() bool { return n.Plugin != NoPlugin && !n.Uses
 func (o *CalicoOptions) setDefaults(c *Cluster) {
 	if c.Network.Plugin == Calico {
 		o.Encapsulation = cmp.Or(o.Encapsulation, VXLAN)
-		o.BlockSize, o.BlockSizeIPv6 = cmp.Or(o.BlockSize, 26), cmp.Or(o.BlockSizeIPv6, 122)
+		o.BlockSize = cmp.Or(o.BlockSize, 26)
+		o.BlockSizeIPv6 = cmp.Or(o.BlockSizeIPv6, 122)
 	}
 	if nodes := c.nodes(); c.Network.UsesCalico() && nodes >= 50 {
 		o.Typha = cmp.Or(o.Typha, min(20, 3+nodes/250))
@@ -52,7 +53,8 @@ func (o *CalicoOptions) setDefaults(c *Cluster) {
 
 func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	const field = "network.calico"
-	n, o := c.Network, c.Network.Calico
+	n := c.Network
+	o := c.Network.Calico
 	switch {
 	case v.hasProblem("network.plugin"):
 		return
@@ -82,9 +84,11 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	v.between(field+".blockSize", o.BlockSize, 20, 32)
 	v.between(field+".blockSizeIPv6", o.BlockSizeIPv6, 116, 128)
 	for _, p := range pods {
-		size, at := o.BlockSize, field+".blockSize"
+		size := o.BlockSize
+		at := field + ".blockSize"
 		if p.Addr().Is6() {
-			size, at = o.BlockSizeIPv6, at+"IPv6"
+			size = o.BlockSizeIPv6
+			at += "IPv6"
 			if kind, _ := o.Tunnel(); kind == IPIP {
 				v.reject(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
 			}

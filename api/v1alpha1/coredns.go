@@ -72,7 +72,8 @@ func (v *validation) checkCoreDNS(c *Cluster) {
 	if !v.checkCount(field+".zones", len(dns.Zones), maxZones) {
 		return
 	}
-	domain, listed := cmp.Or(c.Network.DNSDomain, "cluster.local"), map[string]bool{}
+	domain := cmp.Or(c.Network.DNSDomain, "cluster.local")
+	listed := map[string]bool{}
 	for i, z := range dns.Zones {
 		at := fmt.Sprintf("%s.zones[%d]", field, i)
 		switch {

@@ -83,7 +83,8 @@ func (d *document) warn(field, want, wrong string) {
 // warnAt is like warn, for a node whose position is not recorded.
 func (d *document) warnAt(n *yaml.Node, field, want, wrong string) {
 	p := d.problem(field, want, wrong)
-	p.Line, p.Column = n.Line, n.Column
+	p.Line = n.Line
+	p.Column = n.Column
 	d.warnings = append(d.warnings, p)
 }
 
@@ -163,7 +164,8 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 	values = map[string]*yaml.Node{}
 	var merges []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		k, value := n.Content[i], n.Content[i+1]
+		k := n.Content[i]
+		value := n.Content[i+1]
 		if !d.visit(k) {
 			return keys, values
 		}

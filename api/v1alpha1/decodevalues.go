@@ -49,7 +49,9 @@ func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
 		}
 	case yaml.MappingNode:
 		for pair := range slices.Chunk(n.Content, 2) {
-			key, value, at := pair[0], pair[1], shorten(join(field, pair[0].Value))
+			key := pair[0]
+			value := pair[1]
+			at := shorten(join(field, pair[0].Value))
 			if nullDeletes && value.Tag == "!!null" && value.Value == "" {
 				d.warnAt(key, at, "null if that is intended; otherwise remove the key",
 					"the key has no value, so the patch deletes this field")
@@ -58,7 +60,8 @@ func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
 		}
 	default:
 		if m := placeholder().FindStringSubmatch(n.Value); m != nil {
-			d.positions[field], d.placeholders[field] = position{n.Line, n.Column}, m[1]
+			d.positions[field] = position{n.Line, n.Column}
+			d.placeholders[field] = m[1]
 		}
 	}
 }

@@ -42,11 +42,13 @@ func (k *KubeProxy) setStrictARP() {
 func (c *Cluster) setApplicationDefaults() {
 	for i := range c.Manifests {
 		m := &c.Manifests[i]
-		m.Namespace, m.Timeout = cmp.Or(m.Namespace, defaultNamespace), cmp.Or(m.Timeout, defaultApplicationTimeout)
+		m.Namespace = cmp.Or(m.Namespace, defaultNamespace)
+		m.Timeout = cmp.Or(m.Timeout, defaultApplicationTimeout)
 	}
 	for i := range c.Charts {
 		h := &c.Charts[i]
-		h.Namespace, h.Timeout = cmp.Or(h.Namespace, defaultNamespace), cmp.Or(h.Timeout, defaultApplicationTimeout)
+		h.Namespace = cmp.Or(h.Namespace, defaultNamespace)
+		h.Timeout = cmp.Or(h.Timeout, defaultApplicationTimeout)
 	}
 }
 

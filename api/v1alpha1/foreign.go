@@ -12,7 +12,8 @@ func (d *document) foreign(root *yaml.Node) bool {
 	var key *yaml.Node
 	like := ""
 	for i := 0; root.Kind == yaml.MappingNode && i+1 < len(root.Content); i += 2 {
-		k, of := root.Content[i], ""
+		k := root.Content[i]
+		of := ""
 		switch {
 		case k.Value == "hosts":
 			return false
@@ -28,7 +29,8 @@ func (d *document) foreign(root *yaml.Node) bool {
 			of = "a KubeKey configuration"
 		}
 		if key == nil && of != "" {
-			key, like = k, of
+			key = k
+			like = of
 		}
 	}
 	if key != nil {

@@ -21,7 +21,8 @@ type HostAlias struct {
 // checkHostAliases rejects aliases that are malformed, or that would redirect a name that the cluster depends on.
 func (v *validation) checkHostAliases(c *Cluster) {
 	const field = "hostPreparation.hostAliases"
-	aliases, names := c.HostPreparation.HostAliases, 0
+	aliases := c.HostPreparation.HostAliases
+	names := 0
 	for _, alias := range aliases {
 		names += len(alias.Hostnames)
 	}

@@ -53,7 +53,8 @@ type decoded struct {
 func decodePart(d *document, content []byte) decoded {
 	f := decoded{document: d, cluster: &Cluster{}}
 	if d.checkSize(content) {
-		f.content, f.root = content, d.read(content)
+		f.content = content
+		f.root = d.read(content)
 	}
 	if f.root != nil {
 		d.decode(f.root, "", reflect.ValueOf(f.cluster).Elem())
@@ -79,7 +80,9 @@ func decodeFile(name string, content []byte) decoded {
 	})
 	f := decoded{document: a.document, cluster: &Cluster{}}
 	if len(a.problems) == 0 {
-		f.root, f.nodes, f.bytes = a.merged, 0, 0
+		f.root = a.merged
+		f.nodes = 0
+		f.bytes = 0
 		f.decode(f.root, "", reflect.ValueOf(f.cluster).Elem())
 		f.rebaseApplications(f.cluster)
 		f.cluster.Include = nil
@@ -153,7 +156,10 @@ func (a *assembly) include(name string, chain []string) error {
 		return errors.New("it contains copies of other included files; move them into their own files")
 	}
 	d := newDocument(name)
-	d.included, d.nodes, d.bytes, d.chartValues = true, a.last.nodes, a.last.bytes, a.last.chartValues
+	d.included = true
+	d.nodes = a.last.nodes
+	d.bytes = a.last.bytes
+	d.chartValues = a.last.chartValues
 	a.last = d
 	f := decodePart(d, content)
 	f.checkComplete()

@@ -23,7 +23,8 @@ func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
 	if base == nil {
 		return over
 	}
-	earlier, later := kubeyaml.Dereference(base), kubeyaml.Dereference(over)
+	earlier := kubeyaml.Dereference(base)
+	later := kubeyaml.Dereference(over)
 	key, combined := combinedLists[field]
 	merged := *later
 	switch {
@@ -70,7 +71,8 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 		}
 		return ""
 	}
-	merged, index := slices.Clone(earlier), map[string]int{}
+	merged := slices.Clone(earlier)
+	index := map[string]int{}
 	for i, entry := range earlier {
 		index[nameOf(entry)] = i
 	}

@@ -54,7 +54,8 @@ var (
 )
 
 func (v *validation) checkPackageManager(name string, m PackageManager) {
-	field, like := "hostPreparation.packageManagers."+name, rpmName
+	field := "hostPreparation.packageManagers." + name
+	like := rpmName
 	if name == "apt" {
 		like = packageName
 	}

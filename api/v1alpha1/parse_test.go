@@ -226,7 +226,8 @@ func TestOwned(t *testing.T) {
 			}
 		}
 	}
-	settings["kubelet"], settings["kube-proxy"] = kubeletFields, kubeProxyFields
+	settings["kubelet"] = kubeletFields
+	settings["kube-proxy"] = kubeProxyFields
 	for name, list := range settings {
 		for i, o := range list {
 			if (o.instead == "") == (o.why == "") {

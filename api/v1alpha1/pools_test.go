@@ -49,7 +49,8 @@ func TestPoolsAreMergedOverTheCluster(t *testing.T) {
 	} {
 		in := func(fields string) string { return c.section + ": {" + fields + "}" }
 		for host, plain := range []string{c.top, c.want} {
-			got, want := settings(in(c.top), in(c.pool), host), settings(in(plain), "", 0)
+			got := settings(in(c.top), in(c.pool), host)
+			want := settings(in(plain), "", 0)
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s over %s: host %d has\n%+v, want\n%+v", c.pool, c.top, host, got, want)
 			}

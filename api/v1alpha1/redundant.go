@@ -97,7 +97,8 @@ func (c *Cluster) ownAPIServerFlags() map[string]string {
 		"requestheader-extra-headers-prefix": "X-Remote-Extra-",
 	}
 	if e := c.Etcd.External; e.Wanted() {
-		flags["etcd-servers"], flags["etcd-prefix"] = strings.Join(e.Endpoints, ","), e.Prefix
+		flags["etcd-servers"] = strings.Join(e.Endpoints, ",")
+		flags["etcd-prefix"] = e.Prefix
 	} else {
 		flags["etcd-prefix"] = "/registry"
 		flags["etcd-cafile"] = pkiDir + "etcd/ca.crt"
@@ -124,18 +125,23 @@ func leaderFlags(program string, port int) map[string]string {
 
 func (c *Cluster) ownControllerManagerFlags() map[string]string {
 	flags := leaderFlags("controller-manager", 10257)
-	flags["cluster-name"], flags["cloud-provider"] = c.Name, c.CloudProvider
+	flags["cluster-name"] = c.Name
+	flags["cloud-provider"] = c.CloudProvider
 	flags["allocate-node-cidrs"] = "true"
 	flags["cluster-cidr"] = strings.Join(c.Network.PodRanges, ",")
 	flags["service-cluster-ip-range"] = strings.Join(c.Network.ServiceRanges, ",")
-	flags["client-ca-file"], flags["root-ca-file"] = pkiDir+"ca.crt", pkiDir+"ca.crt"
-	flags["cluster-signing-cert-file"], flags["cluster-signing-key-file"] = pkiDir+"ca.crt", pkiDir+"ca.key"
+	flags["client-ca-file"] = pkiDir + "ca.crt"
+	flags["root-ca-file"] = pkiDir + "ca.crt"
+	flags["cluster-signing-cert-file"] = pkiDir + "ca.crt"
+	flags["cluster-signing-key-file"] = pkiDir + "ca.key"
 	flags["requestheader-client-ca-file"] = pkiDir + "front-proxy-ca.crt"
 	flags["service-account-private-key-file"] = pkiDir + "sa.key"
 	for _, r := range c.Network.PodRanges {
-		flag, mask := "node-cidr-mask-size-ipv4", strconv.Itoa(c.Network.NodeMask)
+		flag := "node-cidr-mask-size-ipv4"
+		mask := strconv.Itoa(c.Network.NodeMask)
 		if strings.Contains(r, ":") {
-			flag, mask = "node-cidr-mask-size-ipv6", strconv.Itoa(c.Network.NodeMaskIPv6)
+			flag = "node-cidr-mask-size-ipv6"
+			mask = strconv.Itoa(c.Network.NodeMaskIPv6)
 		}
 		flags[flag] = mask
 		if len(c.Network.PodRanges) == 1 {

@@ -104,7 +104,8 @@ func (v *validation) checkRollouts(c *Cluster) {
 		inherit(v.document, poolPrefix(i)+"rollout", &c.Pools[i].Rollout, c.Rollout)
 	}
 	for i, h := range v.hosts {
-		p, field := c.PoolOf(h), v.fields[i]+".labels"
+		p := c.PoolOf(h)
+		field := v.fields[i] + ".labels"
 		hasZone := h.Labels[ZoneLabel] != "" || (p != nil && p.Labels[ZoneLabel] != "")
 		if c.RolloutOf(h).OneZoneAtATime && !hasZone && slices.Contains(h.Roles, Worker) && !v.rejected[field] {
 			v.reject(field, "the label "+ZoneLabel+" on the host or its pool",

@@ -40,7 +40,8 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 	}
 	r.Name = cmp.Or(r.Name, Containerd)
 	if h.Runtime.Name != "" && h.Runtime.Name != r.Name {
-		r.Name, r.Root = h.Runtime.Name, ""
+		r.Name = h.Runtime.Name
+		r.Root = ""
 		if r.Name == cmp.Or(c.Runtime.Name, Containerd) { // the host opts out of its pool's runtime
 			r.Root = c.Runtime.Root
 		}

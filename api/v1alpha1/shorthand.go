@@ -58,7 +58,8 @@ func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 		if key.Value != "patch" || text.Tag != "!!str" || !d.visit(text) {
 			continue
 		}
-		at, offset := join(field, key.Value), text.Line-2
+		at := join(field, key.Value)
+		offset := text.Line - 2
 		if text.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
 			offset++ // the text starts below the key
 		}

@@ -35,7 +35,8 @@ func syntaxOf(lines []string) []string {
 // open by the previous line, and the second result is the one left open by this line.
 func withoutText(line string, open rune) (string, rune) {
 	var b strings.Builder
-	before, escaped := ' ', false
+	before := ' '
+	escaped := false
 	for _, r := range line {
 		shown := ' '
 		switch {

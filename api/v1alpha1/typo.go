@@ -31,7 +31,8 @@ func typos(file string, content []byte) []typo {
 	depth := 0 // nesting depth of braces and brackets
 	for i, syntax := range syntaxOf(lines) {
 		if t := typoIn(lines[i], syntax, depth); t.Wrong != "" {
-			t.File, t.Line = file, i+1
+			t.File = file
+			t.Line = i + 1
 			found = append(found, t)
 		}
 		depth = max(0, depth+bracketBalance(syntax))
@@ -104,7 +105,8 @@ func (d *document) blame(found []typo) {
 				return !t.legal || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
 			})
 		})
-		d.problems, d.warnings = append(summarized(found), others...), nil
+		d.problems = append(summarized(found), others...)
+		d.warnings = nil
 		return
 	}
 	for _, p := range summarized(found) {

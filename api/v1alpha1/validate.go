@@ -184,7 +184,8 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.hostsIncomplete = true
 		return
 	}
-	names, addresses := map[string]string{}, map[string]string{}
+	names := map[string]string{}
+	addresses := map[string]string{}
 	roles := map[Role]int{}
 	for i, h := range c.Hosts {
 		field := fmt.Sprintf("hosts[%d]", i)
@@ -207,7 +208,8 @@ func (v *validation) checkHosts(c *Cluster) {
 			for _, r := range one.Roles {
 				roles[r]++
 			}
-			v.hosts, v.fields = append(v.hosts, one), append(v.fields, field)
+			v.hosts = append(v.hosts, one)
+			v.fields = append(v.fields, field)
 		}
 		v.hostsIncomplete = v.hostsIncomplete || v.hasProblem(field+".name") || v.hasProblem(field+".roles")
 	}
@@ -223,9 +225,11 @@ func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 			cmp.Or(h.SSH.Port, all.Port, 22), cmp.Or(h.SSH.Bastion, all.Bastion))) {
 			return
 		}
-		internal, field := h.InternalAddresses, "internalAddresses"
+		internal := h.InternalAddresses
+		field := "internalAddresses"
 		if len(internal) == 0 && h.Address != "" {
-			internal, field = []string{h.Address}, "address"
+			internal = []string{h.Address}
+			field = "address"
 		}
 		for _, a := range internal {
 			if !yield(field, a+" inside") {
@@ -398,7 +402,8 @@ func (v *validation) checkLabels(field string, labels map[string]string) {
 func (v *validation) checkQualified(field, name string) {
 	prefix, short, found := strings.Cut(name, "/")
 	if !found {
-		prefix, short = "", name
+		prefix = ""
+		short = name
 	}
 	if (found && (len(prefix) > 253 || !dnsName().MatchString(prefix))) || !labelName().MatchString(short) {
 		v.reject(field, "[prefix/]name, where prefix is a DNS name and name has at most 63 letters, digits, -, _ and .",

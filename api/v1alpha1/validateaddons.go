@@ -136,7 +136,8 @@ func (v *validation) checkPoolRouting(c *Cluster) {
 
 func (v *validation) checkIngress(c *Cluster) {
 	const field = "addons.ingress"
-	in, balancer := c.Addons.Ingress, c.Addons.LoadBalancer
+	in := c.Addons.Ingress
+	balancer := c.Addons.LoadBalancer
 	v.between(field+".replicas", in.Replicas, 1, 100)
 	if !in.Enabled {
 		if (in.Address != "" || in.Replicas != 0 || len(in.ExtraArgs) > 0) && !v.isSet(field+".enabled") {

@@ -241,8 +241,8 @@ func (v *validation) checkAPIServer(c *Cluster) {
 		v.reject(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
 	}
 	for i, s := range a.ExtraSANs {
-		at, want := fmt.Sprintf("apiServer.extraSANs[%d]", i),
-			"an IP address or a DNS name, such as api.example.com or *.example.com"
+		at := fmt.Sprintf("apiServer.extraSANs[%d]", i)
+		want := "an IP address or a DNS name, such as api.example.com or *.example.com"
 		name, wildcard := strings.CutPrefix(s, "*.")
 		_, err := netip.ParseAddr(name)
 		switch {
@@ -364,8 +364,8 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 		v.reject("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(list))
 	}
 	for i, s := range list {
-		at, want := fmt.Sprintf("kubelet.clusterDNS[%d]", i),
-			"an address within network.serviceRanges, or a link-local address such as 169.254.20.10 for NodeLocal DNSCache"
+		at := fmt.Sprintf("kubelet.clusterDNS[%d]", i)
+		want := "an address within network.serviceRanges, or a link-local address such as 169.254.20.10 for NodeLocal DNSCache"
 		a, err := netip.ParseAddr(s)
 		switch {
 		case s == "":
@@ -419,8 +419,8 @@ func (v *validation) checkEncryption(e Encryption) {
 		v.reject("encryption.resources", "another encryption.provider, or no resources", "encryption.provider is none")
 	}
 	for i, r := range e.Resources {
-		at, want := fmt.Sprintf("encryption.resources[%d]", i),
-			"a lowercase resource or resource.group, such as secrets, or a wildcard: *.group or *.*"
+		at := fmt.Sprintf("encryption.resources[%d]", i)
+		want := "a lowercase resource or resource.group, such as secrets, or a wildcard: *.group or *.*"
 		name, group, _ := strings.Cut(r, ".")
 		switch {
 		case r == "":

@@ -19,10 +19,12 @@ func (v *validation) checkMembers(c *Cluster) {
 	if c.Etcd.External.Wanted() || members == 0 || v.observed {
 		return // with an external etcd, any number of control plane hosts is valid
 	}
-	role, want := Etcd, "1, 3, 5 or 7"
+	role := Etcd
+	want := "1, 3, 5 or 7"
 	switch {
 	case !hasRole(Etcd):
-		role, want = ControlPlane, want+", or that many hosts with the role etcd"
+		role = ControlPlane
+		want += ", or that many hosts with the role etcd"
 	case members >= 4 && !c.Etcd.Events.Wanted():
 		want += "; to run a second etcd for events on some of them, list those in etcd.events.hosts"
 	}

@@ -137,7 +137,8 @@ func (v *validation) checkRouted(n Network) {
 
 // checkRanges parses a list of CIDRs, and reports whether all are valid. An invalid entry yields the zero Prefix.
 func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, bool) {
-	ranges, ok := make([]netip.Prefix, len(list)), true
+	ranges := make([]netip.Prefix, len(list))
+	ok := true
 	for i, r := range list {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		const want = "a CIDR such as 10.244.0.0/16 or fd00:10:244::/56"

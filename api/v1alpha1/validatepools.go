@@ -63,7 +63,8 @@ func (v *validation) checkPools(c *Cluster) {
 		}
 	}
 	for i := range c.Pools {
-		p, prefix := &c.Pools[i], poolPrefix(i)
+		p := &c.Pools[i]
+		prefix := poolPrefix(i)
 		inherit(v.document, prefix+"kubelet", &p.Kubelet, c.Kubelet)
 		inherit(v.document, prefix+"hostPreparation", &p.HostPreparation, c.HostPreparation)
 		inner := v.below(prefix, fields)
@@ -79,7 +80,8 @@ func (v *validation) below(prefix string, fields []string) *validation {
 		if rest, found := strings.CutPrefix(field, prefix); found {
 			inner.positions[rest] = inner.positions[""]
 			inner.empty[rest] = v.empty[field]
-			inner.rejected[rest], inner.faulty[rest] = v.rejected[field], v.faulty[field]
+			inner.rejected[rest] = v.rejected[field]
+			inner.faulty[rest] = v.faulty[field]
 		}
 	}
 	return inner
@@ -109,7 +111,9 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 	v.checkLabels("labels", p.Labels)
 	v.checkTaints("taints", p.Taints)
 	v.checkSharedSettings(&c, p)
-	c.Kubelet, c.Runtime, c.HostPreparation = p.Kubelet, p.Runtime, p.HostPreparation
+	c.Kubelet = p.Kubelet
+	c.Runtime = p.Runtime
+	c.HostPreparation = p.HostPreparation
 	v.checkPreparation(c.HostPreparation)
 	v.checkHostAliases(&c)
 	v.warnAboutPreparation(c.HostPreparation)
@@ -137,7 +141,8 @@ func (v *validation) checkSharedSettings(c *Cluster, p Pool) {
 	if !slices.Equal(p.Kubelet.ClusterDNS, c.Kubelet.ClusterDNS) {
 		v.reject("kubelet.clusterDNS", want, "it cannot differ between pools")
 	}
-	own, top := p.HostPreparation, c.HostPreparation
+	own := p.HostPreparation
+	top := c.HostPreparation
 	if *cmp.Or(own.ShareBundle, new(true)) != *cmp.Or(top.ShareBundle, new(true)) {
 		v.reject("hostPreparation.shareBundle", want, "it cannot differ between pools")
 	}
@@ -190,7 +195,9 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 				fmt.Sprintf("%d is more than the %d workers, so all but the canary are changed at once", n, workers))
 		}
 	}
-	used, workersOf, workers := map[string]bool{}, map[string]int{}, 0
+	used := map[string]bool{}
+	workersOf := map[string]int{}
+	workers := 0
 	for _, h := range v.hosts {
 		used[h.Pool] = true
 		if slices.Equal(h.Roles, []Role{Worker}) {

@@ -25,7 +25,8 @@ func (v *validation) warnAboutCommands(w Workstation) {
 		if len(command) == 0 || v.faulty[field] {
 			continue
 		}
-		program, args := command[0], command[1:]
+		program := command[0]
+		args := command[1:]
 		if w != nil {
 			v.warnAboutProgram(w, field, program)
 		}

@@ -96,9 +96,13 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 // parsePortRange parses PORT, FIRST-LAST or FIRST+COUNT, as PortRange in k8s.io/apimachinery does. That package is not
 // imported, because it links an HTTP/2 client.
 func parsePortRange(value string) (first, last int, valid bool) {
-	from, to, separator := value, value, byte('-')
+	from := value
+	to := value
+	separator := byte('-')
 	if i := strings.IndexAny(value, "-+"); i >= 0 {
-		from, to, separator = value[:i], value[i+1:], value[i]
+		from = value[:i]
+		to = value[i+1:]
+		separator = value[i]
 	}
 	first, errFirst := strconv.Atoi(from)
 	last, errLast := strconv.Atoi(to)

@@ -176,7 +176,8 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		if names := l.Annotations[CommandsAnnotation]; names != "" {
 			blob.Commands = strings.Split(names, ",")
 		}
-		blob.Content, blob.Glibc = l.Annotations[ContentAnnotation], l.Annotations[GlibcAnnotation]
+		blob.Content = l.Annotations[ContentAnnotation]
+		blob.Glibc = l.Annotations[GlibcAnnotation]
 		if err := blob.check(); err != nil {
 			return p, err
 		}

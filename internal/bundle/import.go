@@ -154,7 +154,8 @@ func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs m
 
 // adoptCollected is like adoptBlobs, for the collections in index.
 func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
-	collections, to := collectionsOf(index), s.Collected()
+	collections := collectionsOf(index)
+	to := s.Collected()
 	if len(collections) == 0 {
 		return nil
 	}

@@ -42,7 +42,8 @@ func withBlob(t *testing.T, file []byte, content string, size int64) io.Reader {
 }
 
 func TestImportDropsUnreferencedBlobs(t *testing.T) {
-	from, to := newStore(t), newStore(t)
+	from := newStore(t)
+	to := newStore(t)
 	addBundle(t, from, "v1.37.1", "linux/amd64")
 	file := withBlob(t, export(t, from, "v1.37.1"), strings.Repeat("x", 512), 512)
 	if _, err := to.Import(t.Context(), file, nil); err != nil {
@@ -55,7 +56,8 @@ func TestImportDropsUnreferencedBlobs(t *testing.T) {
 }
 
 func TestImportChecksFreeSpaceFirst(t *testing.T) {
-	from, to := newStore(t), newStore(t)
+	from := newStore(t)
+	to := newStore(t)
 	addBundle(t, from, "v1.37.1", "linux/amd64")
 	_, err := to.Import(t.Context(), withBlob(t, export(t, from, "v1.37.1"), "x", 1<<60), nil)
 	if !errors.Is(err, syscall.ENOSPC) {
@@ -65,7 +67,8 @@ func TestImportChecksFreeSpaceFirst(t *testing.T) {
 }
 
 func TestImportResumes(t *testing.T) {
-	from, to := newStore(t), newStore(t)
+	from := newStore(t)
+	to := newStore(t)
 	addBundle(t, from, "v1.37.1", "linux/amd64")
 	file := export(t, from, "v1.37.1")
 	if _, err := to.Import(t.Context(), withBlob(t, file, "truncated", 512), nil); err == nil {

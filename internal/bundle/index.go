@@ -125,9 +125,11 @@ func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]st
 func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.Descriptor, error) {
 	var found []v1.Descriptor
 	notFound := NotFoundError{Request: s.Request(), Dir: s.dir}
-	notFound.Request.Kubernetes, notFound.Request.Platform = kubernetes, platform
+	notFound.Request.Kubernetes = kubernetes
+	notFound.Request.Platform = platform
 	for _, d := range bundlesOf(index) {
-		v, p := d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]
+		v := d.Annotations[VersionAnnotation]
+		p := d.Annotations[PlatformAnnotation]
 		notFound.Held = append(notFound.Held, v+" for "+p)
 		if v == kubernetes && (platform == "" || p == platform) {
 			found = append(found, d)

@@ -58,7 +58,8 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 	b, found := s.others[platform]
 	if !found {
 		request := s.reference.Request()
-		request.Platform, request.With = platform, s.reference.Optional
+		request.Platform = platform
+		request.With = s.reference.Optional
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host is %s, but the store has no bundle for Kubernetes %s on that platform",
 				platform, s.Kubernetes),

@@ -169,9 +169,11 @@ func (s *Store) readLock(ctx context.Context) (release func(), err error) {
 
 func (s *Store) lock(ctx context.Context, name string, shared bool, busy string) (func(), error) {
 	l := flock.New(filepath.Join(s.dir, name))
-	try, wait := l.TryLock, l.TryLockContext
+	try := l.TryLock
+	wait := l.TryLockContext
 	if shared {
-		try, wait = l.TryRLock, l.TryRLockContext
+		try = l.TryRLock
+		wait = l.TryRLockContext
 	}
 	held, err := try()
 	if err == nil && !held {

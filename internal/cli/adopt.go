@@ -73,9 +73,13 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	if err := cmp.Or(f.consent.check(c, f.output), checkOverwrite(f.out, encryptedContent)); err != nil {
 		return err
 	}
-	doing, do := "adopt", f.takeOver
+	doing := "adopt"
+	do := f.takeOver
 	if f.abort { // needs neither a bundle nor secrets
-		doing, do, f.bundle, f.inputs = "abort the adoption of", f.undo, noBundle, cluster.Selection{}
+		doing = "abort the adoption of"
+		do = f.undo
+		f.bundle = noBundle
+		f.inputs = cluster.Selection{}
 	}
 	w, err := f.openFile(c, args, doing)
 	if err != nil {

@@ -170,8 +170,9 @@ func TestAgree(t *testing.T) {
 	step := plan.StepChange{Changes: []plan.ResourceChange{{Resource: resource.ID{Kind: "host", Name: "w1"},
 		Action: plan.Remove}}}
 	lost := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}.Override()
-	usual, nothing, forced := &plan.Plan{Steps: []plan.StepChange{step}}, &plan.Plan{},
-		&plan.Plan{Steps: []plan.StepChange{step}, Problems: []plan.Finding{lost}}
+	usual := &plan.Plan{Steps: []plan.StepChange{step}}
+	nothing := &plan.Plan{}
+	forced := &plan.Plan{Steps: []plan.StepChange{step}, Problems: []plan.Finding{lost}}
 	const named, yesNo = "type the cluster name (prod): ", "Apply this plan? [y/N] "
 	for _, c := range []struct {
 		name    string
@@ -197,7 +198,8 @@ func TestAgree(t *testing.T) {
 			want: engine.ErrDeclined},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cmd, out := &cobra.Command{}, bytes.Buffer{}
+			cmd := &cobra.Command{}
+			out := bytes.Buffer{}
 			cmd.SetContext(t.Context())
 			cmd.SetIn(terminal(t, c.typed))
 			cmd.SetErr(&out)

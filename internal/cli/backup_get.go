@@ -37,7 +37,8 @@ func newBackupGet(deps dependencies) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			i, path := k.Info, cmp.Or(*to, k.Name+".backup")
+			i := k.Info
+			path := cmp.Or(*to, k.Name+".backup")
 			if err := fetch(c.Context(), w, k, path); err != nil {
 				return err
 			}

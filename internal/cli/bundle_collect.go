@@ -105,7 +105,8 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 
 // options reads the flags and the cluster file.
 func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) {
-	o.Platforms, o.Exclude = slices.Compact(slices.Sorted(slices.Values(f.platforms))), f.exclude
+	o.Platforms = slices.Compact(slices.Sorted(slices.Values(f.platforms)))
+	o.Exclude = f.exclude
 	o.APIVersions = f.apiVersions
 	for _, platform := range o.Platforms {
 		if platform != "linux/amd64" && platform != "linux/arm64" {
@@ -141,8 +142,11 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	if err != nil {
 		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}
-	o.Cluster, o.Kubernetes, o.HideValues = spec.Name, spec.KubernetesVersion, helm.HideValues
-	o.Registries, o.Applications = loaded.Registries, loaded.Applications
+	o.Cluster = spec.Name
+	o.Kubernetes = spec.KubernetesVersion
+	o.HideValues = helm.HideValues
+	o.Registries = loaded.Registries
+	o.Applications = loaded.Applications
 	if spec.HasRegistry() {
 		o.OwnRegistry = spec.Registry.Host()
 	}

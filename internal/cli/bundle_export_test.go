@@ -10,7 +10,8 @@ import (
 // TestExportIsWrittenBeside checks that an unfinished export is written next to its target. In the system's temporary
 // directory, the leftover of a killed export would be hard to find.
 func TestExportIsWrittenBeside(t *testing.T) {
-	dir, elsewhere := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	elsewhere := t.TempDir()
 	t.Setenv("TMPDIR", elsewhere)
 	file := filepath.Join(dir, "bundle")
 	size, err := exportTo(file, io.Discard, func(w io.Writer) error {

@@ -61,7 +61,8 @@ func addVersions(o *build.Options, entries []string) (err error) {
 // addNeeds adds a cluster's versions and optional components to the options. --kubernetes overrides the Kubernetes
 // version, to prepare an upgrade.
 func addNeeds(o *build.Options, c *cluster.Cluster) error {
-	o.Kubernetes, o.Patches.Versions = cmp.Or(o.Kubernetes, c.KubernetesVersion), c.Versions.ByComponent()
+	o.Kubernetes = cmp.Or(o.Kubernetes, c.KubernetesVersion)
+	o.Patches.Versions = c.Versions.ByComponent()
 	for _, name := range c.OptionalComponents() {
 		if slices.Contains(o.Without, name) {
 			return cmdline.Usagef("the cluster file needs %s; remove --without %[1]s or --file", name)

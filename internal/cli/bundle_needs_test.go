@@ -134,7 +134,8 @@ func TestVersionsAreSkippedOnlyToPrepareAnUpgrade(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeOneHostFile(t, "kubernetesVersion: v1.36.8\nversions: {etcd: v3.6.18}\n")
 	for kubernetes, skips := range map[string]bool{"": false, "1.36.8": false, "v1.37.3": true} {
-		o, c := build.Options{Kubernetes: kubernetes}, &cobra.Command{Run: func(*cobra.Command, []string) {}}
+		o := build.Options{Kubernetes: kubernetes}
+		c := &cobra.Command{Run: func(*cobra.Command, []string) {}}
 		addNeedsFlags(c, &o)
 		c.SetArgs([]string{"--file", "cluster.yaml"})
 		if err := c.Execute(); err != nil || (o.Patches.Skip != nil) != skips {

@@ -276,7 +276,8 @@ func TestPushAdvisesTheAddressOfTheTokenServer(t *testing.T) {
 		}
 		return true
 	})
-	store, advised := platformStore(t, "amd64"), "http://"+host+"/k8s"
+	store := platformStore(t, "amd64")
+	advised := "http://" + host + "/k8s"
 	_, _, err := runBundle(store, "push "+strings.Replace(advised, "127.0.0.1", "localhost", 1))
 	if err == nil || !strings.Contains(err.Error(), "Push to "+advised+",") {
 		t.Errorf("pushing by name: %v", err)

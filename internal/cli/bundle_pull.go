@@ -51,7 +51,8 @@ components.`,
 			if err != nil {
 				return err
 			}
-			o.Kubernetes, o.PackagesFrom = withVersionPrefix(o.Kubernetes), withVersionPrefix(o.PackagesFrom)
+			o.Kubernetes = withVersionPrefix(o.Kubernetes)
+			o.PackagesFrom = withVersionPrefix(o.PackagesFrom)
 			binary, err := deps.agents.For(o.Platform)
 			if err != nil {
 				return err
@@ -61,7 +62,8 @@ components.`,
 				return err
 			}
 			o.Agent = string(content)
-			line, start := report.NewStatusLine(c.ErrOrStderr()), time.Now()
+			line := report.NewStatusLine(c.ErrOrStderr())
+			start := time.Now()
 			o.Status = report.PullProgress(line)
 			result, err := pull.Pull(c.Context(), store, o)
 			line.End()

@@ -79,9 +79,11 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err := checkOverwrite(f.saveCA, otherContent); err != nil {
 		return err
 	}
-	find, advise := f.ownRegistry, f.howToPush
+	find := f.ownRegistry
+	advise := f.howToPush
 	if len(args) > 0 {
-		find, advise = f.otherRegistry, f.howToMirror
+		find = f.otherRegistry
+		advise = f.howToMirror
 	}
 	to, err := find(c, args)
 	if err != nil {
@@ -166,7 +168,8 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, err
 	}
 	defer w.Close()
-	f.spec, f.kubernetes = spec, cmp.Or(f.kubernetes, spec.KubernetesVersion)
+	f.spec = spec
+	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
 	hosts, _ := w.Facts()
 	for _, h := range w.cluster.With(v1alpha1.ControlPlane) {
 		to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate)
@@ -209,7 +212,8 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	if err != nil {
 		return to, cmdline.Usagef("--password-stdin: %w", err)
 	}
-	to.Username, to.Password = f.username, strings.TrimRight(string(password), "\r\n")
+	to.Username = f.username
+	to.Password = strings.TrimRight(string(password), "\r\n")
 	if to.Password == "" {
 		return to, cmdline.Usagef("--password-stdin: the password is empty")
 	}

@@ -15,7 +15,9 @@ func addFileFlag(c *cobra.Command) {
 	if !strings.Contains(c.Use, "[FILE]") || c.Flag("file") != nil {
 		return
 	}
-	file, check, run := c.Flags().StringP("file", "f", clusterFile, "cluster file"), c.Args, c.RunE
+	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
+	check := c.Args
+	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !c.Flags().Changed("file") {
 			return run(c, args)

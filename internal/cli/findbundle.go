@@ -44,7 +44,8 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 	}
 	name := in.name
 	if in.saved != nil {
-		*version, name = in.saved.Kubernetes, in.saved.File
+		*version = in.saved.Kubernetes
+		name = in.saved.File
 	}
 	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
 	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
@@ -71,7 +72,8 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 		return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or cannot " +
 			`be read; nothing was changed. Run "kubewright plan" again`)
 	}
-	w.apply.Bundles, o.Blobs = stored, bundles.Blobs{Store: store}
+	w.apply.Bundles = stored
+	o.Blobs = bundles.Blobs{Store: store}
 	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
 		o.LockFirst = false // choosing among the platforms needs the hosts' facts
 	}
@@ -91,7 +93,8 @@ func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found 
 	}
 	w.bundle, w.apply.Components, w.apply.Kubernetes = b, f.deps.components(b), b.Kubernetes
 	w.apply.Reference = b
-	w.saved.Kubernetes, w.saved.Bundle = b.Kubernetes, b.Digest
+	w.saved.Kubernetes = b.Kubernetes
+	w.saved.Bundle = b.Digest
 	w.saved.OtherBundles = bundles.OtherDigests(bundle.NewSet(b, w.apply.Bundles...), hosts)
 	return nil
 }

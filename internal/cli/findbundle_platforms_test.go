@@ -30,7 +30,8 @@ func TestBundlesOfUnusedPlatformsAreIgnored(t *testing.T) {
 		}
 		return saved
 	}
-	before, after := read("before.plan"), read("after.plan")
+	before := read("before.plan")
+	after := read("after.plan")
 	if after.Kubernetes != "v1.37.1" || after.Bundle != before.Bundle || after.OtherBundles != nil {
 		t.Errorf("saved %+v, and before that %+v", after, before)
 	}

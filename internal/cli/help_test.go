@@ -63,7 +63,8 @@ func TestHelpListsAllChoices(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		usage, want := command.Flag(c.flag).Usage, ": "+strings.Join(c.choices, ", ")
+		usage := command.Flag(c.flag).Usage
+		want := ": " + strings.Join(c.choices, ", ")
 		if !strings.HasSuffix(usage, want) {
 			t.Errorf("%s --%s: the usage %q does not end in %q", c.command, c.flag, usage, want)
 		}

@@ -69,7 +69,8 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 				return err
 			}
 			args = live.withSource(args)
-			in.File, in.Output = args[0], append(args, cmp.Or(out, clusterFile))[1]
+			in.File = args[0]
+			in.Output = append(args, cmp.Or(out, clusterFile))[1]
 			var wrong [2]error
 			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
 			in.Workers, wrong[1] = importedHosts("--worker", workers)
@@ -147,7 +148,8 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 			return errors.New(in.File + " is a directory; specify the inventory file in it, such as " +
 				"inventory.ini or hosts.yaml")
 		}
-		source, in.Beside = file, os.DirFS(filepath.Dir(in.File))
+		source = file
+		in.Beside = os.DirFS(filepath.Dir(in.File))
 	}
 	in.Content, err = io.ReadAll(io.LimitReader(source, importer.MaxBytes+1))
 	return err

@@ -137,7 +137,8 @@ configuration:
 // into single hosts. It warns about unsuitable hosts and returns the names of unreachable ones.
 func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
 	asked := *in
-	asked.Hosts, asked.Full = slices.Clone(in.Hosts), false
+	asked.Hosts = slices.Clone(in.Hosts)
+	asked.Full = false
 	for i, h := range asked.Hosts {
 		if h.Name == "" && draft.IsName(h.Address) {
 			asked.Hosts[i].Name = h.Address // use the address in messages until the hostname is known

@@ -67,7 +67,9 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	case ok && !plans:
 		return in, cmdline.Usagef("%s is a saved plan; this command needs a cluster file", in.name)
 	case ok:
-		in.saved, in.content, in.dir = &saved, saved.Content, filepath.Dir(saved.File)
+		in.saved = &saved
+		in.content = saved.Content
+		in.dir = filepath.Dir(saved.File)
 		return in, nil
 	case len(v1alpha1.SplitParts(in.raw)) > 1:
 		warningsOf(c).warn(in.name + " contains copies of its included files, so the files on disk are not read; " +

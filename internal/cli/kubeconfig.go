@@ -210,7 +210,8 @@ func (w *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster
 	if err != nil {
 		return // cannot happen: the host is connected
 	}
-	name, port := path[0].Host, w.cluster.Cluster.APIServer.Port
+	name := path[0].Host
+	port := w.cluster.Cluster.APIServer.Port
 	if !strings.EqualFold(name, h.Address) && !resolves(c.Context(), h.Address) {
 		// The address is an alias in the SSH configuration. The certificate need not have the real name.
 		entry.Server = "https://" + net.JoinHostPort(name, strconv.Itoa(port))

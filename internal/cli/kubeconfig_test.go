@@ -48,7 +48,8 @@ clusters: [{name: other, cluster: {server: "https://other:6443"}}]
 users: [{name: me, user: {token: abc}}]
 contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 `
-	real, link := filepath.Join(dir, "real"), filepath.Join(dir, "config")
+	real := filepath.Join(dir, "real")
+	link := filepath.Join(dir, "config")
 	if err := os.WriteFile(real, []byte(theirs), 0o644); err != nil {
 		t.Fatal(err)
 	}

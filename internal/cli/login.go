@@ -34,7 +34,8 @@ func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) 
 		l = &login{}
 		w.close = append(w.close, l.close)
 	}
-	l.View, l.event = w.view, w.event
+	l.View = w.view
+	l.event = w.event
 	if l.dialer == nil {
 		prompter := prompt.New(consoleOf(c), l)
 		dialer, err := prompter.Dialer(c.Context(), dir, f.acceptNewHostKeys,

@@ -48,7 +48,9 @@ If several containers have the same name, the newest one is shown.`,
 				return cmdline.Usagef(
 					"--follow and --previous cannot be used together")
 			}
-			f.onlyHost, of.Host, of.Component = args[0], args[0], args[1]
+			f.onlyHost = args[0]
+			of.Host = args[0]
+			of.Component = args[1]
 			w, err := f.openFile(c, []string{cmp.Or(file, clusterFile)}, "logs")
 			if err != nil {
 				return err
@@ -97,7 +99,8 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 			return err
 		}
 		if found.Source != "" {
-			source, of.After = found.Source, found.Cursor
+			source = found.Source
+			of.After = found.Cursor
 		}
 		if !follow {
 			return nil

@@ -49,7 +49,8 @@ func parseMarkdown(page string) (markdown, error) {
 		case open != nil:
 			open.text += line + "\n"
 		case f != nil:
-			open, end = &fencedCode{line: n + 1, language: f[2]}, f[1]
+			open = &fencedCode{line: n + 1, language: f[2]}
+			end = f[1]
 		case strings.HasPrefix(line, "    "):
 			m.indented = append(m.indented, markdownLine{n, strings.TrimSpace(line)})
 		default:

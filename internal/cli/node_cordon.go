@@ -12,7 +12,8 @@ import (
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
 func newNodeCordon(deps dependencies, file *string, cordoned bool) *cobra.Command {
 	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true}
-	name, is := "cordon", "cordoned"
+	name := "cordon"
+	is := "cordoned"
 	c := &cobra.Command{
 		Short: "Mark a node unschedulable",
 		Long: `Marks a node unschedulable. Existing Pods keep running, and DaemonSet Pods can still be scheduled on
@@ -20,12 +21,14 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		Args: cobra.ExactArgs(1),
 	}
 	if !cordoned {
-		name, is = "uncordon", "not cordoned"
-		c.Short, c.Long = "Mark a node schedulable",
-			"Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back "+
-				"automatically."
+		name = "uncordon"
+		is = "not cordoned"
+		c.Short = "Mark a node schedulable"
+		c.Long = "Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back " +
+			"automatically."
 	}
-	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker07\n  kubewright node "+name+
+	c.Use = name + " NAME"
+	c.Example = "  kubewright node " + name + " worker07\n  kubewright node " + name +
 		" worker07 --file prod.yaml"
 	c.RunE = func(c *cobra.Command, args []string) error {
 		w, err := f.openFile(c, []string{*file}, name+" "+args[0]+" of")

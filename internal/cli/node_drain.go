@@ -51,7 +51,8 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 					return err
 				}
 			}
-			start, name := time.Now(), args[0]
+			start := time.Now()
+			name := args[0]
 			w, err := f.open(c, in, "drain "+name+" of")
 			if err != nil {
 				return err

@@ -103,7 +103,8 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
-	in.raw, in.content = raw, content
+	in.raw = raw
+	in.content = content
 	switch {
 	case e.plans && !e.apply:
 		return e.showWithPlan(c, in, done)
@@ -125,7 +126,8 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResu
 		p, err := e.plan(c, in)
 		if err == nil {
 			warningsOf(c).add(p.Warnings()...)
-			done.Plan, err = report.PlanJSON(p), checkComplete(p)
+			done.Plan = report.PlanJSON(p)
+			err = checkComplete(p)
 		}
 		return errors.Join(printJSON(c, done), err)
 	}
@@ -146,7 +148,9 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResu
 // plan computes the plan without taking locks or recording a run.
 func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	f := *e.f
-	f.changes, f.lockFirst, f.fetchCharts = false, false, true
+	f.changes = false
+	f.lockFirst = false
+	f.fetchCharts = true
 	w, err := f.open(c, in, "plan")
 	if err != nil {
 		return nil, failedError{fmt.Errorf("%s was updated, but planning failed: %w", in.name, err)}

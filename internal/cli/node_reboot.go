@@ -68,9 +68,11 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 					return err
 				}
 			}
-			doing, do := "reboot hosts of", f.reboot
+			doing := "reboot hosts of"
+			do := f.reboot
 			if f.cancel {
-				doing, do = "cancel the reboot of", f.cancelReboot
+				doing = "cancel the reboot of"
+				do = f.cancelReboot
 			}
 			w, err := f.open(c, in, doing)
 			if err != nil {
@@ -142,7 +144,8 @@ func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string
 
 // cancelReboot gives up an unfinished reboot, and returns the message about its success.
 func (f *rebootFlags) cancelReboot(c *cobra.Command, w *clusterSession, _ []string) (string, error) {
-	result, confirm := "The reboot is canceled.", f.confirm(c, w, "Cancel the reboot?")
+	result := "The reboot is canceled."
+	confirm := f.confirm(c, w, "Cancel the reboot?")
 	err := operation.CancelReboot{Dir: w.apply.Dir}.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		if p.Empty() {
 			result = "No reboot is unfinished."

@@ -52,7 +52,8 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	if err := os.WriteFile(clusterFile, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, env := &memoryCluster{}, hosttest.New("c1", nil).Env(nil)
+	c := &memoryCluster{}
+	env := hosttest.New("c1", nil).Env(nil)
 	c.env = env
 	const bootID = "/proc/sys/kernel/random/boot_id"
 	if err := env.Files.Write(bootID, resource.Attributes{}, strings.NewReader("boot 1\n")); err != nil {

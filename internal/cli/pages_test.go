@@ -300,7 +300,8 @@ func TestTranslationsHaveTheSameCommands(t *testing.T) {
 			continue
 		}
 		translations++
-		want, got := commandLines(readPage(t, filepath.Join(repository, original+".md"))), commandLines(p)
+		want := commandLines(readPage(t, filepath.Join(repository, original+".md")))
+		got := commandLines(p)
 		for i := range max(len(want), len(got)) {
 			if i >= len(want) || i >= len(got) || want[i] != got[i] {
 				t.Errorf("%s: command %d differs from %s.md: got %q, want %q", p.path, i+1, original, at(got, i),

@@ -29,7 +29,8 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		}
 		return backup.AddSigner(oldKey, key.Signer())
 	}
-	ours, other := withSigner(must(os.ReadFile(stored+"unsigned/cluster.key"))), withSigner(must(pki.NewBackupKey()))
+	ours := withSigner(must(os.ReadFile(stored + "unsigned/cluster.key")))
+	other := withSigner(must(pki.NewBackupKey()))
 	for _, c := range []struct {
 		backup  string
 		key     []byte
@@ -44,7 +45,8 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		{"unsigned", other, false, "m1 rejected"},
 	} {
 		dir := t.TempDir()
-		key, file := filepath.Join(dir, "backup.key"), filepath.Join(dir, "cluster.yaml")
+		key := filepath.Join(dir, "backup.key")
+		file := filepath.Join(dir, "cluster.yaml")
 		if err := os.WriteFile(key, c.key, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -241,7 +241,10 @@ func (f *clusterFlags) previewRollback(ctx context.Context, failed *clusterSessi
 
 // rollBackFailure rolls a failed apply back without a prompt, and adds the outcome to its error.
 func rollBackFailure(c *cobra.Command, f clusterFlags, in input, r *rollback.Target, full bool, cause error) error {
-	f.rollbackOnFailure, f.kubernetes, f.allow, f.consent.yes = false, "", condition.Allowed{}, true
+	f.rollbackOnFailure = false
+	f.kubernetes = ""
+	f.allow = condition.Allowed{}
+	f.consent.yes = true
 	f.lockTimeout = max(f.lockTimeout, 30*time.Second) // the agents of the failed apply may still be exiting
 	switch err := rollBack(c, f, in, r, full); {
 	case err == nil:

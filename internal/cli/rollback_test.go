@@ -81,7 +81,8 @@ func TestFailedApplySuggestsOnlyARollbackThatWorks(t *testing.T) {
 func TestSessionsOfACommandShareTheSudoPassword(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
-	c, f := &cobra.Command{}, clusterFlags{login: &login{}, sudoCommand: "mkdir asked && echo secret"}
+	c := &cobra.Command{}
+	f := clusterFlags{login: &login{}, sudoCommand: "mkdir asked && echo secret"}
 	defer f.login.close()
 	for range 2 {
 		w := &clusterSession{}

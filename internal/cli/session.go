@@ -160,7 +160,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	}
 	w.close = append(w.close, w.view.Close)
 	log := warningsOf(c)
-	o.Run.Waits, o.Run.Announce = w.view.Waits, w.view.Plan
+	o.Run.Waits = w.view.Waits
+	o.Run.Announce = w.view.Plan
 	w.events = func(v event.Event) {
 		if v.Kind == event.Warning {
 			log.add(plan.Warning{Host: v.Host, Message: v.Message})
@@ -189,7 +190,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		w.connect = o.Connect
 		return w, nil
 	}
-	o.Events, o.Holder = w.events, lockHolder(w.runID, doing+" "+w.cluster.Name)
+	o.Events = w.events
+	o.Holder = lockHolder(w.runID, doing+" "+w.cluster.Name)
 	o.NeedsTouch = w.dialer.NeedsTouch
 	w.Session, err = operation.Open(ctx, o)
 	if err != nil {

@@ -67,7 +67,8 @@ The output is a valid cluster file with example names and addresses. The recomme
 				}{s, left})
 			}
 			in := exampleCluster(s)
-			in.Version, in.Kubelet = newestKubernetes(c.Context()), kubelet
+			in.Version = newestKubernetes(c.Context())
+			in.Kubelet = kubelet
 			file, err := draft.File(in)
 			if err != nil {
 				return draftError(in, err)
@@ -117,7 +118,8 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 	if err != nil {
 		return k, nil, err
 	}
-	n.EvictionMemory, n.EvictionDisk = thresholds["memory"], thresholds[diskResource]
+	n.EvictionMemory = thresholds["memory"]
+	n.EvictionDisk = thresholds[diskResource]
 	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved),
 		SystemReserved: formatQuantities(n.SystemReserved)}
 	if evict {

@@ -125,7 +125,8 @@ const defaultInterval = 5 * time.Second
 
 // watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
 func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.Duration) error {
-	begin, show := func() {}, report.PrintStatuses(c.OutOrStdout(), output)
+	begin := func() {}
+	show := report.PrintStatuses(c.OutOrStdout(), output)
 	out, isFile := c.OutOrStdout().(*os.File)
 	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
 		begin, show = report.DrawStatuses(live, every)

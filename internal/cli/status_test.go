@@ -17,7 +17,8 @@ func TestWatchFlags(t *testing.T) {
 	} {
 		cmd := newStatus(dependencies{})
 		cmd.SetArgs(c.args)
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
 		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {
 			t.Errorf("%q: got %v, want an error containing %q", c.args, err, c.want)
 		}

@@ -116,7 +116,8 @@ func checkApplications(in input, spec *v1alpha1.Cluster) (warnings []v1alpha1.Pr
 // versionWarnings warns about the entries of versions that fit no release that the cluster could use. A plan checks
 // them against the bundle instead.
 func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
-	chosen, minor := spec.Versions.ByComponent(), semver.MajorMinor(spec.KubernetesVersion)
+	chosen := spec.Versions.ByComponent()
+	minor := semver.MajorMinor(spec.KubernetesVersion)
 	if len(chosen) == 0 {
 		return nil
 	}

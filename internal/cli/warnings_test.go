@@ -35,7 +35,8 @@ func TestPrintJSONAddsWarningsToObjects(t *testing.T) {
 		`{"a":1,"warnings":[{"message":"w"}]}`: map[string]int{"a": 1},
 		`[{}]`:                                 []struct{}{{}},
 	} {
-		c, out := &cobra.Command{}, strings.Builder{}
+		c := &cobra.Command{}
+		out := strings.Builder{}
 		c.SetContext(t.Context())
 		c.SetOut(&out)
 		c.SetErr(io.Discard)

@@ -13,10 +13,12 @@ func TestEndpointAddresses(t *testing.T) {
 	ipv6 := v1alpha1.Network{PodRanges: []string{"10.244.0.0/16", "fd01::/48"}, ServiceRanges: []string{"10.96.0.0/16",
 		"fd02::/112"}}
 	addresses := []string{"10.0.0.11", "fd00::11"}
-	local, external := v1alpha1.Endpoint{Kind: v1alpha1.LocalEndpoint},
-		v1alpha1.Endpoint{Kind: v1alpha1.ExternalEndpoint, Address: "10.0.0.10"}
-	beside, named := external, external
-	beside.Local, named.Address = true, "api.example.com"
+	local := v1alpha1.Endpoint{Kind: v1alpha1.LocalEndpoint}
+	external := v1alpha1.Endpoint{Kind: v1alpha1.ExternalEndpoint, Address: "10.0.0.10"}
+	beside := external
+	named := external
+	beside.Local = true
+	named.Address = "api.example.com"
 	for _, c := range []struct {
 		name     string
 		endpoint v1alpha1.Endpoint

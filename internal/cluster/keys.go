@@ -29,7 +29,8 @@ func (c *Cluster) WantedKeys() rotation.Wanted {
 	}}
 	w.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // already validated
 	if c.Encryption.Provider != "none" {
-		w.Provider, w.Resources = c.Encryption.Provider, c.Encryption.Resources
+		w.Provider = c.Encryption.Provider
+		w.Resources = c.Encryption.Resources
 	}
 	for name, a := range c.authorities() {
 		if name != rotation.Kubelet || a != (v1alpha1.Authority{}) {
@@ -72,7 +73,8 @@ func (l *loader) ownCAs() {
 
 // readOwnCAs reads and validates the CAs that the user supplies, with or without their keys.
 func (c *Cluster) readOwnCAs(s secretFiles, keys bool) (map[rotation.Name]pki.KeyPair, error) {
-	all, purpose := map[rotation.Name]pki.KeyPair{}, map[string]rotation.Name{}
+	all := map[rotation.Name]pki.KeyPair{}
+	purpose := map[string]rotation.Name{}
 	for _, name := range rotation.Names() {
 		a := c.authorities()[name]
 		if a.Certificate == "" {
@@ -90,7 +92,8 @@ func (c *Cluster) readOwnCAs(s secretFiles, keys bool) (map[rotation.Name]pki.Ke
 			return nil, fmt.Errorf("%s: %s is also %s; use separate CAs, or a certificate issued for one purpose would be accepted for both",
 				name.Field(), a.Certificate, other.Title())
 		}
-		all[name], purpose[pin] = pair, name
+		all[name] = pair
+		purpose[pin] = name
 	}
 	return all, nil
 }
@@ -105,7 +108,8 @@ func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error
 		}
 	}
 	bom := []byte("\ufeff") // a byte order mark would hide the first PEM block
-	pair.Certificate, pair.Key = bytes.TrimPrefix(pair.Certificate, bom), bytes.TrimPrefix(pair.Key, bom)
+	pair.Certificate = bytes.TrimPrefix(pair.Certificate, bom)
+	pair.Key = bytes.TrimPrefix(pair.Key, bom)
 	if err := pki.CheckOwnCA(pair.Certificate, pair.Key); err != nil {
 		return pair, fmt.Errorf("%s: %w", a.Certificate, err)
 	}

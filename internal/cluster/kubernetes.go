@@ -72,7 +72,8 @@ func (c *Cluster) APIServers(host string) []string {
 	own := false
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if h.Name == host {
-			list, own = slices.Insert(list, 0, c.APIServer(h)), true
+			list = slices.Insert(list, 0, c.APIServer(h))
+			own = true
 		} else {
 			list = append(list, c.APIServer(h))
 		}

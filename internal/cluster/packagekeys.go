@@ -12,7 +12,8 @@ import (
 // readPackageKeys reads the signing keys of package repositories, by package manager. It rejects private keys, because
 // the files are sent to hosts unchanged.
 func readPackageKeys(dir string, managers v1alpha1.PackageManagers) (map[string]string, error) {
-	keys, all := map[string]string{}, managers.ByName()
+	keys := map[string]string{}
+	all := managers.ByName()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		file := all[name].Key
 		if file == "" {

@@ -30,7 +30,8 @@ func (l *loader) userFiles() {
 // poolInputs reads the proxy password and the package keys of each pool. Those of the top level have the name "".
 func (l *loader) poolInputs(ctx context.Context) {
 	c := l.c
-	c.ProxyPasswords, c.PackageKeys = map[string]string{}, map[string]map[string]string{}
+	c.ProxyPasswords = map[string]string{}
+	c.PackageKeys = map[string]map[string]string{}
 	for prefix, p := range c.Scopes {
 		failures := len(l.errs)
 		if login := p.Runtime.Proxy.Credentials; login.Username != "" {

@@ -84,7 +84,8 @@ func (s secretFiles) read(name string) (plain []byte, encrypted bool, err error)
 	}
 	plain, encrypted, err = s.Open(path, content)
 	if len(plain) > MaxFile {
-		plain, err = nil, limited.TooLargeError{Limit: MaxFile}
+		plain = nil
+		err = limited.TooLargeError{Limit: MaxFile}
 	}
 	return plain, encrypted, inField(name, err)
 }

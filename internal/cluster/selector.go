@@ -20,7 +20,8 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 	if len(terms) == 0 {
 		return nil, errors.New("no hosts are selected; name hosts, pools or roles")
 	}
-	index, selected := indexHosts(hosts), map[string]bool{}
+	index := indexHosts(hosts)
+	selected := map[string]bool{}
 	for _, term := range terms {
 		meanings := slices.DeleteFunc([]string{"host=" + term, "pool=" + term, "role=" + term, term},
 			func(meaning string) bool { return index[meaning] == nil })

@@ -38,7 +38,8 @@ func ReplicaOutage(service string, hosts []v1alpha1.Host, host string,
 		if h.Name == host {
 			o.Instance = instance
 		} else {
-			o.Others, o.Needed = append(o.Others, instance), 1
+			o.Others = append(o.Others, instance)
+			o.Needed = 1
 		}
 	}
 	return o

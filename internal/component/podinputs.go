@@ -17,7 +17,8 @@ import (
 // Inputs returns the resource that restarts the program's static Pod when its files change although its manifest does
 // not. The argument runs is the probe of that manifest.
 func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) staticpod.Inputs {
-	c, r := in.Cluster, staticpod.InputsOf(pod)
+	c := in.Cluster
+	r := staticpod.InputsOf(pod)
 	r.Digest = runs.(staticpod.Runs).Digest
 	for _, required := range o.Required(c, h, pod.Name) {
 		r.HostFiles = append(r.HostFiles, required.(files.Required).Path)
@@ -35,7 +36,8 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resour
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")
 		if writer, is := keys[file]; is && !slices.Contains(r.HostFiles, file) {
-			r.HostFiles, r.Writers = append(r.HostFiles, file), append(r.Writers, writer)
+			r.HostFiles = append(r.HostFiles, file)
+			r.Writers = append(r.Writers, writer)
 		}
 	}
 	return r

@@ -62,7 +62,8 @@ func (c Context) CheckAfterProviders(s plan.Step, key plan.Key, exists bool) []p
 	if s.Scope() == plan.NodeScope {
 		check = plan.NodeStep(s.Host, key, s.TargetHost())
 	}
-	check.Requires, check.Needs = []plan.Prerequisite{plan.After(s.StepID)}, []plan.Goal{ProvidersReady}
+	check.Requires = []plan.Prerequisite{plan.After(s.StepID)}
+	check.Needs = []plan.Goal{ProvidersReady}
 	if slices.Contains(s.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}

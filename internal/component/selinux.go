@@ -41,9 +41,11 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 		return nil
 	}
 	r := in.Cluster.RuntimeOf(h)
-	programs, root := []string{"runc", "containerd", "containerd-shim-runc-v2"}, "/var/lib/containerd"
+	programs := []string{"runc", "containerd", "containerd-shim-runc-v2"}
+	root := "/var/lib/containerd"
 	if r.Name == v1alpha1.CRIO {
-		programs, root = []string{"runc", "crio"}, "/var/lib/containers/storage"
+		programs = []string{"runc", "crio"}
+		root = "/var/lib/containers/storage"
 	}
 	external := r.Name == v1alpha1.CRIO && r.External() // its package labels it
 	if external {

@@ -108,7 +108,8 @@ func (r *applicationRun) applyRest(ctx context.Context, clusterErr error) {
 
 // due reports whether the applications need rounds.
 func (r *applicationRun) due(clusterDone bool) bool {
-	x, shown := r.x, r.shown
+	x := r.x
+	shown := r.shown
 	held := x.heldBack()
 	// The steps that look for removed entries exist even if the cluster file lists no manifests or charts.
 	hasEntries := len(held.Findings) > 0 || slices.ContainsFunc(held.Steps, appliesEntry)
@@ -125,7 +126,9 @@ func (r *applicationRun) due(clusterDone bool) bool {
 // unless that is outdated. A step runs at most once, unless its host is lost.
 func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, outdated bool, clusterErr error,
 ) ([]string, error) {
-	x, p, ended := r.x, r.shown, r.ended
+	x := r.x
+	p := r.shown
+	ended := r.ended
 	// After a failure, only a new plan shows which of the cluster's steps are done.
 	replan := clusterErr != nil && x.stale
 	r.observed = true
@@ -135,7 +138,8 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 				return nil, err
 			}
 		}
-		mayMove, lost := hostChanges < maxHostChanges, false
+		mayMove := hostChanges < maxHostChanges
+		lost := false
 		if outdated {
 			p, lost = x.observeApplications(ctx, held(), ended)
 			x.restrict(p)
@@ -152,14 +156,16 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 				return describeFailures(p, ended), err
 			}
 			result, err := x.runRound(ctx, next)
-			lost, outdated = r.recordEnded(next, result, mayMove), result.Done > 0
+			lost = r.recordEnded(next, result, mayMove)
+			outdated = result.Done > 0
 			if err != nil {
 				return describeFailures(p, ended), err
 			}
 		}
 		replan = lost && mayMove
 		if replan {
-			hostChanges, outdated = hostChanges+1, true
+			hostChanges++
+			outdated = true
 		}
 	}
 }
@@ -209,7 +215,8 @@ func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string
 		if !appliesEntry(s) { // such a step may run on every node
 			line = s.Host + ": " + line
 		}
-		failed[s.Application], lines = true, append(lines, line)
+		failed[s.Application] = true
+		lines = append(lines, line)
 	}
 	for _, f := range p.Problems {
 		if f.Blocks && !failed[f.Application] {

@@ -64,7 +64,8 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 			for _, s := range steps {
 				d, ok := observed[s.Host]
 				if !ok {
-					d, lost = unobserved(s, failed[s.Host]), lost || agent.IsLost(failed[s.Host])
+					d = unobserved(s, failed[s.Host])
+					lost = lost || agent.IsLost(failed[s.Host])
 				}
 				found[s.StepID] = d
 			}

@@ -39,7 +39,9 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 			byName[f.Application] = errors.Join(byName[f.Application], errors.New(f.String()))
 		}
 	}
-	blocked, hosts, left := map[plan.StepID]error{}, cluster.BlockedHosts(), unfinished(p)
+	blocked := map[plan.StepID]error{}
+	hosts := cluster.BlockedHosts()
+	left := unfinished(p)
 	for _, s := range p.Graph {
 		switch why := cmp.Or(hosts[""], hosts[s.Host], cluster.Missing[s.Host]); {
 		case byName[s.Application] != nil:
@@ -62,7 +64,8 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	for id := range ended {
 		delete(left, id)
 	}
-	failed, graph := undoneSteps(cluster), p.Graph
+	failed := undoneSteps(cluster)
+	graph := p.Graph
 	maps.Copy(failed, r.failedByProviders())
 	switch {
 	case len(r.changedProviders()) == 0:
@@ -136,7 +139,8 @@ func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, 
 
 // undoneSteps returns the reason for each step of the plan that is not known to be done.
 func undoneSteps(p *plan.Plan) map[plan.StepID]error {
-	failed, left := map[plan.StepID]error{}, unfinished(p)
+	failed := map[plan.StepID]error{}
+	left := unfinished(p)
 	for _, s := range p.Graph {
 		if _, missing := p.Missing[s.Host]; missing {
 			failed[s.StepID] = fmt.Errorf("%s is unreachable", s.Host)

@@ -30,7 +30,8 @@ func (r *applicationRun) applyProviders(ctx context.Context) (clusterErr error) 
 func (r *applicationRun) providers() heldBack {
 	held := r.x.heldBack()
 	awaited := slices.Concat(slices.Collect(maps.Values(r.x.latest.held.awaited))...)
-	required, names := plan.NewGraph(held.Steps).WithPrerequisites(awaited...), map[string]bool{}
+	required := plan.NewGraph(held.Steps).WithPrerequisites(awaited...)
+	names := map[string]bool{}
 	held.Steps = lists.Filter(held.Steps, func(s plan.Step) bool { return required[s.StepID] })
 	for _, s := range held.Steps {
 		names[s.Application] = true
@@ -65,7 +66,8 @@ func (r *applicationRun) suspectProviders(clusterErr error) error {
 // failedByProviders returns the cluster's steps that require a provider which failed. A provider that could not even
 // start, for example because its repository is down, has changed nothing. It fails only a step that has work.
 func (r *applicationRun) failedByProviders() map[plan.StepID]error {
-	failed, left := map[plan.StepID]error{}, unfinished(r.x.latest.plan)
+	failed := map[plan.StepID]error{}
+	left := unfinished(r.x.latest.plan)
 	for step, providers := range r.x.latest.held.awaited {
 		for _, id := range providers {
 			if _, started := r.started[id]; r.ended[id] != nil && (started || left[step] != nil) {

@@ -82,7 +82,8 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 			s.Requires = append(s.Requires, plan.After(plan.StepID{Host: host, Name: other}))
 		}
 		if name == c.hangs {
-			s.Ensures, s.Timeout = []resource.Probe{neverReady{}}, userTimeout
+			s.Ensures = []resource.Probe{neverReady{}}
+			s.Timeout = userTimeout
 		}
 		return s
 	}
@@ -99,7 +100,8 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 		steps = append(steps, pods)
 	}
 	if c.drains {
-		drain, uncordon := step("drain", "", "pods"), step("uncordon", "", "drain")
+		drain := step("drain", "", "pods")
+		uncordon := step("uncordon", "", "drain")
 		drain.Until = uncordon.StepID
 		steps = append(steps, drain, uncordon)
 	}
@@ -130,7 +132,8 @@ func (*stagedCluster) Refresh(context.Context) error { return nil }
 func (c *stagedCluster) Observe(ctx context.Context, steps []plan.Step, hosts []string,
 	report func(string, resource.Observation, error)) error {
 	for _, host := range hosts {
-		o, err := resource.Observation{Resources: map[string]resource.Observed{}}, c.reach(host)
+		o := resource.Observation{Resources: map[string]resource.Observed{}}
+		err := c.reach(host)
 		for _, s := range steps {
 			if s.Host != host || c.finished(s.Name) {
 				continue
@@ -176,7 +179,8 @@ func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)
 	if s.Application == "c" || s.Application == "program" { // fix the order of concurrent steps
 		time.Sleep(time.Second)
 	}
-	c, name := h.c, strings.TrimPrefix(s.Name, "manifest ")
+	c := h.c
+	name := strings.TrimPrefix(s.Name, "manifest ")
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -184,10 +188,12 @@ func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)
 		c.log = append(c.log, name+" fails")
 		return errors.New("rejected")
 	case s.Name == c.loses && c.lost == "":
-		c.lost, c.log = s.Host, append(c.log, s.Host+" is lost")
+		c.lost = s.Host
+		c.log = append(c.log, s.Host+" is lost")
 		return &agent.LostError{Host: s.Host, Err: errors.New("connection reset")}
 	}
-	c.done, c.log = append(c.done, s.Name), append(c.log, name)
+	c.done = append(c.done, s.Name)
+	c.log = append(c.log, name)
 	return nil
 }
 
@@ -327,7 +333,8 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				start, shown := time.Now(), 0
+				start := time.Now()
+				shown := 0
 				_, err := engine.Loop{Target: c.cluster, Events: func(event.Event) {}, Hooks: engine.Hooks{
 					Confirm: func(p *plan.Plan) error {
 						shown = len(p.Steps) - len(p.WithoutApplications().Steps)
@@ -403,7 +410,8 @@ func TestPreviewOfApplicationsIsLimited(t *testing.T) {
 			}
 			return ctx.Err()
 		}
-		start, c := time.Now(), &stagedCluster{extra: 40, observe: hang}
+		start := time.Now()
+		c := &stagedCluster{extra: 40, observe: hang}
 		p, err := engine.Loop{Target: c}.Plan(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)

@@ -35,7 +35,8 @@ func limitCustomResourceWaits(p *plan.Plan) {
 			s.Ensures = lists.Map(s.Ensures, withoutCustomResources)
 			// An entry has one probe, which checks the custom resources last.
 			if len(s.Unhealthy) == 1 && s.Unhealthy[0].Reason == condition.Unreconciled {
-				s.Unhealthy, s.Escalations = nil, nil
+				s.Unhealthy = nil
+				s.Escalations = nil
 			}
 		}
 		if s.HasWork() || isStuck(&s) || len(s.Notes) > 0 {

@@ -17,7 +17,8 @@ func TestUnchangedEntryAwaitsCustomResourcesOnlyForANewEntry(t *testing.T) {
 		Health: plan.Health{Ensures: []resource.Probe{objectset.Ready{Scope: scope}, helm.Ready{Scope: scope}}}}
 	web := plan.Step{StepID: plan.StepID{Name: "manifest web"}, Application: "web",
 		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(db.StepID)}}}
-	create, update := []plan.ResourceChange{{Action: plan.Create}}, []plan.ResourceChange{{Action: plan.Update}}
+	create := []plan.ResourceChange{{Action: plan.Create}}
+	update := []plan.ResourceChange{{Action: plan.Update}}
 	for name, c := range map[string]struct {
 		db, web     []plan.ResourceChange
 		reason      condition.Reason

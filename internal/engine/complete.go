@@ -88,7 +88,8 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 		}
 		err = x.runWork(ctx, p, nil)
 		if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && !hasPermanentFailure(x.result) {
-			stalled, err = true, nil
+			stalled = true
+			err = nil
 		}
 		return false, err
 	})
@@ -96,7 +97,8 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 
 // repeat calls round with the latest plan, and plans again, until round is done or fails.
 func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
-	x.last, x.result = nil, run.Result{Broken: x.result.Broken}
+	x.last = nil
+	x.result = run.Result{Broken: x.result.Broken}
 	for range maxRounds {
 		x.onlyUnhealthy = false
 		if err := x.admit(); err != nil {
@@ -211,7 +213,10 @@ func hasPermanentFailure(r run.Result) bool {
 // planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
 func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
 	c := next.Complete
-	in.Hosts, in.Untested, in.NotReady, in.Missing = c.Hosts, c.Untested, c.NotReady, map[string]string{}
+	in.Hosts = c.Hosts
+	in.Untested = c.Untested
+	in.NotReady = c.NotReady
+	in.Missing = map[string]string{}
 	maps.Copy(in.Missing, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })

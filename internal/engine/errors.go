@@ -25,7 +25,8 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	steps, stated := e.Plan.Index(), slices.Collect(maps.Values(e.Plan.Missing))
+	steps := e.Plan.Index()
+	stated := slices.Collect(maps.Values(e.Plan.Missing))
 	var problems []hostrange.Message
 	for _, p := range e.Plan.Problems {
 		if p.Blocks {
@@ -54,7 +55,8 @@ func describeFailed(steps plan.StepIndex, all []run.Failure) []string {
 	const long = 100
 	first := map[string]*plan.Step{}
 	return hostrange.Merge(lists.Map(all, func(f run.Failure) hostrange.Message {
-		s, cause := steps.Step(f.Step), f.Step.Cause(f.Err.Error())
+		s := steps.Step(f.Step)
+		cause := f.Step.Cause(f.Err.Error())
 		if other := first[cause]; other != nil && other.Key() != s.Key() {
 			cause = fmt.Sprintf("the same error as %q", other.Title())
 		} else if other == nil && len(cause) > long {
@@ -70,7 +72,8 @@ func describeSkipped(steps plan.StepIndex, all []run.Failure, stated []string) (
 	subject := func(f run.Failure) string { return steps.Step(f.Step).Subject() }
 	for _, skipped := range lists.Group(all, func(f run.Failure) string { return f.Err.Error() }) {
 		names := lists.Map(lists.Group(skipped, key), func(same []run.Failure) string {
-			name, hosts := stepname.Display(string(key(same[0]))), hostrange.Format(lists.Map(same, subject))
+			name := stepname.Display(string(key(same[0])))
+			hosts := hostrange.Format(lists.Map(same, subject))
 			if hosts == "" {
 				return name
 			}

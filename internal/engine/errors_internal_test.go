@@ -32,7 +32,8 @@ func TestFailuresPrecedeManyUnreachableHosts(t *testing.T) {
 	p := &plan.Plan{Missing: map[string]string{}, Steps: []plan.StepChange{{Step: drain}}}
 	for i := 61; i <= 99; i++ {
 		host := fmt.Sprint("g", i)
-		p.Hosts, p.Missing[host] = append(p.Hosts, host), fmt.Sprintf("%s (10.0.0.%d:22): unreachable", host, i)
+		p.Hosts = append(p.Hosts, host)
+		p.Missing[host] = fmt.Sprintf("%s (10.0.0.%d:22): unreachable", host, i)
 	}
 	p.Missing["g99"] = "g99 (10.0.0.99:22): login refused"
 	cause := errors.New("m1: drain m3: evictions stopped")

@@ -40,7 +40,8 @@ func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 			s.fleet.Remove(name)
 		}
 	}
-	s.left, s.former = left, former
+	s.left = left
+	s.former = former
 	var targets []v1alpha1.Host
 	for _, h := range former {
 		targets = append(targets, inventory.Host(h))
@@ -105,10 +106,12 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 	rest, problems := inventory.WithoutRenamed(s.file, now)
 	problems = append(problems, inventory.NewMachineIDs(s.file, hosts).Conflicts(forget)...)
 	if len(problems) > 0 {
-		rest, now = s.file, nil
+		rest = s.file
+		now = nil
 	}
 	for _, h := range s.file.Hosts {
-		current, want := s.currentName(h.Name), h.Name
+		current := s.currentName(h.Name)
+		want := h.Name
 		if was, leaves := now[h.Name]; leaves {
 			want = was.Name
 		}
@@ -119,7 +122,8 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 			return nil, err
 		}
 	}
-	s.o.Cluster, s.renamed = rest, now
+	s.o.Cluster = rest
+	s.renamed = now
 	return problems, nil
 }
 

@@ -39,8 +39,10 @@ type heldBack struct {
 // holdBack returns a round without its application steps and findings, and returns those separately.
 func holdBack(r Round) (Round, heldBack) {
 	var held heldBack
-	steps, findings := r.Steps, r.Findings
-	r.Steps, r.Findings = make([]plan.Step, 0, len(steps)), nil
+	steps := r.Steps
+	findings := r.Findings
+	r.Steps = make([]plan.Step, 0, len(steps))
+	r.Findings = nil
 	for _, s := range steps {
 		if s.Application == "" {
 			r.Steps = append(r.Steps, s)
@@ -61,7 +63,8 @@ func holdBack(r Round) (Round, heldBack) {
 
 // detach removes the conditions on applications from the cluster's steps, and returns their steps.
 func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
-	held, awaited := map[plan.StepID]bool{}, map[plan.StepID][]plan.StepID{}
+	held := map[plan.StepID]bool{}
+	awaited := map[plan.StepID][]plan.StepID{}
 	for _, s := range applications {
 		held[s.StepID] = true
 	}

@@ -93,7 +93,8 @@ func (x *execution) runOperations(ctx context.Context, op Operation) error {
 		if failure, ok := errors.AsType[roundError](err); ok {
 			err = r.explain(failure.error)
 			if r.KeepGoing {
-				failures, err = append(failures, err), nil
+				failures = append(failures, err)
+				err = nil
 			}
 		}
 		if err != nil {
@@ -179,14 +180,20 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	x.loop.Target.Authorize(lists.Map(p.Steps, func(c plan.StepChange) plan.Step { return c.Step }))
 	o := x.loop.Steps
 	o.Rollback = x.loop.Rollback
-	o.Host, o.Events, o.Interrupt, o.Broken = x.loop.Target.Host, x.loop.Events, ctx.Done(), x.result.Broken
+	o.Host = x.loop.Target.Host
+	o.Events = x.loop.Events
+	o.Interrupt = ctx.Done()
+	o.Broken = x.result.Broken
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
-		o.Checker, o.Turns, o.LeaseHolders = x.loop.Checker, x.loop.Turns, x.loop.LeaseHolders
+		o.Checker = x.loop.Checker
+		o.Turns = x.loop.Turns
+		o.LeaseHolders = x.loop.LeaseHolders
 	}
 	if x.checksCluster() {
 		x.loop.Cluster.BeginCluster(ctx, x.clusterRound(), x.clusterChanges(p))
 	}
-	x.stale, x.ran = true, true
+	x.stale = true
+	x.ran = true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)
 	if err == nil && x.result.Interrupted {
 		return ErrInterrupted

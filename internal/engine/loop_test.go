@@ -83,14 +83,16 @@ func (l loopHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) 
 		l.log = append(l.log, s.Name+" fails")
 		return errors.New(s.Name + " is broken")
 	}
-	l.done, l.log = append(l.done, s.Name), append(l.log, s.Name)
+	l.done = append(l.done, s.Name)
+	l.log = append(l.log, s.Name)
 	return nil
 }
 
 func (l loopHost) Remove(context.Context, []resource.ID, func(agent.Progress)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.orphans, l.log = nil, append(l.log, "remove orphans")
+	l.orphans = nil
+	l.log = append(l.log, "remove orphans")
 	return nil
 }
 
@@ -280,7 +282,8 @@ func TestResetWithDataNeedsNoObservation(t *testing.T) {
 
 func TestNextOperationLearnsWhichStepsFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		next, steps := scripted(engine.Round{}), loopSteps("succeeds", "fails", "is skipped")
+		next := scripted(engine.Round{})
+		steps := loopSteps("succeeds", "fails", "is skipped")
 		refused := run.Failure{Step: plan.StepID{Host: "m2", Name: "is refused"}, Err: errors.New("no")}
 		loop := engine.Loop{Target: &loopTarget{failures: map[string]int{"fails": 1}},
 			Events: func(event.Event) {}}

@@ -45,7 +45,8 @@ func (x *execution) attempt(ctx context.Context) error {
 	if err := x.admit(); err != nil {
 		return err
 	}
-	p, refused := x.latest.plan, x.latest.Refused
+	p := x.latest.plan
+	refused := x.latest.Refused
 	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
 		return x.endOpenTurns(ctx)
 	}
@@ -76,7 +77,8 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 		if seen[s.Host] {
 			continue
 		}
-		seen[s.Host], in.Hosts = true, append(in.Hosts, s.Host)
+		seen[s.Host] = true
+		in.Hosts = append(in.Hosts, s.Host)
 		if s.Action == (plan.Reset{WithData: true}) { // a host whose records are unreadable can still be reset
 			unobserved = append(unobserved, s.Host)
 		} else {

@@ -137,7 +137,8 @@ func override(findings []plan.Finding, allow condition.Allowed, agreed map[strin
 func (x *execution) compare(ctx context.Context, steps []plan.Step, hosts []string,
 	orphans func(host string, unmentioned []resource.ID) []resource.ID,
 ) (found map[string]plan.Difference, failed map[string]error, err error) {
-	found, failed = map[string]plan.Difference{}, map[string]error{}
+	found = map[string]plan.Difference{}
+	failed = map[string]error{}
 	byHost := plan.IndexByHost(steps)
 	var comparison plan.Comparison
 	var mu sync.Mutex

@@ -57,7 +57,8 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		if c.Limit != nil && r.Store.Log().DeletionProtection {
 			log.DeletionProtection = true // a limited plan shows neither the file's changes nor its removals
 		}
-		log.Cluster, r.begun = round.ID, true
+		log.Cluster = round.ID
+		r.begun = true
 		r.Store.Update(log, c.File, c.Restored.ClusterFile)
 	}
 	if c := round.Complete; c != nil && r.begun {
@@ -97,7 +98,8 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 		log = log.End(resultOf(ctx, err))
 	}
 	if x.latest.plan != nil {
-		log.Cluster, r.keepers = cmp.Or(log.Cluster, x.latest.ID), keepers(x.latest)
+		log.Cluster = cmp.Or(log.Cluster, x.latest.ID)
+		r.keepers = keepers(x.latest)
 	}
 	if x.latest.hasApplications() && (err == nil || x.recordedSuccess) {
 		log = log.Converged(r.Spec)
@@ -129,7 +131,8 @@ func resultOf(ctx context.Context, err error) history.Result {
 
 // keepers returns the control plane and etcd hosts that a round may write to, and whether each is a control plane.
 func keepers(round plannedRound) map[string]bool {
-	hosts, blocked := map[string]bool{}, round.plan.BlockedHosts()
+	hosts := map[string]bool{}
+	blocked := round.plan.BlockedHosts()
 	for _, h := range round.Cluster.CoreHosts() {
 		f, reachable := round.Hosts[h.Name]
 		member := f.Identity.Cluster == round.ID || (f.Identity.Cluster == "" && round.Complete != nil)

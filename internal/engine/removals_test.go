@@ -53,7 +53,8 @@ func (c *removingCluster) Next(v engine.Snapshot) (engine.Round, error) {
 
 // run runs the loop, and returns the messages of its warnings.
 func (c *removingCluster) run(t *testing.T, l engine.Loop) (warnings []string, err error) {
-	l.Target, l.Events = c, func(v event.Event) {
+	l.Target = c
+	l.Events = func(v event.Event) {
 		if v.Kind == event.Warning {
 			warnings = append(warnings, v.Message)
 		}
@@ -113,7 +114,8 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		"a dead host": {removes: host, attempts: "bad", want: "bad fails, a", says: "continuing"},
 	} {
 		c := newRemovingCluster(tc.removes)
-		c.fails, c.backup.Unavailable = "bad", "no etcd"
+		c.fails = "bad"
+		c.backup.Unavailable = "no etcd"
 		c.findings = []plan.Finding{{Message: "wrong", Blocks: tc.blocked}}
 		for step := range strings.FieldsSeq(tc.attempts) {
 			c.backup.Attempts = append(c.backup.Attempts, plan.Step{StepID: plan.StepID{Host: "m1", Name: step},
@@ -139,7 +141,8 @@ func TestWarningsOfAllRoundsAreEmittedOnce(t *testing.T) {
 	c.findings = []plan.Finding{{Warning: true, Message: "always"}, {Message: "harmless"}}
 	c.observe = func(c *stagedCluster, _ context.Context, step string, o *resource.Observed) error {
 		if step == "two" || (step == "manifest b" && c.finished("manifest a")) {
-			o.Warning, o.Remedy = step, "Fix it"
+			o.Warning = step
+			o.Remedy = "Fix it"
 		}
 		return nil
 	}

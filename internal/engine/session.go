@@ -144,7 +144,8 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 	report func(host string, o resource.Observation, err error)) error {
 	s.blobs.AddSteps(steps)
 	s.keys.Authorize(steps)
-	byHost, wanted := plan.IndexByHost(steps), map[string]bool{}
+	byHost := plan.IndexByHost(steps)
+	wanted := map[string]bool{}
 	for _, name := range hosts {
 		wanted[name] = true
 	}

@@ -93,11 +93,15 @@ func (x *execution) repairSick(ctx context.Context) error {
 // tryRepairs runs one round of repairs, and returns the workers that are still NotReady. A worker that has become
 // unreachable stays an error, because the repair may have cut it off.
 func (x *execution) tryRepairs(ctx context.Context, proven bool) (facts.Skipped, error) {
-	p, usual := x.latest.plan.RepairsOf(x.repairing, proven), x.loop
-	x.loop.Hooks, x.loop.Steps.HealthyWithin, x.loop.Steps.TransientFor = Hooks{}, timing.Recovery, timing.Recovery
+	p := x.latest.plan.RepairsOf(x.repairing, proven)
+	usual := x.loop
+	x.loop.Hooks = Hooks{}
+	x.loop.Steps.HealthyWithin = timing.Recovery
+	x.loop.Steps.TransientFor = timing.Recovery
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
 	err := x.runSteps(ctx, p)
-	x.loop, x.result = usual, run.Result{}
+	x.loop = usual
+	x.result = run.Result{}
 	if err == nil {
 		err = x.observe(ctx)
 	}

@@ -136,14 +136,19 @@ func (h hierarchy) delegate(dir string) error {
 // host's swap. cpus is a number of CPUs and memory is in bytes; zero means no limit.
 func (g cgroup) limit(cpus float64, memory int64) error {
 	const period = 100_000 // CPU quota period in µs; the default in cgroup v1 and v2
-	quota, quota2, bytes, bytes2, swap2 := "-1", "max", "-1", "max", "max"
+	quota := "-1"
+	quota2 := "max"
+	bytes := "-1"
+	bytes2 := "max"
+	swap2 := "max"
 	if cpus > 0 {
 		quota = strconv.Itoa(int(cpus * period))
 		quota2 = quota
 	}
 	if memory > 0 {
 		bytes = strconv.FormatInt(memory, 10)
-		bytes2, swap2 = bytes, "0"
+		bytes2 = bytes
+		swap2 = "0"
 	}
 	for _, h := range g.trees {
 		dir := filepath.Join(h.mount, g.path)

@@ -58,8 +58,9 @@ func (s *Set) mountDisk(m machine) error {
 	if err := mountLoop(s.diskFile(m.Name), diskMount); err != nil {
 		return fmt.Errorf("mounting the disk: %w", err)
 	}
-	upper, work, varLib := filepath.Join(diskMount, "root"), filepath.Join(diskMount, "work"),
-		filepath.Join(diskMount, "var-lib")
+	upper := filepath.Join(diskMount, "root")
+	work := filepath.Join(diskMount, "work")
+	varLib := filepath.Join(diskMount, "var-lib")
 	for _, dir := range []string{upper, work} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err

@@ -163,7 +163,8 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 	cmd.Env = append(os.Environ(), "TMPDIR="+work)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()
-	cmd.Stdout, cmd.Stderr = w, w
+	cmd.Stdout = w
+	cmd.Stderr = w
 	var last []string // last lines of output
 	read := make(chan struct{})
 	go func() {

@@ -52,7 +52,8 @@ func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m3, m4 := wanted[0], wanted[1]
+	m3 := wanted[0]
+	m4 := wanted[1]
 	if m3.Index != 2 || m3.RootFS != "old" || m3.Disk != 2<<30 || m3.CPUs != 1 || m3.Memory != 8<<30 {
 		t.Errorf("an existing machine: %+v", m3)
 	}

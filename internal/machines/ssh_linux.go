@@ -55,7 +55,8 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 	}
 	defer session.Close()
 	var stdout, stderr bytes.Buffer
-	session.Stdout, session.Stderr = &stdout, &stderr
+	session.Stdout = &stdout
+	session.Stderr = &stderr
 	err = session.Run(command)
 	result := Result{Stdout: stdout.String(), Stderr: stderr.String()}
 	var exit *ssh.ExitError

@@ -45,7 +45,8 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 	// are private, nothing propagates, so leaveMounts unmounts the network namespaces explicitly.
 	cmd := exec.Command("unshare", "--mount", "--propagation=slave", "--", s.config.Program, "machines", "supervise",
 		m.Name, "--set", s.config.Name, "--cache-dir", s.config.CacheDir)
-	cmd.Stdout, cmd.Stderr = console, console
+	cmd.Stdout = console
+	cmd.Stderr = console
 	cmd.Dir = "/"
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}
@@ -138,7 +139,8 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netn
 	defer group.Close()
 	nspawn := exec.CommandContext(ctx, "systemd-nspawn", nspawnArgs(m, s.config.Program, fmt.Sprintf("/proc/%d/fd/%d",
 		os.Getpid(), int(own)))...)
-	nspawn.Stdout, nspawn.Stderr = os.Stdout, os.Stderr
+	nspawn.Stdout = os.Stdout
+	nspawn.Stderr = os.Stderr
 	nspawn.Env = append(os.Environ(), "SYSTEMD_SECCOMP=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1",
 		"SYSTEMD_NSPAWN_USE_CGNS=1")
 	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, UseCgroupFD: true, CgroupFD: int(group.Fd())}

@@ -42,7 +42,8 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 	var forward, input, output strings.Builder
 	drop := func(b *strings.Builder, match string) { fmt.Fprintf(b, "\t\t%s drop\n", match) }
 	for _, c := range cuts {
-		a, b := ports[c[0]], ports[c[1]]
+		a := ports[c[0]]
+		b := ports[c[1]]
 		switch {
 		case b == "" || (a == "" && c[0] != allPeers):
 			continue // the machine no longer exists

@@ -91,7 +91,8 @@ func TestAdoptionRefusesProviders(t *testing.T) {
 func TestAdoptionOrdersItsSteps(t *testing.T) {
 	onKubeadm(t, "adopt an older patch", func(t *testing.T, w *clusterModel) {
 		w.converge(w.adoptCluster())
-		log, previous := w.history(), 0
+		log := w.history()
+		previous := 0
 		for _, step := range []string{"cp1 backup before the adoption", "cp3 API server certificate",
 			"cp1 cluster roles", "cp1 drain cp2", "cp2 container runtime", "cp2 control plane", "cp2 kubelet",
 			"cp1 node cp2", "cp3 host preparation", "cp1 host preparation", "w1 endpoint", "w1 kubelet",
@@ -112,7 +113,8 @@ func TestAPIServersVerifyKubeletsOnlyAfterTheLastAdoptedHost(t *testing.T) {
 			w.machines["cp1"].facts.Kubernetes.Adoption = stage
 			w.gather()
 			r, err := w.applyOperation().Next(w.snapshot(engine.Needs{}))
-			verifies, issues := false, false
+			verifies := false
+			issues := false
 			for _, s := range r.Steps {
 				for _, each := range s.Resources {
 					if f, _ := each.(files.File); f.ID() == manifestID(apiServer) {
@@ -146,7 +148,8 @@ func TestAdoptionFailsWithoutARequiredStep(t *testing.T) {
 		w.gather()
 		for _, key := range []plan.Key{"etcd", "node", "kubelet", "etcd formed", "inventory", "authorities",
 			"backups"} {
-			a, v := w.adoption(), w.snapshot(engine.Needs{})
+			a := w.adoption()
+			v := w.snapshot(engine.Needs{})
 			a.Apply = withoutStep{a.Apply, key}
 			_, err := a.Preview().Next(v)
 			for r := (engine.Round{Then: a.Save()}); err == nil && r.Then != nil; {

@@ -32,12 +32,18 @@ func externalSnapshot(t *testing.T, runtime string, stage facts.AdoptionStage) e
 		if name != "w1" {
 			*k = clustertest.FactsWithKeys(keys).Kubernetes
 			k.CAs[pki.Etcd] = facts.CA{Certificate: k.CAs[pki.Etcd].Certificate}
-			k.API, k.Formed = true, true
+			k.API = true
+			k.Formed = true
 			k.Manifests = map[string]string{apiServer + ".yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 			k.Settings = map[string]string{facts.EtcdServers: "https://10.0.0.41:2379,https://10.0.0.42:2379"}
 		}
-		k.Joined, k.Kubelet, k.Adoption, k.ForeignRuntime, k.ForeignMinor = true, true, stage, runtime, "1.37"
-		f.Identity.Cluster, f.Identity.ClusterName = modelClusterID, "test"
+		k.Joined = true
+		k.Kubelet = true
+		k.Adoption = stage
+		k.ForeignRuntime = runtime
+		k.ForeignMinor = "1.37"
+		f.Identity.Cluster = modelClusterID
+		f.Identity.ClusterName = "test"
 		f.CRIO = facts.CRIO{External: true, Skopeo: true, StorageDriver: "overlay", CgroupDriver: "systemd"}
 		f.Docker = facts.Docker{External: true, API: "1.45", OldestAPI: "1.24", CgroupDriver: "systemd"}
 	})

@@ -149,7 +149,8 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 		if c.Verdict != k.Verdict {
 			continue
 		}
-		k.Hosts, k.Stores = append(k.Hosts, c.Hosts...), append(k.Stores, c.Stores...)
+		k.Hosts = append(k.Hosts, c.Hosts...)
+		k.Stores = append(k.Stores, c.Stores...)
 		if k.Test == nil || (c.Test != nil && c.Test.Time.After(k.Test.Time)) {
 			k.Test = c.Test
 		}

@@ -28,7 +28,8 @@ func TestNewestBackup(t *testing.T) {
 		}
 		return &key
 	}
-	ours, other := newKey(), newKey()
+	ours := newKey()
+	other := newKey()
 	stored := func(store string, revision int64, key *backup.SigningKey) KeptBackup {
 		i := backup.Info{Name: fmt.Sprint("b", revision), Revision: revision}
 		if key != nil {

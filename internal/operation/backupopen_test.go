@@ -32,7 +32,8 @@ func TestOpenedKubeconfigIsBuiltLocally(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := api.NewAuthInfo()
-	want.ClientCertificateData, want.ClientKeyData = hostile, hostile
+	want.ClientCertificateData = hostile
+	want.ClientKeyData = hostile
 	got := config.AuthInfos["past"]
 	// the map is empty but not nil, which DeepEqual distinguishes
 	got.ImpersonateUserExtra = want.ImpersonateUserExtra

@@ -64,7 +64,8 @@ func TakeBackup(ctx context.Context, s *engine.Session) (info backup.Info, uncop
 // TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
 // name is empty, it tests the newest backup of each location.
 func TestBackup(ctx context.Context, s *engine.Session, name string) error {
-	hosts, store := reachableControlPlanes(s), ""
+	hosts := reachableControlPlanes(s)
+	store := ""
 	if name != "" {
 		k, err := FindBackup(ctx, s, name)
 		if err != nil {

@@ -28,7 +28,8 @@ func TestBadSetting(t *testing.T) {
 				return resource.Output{}, nil
 			})
 		}
-		good, bad := []byte("good"), []byte("bad")
+		good := []byte("good")
+		bad := []byte("bad")
 		apply := func(id string, version int, content []byte) (*session, error) {
 			o := f.operator(id).options(version)
 			o.File = content

@@ -72,7 +72,8 @@ func (restoration) observe(ctx context.Context, s *engine.Session, v engine.Snap
 
 // observe returns the details for an apply.
 func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot, confirmed bool) (_ any, err error) {
-	o, d := observer{v, s}, details{}
+	o := observer{v, s}
+	d := details{}
 	if a.Components != nil {
 		if d, err = o.observeKeys(ctx); err != nil {
 			return nil, err
@@ -115,7 +116,8 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 // untaintedNodes returns the nodes that lack a NoExecute taint of the cluster file. It makes no request if the file has
 // none. If the request fails, it returns all that should have one, because their drains check again.
 func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
-	wanted, untainted := map[string][]kubenode.Taint{}, map[string]bool{}
+	wanted := map[string][]kubenode.Taint{}
+	untainted := map[string]bool{}
 	for _, h := range o.Cluster.Nodes() {
 		if taints := node.EvictingTaints(h); len(taints) > 0 && o.Hosts[h.Name].Kubernetes.Joined {
 			wanted[h.Name] = taints

@@ -43,7 +43,9 @@ func adoptable(topology func(*testing.T) alltest.Recorded, version string) func(
 func (w *clusterModel) becomeKubeadm() {
 	for _, m := range w.machines {
 		m.unclaim()
-		m.owned, m.foreignContainerd, m.facts.Carries = nil, "1.7", []string{runtimeUnit}
+		m.owned = nil
+		m.foreignContainerd = "1.7"
+		m.facts.Carries = []string{runtimeUnit}
 		for name := range m.files {
 			m.files[name] = "kubeadm's"
 		}
@@ -51,9 +53,12 @@ func (w *clusterModel) becomeKubeadm() {
 }
 
 func (m *machine) unclaim() {
-	m.facts.Identity, m.facts.Inventory = facts.Identity{Machine: m.facts.Identity.Machine}, nil
+	m.facts.Identity = facts.Identity{Machine: m.facts.Identity.Machine}
+	m.facts.Inventory = nil
 	k := &m.facts.Kubernetes
-	k.Formed, k.Backups, k.Adoption = false, false, ""
+	k.Formed = false
+	k.Backups = false
+	k.Adoption = ""
 }
 
 func (s *scenario) adoption() adopt.Adoption {

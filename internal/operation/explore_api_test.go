@@ -119,7 +119,8 @@ func apiResources(s plan.Step) (list []resource.Resource) {
 // connected returns a copy of a resource that uses the fake API server.
 func (a *modelAPI) connected(r resource.Resource) resource.Resource {
 	if removed, is := r.(helm.Removed); is { // only a real helm leads to a record
-		removed.Inherited, removed.Spare = slices.Clone(a.releases), nil
+		removed.Inherited = slices.Clone(a.releases)
+		removed.Spare = nil
 		r = removed
 	}
 	v := reflect.New(reflect.TypeOf(r)).Elem()

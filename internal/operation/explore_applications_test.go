@@ -25,9 +25,11 @@ func (s *scenario) withManifests() (faults []injection) {
 		m.Namespace = "default"
 		entry := application.Manifest{Manifest: m, Objects: []application.Object{{JSON: []byte(object)}}}
 		if m.Name == "unreadable" {
-			entry.Objects, entry.Err = nil, errors.New("web.yaml:3: invalid YAML")
+			entry.Objects = nil
+			entry.Err = errors.New("web.yaml:3: invalid YAML")
 		}
-		c.Manifests, c.Applications.Manifests = append(c.Manifests, m), append(c.Applications.Manifests, entry)
+		c.Manifests = append(c.Manifests, m)
+		c.Applications.Manifests = append(c.Applications.Manifests, entry)
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		faults = append(faults, injection{kind: stepFails, host: h.Name, subject: "manifest rejected"})

@@ -32,7 +32,8 @@ func exploredCommands() map[string]commandCase {
 	named := func(name string) func(*testing.T) alltest.Recorded {
 		return func(t *testing.T) alltest.Recorded { return alltest.Topologies(t)[name] }
 	}
-	steady, replaced := named("running, nothing changes"), named("running, hosts are replaced")
+	steady := named("running, nothing changes")
+	replaced := named("running, hosts are replaced")
 	dedicated := func(t *testing.T) alltest.Recorded {
 		r := alltest.Topologies(t)["running, etcd for events is added"]
 		r.File = clustertest.DedicatedEtcdFile
@@ -90,7 +91,8 @@ func exploredCommands() map[string]commandCase {
 
 func newCommandScenario(t *testing.T, c commandCase) *scenario {
 	s := newScenario(t, c.topology(t))
-	s.command, s.existing = c.command, maps.Clone(s.existing)
+	s.command = c.command
+	s.existing = maps.Clone(s.existing)
 	for _, name := range c.former {
 		s.existing[name] = s.existing["w1"]
 		s.input.Leaving = append(s.input.Leaving, facts.Leaver{Host: &facts.Host{Kubernetes: s.existing[name]},

@@ -85,7 +85,8 @@ func TestApplyRestartsWhatHangs(t *testing.T) {
 		t.Run(c.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newModel(t, s, c)
-				err, announced := w.apply(), true
+				err := w.apply()
+				announced := true
 				for _, f := range faults {
 					announced = announced && f.at == 0
 					if restarted := w.machines[f.host].escalated[f.subject]; restarted != (f.at == 0) {

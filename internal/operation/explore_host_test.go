@@ -157,17 +157,22 @@ func (a *action) stop(services ...string) {
 		a.checkStop(a.step, service)
 	}
 	for _, service := range services {
-		a.m.restarting[service], a.restarted[a.step] = true, true
-		a.m.revived[service], a.m.escalated[service] = a.hasFault(serviceHangs, a.step.Host, service), false
+		a.m.restarting[service] = true
+		a.restarted[a.step] = true
+		a.m.revived[service] = a.hasFault(serviceHangs, a.step.Host, service)
+		a.m.escalated[service] = false
 	}
 	a.stopped = append(a.stopped, services...)
 }
 
 func (a *action) wipe() {
 	m := a.m
-	m.facts.Kubernetes, m.facts.Inventory = facts.Kubernetes{}, nil
+	m.facts.Kubernetes = facts.Kubernetes{}
+	m.facts.Inventory = nil
 	m.facts.Identity = facts.Identity{Machine: m.facts.Identity.Machine}
-	m.owned, m.inactive[systemd.KubeletUnit], m.wasReset = nil, true, true
+	m.owned = nil
+	m.inactive[systemd.KubeletUnit] = true
+	m.wasReset = true
 	clear(m.data)
 }
 
@@ -219,7 +224,8 @@ func (a *action) apply(r resource.Resource) error {
 		a.m.sysctls[r.Name] = r.Value
 		a.own(r.ID())
 	case files.Identity:
-		a.m.facts.Identity.Cluster, a.m.facts.Identity.ClusterName = r.Cluster, r.ClusterName
+		a.m.facts.Identity.Cluster = r.Cluster
+		a.m.facts.Identity.ClusterName = r.ClusterName
 	case systemd.Restarted:
 		a.stop(r.Name)
 	case staticpod.HungPodRestarted:
@@ -343,7 +349,8 @@ func (a *action) write(f files.File) error {
 	case facts.FormedFile:
 		k.Formed = true
 	case facts.ExternalFile:
-		k.Formed, k.External = true, a.input.External.Found["cp1"].File[0].Cluster
+		k.Formed = true
+		k.External = a.input.External.Found["cp1"].File[0].Cluster
 	case facts.EventsFormedFile:
 		k.EventsFormed = true
 	case otherWork(plan.StepID{Name: authority.Step}).Path:
@@ -360,7 +367,8 @@ func (a *action) write(f files.File) error {
 }
 
 func (a *action) writeManifest(pod string, f files.File) {
-	k, info := &a.m.facts.Kubernetes, a.manifests[f.Digest]
+	k := &a.m.facts.Kubernetes
+	info := a.manifests[f.Digest]
 	if f.EndsFirst.Name != "" {
 		a.stop(f.EndsFirst.Name, pod)
 	} else {
@@ -371,10 +379,12 @@ func (a *action) writeManifest(pod string, f files.File) {
 	stored := facts.Etcd{InitialCluster: info.initialCluster, InitialClusterState: info.initialState}
 	switch pod {
 	case apiServer:
-		k.Settings[facts.Emulated], k.Settings[facts.EtcdOverrides] = info.emulated, info.eventsServers
+		k.Settings[facts.Emulated] = info.emulated
+		k.Settings[facts.EtcdOverrides] = info.eventsServers
 		a.m.localEtcd = info.local()
 	case facts.MainEtcd:
-		k.Etcd, k.Settings[facts.EtcdKeys] = stored, info.keys
+		k.Etcd = stored
+		k.Settings[facts.EtcdKeys] = info.keys
 		if a.m.restoredBy != "" {
 			a.startRestoredMember()
 		}
@@ -404,7 +414,8 @@ func (a *action) startMember(etcd string, forced bool) {
 		a.violation("%s starts a member that the cluster does not list", a.step)
 		return
 	}
-	a.members[etcd][i].Name, a.m.data[etcd] = a.step.Host, true
+	a.members[etcd][i].Name = a.step.Host
+	a.m.data[etcd] = true
 }
 
 // applyToEtcd simulates a resource that acts on etcd, with the same safety checks as the real resource.
@@ -443,7 +454,8 @@ func (a *action) applyToEtcd(r resource.Resource) error {
 		if !a.m.hasBackup {
 			return errors.New("the backup is not on the host")
 		}
-		a.m.data[facts.MainEtcd], a.m.restoredBy = true, r.Restore
+		a.m.data[facts.MainEtcd] = true
+		a.m.restoredBy = r.Restore
 	case files.SetAside:
 		a.setAside(etcdOfMemberDir(r))
 	}

@@ -77,7 +77,8 @@ func TestWrongClusterFiles(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			s, api := newScenario(t, alltest.Topologies(t)["running, nothing changes"]), newModelAPI(t)
+			s := newScenario(t, alltest.Topologies(t)["running, nothing changes"])
+			api := newModelAPI(t)
 			synctest.Test(t, func(t *testing.T) {
 				team := &team{w: newSharedCluster(newModel(t, s, trial{}), api), addedBy: map[string]string{}}
 				team.makeMistakes(rand.New(rand.NewPCG(uint64(seed), 1)))
@@ -103,7 +104,8 @@ func (m *team) makeMistakes(random *rand.Rand) {
 	w.api.do(w.api.copyEverything)
 	names := slices.Sorted(maps.Keys(mistakes))
 	for _, i := range random.Perm(len(names)) {
-		file, user := m.wrongFile(random, mistakes[names[i]]), fmt.Sprint("user", i)
+		file := m.wrongFile(random, mistakes[names[i]])
+		user := fmt.Sprint("user", i)
 		if file == "" || w.t.Failed() {
 			continue
 		}
@@ -137,7 +139,8 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	before, started := w.entries(), w.started
+	before := w.entries()
+	started := w.started
 	w.api.do(func() { w.api.recreateDropped(spec) })
 	shown, err := w.applyAs(user, file, killAfter)
 	w.api.do(w.api.checkUsersObjects)
@@ -174,6 +177,7 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 		if slices.Contains(m.revisions, file) {
 			warns("undoes", m.authors[len(m.authors)-1])
 		}
-		m.revisions, m.authors = append(m.revisions, file), append(m.authors, user)
+		m.revisions = append(m.revisions, file)
+		m.authors = append(m.authors, user)
 	}
 }

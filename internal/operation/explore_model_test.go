@@ -140,7 +140,8 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	for name, f := range (component.Context{Hosts: s.input.Hosts, Leaving: s.input.Leaving}).AllFacts() {
 		f.Identity.Machine = "machine of " + name
 		if _, exists := s.existing[name]; exists {
-			f.Identity.Cluster, f.Identity.ClusterName = modelClusterID, s.input.Cluster.Name
+			f.Identity.Cluster = modelClusterID
+			f.Identity.ClusterName = s.input.Cluster.Name
 		}
 		w.machines[name] = newMachine(f)
 		for _, etcd := range []string{facts.MainEtcd, facts.EventsEtcd} {
@@ -215,10 +216,12 @@ func newMachine(f facts.Host) *machine {
 		pod := strings.TrimSuffix(name, ".yaml")
 		m.owned = append(m.owned, manifestID(pod))
 		if strings.HasPrefix(pod, "etcd") {
-			m.data[pod], m.owned = true, append(m.owned, dataDirID(pod))
+			m.data[pod] = true
+			m.owned = append(m.owned, dataDirID(pod))
 		}
 	}
-	m.facts, m.sysctls = f, map[string]string{}
+	m.facts = f
+	m.sysctls = map[string]string{}
 	return m
 }
 
@@ -243,7 +246,9 @@ func (w *clusterModel) install(step plan.Step) {
 		if !isFile {
 			continue
 		}
-		pod, info, outdated := podOf(f.ID()), w.manifests[f.Digest], false
+		pod := podOf(f.ID())
+		info := w.manifests[f.Digest]
+		outdated := false
 		switch {
 		case pod != "" && k.Manifests[pod+".yaml"] == "", f.Path == facts.EventsFormedFile && !k.EventsFormed:
 			continue
@@ -295,7 +300,8 @@ func (w *clusterModel) hasFault(kind faultKind, host, subject string) bool {
 // heal removes all injected faults.
 func (w *clusterModel) heal() {
 	w.note("the faults are removed")
-	w.faults, w.healed = nil, true
+	w.faults = nil
+	w.healed = true
 	for _, m := range w.machines {
 		clear(m.broken)
 	}
@@ -380,14 +386,17 @@ func countHosts(hosts []string, matches func(string) bool) (n int) {
 func (w *clusterModel) factsOf(host string) facts.Host {
 	f := w.machines[host].facts
 	k := &f.Kubernetes
-	k.Manifests, k.Settings, k.CAs = maps.Clone(k.Manifests), maps.Clone(k.Settings), maps.Clone(k.CAs)
+	k.Manifests = maps.Clone(k.Manifests)
+	k.Settings = maps.Clone(k.Settings)
+	k.CAs = maps.Clone(k.CAs)
 	k.Kubelet, k.API = w.ready(host, systemd.KubeletUnit), w.ready(host, apiServer)
 	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
 	if minor := w.machines[host].foreignContainerd; minor != "" {
 		if !k.RuntimeDown {
 			k.ForeignMinor = minor
 		}
-		k.Runtime, k.RuntimeDown = "", false
+		k.Runtime = ""
+		k.RuntimeDown = false
 	}
 	k.Checkpoints.Down = k.Checkpoints != facts.Checkpoints{} && !k.Kubelet
 	k.Etcd, k.Events = w.etcdFacts(host, facts.MainEtcd), w.etcdFacts(host, facts.EventsEtcd)
@@ -404,14 +413,16 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 		return e
 	}
 	stored := m.facts.Kubernetes.EtcdOf(etcd)
-	e.InitialCluster, e.InitialClusterState = stored.InitialCluster, stored.InitialClusterState
+	e.InitialCluster = stored.InitialCluster
+	e.InitialClusterState = stored.InitialClusterState
 	e.Forced = m.forced && etcd == facts.MainEtcd
 	i := w.member(etcd, host)
 	if i < 0 || !w.running(host, etcd) {
 		e.Unhealthy = "connection refused"
 		return e
 	}
-	e.ID, e.Learner = w.members[etcd][i].ID, w.members[etcd][i].Learner
+	e.ID = w.members[etcd][i].ID
+	e.Learner = w.members[etcd][i].Learner
 	if e.Learner {
 		return e
 	}

@@ -74,7 +74,8 @@ func present(values ...string) resource.Observed {
 // observeResource reports whether a resource differs from its desired state and, if so, returns an observation from
 // which the resource's own Diff derives the change.
 func (w *clusterModel) observeResource(host string, r resource.Resource) (resource.Observed, bool) {
-	m, absent := w.machines[host], resource.Observed{State: resource.Absent}
+	m := w.machines[host]
+	absent := resource.Observed{State: resource.Absent}
 	k := m.facts.Kubernetes
 	switch r := r.(type) {
 	case files.File:

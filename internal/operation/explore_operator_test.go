@@ -64,9 +64,11 @@ func (f fleetShape) file(s setting, in scope) string {
 
 func (f fleetShape) scenario(t *testing.T) *scenario {
 	steady := alltest.Topologies(t)["running, nothing changes"].Is
-	r, members := alltest.Recorded{File: f.file("", ""), Is: map[string]facts.Kubernetes{}}, map[string]string{}
+	r := alltest.Recorded{File: f.file("", ""), Is: map[string]facts.Kubernetes{}}
+	members := map[string]string{}
 	for i := 1; i <= f.planes; i++ {
-		r.Is[fmt.Sprint("cp", i)], members[fmt.Sprint("cp", i)] = steady["cp1"], fmt.Sprint("10.0.0.", 10+i)
+		r.Is[fmt.Sprint("cp", i)] = steady["cp1"]
+		members[fmt.Sprint("cp", i)] = fmt.Sprint("10.0.0.", 10+i)
 	}
 	for i := 1; i <= f.workers; i++ {
 		r.Is[fmt.Sprint("w", i)] = steady["w1"]
@@ -94,7 +96,8 @@ type operator struct {
 
 // operate runs commands on a healthy cluster, and then requires that the original file repairs it.
 func (f fleetShape) operate(t *testing.T, s *scenario, commands func(*operator)) *trace {
-	original, events := s.input.Cluster, &trace{}
+	original := s.input.Cluster
+	events := &trace{}
 	defer func() { s.input.Cluster = original }()
 	synctest.Test(t, func(t *testing.T) {
 		o := &operator{clusterModel: newModel(t, s, trial{}), shape: f}
@@ -121,7 +124,8 @@ func (o *operator) edit(s setting, in scope) {
 	if o.setting != "" && in == mixedPool {
 		o.canaries = 2
 	}
-	o.setting, o.file = s, o.shape.file(s, in)
+	o.setting = s
+	o.file = o.shape.file(s, in)
 	o.input.Cluster = clustertest.LoadCluster(o.t,
 		"apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+o.file)
 	for i, h := range o.input.Cluster.Hosts {
@@ -144,7 +148,8 @@ func (o *operator) do(name string, command func() error) error {
 	if time.Since(start) > 2*time.Hour {
 		o.violation("the command took %s", time.Since(start))
 	}
-	o.faults, o.allow = nil, condition.Allowed{}
+	o.faults = nil
+	o.allow = condition.Allowed{}
 	time.Sleep(bootTime)
 	for name, m := range o.machines {
 		m.gone = o.has(name, locksOut)
@@ -155,7 +160,8 @@ func (o *operator) do(name string, command func() error) error {
 
 func (o *operator) apply(limit ...string) error {
 	a := o.applyOperation()
-	a.File, a.Limit = []byte(o.file), limit
+	a.File = []byte(o.file)
+	a.Limit = limit
 	return o.do(fmt.Sprint("apply ", limit), func() error { return o.lockAndRun(a) })
 }
 
@@ -242,7 +248,8 @@ func (o *operator) goBack() {
 		}
 		return o.apply()
 	}
-	o.faults, o.allow = nil, condition.Allowed{}
+	o.faults = nil
+	o.allow = condition.Allowed{}
 	o.edit("", "")
 	if bad == locksOut && len(harmed) > 0 {
 		err := back()

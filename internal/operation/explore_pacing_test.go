@@ -53,13 +53,15 @@ type modelTurns struct {
 }
 
 func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error {
-	w, id := m.w, plan.StepID{Host: host, Name: h.Name}
+	w := m.w
+	id := plan.StepID{Host: host, Name: h.Name}
 	time.Sleep(time.Second + time.Duration(hash(id.String())%uint64(9*time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.notePlanned(id)
 	w.hooksRun = append(w.hooksRun, id.String())
-	w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
+	w.worked[id] = true
+	w.starts = append(w.starts, time.Since(w.start))
 	if h.Name == "afterReady" && w.machines[host].drained && !w.healed && len(w.faults) == 0 {
 		w.violation("%s runs while the node is drained", id)
 	}
@@ -75,10 +77,12 @@ func (m modelTurns) RecordTurn(ctx context.Context, host string, t *facts.OpenTu
 	if err := m.Checker.RecordTurn(ctx, host, t); err != nil || t == nil {
 		return err
 	}
-	w, c := m.w, m.w.input.Cluster
+	w := m.w
+	c := m.w.input.Cluster
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h, open := c.Host(host), slices.Sorted(maps.Keys(m.OpenTurns()))
+	h := c.Host(host)
+	open := slices.Sorted(maps.Keys(m.OpenTurns()))
 	for _, other := range open {
 		if c.Host(other).Labels[v1alpha1.ZoneLabel] != h.Labels[v1alpha1.ZoneLabel] {
 			w.violation("%s takes its turn before afterReady has succeeded for %s", host, other)
@@ -109,7 +113,8 @@ type limitedCommand []string
 
 func (c limitedCommand) run(w *clusterModel) error {
 	apply := w.applyOperation()
-	apply.Limit, apply.Kubernetes = c, "v1.37.1"
+	apply.Limit = c
+	apply.Kubernetes = "v1.37.1"
 	err := w.lockAndRun(apply)
 	for id := range w.worked {
 		concerns := func(host string) bool { return id.Host == host || strings.HasSuffix(id.Name, " "+host) }

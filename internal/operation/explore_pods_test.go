@@ -121,7 +121,8 @@ func (w *clusterModel) runPod(a *modelApp, pod *corev1.Pod) {
 		return
 	}
 	if pod.Spec.NodeName == "" {
-		pod.Spec.NodeName, pod.Status.StartTime = w.schedule(a), &metav1.Time{Time: w.pods.now}
+		pod.Spec.NodeName = w.schedule(a)
+		pod.Status.StartTime = &metav1.Time{Time: w.pods.now}
 	}
 	pod.Status = (corev1.PodStatus{StartTime: pod.Status.StartTime})
 	switch {
@@ -138,7 +139,8 @@ func (w *clusterModel) runPod(a *modelApp, pod *corev1.Pod) {
 
 // schedule returns the node for a new Pod, or "" if none takes it.
 func (w *clusterModel) schedule(a *modelApp) string {
-	m, nodes := w.pods, w.pods.nodes
+	m := w.pods
+	nodes := w.pods.nodes
 	if a.volumes != nil {
 		nodes = lists.Filter(a.volumes, func(node string) bool { return len(a.podsOn(node)) == 0 })
 	}

@@ -88,7 +88,8 @@ func TestOneApplyInstallsOrRepairsAProvidedNetwork(t *testing.T) {
 					t.Fatal(err)
 				}
 				w.converge(w.apply())
-				crds, cni := w.firstStart("manifest crds"), w.firstStart("manifest cni")
+				crds := w.firstStart("manifest crds")
+				cni := w.firstStart("manifest cni")
 				if crds < 0 || cni < crds || w.firstStart("manifest web") < cni {
 					w.violation("want crds, cni and web, in this order")
 				}
@@ -178,7 +179,8 @@ func TestUnhealthyClusterNamesTheProvidersThatChanged(t *testing.T) {
 func TestLimitLeavesProvidersUnchanged(t *testing.T) {
 	s := newProviderScenario(t, alltest.Topologies(t)["running, nothing changes"])
 	synctest.Test(t, func(t *testing.T) {
-		w, limited := newModel(t, s, trial{}), s.applyOperation()
+		w := newModel(t, s, trial{})
+		limited := s.applyOperation()
 		limited.Limit = []string{"w1"}
 		delete(w.machines["cp1"].files, workFile("manifest crds"))
 		delete(w.machines["w1"].files, workFile("kubelet"))
@@ -210,7 +212,8 @@ func TestDroppingAProviderNeedsAnOverride(t *testing.T) {
 		t.Errorf("removing only the provides line is refused: %s", got)
 	}
 	v.History = v.History.Begin(history.Run{}, []byte("second"), c.Cluster).Converged(c.Cluster)
-	c.Manifests, c.Applications = nil, application.Set{}
+	c.Manifests = nil
+	c.Applications = application.Set{}
 	if got := refusal(); !strings.Contains(got, "default/cni") || !strings.Contains(got, "default/crds") ||
 		strings.Contains(got, "default/web") {
 		t.Errorf("got %q, want a refusal for cni and crds", got)

@@ -67,7 +67,8 @@ func (c rebootCommand) runOnce(w *clusterModel) (unclosed bool, err error) {
 
 func (c rebootCommand) try(w *clusterModel) {
 	for name, m := range w.machines {
-		m.facts.Reboot.Needed, m.cordoned = slices.Contains(c.hosts, name), name == c.cordoned
+		m.facts.Reboot.Needed = slices.Contains(c.hosts, name)
+		m.cordoned = name == c.cordoned
 	}
 	// A host that is down from the start is skipped by --needed, with a warning.
 	skipped := c.scope == facts.RebootNeeded && slices.ContainsFunc(c.hosts, w.lost)
@@ -107,7 +108,8 @@ func (c rebootCommand) checkFinished(w *clusterModel, err error, times int) {
 		w.violation("the reboot does not converge: %v", err)
 	}
 	for name, m := range w.machines {
-		reboots, commands := 0, 0
+		reboots := 0
+		commands := 0
 		if c.scope == facts.RebootAll || slices.Contains(c.hosts, name) {
 			reboots = times
 		}
@@ -160,19 +162,23 @@ func (a *action) applyToReboot(r resource.Resource) {
 		}
 		a.stop(m.services()...)
 		m.reboots++
-		m.backAt, m.facts.BootID = time.Now().Add(bootTime), fmt.Sprint(a.step.Host, " boot ", m.reboots)
+		m.backAt = time.Now().Add(bootTime)
+		m.facts.BootID = fmt.Sprint(a.step.Host, " boot ", m.reboots)
 		m.facts.Reboot.Needed = false
 	case drain.BackInService:
 		a.checkPrerequisites(a.step, "uncordons the node")
 		node := a.machines[r.Node]
-		node.rebootCordon, node.drained, node.rebootedFor = false, false, r.Request
+		node.rebootCordon = false
+		node.drained = false
+		node.rebootedFor = r.Request
 		a.pods.unqueue(r.Node)
 	}
 }
 
 // checkReadyToReboot enforces that a host is disrupted only after the request is on record and its node is drained.
 func (a *action) checkReadyToReboot() {
-	c, host := a.input.Cluster, a.step.Host
+	c := a.input.Cluster
+	host := a.step.Host
 	a.checkPrerequisites(a.step, "disrupts the host")
 	a.checkRebootLimit(host)
 	if a.m.registered && !a.m.cordoned && !a.m.rebootCordon {

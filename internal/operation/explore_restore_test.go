@@ -136,7 +136,8 @@ func (a *action) startRestoredMember() {
 		}
 	}
 	a.members[facts.MainEtcd] = nil
-	a.restored.id, a.restored.otherNodes = id, []string{staleNode, foreignNode}
+	a.restored.id = id
+	a.restored.otherNodes = []string{staleNode, foreignNode}
 	a.restored.statusReset = map[resource.ID]bool{}
 }
 

@@ -64,7 +64,8 @@ func newScenario(t *testing.T, r alltest.Recorded) *scenario {
 	s := &scenario{input: r.Input(t), existing: r.Is, builds: map[string]*build{}, manifests: map[string]manifestInfo{},
 		contents: map[string][]byte{}, command: applyCommand{}}
 	plane, worker := alltest.RunningHosts(t)
-	s.planeCAs, s.workerCAs = plane.CAs, worker.CAs
+	s.planeCAs = plane.CAs
+	s.workerCAs = worker.CAs
 	return s
 }
 
@@ -78,7 +79,8 @@ func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *
 	if variant == "" {
 		return s.newBuild(op, v, false)
 	}
-	hosts, proofs := map[string]facts.Host{}, proof.Stored(v.Cluster, v.Hosts)
+	hosts := map[string]facts.Host{}
+	proofs := proof.Stored(v.Cluster, v.Hosts)
 	for name, f := range v.Hosts {
 		f.Proofs = facts.Proofs{} // its serial would make every key unique
 		hosts[name] = f
@@ -175,7 +177,8 @@ func (s *scenario) withoutContents(resources []resource.Resource) []resource.Res
 		if f.Path == facts.KubeletVersionFile {
 			f.Digest = strings.TrimSpace(string(f.Content))
 		}
-		s.contents[f.Digest], f.Content = f.Content, nil
+		s.contents[f.Digest] = f.Content
+		f.Content = nil
 		resources[i] = f
 	}
 	return resources

@@ -33,7 +33,8 @@ func TestCommandSequences(t *testing.T) {
 		name := fmt.Sprintf("hosts=%d,hooks=%s", shape.planes+shape.workers, shape.hooks)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, seeds := shape.scenario(t), *sequenceSeeds
+			s := shape.scenario(t)
+			seeds := *sequenceSeeds
 			if shape.workers > 2 {
 				seeds /= 5
 			}
@@ -75,7 +76,8 @@ func (o *operator) improvise(random *rand.Rand) {
 func (o *operator) randomCommand(random *rand.Rand) {
 	hosts := cluster.Names(o.input.Cluster.Hosts)
 	hosts = hosts[:min(len(hosts), 7)]
-	host, other := oneOf(random, hosts...), oneOf(random, hosts...)
+	host := oneOf(random, hosts...)
+	other := oneOf(random, hosts...)
 	switch random.IntN(10) {
 	case 0, 1, 2:
 		within := oneOf(random, 15*time.Second, time.Minute, 4*time.Minute)
@@ -94,7 +96,8 @@ func (o *operator) randomCommand(random *rand.Rand) {
 	case 2:
 		_ = o.reboot(host)
 	case 3:
-		_, _ = o.reboot(host), o.cancelReboot()
+		_ = o.reboot(host)
+		_ = o.cancelReboot()
 	default:
 		_ = o.apply()
 	}
@@ -116,7 +119,9 @@ func (o *operator) stopsAt(err error, hosts ...string) {
 // TestKnownSequences holds sequences that must be tried whatever the seeds are. Their traces in testdata/sequences show
 // the order in which a rollout works.
 func TestKnownSequences(t *testing.T) {
-	small, hooked, large := fleetShape{3, 2, ""}, fleetShape{3, 2, mixedPool}, fleetShape{3, 42, ""}
+	small := fleetShape{3, 2, ""}
+	hooked := fleetShape{3, 2, mixedPool}
+	large := fleetShape{3, 42, ""}
 	for name, c := range map[string]struct {
 		shape    fleetShape
 		commands func(*operator)
@@ -214,7 +219,8 @@ func TestKnownSequences(t *testing.T) {
 }
 
 func TestLimitKeepsDeletionProtection(t *testing.T) {
-	s, api := newScenario(t, alltest.Topologies(t)["running, nothing changes"]), newModelAPI(t)
+	s := newScenario(t, alltest.Topologies(t)["running, nothing changes"])
+	api := newModelAPI(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newSharedCluster(newModel(t, s, trial{}), api)
 		for i, c := range []struct {
@@ -223,7 +229,8 @@ func TestLimitKeepsDeletionProtection(t *testing.T) {
 		}{{nil, false, false}, {[]string{"w1"}, true, true}, {[]string{"w1"}, false, true}, {nil, false, false}} {
 			file := fmt.Sprintf("%sdeletionProtection: %t\nhostPreparation: {sysctls: {%s: '70%d'}}\n",
 				clustertest.RingFile, c.inFile, keepalive, i)
-			w.input.Cluster, w.limit = clustertest.LoadCluster(t, file), c.limit
+			w.input.Cluster = clustertest.LoadCluster(t, file)
+			w.limit = c.limit
 			if _, err := w.applyAs("user", file, 0); err != nil || w.store.Log().DeletionProtection != c.want {
 				t.Errorf("%+v: the protection is %t: %v", c, w.store.Log().DeletionProtection, err)
 			}

@@ -46,7 +46,8 @@ func (w *sharedCluster) applyAs(user, file string, killAfter time.Duration) (sho
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		if m := w.machines[h.Name]; m.wasReset {
-			w.machines[h.Name], w.histories[h.Name] = newMachine(m.facts), nil
+			w.machines[h.Name] = newMachine(m.facts)
+			w.histories[h.Name] = nil
 		}
 	}
 	for _, m := range w.machines { // the model does not compare the content of the stored file

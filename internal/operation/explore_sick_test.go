@@ -60,7 +60,9 @@ func largeScenario(t *testing.T) *scenario {
 		t.Fatalf("the example does not have 209 hosts: %v", err)
 	}
 	usual := alltest.Topologies(t)["running, upgrade with dedicated etcd"].Is
-	r, main, events := alltest.Recorded{Is: map[string]facts.Kubernetes{}}, map[string]string{}, map[string]string{}
+	r := alltest.Recorded{Is: map[string]facts.Kubernetes{}}
+	main := map[string]string{}
+	events := map[string]string{}
 	for _, h := range spec.Hosts {
 		r.File += fmt.Sprintf("- {name: %s, address: %s, roles: %v}\n", h.Name, h.Address, h.Roles)
 		switch {
@@ -69,7 +71,8 @@ func largeScenario(t *testing.T) *scenario {
 		case h.Roles[0] == v1alpha1.Worker:
 			r.Is[h.Name] = usual["w1"]
 		case strings.HasPrefix(h.Name, "events"):
-			r.Is[h.Name], events[h.Name] = facts.Kubernetes{}, h.Address
+			r.Is[h.Name] = facts.Kubernetes{}
+			events[h.Name] = h.Address
 		default:
 			main[h.Name] = h.Address
 		}
@@ -127,7 +130,8 @@ func (o *operator) maintainLargeFleet(random *rand.Rand) {
 		case 1:
 			m.cutOff = true
 		case 2:
-			m.inactive[systemd.KubeletUnit], m.broken[systemd.KubeletUnit] = true, true
+			m.inactive[systemd.KubeletUnit] = true
+			m.broken[systemd.KubeletUnit] = true
 		default: // apply repairs it
 			m.inactive[systemd.KubeletUnit] = true
 			continue
@@ -139,9 +143,11 @@ func (o *operator) maintainLargeFleet(random *rand.Rand) {
 	o.deploy(random, workers[4:], apps...)
 	expect := func(versionOfDown string, reboots int) {
 		for name, m := range o.machines {
-			version, reboots := newerVersion, reboots
+			version := newerVersion
+			reboots := reboots
 			if slices.Contains(down, name) {
-				version, reboots = versionOfDown, 0
+				version = versionOfDown
+				reboots = 0
 			}
 			if got := m.facts.Kubernetes.KubeletVersion; got != version || m.reboots != reboots || o.isDrained(name) {
 				o.violation("%s has %s after %d reboots; drained: %t", name, got, m.reboots, o.isDrained(name))
@@ -209,11 +215,13 @@ func TestSkipping(t *testing.T) {
 		"a change that its pool has missed is tested when the workers return": func(o *operator) {
 			o.succeeds(o.apply())
 			o.edit(crashesKubelet, restPool)
-			o.input.Cluster.Rollout.MaxSkipped, o.excluded = "2", []string{"w3", "w4"}
+			o.input.Cluster.Rollout.MaxSkipped = "2"
+			o.excluded = []string{"w3", "w4"}
 			o.succeeds(o.apply())
 			o.machines["w3"].inactive[systemd.KubeletUnit], o.machines["w4"].inactive[systemd.KubeletUnit] = true, true
 			a := o.applyOperation() // o.apply would object that the file is stored as healthy
-			a.File, o.excluded = []byte(o.file), nil
+			a.File = []byte(o.file)
+			o.excluded = nil
 			o.stopsAt(o.lockAndRun(a), "w3")
 		},
 		"a worker that is lost during the run is an error": func(o *operator) {
@@ -247,7 +255,8 @@ func TestSkipping(t *testing.T) {
 			all := rebootCommand{scope: facts.RebootAll, run: "update"}
 			_, err := all.runOnce(o.clusterModel)
 			o.failsWith(err, "w2")
-			o.faults, o.machines["w2"].gone = nil, true
+			o.faults = nil
+			o.machines["w2"].gone = true
 			_, err = all.runOnce(o.clusterModel)
 			o.failsWith(err, "--exclude w2")
 			o.excluded = []string{"w2"}
@@ -278,7 +287,8 @@ func TestRebootResumesWithoutAWorkerThatCannotBeDrained(t *testing.T) {
 		if o.machines["w3"].reboots != 0 || o.machines["w4"].reboots != 1 {
 			o.violation("w3 has rebooted, or w4 has not")
 		}
-		o.excluded, o.machines["w3"].blocked = nil, nil
+		o.excluded = nil
+		o.machines["w3"].blocked = nil
 		o.succeeds(o.reboot("w3"))
 	})
 }

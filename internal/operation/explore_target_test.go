@@ -94,7 +94,8 @@ func (w *clusterModel) killed() bool { return w.hasFault(runIsKilled, "", "") }
 func (w *clusterModel) lock(hosts []v1alpha1.Host) error {
 	w.skipped = lists.Map(w.excluded,
 		func(h string) facts.Skip { return facts.Skip{Host: h, Reason: facts.SkipExcluded} })
-	w.lockHosts, w.excluded = hosts, nil
+	w.lockHosts = hosts
+	w.excluded = nil
 	if w.gather(); !w.holdsLocks() {
 		return errLocksLost
 	}
@@ -217,7 +218,8 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	nodes := lists.Map(w.nodes(), func(name string) kubenode.NodeFound {
 		n := kubenode.NodeFound{Name: name}
 		if m := w.machines[name]; m != nil {
-			n.Ready, n.Cordoned = w.nodeReady(name), m.cordoned || m.rebootCordon
+			n.Ready = w.nodeReady(name)
+			n.Cordoned = m.cordoned || m.rebootCordon
 			n.Kubelet = m.facts.Kubernetes.KubeletVersion
 		}
 		return n
@@ -226,7 +228,8 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	if needs.Nodes {
 		v.Nodes = nodes
 	} else if c.Rollout.MaxSkipped != "" {
-		d.nodes, d.preflight = nodes, w.skewFindings(v, nodes)
+		d.nodes = nodes
+		d.preflight = w.skewFindings(v, nodes)
 	} else if len(v.Skipped) > 0 {
 		d.nodes = nodes
 	}
@@ -283,7 +286,8 @@ func (w *clusterModel) record(v event.Event) {
 		w.notePlanned(id) // the planner adds steps of its own
 		w.started++
 		if !w.healed {
-			w.worked[id], w.starts = true, append(w.starts, time.Since(w.start))
+			w.worked[id] = true
+			w.starts = append(w.starts, time.Since(w.start))
 		}
 	case event.StepDone:
 		w.round.done[id] = true

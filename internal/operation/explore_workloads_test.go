@@ -168,7 +168,8 @@ func TestKnownWorkloads(t *testing.T) {
 				o.violation("the drain of a rollback would stop at a workload that cannot move")
 			}
 			o.failsWith(o.rollback(o.input.Cluster.Cluster), "ImagePullBackOff")
-			a.imageOn, o.rollsBack = "", true
+			a.imageOn = ""
+			o.rollsBack = true
 		},
 		"only the Pods of the first node move twice": func(o *operator) {
 			a := &modelApp{name: "web", replicas: 30, start: 5 * time.Second}

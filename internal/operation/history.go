@@ -55,7 +55,8 @@ func (h History) List() (list []ListedRevision) {
 		if same == 0 {
 			first[r.File] = r.Number
 		}
-		r.File, r.Inputs = "", nil
+		r.File = ""
+		r.Inputs = nil
 		list = append(list, ListedRevision{r, same})
 	}
 	return list

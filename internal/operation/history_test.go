@@ -34,7 +34,8 @@ func (o *simOperator) withFile(text string) options {
 		file += fmt.Sprintf("- {name: %s, address: %s, roles: %s}\n", h.Name, h.Address, h.Roles)
 	}
 	p := o.options(1)
-	p.File, p.Holder.Who = []byte(file+text), o.id
+	p.File = []byte(file + text)
+	p.Holder.Who = o.id
 	spec, err := v1alpha1.Parse("cluster.yaml", p.File)
 	if err != nil {
 		o.fleet.t.Fatal(err)
@@ -256,7 +257,8 @@ func TestRunStopsIfAnotherChangedTheClusterSinceItPlanned(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			calm(t, func(f *simFleet) {
 				f.applyFile("first", "")
-				ann, before := f.operator("ann"), 0
+				ann := f.operator("ann")
+				before := 0
 				f.inSession(ann.withFile("# ann\n"), func(s *session) {
 					err := s.Apply(f.t.Context(), func(*plan.Plan) error {
 						for _, connection := range ann.ends {
@@ -282,7 +284,8 @@ func TestRunStopsIfAnotherChangedTheClusterSinceItPlanned(t *testing.T) {
 func TestResetStopsIfTheClusterChangedSinceItsPreview(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.applyFile("first", "")
-		ann, reset := f.operator("reset"), operation.Reset{Hosts: f.names}
+		ann := f.operator("reset")
+		reset := operation.Reset{Hosts: f.names}
 		f.inSession(ann.withFile(""), func(s *session) {
 			if _, err := reset.Preview(f.t.Context(), s.Session); err != nil {
 				f.t.Fatal(err)

@@ -79,7 +79,9 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	round := p.round()
 	rollout.Pace(&round, v, func(string) bool { return false })
-	round.Findings, round.Then, round.Explain = append(findings, round.Findings...), settleReboot{}, explainReboot
+	round.Findings = append(findings, round.Findings...)
+	round.Then = settleReboot{}
+	round.Explain = explainReboot
 	return round, nil
 }
 

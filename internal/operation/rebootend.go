@@ -94,7 +94,8 @@ type endCanceledTurns struct{ request *facts.RebootRequest }
 func (endCanceledTurns) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 
 func (e endCanceledTurns) Next(v engine.Snapshot) (engine.Round, error) {
-	r, pending := engine.Round{Groups: all.Groups(v.Cluster)}, proof.Stored(v.Cluster, v.Hosts).Pending
+	r := engine.Round{Groups: all.Groups(v.Cluster)}
+	pending := proof.Stored(v.Cluster, v.Hosts).Pending
 	rollout.Pace(&r, v, func(host string) bool {
 		notReady := slices.ContainsFunc(v.Nodes, func(n kubenode.NodeFound) bool { return n.Name == host && !n.Ready })
 		return !e.request.Includes(host) || notReady || v.Missing[host] != "" || pending[host].Failure.Failed()

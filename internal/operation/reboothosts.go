@@ -16,7 +16,8 @@ import (
 
 // IndispensableHosts returns the hosts that a session cannot do without, and the reason for each.
 func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dialer) map[string]string {
-	paths, resolved := map[string][]ssh.Endpoint{}, map[string][]netip.Addr{}
+	paths := map[string][]ssh.Endpoint{}
+	resolved := map[string][]netip.Addr{}
 	for _, h := range s.Cluster().Hosts {
 		path, err := dialer.Path(ctx, fleet.SSHTarget(h))
 		if err != nil {

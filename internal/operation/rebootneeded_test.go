@@ -18,7 +18,9 @@ func TestOnlyAppliedSettingsNeedAReboot(t *testing.T) {
 		t.Fatal(err)
 	}
 	var h facts.Host
-	h.Identity.Cluster, h.Kubernetes.Joined, h.PodNetwork.Pods = "id", true, []facts.PodGroup{{MTU: 1450}}
+	h.Identity.Cluster = "id"
+	h.Kubernetes.Joined = true
+	h.PodNetwork.Pods = []facts.PodGroup{{MTU: 1450}}
 	v := engine.Snapshot{Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{"c1": h}}
 	for applied, want := range map[string]int{file: 1, "another file": 0} {
 		v.History.Revisions = []history.Revision{{File: history.FileName([]byte(applied)), Inputs: &history.Inputs{}}}

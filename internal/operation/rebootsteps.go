@@ -103,7 +103,8 @@ func (p rebootPlanner) round() engine.Round {
 		for _, h := range hosts {
 			steps := p.finishingSteps(h)
 			if stage != rebooted {
-				steps, r.Findings = p.steps(h), append(r.Findings, p.warnings(h)...)
+				steps = p.steps(h)
+				r.Findings = append(r.Findings, p.warnings(h)...)
 			}
 			steps[0].Requires = []plan.Prerequisite{previous}
 			for i := 1; i < len(steps); i++ {
@@ -261,7 +262,8 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 	}
 	if p.rejoined != nil && p.Cluster.IsNode(h) {
 		node := *p.rejoined
-		node.API, node.Node = kubeapi.API{Servers: p.Cluster.APIServers(h.Name)}, h.Name
+		node.API = kubeapi.API{Servers: p.Cluster.APIServers(h.Name)}
+		node.Node = h.Name
 		probes = append(probes, node)
 	}
 	return probes

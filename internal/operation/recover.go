@@ -138,7 +138,8 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 			Partial: engine.Partial{Explain: advise("The member may still drop all " +
 				"other members each time it starts: run the same command again before anything else")}}, err
 	}
-	host, name := r.in.Host.Name, r.in.Etcd.Name
+	host := r.in.Host.Name
+	name := r.in.Etcd.Name
 	f, answered := v.Hosts[host]
 	switch e := f.Kubernetes.EtcdOf(name); {
 	case !answered:
@@ -159,7 +160,10 @@ func advise(advice string) func(error) error {
 
 // newRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
 func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery, EtcdRecovery, error) {
-	c, hosts, missing, leavers := v.Cluster, v.Hosts, v.Missing, v.Leaving
+	c := v.Cluster
+	hosts := v.Hosts
+	missing := v.Missing
+	leavers := v.Leaving
 	id, problems := inventory.Identify(c, hosts, "")
 	for _, p := range problems {
 		if p.Blocks {

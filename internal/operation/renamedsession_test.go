@@ -32,7 +32,8 @@ func (f *simFleet) rename(from, to string) {
 	spec := *f.spec
 	spec.Hosts = slices.Clone(spec.Hosts)
 	spec.Hosts[slices.IndexFunc(spec.Hosts, func(h v1alpha1.Host) bool { return h.Name == from })].Name = to
-	f.spec, f.hosts[to] = &spec, f.hosts[from]
+	f.spec = &spec
+	f.hosts[to] = f.hosts[from]
 }
 
 // TestRenamedHostLeavesAndJoins renames a worker and a control plane. In a single run, each is removed under its old
@@ -49,7 +50,8 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				o := f.operator("b")
 				var h listener
 				p := o.with(withResets(o))
-				p.Events, p.LockFirst = h.record, true
+				p.Events = h.record
+				p.LockFirst = true
 				if err := apply(p); err != nil {
 					t.Fatal(err)
 				}

@@ -139,7 +139,8 @@ func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 				"removed from it", name)
 		}
 		if !seen[name] {
-			seen[name], r.named = true, append(r.named, name)
+			seen[name] = true
+			r.named = append(r.named, name)
 		}
 	}
 	maps.Copy(r.hosts, v.Hosts)

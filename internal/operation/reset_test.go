@@ -117,11 +117,14 @@ func TestWhoIsNeeded(t *testing.T) {
 		return f
 	}
 	unreachable := func(f facts.Host) facts.Host {
-		f.Kubernetes.Etcd.ID, f.Kubernetes.Etcd.Members, f.Kubernetes.Etcd.Quorum = "", nil, false
+		f.Kubernetes.Etcd.ID = ""
+		f.Kubernetes.Etcd.Members = nil
+		f.Kubernetes.Etcd.Quorum = false
 		return f
 	}
 	empty := unreachable(runningHosts("c3", false))
-	empty.Kubernetes.Etcd.Data, empty.Kubernetes.Etcd.Log = false, false
+	empty.Kubernetes.Etcd.Data = false
+	empty.Kubernetes.Etcd.Log = false
 	begun := runningHosts("c3", false, "c1", "c2", "c3")
 	begun.Kubernetes.Formed = false
 	three := []string{"c1", "c2", "c3"}
@@ -129,8 +132,9 @@ func TestWhoIsNeeded(t *testing.T) {
 	plane.Kubernetes = facts.Kubernetes{Formed: true, CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
 	events := in("c3", "x")
 	events.Kubernetes = facts.Kubernetes{Formed: true, Events: runningHosts("c3", true, three...).Kubernetes.Etcd}
-	c1, c2, c3 := runningHosts("c1", true, three...), runningHosts("c2", true, three...),
-		runningHosts("c3", true, three...)
+	c1 := runningHosts("c1", true, three...)
+	c2 := runningHosts("c2", true, three...)
+	c3 := runningHosts("c3", true, three...)
 	for _, c := range []struct {
 		name  string
 		hosts map[string]facts.Host

@@ -51,7 +51,8 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 			continue
 		}
 		p.Hosts = append(p.Hosts, name)
-		k, h := f.Kubernetes, v.Cluster.Host(name)
+		k := f.Kubernetes
+		h := v.Cluster.Host(name)
 		if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(v.Cluster, f) {
 			p.Etcd = append(p.Etcd, name)
 		}

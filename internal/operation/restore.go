@@ -105,7 +105,8 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 		d, err := compareBackup(ctx, s, op.Backup.Path(), a.fileKey)
 		preview.Difference = &d
 		if err != nil {
-			preview.Difference, preview.Unknown = nil, err.Error()
+			preview.Difference = nil
+			preview.Unknown = err.Error()
 		}
 	}
 	if err := ctx.Err(); err != nil {
@@ -154,9 +155,11 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 		}
 	}
 	slices.Sort(hosts)
-	where, flags := words.Join(hosts, 5), strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
+	where := words.Join(hosts, 5)
+	flags := strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
 	if c := stored.Cluster; c != nil && c.Failure.Failed() && !r.Allow.Has(condition.Regression) {
-		where, flags = "the test of the cluster", condition.Regression.Flag()
+		where = "the test of the cluster"
+		flags = condition.Regression.Flag()
 	} else if len(hosts) == 0 {
 		return nil
 	}
@@ -223,7 +226,9 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 		switch was := f.Kubernetes.Restoring; {
 		case was == nil:
 		case was.Digest == a.Digest:
-			op.ID, op.Bump, preview.Again = was.ID, was.Bump, true
+			op.ID = was.ID
+			op.Bump = was.Bump
+			preview.Again = true
 		default:
 			preview.Instead = was.Backup
 		}

@@ -55,7 +55,8 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 			}
 			in.Cluster = c
 			steps, _ := components(in)
-			got, withheld := encode(steps), encode(withheldFileChecks(steps))
+			got := encode(steps)
+			withheld := encode(withheldFileChecks(steps))
 			if len(withheld) == 0 {
 				t.Errorf("no file is withheld; blocking findings: %q", clustertest.Blocking(findings))
 			}

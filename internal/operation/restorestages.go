@@ -85,12 +85,14 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 		if err != nil {
 			return engine.Round{}, err
 		}
-		round.Steps, round.Then = append(withheldFileChecks(whole.Steps), r.fetchSteps(v)...), nil
+		round.Steps = append(withheldFileChecks(whole.Steps), r.fetchSteps(v)...)
+		round.Then = nil
 		round.Explain = func(err error) error {
 			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 		}
 	case stopCluster:
-		marks, stops := r.markSteps(v), r.stopSteps(v)
+		marks := r.markSteps(v)
+		stops := r.stopSteps(v)
 		for i := range stops { // without the record, nothing would keep an apply away from the half-stopped cluster
 			for _, mark := range marks {
 				stops[i].Requires = append(stops[i].Requires, plan.After(mark.StepID))
@@ -177,7 +179,8 @@ func (r restoration) markSteps(v engine.Snapshot) []plan.Step {
 // stopSteps returns steps that stop the control planes and then the etcd members that do not have the restored data
 // yet.
 func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
-	c, hosts := v.Cluster, v.Hosts
+	c := v.Cluster
+	hosts := v.Hosts
 	every := maps.Clone(component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts())
 	for _, h := range r.removed {
 		if f, ok := v.Former[h.Name]; ok && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
@@ -250,7 +253,9 @@ func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
 	var list []plan.Step
 	for _, s := range all {
 		if wanted[s.StepID] {
-			s.Group, s.Outages, s.Inherited.Outages = "", nil, nil
+			s.Group = ""
+			s.Outages = nil
+			s.Inherited.Outages = nil
 			list = append(list, s)
 		}
 	}

@@ -22,12 +22,14 @@ import (
 
 // FindRollback reads a revision or, for 0, the last healthy file. The session must have taken a snapshot.
 func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollback.Target, error) {
-	h, log := History{store: s.Revisions()}, s.Revisions().Log()
+	h := History{store: s.Revisions()}
+	log := s.Revisions().Log()
 	if len(log.Revisions) == 0 {
 		return nil, errors.New("the cluster has no revision to roll back to")
 	}
 	healthy, err := LastHealthy(ctx, s)
-	target, chosen := healthy, log.LastHealthy(healthy.File)
+	target := healthy
+	chosen := log.LastHealthy(healthy.File)
 	if revision != 0 {
 		target, err = h.File(ctx, revision)
 		chosen = lists.First(log.Revisions, func(r history.Revision) bool { return r.Number == revision })

@@ -50,8 +50,11 @@ func (o *operator) assets() map[string]string {
 
 // rollback returns to the file that is being edited, and must keep all assets. checkStop guards the quorum.
 func (o *operator) rollback(from *v1alpha1.Cluster) error {
-	a, before := o.applyOperation(), o.assets()
-	a.File, a.RollingBack, a.LiftsHolds = []byte(o.file), true, true
+	a := o.applyOperation()
+	before := o.assets()
+	a.File = []byte(o.file)
+	a.RollingBack = true
+	a.LiftsHolds = true
 	if err := o.lock(o.input.Cluster.CoreHosts()); err != nil {
 		return err
 	}

@@ -35,7 +35,8 @@ const maxMemory = 1 << 30
 // which need the tools of a real machine.
 func BenchmarkScale(b *testing.B) {
 	for b.Loop() {
-		small, large := measured(b, 1000), measured(b, 5000)
+		small := measured(b, 1000)
+		large := measured(b, 5000)
 		fmt.Printf("%-34s %12s %12s %8s\n", "", "1,000 hosts", "5,000 hosts", "growth")
 		for i, phase := range small.Phases {
 			for _, v := range []struct {
@@ -70,7 +71,8 @@ func BenchmarkScale(b *testing.B) {
 func BenchmarkPools(b *testing.B) {
 	const maxRatio = 1.2
 	for b.Loop() {
-		seconds, mebibytes := map[bool]float64{}, map[bool]float64{}
+		seconds := map[bool]float64{}
+		mebibytes := map[bool]float64{}
 		// In this order, a machine whose speed drifts favors neither side.
 		for _, pools := range []bool{false, true, true, false} {
 			s := measured(b, 5000, "-plan-only", fmt.Sprintf("-pools=%t", pools))
@@ -79,7 +81,8 @@ func BenchmarkPools(b *testing.B) {
 			seconds[pools] += s.Phases[0].CPU.Seconds()
 			mebibytes[pools] += float64(s.Peak >> 20)
 		}
-		cpu, peak := seconds[true]/seconds[false], mebibytes[true]/mebibytes[false]
+		cpu := seconds[true] / seconds[false]
+		peak := mebibytes[true] / mebibytes[false]
 		if max(cpu, peak) > maxRatio {
 			b.Errorf("pools take %.2f times the CPU and %.2f times the memory, want at most %.2f", cpu, peak, maxRatio)
 		}
@@ -136,7 +139,8 @@ func TestScale(t *testing.T) {
 	var s scale
 	measure := func(name string, do func() error) {
 		t.Helper()
-		start, cpu := time.Now(), cpuTime(t)
+		start := time.Now()
+		cpu := cpuTime(t)
 		if err := do(); err != nil {
 			t.Fatalf("%s: %.2000v", name, err)
 		}
@@ -188,7 +192,8 @@ func TestScale(t *testing.T) {
 // print writes the resource usage of this process for its parent to read.
 func (s scale) print(t *testing.T) {
 	t.Helper()
-	s.Peak, s.CPU = memory(t, "VmHWM:"), cpuTime(t)
+	s.Peak = memory(t, "VmHWM:")
+	s.CPU = cpuTime(t)
 	line, err := json.Marshal(s)
 	must(t, err)
 	fmt.Printf("scale: %s\n", line)

@@ -48,7 +48,8 @@ const (
 func BenchmarkDrains(b *testing.B) {
 	const maxGrowth = 12
 	for b.Loop() {
-		small, large := measureDrains(b, 100), measureDrains(b, 1000)
+		small := measureDrains(b, 100)
+		large := measureDrains(b, 1000)
 		fmt.Printf("%-34s %12s %12s %8s\n", "", "100 nodes", "1,000 nodes", "growth")
 		for i, f := range small {
 			growth := large[i].value / f.value
@@ -122,9 +123,12 @@ func medianCosts(b *testing.B, s apiservertest.Server, name string, do func()) (
 		must(b, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0o600)) // resets VmHWM
 		var before, after goruntime.MemStats
 		goruntime.ReadMemStats(&before)
-		start, cpuBefore := time.Now(), cpuTime(b)
+		start := time.Now()
+		cpuBefore := cpuTime(b)
 		do()
-		elapsed, cpu, peak := time.Since(start), cpuTime(b)-cpuBefore, memory(b, "VmHWM:")
+		elapsed := time.Since(start)
+		cpu := cpuTime(b) - cpuBefore
+		peak := memory(b, "VmHWM:")
 		goruntime.ReadMemStats(&after)
 		requests, serverCPU := apiServerUsage(b, s)
 		figures = []costFigure{
@@ -180,7 +184,8 @@ const (
 func storeFakeNodes(b *testing.B, s apiservertest.Server, etcd string, nodes int) (names []string) {
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
-	kv, codec := dialEtcd(b, s, etcd), protobuf.NewSerializer(nil, nil)
+	kv := dialEtcd(b, s, etcd)
+	codec := protobuf.NewSerializer(nil, nil)
 	for i := range nodes {
 		names = append(names, fmt.Sprintf("w%04d", i))
 	}
@@ -192,17 +197,21 @@ func storeFakeNodes(b *testing.B, s apiservertest.Server, etcd string, nodes int
 			txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{
 				RequestPut: &pb.PutRequest{Key: []byte("/registry/" + key), Value: value}}})
 		}
-		namespace, app := fmt.Sprint("team", i/workloadsPerNamespace), fmt.Sprint("app", i)
-		pod, allowed := parseObject[corev1.Pod](b, fakePod, namespace, app), 0
+		namespace := fmt.Sprint("team", i/workloadsPerNamespace)
+		app := fmt.Sprint("app", i)
+		pod := parseObject[corev1.Pod](b, fakePod, namespace, app)
+		allowed := 0
 		if i%workloadsPerNamespace > 0 {
-			pod.Spec.Affinity, allowed = nil, 1
+			pod.Spec.Affinity = nil
+			allowed = 1
 		}
 		put("minions/"+node, parseObject[corev1.Node](b, fakeNode, node))
 		put("namespaces/"+namespace, parseObject[corev1.Namespace](b, fakeNamespace, namespace))
 		put("poddisruptionbudgets/"+namespace+"/"+app,
 			parseObject[policyv1.PodDisruptionBudget](b, fakeBudget, namespace, app, allowed))
 		for replica := range podsPerNode {
-			pod.Name, pod.Spec.NodeName = fmt.Sprint(app, "-", replica), names[(i+replica)%nodes]
+			pod.Name = fmt.Sprint(app, "-", replica)
+			pod.Spec.NodeName = names[(i+replica)%nodes]
 			pod.UID = types.UID(pod.Name)
 			put("pods/"+namespace+"/"+pod.Name, pod)
 		}

@@ -103,7 +103,8 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		if err := apply(f.operator("a").with(component)); err != nil {
 			t.Fatal(err)
 		}
-		wanted, seen = false, nil
+		wanted = false
+		seen = nil
 		if err := apply(f.operator("b").with(component)); err != nil ||
 			!slices.Equal(seen, []bool{true, false, false}) {
 			t.Errorf("the load balancer existed in rounds %v; %v", seen, err)
@@ -173,10 +174,12 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(requires...)}}}
 		}
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
-			slow, rest := file("c0", "slow"), file("c2", "rest")
+			slow := file("c0", "slow")
+			rest := file("c2", "rest")
 			steps := []plan.Step{slow}
 			if _, answers := w.Hosts["c1"]; answers {
-				last, about := file("c1", "last"), file("c0", "about", slow.StepID)
+				last := file("c1", "last")
+				about := file("c0", "about", slow.StepID)
 				about.Target = "c1"
 				rest.Requires = []plan.Prerequisite{plan.After(last.StepID)}
 				steps = append(steps, last, about)
@@ -369,7 +372,8 @@ func TestForce(t *testing.T) {
 		}
 		for _, force := range []bool{false, true} {
 			p := f.operator(fmt.Sprint("force ", force)).with(leaves)
-			p.Allow.All, rounds = force, 0
+			p.Allow.All = force
+			rounds = 0
 			s, err := open(context.Background(), p)
 			if err != nil {
 				t.Fatal(err)
@@ -713,7 +717,8 @@ func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 func TestExcludedWorkerIsNotDialled(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		worker, o := f.names[len(f.names)-1], f.operator("a").with(nil)
-		o.LockFirst, o.Skipped = true, facts.Skipped{{Host: worker, Reason: facts.SkipExcluded}}
+		o.LockFirst = true
+		o.Skipped = facts.Skipped{{Host: worker, Reason: facts.SkipExcluded}}
 		if err := apply(o); err != nil || f.hosts[worker].connections > 0 {
 			t.Errorf("got %v after %d connections", err, f.hosts[worker].connections)
 		}

@@ -123,7 +123,9 @@ func (h *simHost) state() map[string]string {
 // die takes the machine down and kills its agents. It may come back later.
 func (h *simHost) die() {
 	h.mu.Lock()
-	h.up, h.changed, h.unhealthy = false, time.Now(), time.Now()
+	h.up = false
+	h.changed = time.Now()
+	h.unhealthy = time.Now()
 	var agents []*simAgent
 	for a := range h.agents {
 		agents = append(agents, a)
@@ -147,7 +149,8 @@ func (h *simHost) rise(start bool) {
 		h.must(h.machine.Env(nil).Files.Write(bootFile, resource.Attributes{},
 			strings.NewReader(fmt.Sprintf("boot %d\n", h.operations))))
 	}
-	h.up, h.changed = true, time.Now()
+	h.up = true
+	h.changed = time.Now()
 }
 
 // connect starts an agent for a simulated Kubewright run and returns the connection to the agent.
@@ -264,7 +267,9 @@ func (a *simAgent) TryLock(holder agent.Holder) (func(), *agent.Holder, error) {
 	if h.locked != nil {
 		return nil, new(h.holder), nil
 	}
-	h.locked, h.holder, h.lockedAt = a, holder, time.Now()
+	h.locked = a
+	h.holder = holder
+	h.lockedAt = time.Now()
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -48,12 +48,14 @@ var (
 // is recorded on the machine before it is made. Once the faults stop, the fleet must converge, stay unchanged in a
 // further run, and be fully restored by a reset.
 func TestSimulation(t *testing.T) {
-	first, n := uint64(1), uint64(*fleets)
+	first := uint64(1)
+	n := uint64(*fleets)
 	if testing.Short() {
 		n /= 10
 	}
 	if *seed != 0 {
-		first, n = *seed, 1
+		first = *seed
+		n = 1
 	}
 	// This file is larger than one chunk of the transfer protocol.
 	slow := files.NewFile("/usr/local/slow", strings.Repeat("x", 70_000))
@@ -103,9 +105,11 @@ func newSimFleet(t *testing.T, seed uint64, slow files.File) *simFleet {
 	var file strings.Builder
 	file.WriteString("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: sim\nhosts:\n")
 	for i := range n {
-		name, role := fmt.Sprintf("w%d", i), "worker"
+		name := fmt.Sprintf("w%d", i)
+		role := "worker"
 		if i < controlPlanes {
-			name, role = fmt.Sprintf("c%d", i), "control-plane"
+			name = fmt.Sprintf("c%d", i)
+			role = "control-plane"
 		}
 		fmt.Fprintf(&file, "- {name: %s, address: 10.0.0.%d, roles: [%s]}\n", name, i+1, role)
 		f.names = append(f.names, name)
@@ -189,11 +193,13 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	if h.answers() && known && !strings.HasPrefix(o.id, "reset") {
 		by = o.id
 		others, minHealthy := f.members(h)
-		healthy, disrupted := 0, 0
+		healthy := 0
+		disrupted := 0
 		for _, m := range others {
 			answers := m.answers()
 			m.mu.Lock()
-			by, since := m.disruptedBy, m.unhealthy
+			by := m.disruptedBy
+			since := m.unhealthy
 			up := m.up
 			m.mu.Unlock()
 			switch {
@@ -219,7 +225,8 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.restarting, h.disruptedBy = true, by
+	h.restarting = true
+	h.disruptedBy = by
 }
 
 // simOperator is one run of Kubewright.
@@ -287,7 +294,8 @@ func (o *simOperator) onEvent(v event.Event) {
 		return
 	}
 	const onItsWay = 3 * time.Second // how long a slow connection can delay an event
-	others, coreHosts := map[string]int{}, 0
+	others := map[string]int{}
+	coreHosts := 0
 	for _, name := range o.fleet.names {
 		if h := o.fleet.hosts[name]; name[0] == 'c' {
 			coreHosts++
@@ -499,7 +507,8 @@ func (f *simFleet) operate(i, version int) {
 // drift makes manual changes to the machines between runs.
 func (f *simFleet) drift(i int) {
 	for _, name := range f.names {
-		h, random := f.hosts[name], chance(f.seed, name, "drift", i)
+		h := f.hosts[name]
+		random := chance(f.seed, name, "drift", i)
 		if !h.owns(fileID("/etc/labels")) || random.IntN(3) > 0 {
 			continue
 		}

@@ -143,7 +143,8 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 // If a host reports another host's machine ID, that ID is not stored for it. Storing it would prevent the real owner
 // from being removed when it is later dropped from the cluster file.
 func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
-	c, c1 := clustertest.Model(t), clustertest.HostInCluster("c1", "x")
+	c := clustertest.Model(t)
+	c1 := clustertest.HostInCluster("c1", "x")
 	c1.Inventory = inventoryWith(c)
 	hosts := map[string]facts.Host{"c1": c1, "w1": clustertest.HostInCluster("c3", "x")}
 	got, _ := inventory.Desired(c, hosts, nil, nil, nil)

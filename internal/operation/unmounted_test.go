@@ -34,7 +34,8 @@ func clusterWithMount(t *testing.T, host string, m facts.DeclaredMount) all.Inpu
 		f.Kubernetes = worker
 		if c.HasMember(h) {
 			f.Kubernetes = plane
-			f.Kubernetes.Etcd.ID, f.Kubernetes.Etcd.Quorum = "id-"+h.Name, true
+			f.Kubernetes.Etcd.ID = "id-" + h.Name
+			f.Kubernetes.Etcd.Quorum = true
 		}
 		m.File = facts.Fstab
 		if h.Name == host {

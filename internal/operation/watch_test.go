@@ -41,7 +41,8 @@ func TestWatch(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		var shown [][]string // the unreachable hosts at each status refresh
-		begun, last := 0, time.Now()
+		begun := 0
+		last := time.Now()
 		err := status.Watch(ctx, s.Session, every, func() { begun++ }, func(status status.Status) error {
 			shown = append(shown, unreachable(status))
 			if took := time.Since(last); took > every+time.Second {
@@ -65,7 +66,9 @@ func TestWatch(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || begun != len(shown) {
 			t.Errorf("after %d of %d started refreshes: %v", len(shown), begun, err)
 		}
-		c1, c2, all := []string{"c1"}, []string{"c2"}, []string{"c0", "c1", "c2"}
+		c1 := []string{"c1"}
+		c2 := []string{"c2"}
+		all := []string{"c0", "c1", "c2"}
 		if want := [][]string{c1, c1, c1, c1, nil, all, nil, c2, nil}; !slices.EqualFunc(shown, want, slices.Equal) {
 			t.Errorf("the unreachable hosts were %q, want %q", shown, want)
 		}

@@ -10,7 +10,8 @@ import (
 // newWire returns the two ends of an in-memory connection. Writes never block and arrive in order, each after its own
 // delay. A nil delay function means no delay.
 func newWire(there, back func() time.Duration) (a, b *wireEnd) {
-	up, down := newFlow(there), newFlow(back)
+	up := newFlow(there)
+	down := newFlow(back)
 	return &wireEnd{in: up, out: down}, &wireEnd{in: down, out: up}
 }
 

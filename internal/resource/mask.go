@@ -152,7 +152,8 @@ func unbalanced(line string, quote byte) bool {
 // value starts on this line.
 func secretIn(line string) (at int, follows, found bool) {
 	for _, n := range secretPatterns().name.FindAllStringIndex(line, -1) {
-		name, rest := line[n[0]:n[1]], line[n[1]:]
+		name := line[n[0]:n[1]]
+		rest := line[n[1]:]
 		named := secretPatterns().separator.FindString(rest)
 		variable := (name == "value" || name == "values") && strings.Contains(named, ":")
 		if !variable && !NamesSecret(name) {
@@ -214,7 +215,8 @@ func hideMatches(line string, places [][]int, hide func(from, to int) bool) stri
 	var b strings.Builder
 	end := 0
 	for _, p := range places {
-		from, to := p[len(p)-2], p[len(p)-1]
+		from := p[len(p)-2]
+		to := p[len(p)-1]
 		if hide(from, to) {
 			b.WriteString(line[end:from] + Hidden)
 			end = to

@@ -124,7 +124,8 @@ func (f valueFinder) textBefore(n *yaml.Node) string {
 	if n.Line < 1 || n.Line > len(f.lines) {
 		return ""
 	}
-	line, column := f.lines[n.Line-1], 0
+	line := f.lines[n.Line-1]
+	column := 0
 	for offset := range line {
 		column++
 		if column >= n.Column {

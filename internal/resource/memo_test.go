@@ -13,7 +13,8 @@ func TestSharedUnitStates(t *testing.T) {
 	m := hosttest.New("m1", &hosttest.Contents{})
 	m.DeclareUnit("a.service", true, true)
 	m.DeclareUnit("b.service", false, true)
-	planning, applying := m.Env(nil), m.Env(nil)
+	planning := m.Env(nil)
+	applying := m.Env(nil)
 	planning.ShareReads()
 	check := func(env *resource.Env, name, want string) {
 		t.Helper()

@@ -23,7 +23,8 @@ func checkPollTimeout(t *testing.T, end func(error) (string, error)) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
 		env := &Env{Progress: func(message string) { said = append(said, message) }}
-		start, tries := time.Now(), 0
+		start := time.Now()
+		tries := 0
 		why, err := Poll(t.Context(), env, time.Second, time.Minute, func(ctx context.Context) (string, error) {
 			tries++
 			if tries < 10 {

@@ -62,7 +62,8 @@ func (all cgroups) firstIn(container string) (first Process, found bool) {
 	for p, text := range all {
 		// CRI-O runs a monitor for each container, in a cgroup with a similar name.
 		if (!found || p < first) && strings.Contains(text, container) && !strings.Contains(text, "conmon-"+container) {
-			first, found = p, true
+			first = p
+			found = true
 		}
 	}
 	return first, found

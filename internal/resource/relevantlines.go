@@ -39,7 +39,8 @@ func RelevantLines(lines []string) []string {
 			continue
 		}
 		if w > best {
-			best, relevant = w, nil
+			best = w
+			relevant = nil
 		}
 		// A crash-looping program logs the same line each time.
 		relevant = append(slices.DeleteFunc(relevant, func(s string) bool { return s == text }), text)
@@ -171,7 +172,8 @@ var levels = map[string]weight{"fatal": weightFatal, "panic": weightFatal, "dpan
 
 // structuredText returns the message and weight of a structured log line.
 func structuredText(field func(string) string) (string, weight) {
-	message, err := field("msg"), cmp.Or(field("error"), field("err"))
+	message := field("msg")
+	err := cmp.Or(field("error"), field("err"))
 	w := levels[strings.ToLower(field("level"))]
 	switch {
 	case message == "failed to verify flags": // etcd logs this as a warning and then exits

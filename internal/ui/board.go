@@ -85,12 +85,20 @@ func (h *boardHost) step(name string) *runningStep {
 func (b *board) event(v event.Event) {
 	switch v.Kind {
 	case event.RunStarted:
-		b.what, b.start = v.Message, v.Time
+		b.what = v.Message
+		b.start = v.Time
 	case event.RoundStarted:
 		b.round++
-		b.total, b.done, b.failed, b.skipped = v.Total, 0, 0, 0
+		b.total = v.Total
+		b.done = 0
+		b.failed = 0
+		b.skipped = 0
 		for _, h := range b.hosts {
-			h.done, h.failures, h.skipped, h.wait, h.since = 0, nil, "", nil, v.Time
+			h.done = 0
+			h.failures = nil
+			h.skipped = ""
+			h.wait = nil
+			h.since = v.Time
 		}
 	case event.RunInterrupted:
 		b.interrupted = true
@@ -118,11 +126,15 @@ func (b *board) connection(h *boardHost, v event.Event) {
 		}
 		h.connecting = v.Message
 	case event.HostLost:
-		h.connecting, h.since = "reconnecting", v.Time
+		h.connecting = "reconnecting"
+		h.since = v.Time
 	case event.HostConnected:
-		h.connecting, h.unreachable, h.since = "", "", v.Time
+		h.connecting = ""
+		h.unreachable = ""
+		h.since = v.Time
 	case event.HostFailed:
-		h.connecting, h.since = "", v.Time
+		h.connecting = ""
+		h.since = v.Time
 		h.unreachable = cmp.Or(withoutPrefix(v.Error, v.Host+": "), "reason unknown")
 	}
 }
@@ -132,7 +144,8 @@ func (b *board) work(h *boardHost, v event.Event) {
 	s := h.step(v.Step)
 	ended := func() {
 		h.running = slices.DeleteFunc(h.running, func(s runningStep) bool { return s.name == v.Step })
-		h.last, h.since = stepname.Display(v.Step), v.Time
+		h.last = stepname.Display(v.Step)
+		h.since = v.Time
 	}
 	switch v.Kind {
 	case event.StepStarted:
@@ -156,13 +169,17 @@ func (b *board) work(h *boardHost, v event.Event) {
 	}
 	switch v.Kind {
 	case event.ResourceStarted:
-		s.resource, s.message, s.waits = v.Resource, "", false
+		s.resource = v.Resource
+		s.message = ""
+		s.waits = false
 	case event.ResourceProgress:
 		s.message = v.Message
 	case event.StepWaiting:
 		s.resource, s.message, s.waits = "", waitingText(v), true
 	case event.StepRetried:
-		s.resource, s.message, s.waits = "", "retrying: "+v.Message, true
+		s.resource = ""
+		s.message = "retrying: " + v.Message
+		s.waits = true
 	}
 }
 

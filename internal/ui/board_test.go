@@ -210,7 +210,8 @@ func TestRowsFit(t *testing.T) {
 
 // TestHosts checks a host's row in the live progress display, for each state of the host.
 func TestHosts(t *testing.T) {
-	m, other := plan.StepID{Host: "m", Name: "kubelet"}, plan.StepID{Host: "cp", Name: "joining"}
+	m := plan.StepID{Host: "m", Name: "kubelet"}
+	other := plan.StepID{Host: "cp", Name: "joining"}
 	waits := run.Wait{Step: m, For: "cp joining", Of: []plan.StepID{other}}
 	for _, c := range []struct {
 		what string

@@ -25,34 +25,50 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 	l := hostLine{name: h.name}
 	switch b.state(h, now) {
 	case failing:
-		l.what, l.text, l.stuck, l.red = "FAILED", h.failures[0], true, true
+		l.what = "FAILED"
+		l.text = h.failures[0]
+		l.stuck = true
+		l.red = true
 		if more := len(h.failures) - 1; more > 0 {
 			l.text += fmt.Sprintf(" (and %d more)", more)
 		}
 	case unreachable:
-		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "no access"
-		l.text, l.stuck, l.red = h.unreachable, true, true
+		l.elapsed = Elapsed(now.Sub(h.since))
+		l.what = "no access"
+		l.text = h.unreachable
+		l.stuck = true
+		l.red = true
 	case working:
 		if len(h.running) == 0 {
-			l.what, l.text = h.last, "done"
+			l.what = h.last
+			l.text = "done"
 			break
 		}
 		s := h.running[0]
-		l.elapsed, l.what = Elapsed(now.Sub(s.since)), stepname.Display(s.name)
-		l.more, l.text, l.stuck = len(h.running)-1, s.text(), s.waits
+		l.elapsed = Elapsed(now.Sub(s.since))
+		l.what = stepname.Display(s.name)
+		l.more = len(h.running) - 1
+		l.text = s.text()
+		l.stuck = s.waits
 	case connecting:
-		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "connecting"
+		l.elapsed = Elapsed(now.Sub(h.since))
+		l.what = "connecting"
 		if h.connecting != l.what {
 			l.text = h.connecting
 		}
 	case waiting:
-		l.elapsed, l.what = Elapsed(now.Sub(h.since)), stepname.Display(h.wait.Step.Name)
-		l.text, l.stuck = waitsFor+b.waitText(h.wait), true
+		l.elapsed = Elapsed(now.Sub(h.since))
+		l.what = stepname.Display(h.wait.Step.Name)
+		l.text = waitsFor + b.waitText(h.wait)
+		l.stuck = true
 		if b.interrupted {
-			l.elapsed, l.text = "", "not started"
+			l.elapsed = ""
+			l.text = "not started"
 		}
 	case leftOut:
-		l.what, l.text, l.stuck = "skipped", h.skipped, true
+		l.what = "skipped"
+		l.text = h.skipped
+		l.stuck = true
 	case finished:
 		l.what = "done"
 	case unused:
@@ -85,11 +101,14 @@ const (
 // layOut aligns host rows in columns.
 func (b *board) layOut(lines []hostLine, width int) []Row {
 	const more = " +1"
-	indent, gap := "  ", "  "
+	indent := "  "
+	gap := "  "
 	if width < veryNarrow {
-		indent, gap = "", " "
+		indent = ""
+		gap = " "
 	}
-	name, what := min(b.widestName, max(8, width/4)), min(max(b.widestStep+len(more), len("nothing to do")), 26)
+	name := min(b.widestName, max(8, width/4))
+	what := min(max(b.widestStep+len(more), len("nothing to do")), 26)
 	var rows []Row
 	for _, l := range lines {
 		text := fmt.Sprintf("%s%s%s%6s%s", indent, pad(l.name, name), gap, l.elapsed, gap)

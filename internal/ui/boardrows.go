@@ -57,7 +57,8 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	if b.what == "" || b.over {
 		return nil
 	}
-	room, width := max(1, height-1), max(1, width-1)
+	room := max(1, height-1)
+	width = max(1, width-1)
 	head := Row{Text: Cut(b.head(now), width)}
 	if room < 3 {
 		return []Row{head}
@@ -80,7 +81,8 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 
 // head returns the headline with the run's overall progress.
 func (b *board) head(now time.Time) string {
-	active, connects := 0, 0
+	active := 0
+	connects := 0
 	for _, h := range b.hosts {
 		active += len(h.running)
 		if h.connecting != "" && h.unreachable == "" {

@@ -109,7 +109,8 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if len(groups) == 1 {
 		return Fold("for "+groups[0].text, width, room)
 	}
-	shown, left := groups, 0
+	shown := groups
+	left := 0
 	if len(groups) > room {
 		shown = groups[:room-1]
 		for _, g := range groups[room-1:] {

@@ -56,7 +56,8 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	}
 	if v.Kind == event.StepFailed || v.Kind == event.StepSkipped {
 		h.events = append(h.events, v)
-		v.Error, v.Message = "", ""
+		v.Error = ""
+		v.Message = ""
 	}
 	return append(printed, v)
 }

@@ -64,7 +64,9 @@ const ellipsis = "…"
 // Cut returns s as a single line, truncated to n columns.
 func Cut(s string, n int) string {
 	s = plainText(s, false)
-	used, fits := 0, 0 // The fits variable is the last byte offset that leaves room for the ellipsis.
+	// The fits variable is the last byte offset that leaves room for the ellipsis.
+	used := 0
+	fits := 0
 	for i, r := range s {
 		if used < n {
 			fits = i
@@ -90,22 +92,27 @@ func pad(s string, n int) string {
 func foldAll(s string, n int) []string {
 	n = max(1, n)
 	var lines []string
-	line, used := "", 0
+	line := ""
+	used := 0
 	for word := range strings.FieldsSeq(plainText(s, false)) {
 		if w := columns(word); used > 0 && used+1+w <= n {
-			line, used = line+" "+word, used+1+w
+			line = line + " " + word
+			used = used + 1 + w
 			continue
 		}
 		if used > 0 {
 			lines = append(lines, line)
 		}
-		line, used = "", 0
+		line = ""
+		used = 0
 		for _, r := range word {
 			if c := RuneWidth(r); used+c > n && used > 0 {
 				lines = append(lines, line)
-				line, used = "", 0
+				line = ""
+				used = 0
 			}
-			line, used = line+string(r), used+RuneWidth(r)
+			line += string(r)
+			used += RuneWidth(r)
 		}
 	}
 	return append(lines, line)
@@ -125,19 +132,23 @@ func Fold(s string, n, lines int) []string {
 func CompareNames(a, b string) int {
 	whole := cmp.Compare(a, b)
 	for a != "" && b != "" {
-		x, y := leadingDigits(a), leadingDigits(b)
+		x := leadingDigits(a)
+		y := leadingDigits(b)
 		if x == "" || y == "" {
 			if a[0] != b[0] {
 				return cmp.Compare(a[0], b[0])
 			}
-			a, b = a[1:], b[1:]
+			a = a[1:]
+			b = b[1:]
 			continue
 		}
-		m, n := strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
+		m := strings.TrimLeft(x, "0")
+		n := strings.TrimLeft(y, "0")
 		if c := cmp.Or(cmp.Compare(len(m), len(n)), cmp.Compare(m, n)); c != 0 {
 			return c
 		}
-		a, b = a[len(x):], b[len(y):]
+		a = a[len(x):]
+		b = b[len(y):]
 	}
 	return cmp.Or(cmp.Compare(len(a), len(b)), whole)
 }

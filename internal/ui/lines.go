@@ -63,7 +63,8 @@ func (l *lines) Event(v event.Event) {
 	case event.StepStarted:
 		l.waits = slices.DeleteFunc(l.waits, func(w run.Wait) bool { return w.Step.Host == v.Host })
 	case event.RunInterrupted: // no more steps will start, so no host is waiting
-		l.waits, l.interrupted = nil, true
+		l.waits = nil
+		l.interrupted = true
 	}
 	l.write(v)
 }
@@ -83,7 +84,8 @@ func (l *lines) Waits(list []run.Wait) {
 		}
 		since[key] = begun
 	}
-	l.waits, l.since = list, since
+	l.waits = list
+	l.since = since
 }
 
 // reportLongWaits writes an event for each host that has been waiting for a long time and has not been reported yet.

@@ -51,7 +51,9 @@ func (g *progress) event(v event.Event, now time.Time) {
 	if h == nil || (v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped) {
 		return
 	}
-	h.failed, h.skipped, h.ended = h.failed || v.Kind == event.StepFailed, h.skipped || v.Kind == event.StepSkipped, now
+	h.failed = h.failed || v.Kind == event.StepFailed
+	h.skipped = h.skipped || v.Kind == event.StepSkipped
+	h.ended = now
 	if planned {
 		h.left--
 	}

@@ -9,14 +9,16 @@ func Reflow(text string, columns int) string {
 	open := false // open is true if more words can be appended to the last line.
 	for line := range strings.SplitSeq(text, "\n") {
 		if line == "" || strings.HasPrefix(line, " ") {
-			lines, open = append(lines, line), false
+			lines = append(lines, line)
+			open = false
 			continue
 		}
 		for word := range strings.FieldsSeq(line) {
 			if last := len(lines) - 1; open && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
 				lines[last] += " " + word
 			} else {
-				lines, open = append(lines, word), true
+				lines = append(lines, word)
+				open = true
 			}
 		}
 	}

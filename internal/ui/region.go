@@ -98,7 +98,10 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 		fmt.Fprintf(&b, upRows, len(rows)-1)
 	}
 	b.WriteString("\r" + saveCursor + showCursor + endFrame)
-	r.rows, r.width, r.height, r.below = slices.Clone(rows), width, height, below && len(rows) > 0
+	r.rows = slices.Clone(rows)
+	r.width = width
+	r.height = height
+	r.below = below && len(rows) > 0
 	return b.Bytes()
 }
 

@@ -146,7 +146,8 @@ func (s *screen) resize(width, height int) {
 			y = len(rows)
 		}
 		for len(row) > width {
-			rows, row = append(rows, row[:width:width]), row[width:]
+			rows = append(rows, row[:width:width])
+			row = row[width:]
 		}
 		rows = append(rows, row)
 	}
@@ -155,12 +156,16 @@ func (s *screen) resize(width, height int) {
 	}
 	for len(rows) > height {
 		s.history = append(s.history, string(rows[0]))
-		rows, y = rows[1:], max(0, y-1)
+		rows = rows[1:]
+		y = max(0, y-1)
 	}
 	for len(rows) < height {
 		rows = append(rows, nil)
 	}
-	s.rows, s.y, s.width, s.height = rows, y, width, height
+	s.rows = rows
+	s.y = y
+	s.width = width
+	s.height = height
 }
 
 func (s *screen) line(y int) string {

@@ -97,7 +97,8 @@ func (t *terminal) Waits(list []run.Wait) {
 func (t *terminal) Show(c Content) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.content, t.changed = c, true
+	t.content = c
+	t.changed = true
 }
 
 // draw draws a frame if anything has changed.
@@ -113,7 +114,8 @@ func (t *terminal) draw() {
 		t.mu.Unlock()
 		return
 	}
-	t.changed, t.second = false, now.Unix()
+	t.changed = false
+	t.second = now.Unix()
 	for _, v := range t.details.due(now) {
 		t.board.event(v)
 	}
@@ -121,7 +123,9 @@ func (t *terminal) draw() {
 	if t.content != nil {
 		content = t.content
 	}
-	rows, below, stays := content(now, width, height), t.board.interrupted, t.stays
+	rows := content(now, width, height)
+	below := t.board.interrupted
+	stays := t.stays
 	t.stays = nil
 	t.mu.Unlock()
 	t.write(t.region.frame(wrapRows(stays, width), rows, width, height, below))
@@ -160,12 +164,14 @@ func (t *terminal) Pause() {
 func (t *terminal) Resume() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.paused, t.changed = false, true
+	t.paused = false
+	t.changed = true
 }
 
 func (t *terminal) Close() {
 	t.mu.Lock()
-	closed, shown := t.closed, t.content != nil && !t.paused
+	closed := t.closed
+	shown := t.content != nil && !t.paused
 	t.mu.Unlock()
 	if closed {
 		return

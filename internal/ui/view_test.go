@@ -24,7 +24,8 @@ func TestPlainAndJSON(t *testing.T) {
 		{Kind: event.RunDone, Error: "m1 runtime: no room"},
 	}
 	var plain, lines bytes.Buffer
-	p, j := New(&plain, false), New(&lines, true)
+	p := New(&plain, false)
+	j := New(&lines, true)
 	for _, e := range events {
 		p.Event(e)
 		j.Event(e)
@@ -54,7 +55,8 @@ func TestPlainAndJSON(t *testing.T) {
 func TestLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var plain, lines bytes.Buffer
-		p, j := New(&plain, false), New(&lines, true)
+		p := New(&plain, false)
+		j := New(&lines, true)
 		waits := func(hosts ...string) {
 			for _, v := range []View{p, j} {
 				var list []run.Wait

@@ -29,13 +29,15 @@ func wrapMessages(text string, width int) string {
 			lines = append(lines, line)
 			continue
 		}
-		indent, parts := line[:len(line)-len(content)], unbreakableParts(content)
+		indent := line[:len(line)-len(content)]
+		parts := unbreakableParts(content)
 		line = indent + parts[0]
 		for _, part := range parts[1:] {
 			if columns(line)+1+columns(part) <= width {
 				line += " " + part
 			} else {
-				lines, line = append(lines, line), indent+"  "+part
+				lines = append(lines, line)
+				line = indent + "  " + part
 			}
 		}
 		lines = append(lines, line)
@@ -53,14 +55,17 @@ var (
 // unbreakableParts splits a line at the spaces outside double quotes. The extent of a command without quotes is
 // unknown, so its whole clause is one part, up to the end of the sentence.
 func unbreakableParts(line string) (parts []string) {
-	depth, clause, inCommand := 0, 0, false
+	depth := 0
+	clause := 0
+	inCommand := false
 	for word := range strings.SplitSeq(line, " ") {
 		switch {
 		case depth > 0, inCommand:
 			parts[len(parts)-1] += " " + word
 		case shellWord.MatchString(word):
 			command := strings.Join(append(parts[clause:], word), " ")
-			parts, inCommand = append(parts[:clause], command), true
+			parts = append(parts[:clause], command)
+			inCommand = true
 		default:
 			parts = append(parts, word)
 		}

@@ -64,7 +64,8 @@ func (k kubeadmCluster) checkManualEdits(t *testing.T) {
 func (k kubeadmCluster) managedAt(version string) []part {
 	return append(k.unchangedBehaviour(), part{"software", func(t *testing.T) {
 		for _, m := range k.nodes() {
-			node, held := k.kube(t, "get node -o wide "+m), k.on(t, m, "apt-mark showhold")
+			node := k.kube(t, "get node -o wide "+m)
+			held := k.on(t, m, "apt-mark showhold")
 			mentions(t, node, m+" Ready ", version, k.runtime+"://")
 			mentions(t, held, "kubelet")
 			if k.runtime == v1alpha1.Containerd {

@@ -31,7 +31,8 @@ func (k kubeadmCluster) underLoad(t *testing.T, change func()) (cordoned []strin
 	noError(t, err)
 	config.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil } // the machines are local
 	writes := startWriter(t, config, fmt.Sprint(time.Now().Unix()))
-	config.NegotiatedSerializer, config.Timeout = serializer.NewCodecFactory(runtime.NewScheme()), 5*time.Second
+	config.NegotiatedSerializer = serializer.NewCodecFactory(runtime.NewScheme())
+	config.Timeout = 5 * time.Second
 	api, err := rest.UnversionedRESTClientFor(config)
 	noError(t, err)
 	w := &workloadWatch{api: api, lastRunning: map[workloadContainer]time.Time{}, cordoned: map[string][]time.Time{}}
@@ -156,7 +157,8 @@ func (k kubeadmCluster) tryAgent(ctx context.Context, node string) agentAttempt 
 func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt, planes []string) {
 	t.Helper()
 	const longestRestart = 45 * time.Second
-	distrust, failingSince := regexp.MustCompile(`x509|Forbidden|Unauthorized|logged in`), map[string]time.Time{}
+	distrust := regexp.MustCompile(`x509|Forbidden|Unauthorized|logged in`)
+	failingSince := map[string]time.Time{}
 	for _, a := range attempts {
 		if a.err == nil {
 			delete(failingSince, a.node)

@@ -15,7 +15,10 @@ import (
 // and removes it.
 func TestAdoptFirstReference(t *testing.T) {
 	shape := oneNode(adoptedVersion)
-	shape.runtime, shape.externalEtcd, shape.calico, shape.spares = v1alpha1.CRIO, true, true, []string{spareWorker}
+	shape.runtime = v1alpha1.CRIO
+	shape.externalEtcd = true
+	shape.calico = true
+	shape.spares = []string{spareWorker}
 	k := newKubeadmCluster(t, "adoptfirst", shape)
 	k.rehearse(t, k.previews("NO BACKUP", "CRI-O on m1 stays yours"), part{"obstacles", k.listsAllObstacles},
 		k.abortsAfter("objects before the adoption", crioState))
@@ -28,7 +31,9 @@ func TestAdoptFirstReference(t *testing.T) {
 // worker, and removes it.
 func TestAdoptThirdReference(t *testing.T) {
 	shape := oneNode(adoptedVersion)
-	shape.runtime, shape.keepalived, shape.spares = v1alpha1.Docker, true, []string{spareWorker}
+	shape.runtime = v1alpha1.Docker
+	shape.keepalived = true
+	shape.spares = []string{spareWorker}
 	k := newKubeadmCluster(t, "adoptthird", shape)
 	k.rehearse(t, k.previews("a backup is taken", "Docker on m1 stays yours"), k.abortsAfter("identity", dockerState))
 	k.runStages(t, k.adoptInPlace(dockerState),

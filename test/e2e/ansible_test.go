@@ -145,8 +145,11 @@ type cost struct {
 func (o operator) cost(b *testing.B, cmd *exec.Cmd) cost {
 	b.Helper()
 	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
-	inside, all, start := o.machinesCPU(b), busyCPU(b), time.Now()
+	cmd.Stdout = &said
+	cmd.Stderr = &said
+	inside := o.machinesCPU(b)
+	all := busyCPU(b)
+	start := time.Now()
 	err := cmd.Run()
 	c := cost{wall: time.Since(start)}
 	if err != nil {
@@ -195,7 +198,8 @@ func (o operator) machinesCPU(b *testing.B) time.Duration {
 		unit := time.Nanosecond
 		first, _, _ := strings.Cut(string(text), "\n")
 		if micro, ok := strings.CutPrefix(first, "usage_usec "); ok {
-			first, unit = micro, time.Microsecond
+			first = micro
+			unit = time.Microsecond
 		}
 		n, err := strconv.ParseInt(strings.TrimSpace(first), 10, 64)
 		if err != nil {

@@ -105,7 +105,8 @@ func (c apiTrouble) recovers(t *testing.T) {
 
 func (c apiTrouble) drainObstacles(t *testing.T) {
 	const podUIDs = "-n kube-system get pods -l k8s-app=kube-dns -o jsonpath={.items[*].metadata.uid}"
-	preview, before := "plan --to "+c.newer, c.kube(t, podUIDs)
+	preview := "plan --to " + c.newer
+	before := c.kube(t, podUIDs)
 	c.kube(t, "-n kube-system create poddisruptionbudget second --selector k8s-app=kube-dns --max-unavailable 1")
 	c.reports(t, preview, true, "PodDisruptionBudgets kube-system/coredns, kube-system/second select the same Pods",
 		"affected Pods: kube-system/coredns-")
@@ -131,7 +132,8 @@ func (c apiTrouble) webhookOnPods(t *testing.T) {
 		podUIDs  = "-n kube-system get pods -l k8s-app=kube-proxy -o jsonpath={.items[*].metadata.uid}"
 		revision = "-n kube-system get ds kube-proxy -o jsonpath={.metadata.generation}"
 	)
-	before, generation := c.kube(t, podUIDs), c.kube(t, revision)
+	before := c.kube(t, podUIDs)
+	generation := c.kube(t, revision)
 	c.create(t, fmt.Sprintf(brokenWebhook, "pods"))
 	c.reports(t, "plan", true, "new Pods of DaemonSet kube-system/kube-proxy would be "+rejected)
 	status := c.run(t, "status")

@@ -53,7 +53,9 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 		recipients = append(recipients, r)
 	}
 	i := a.Info
-	i.Name, i.Revision, i.Signer = strings.TrimSuffix(i.Name, i.Host)+string(kind), i.Revision+1_000_000, ""
+	i.Name = strings.TrimSuffix(i.Name, i.Host) + string(kind)
+	i.Revision += 1_000_000
+	i.Signer = ""
 	otherKey, err := pki.NewBackupKey()
 	check(err)
 	signing, err := backup.DeriveSigningKey(otherKey)
@@ -66,7 +68,8 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 		write = signing.Write
 	}
 	check(write(&out, recipients, i, slices.Collect(maps.Values(a.Files)), &state))
-	i.Size, i.Digest = int64(out.Len()), fmt.Sprintf("sha256:%x", sha256.Sum256(out.Bytes()))
+	i.Size = int64(out.Len())
+	i.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(out.Bytes()))
 	if kind == forgedSigned {
 		i, err = signing.Sign(i)
 		check(err)
@@ -83,7 +86,8 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 // ones.
 func (o operator) refusesForgeries(t *testing.T, original string) {
 	t.Helper()
-	key, dir := []byte(o.on(t, "m1", "cat "+backup.ClusterKeyPath)), t.TempDir()
+	key := []byte(o.on(t, "m1", "cat "+backup.ClusterKeyPath))
+	dir := t.TempDir()
 	signed, signedFile := imitate(t, original, key, forgedSigned, dir)
 	unsigned, unsignedFile := imitate(t, original, key, forgedUnsigned, dir)
 	earlier, _ := imitate(t, original, key, earlierRelease, dir)

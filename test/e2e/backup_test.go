@@ -39,7 +39,8 @@ func (o operator) s3(t *testing.T, machine string) string {
 	root := t.TempDir()
 	program := filepath.Join(root, "usr", "local", "bin", "versitygw")
 	build := exec.Command("go", "build", "-o", program, "github.com/versity/versitygw/cmd/versitygw")
-	build.Dir, build.Env = "../../tools/s3", append(os.Environ(), "CGO_ENABLED=0")
+	build.Dir = "../../tools/s3"
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -88,7 +89,8 @@ func (o operator) checkStores(t *testing.T, machine, backupSection string) {
 	var outcomes, messages []string
 	for _, c := range result.Checks {
 		if c.Name == "backup store" {
-			outcomes, messages = append(outcomes, c.Host+" "+string(c.Outcome)), append(messages, c.Message)
+			outcomes = append(outcomes, c.Host+" "+string(c.Outcome))
+			messages = append(messages, c.Message)
 		}
 	}
 	if want := []string{"m1 pass", "m1 pass", "m1 fail", "m1 fail", "m1 fail"}; !slices.Equal(outcomes, want) ||
@@ -188,7 +190,8 @@ func (w *watcher) waitForSync(t *testing.T, namespace string) []string {
 
 // timeUntilAPIReady returns a channel that receives the time until the API server on any of the machines is ready.
 func (o operator) timeUntilAPIReady(t *testing.T, machines ...string) <-chan time.Duration {
-	start, ready := time.Now(), make(chan time.Duration, 1)
+	start := time.Now()
+	ready := make(chan time.Duration, 1)
 	client := http.Client{Timeout: time.Second,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 	var at []string

@@ -74,7 +74,8 @@ func brokenBundle(t *testing.T, of string) string {
 			pause = &index.Manifests[i]
 		}
 	}
-	server.Digest, server.Size = pause.Digest, pause.Size
+	server.Digest = pause.Digest
+	server.Size = pause.Size
 	server.Annotations[bundle.RefNameAnnotation] = strings.Replace(server.Annotations[bundle.RefNameAnnotation], of,
 		brokenVersion, 1)
 	if content, err = json.Marshal(index); err != nil {

@@ -134,7 +134,8 @@ func TestPauseOnAMachine(t *testing.T) {
 	v := versions(t)[0]
 	f.install(t, "m1", v)
 	f.runtime(t, "m1", "default", v)
-	pause, coredns := "", ""
+	pause := ""
+	coredns := ""
 	for _, p := range showJSON(t, v).Parts {
 		if strings.Contains(p.Name, "/pause:") {
 			pause = p.Name

@@ -120,10 +120,12 @@ func (c *cast) startWebhook(t testing.TB) {
 		}
 		return text
 	}
-	ca, key := pki.KeyPair{Certificate: file("ca.crt"), Key: file("ca.key")}, made(pki.NewKey(pki.ECDSAP256))
+	ca := pki.KeyPair{Certificate: file("ca.crt"), Key: file("ca.key")}
+	key := made(pki.NewKey(pki.ECDSAP256))
 	certificate := made(pki.Sign(ca, pki.Request{CommonName: "cast", DNSNames: []string{"cast.default.svc"},
 		Server: true, Algorithm: pki.ECDSAP256, Validity: 24 * time.Hour}, made(pki.NewRequest(key)), time.Now()))
-	dir, text := t.TempDir(), base64.StdEncoding.EncodeToString
+	dir := t.TempDir()
+	text := base64.StdEncoding.EncodeToString
 	c.o.write(t, filepath.Join(dir, "cast.yaml"),
 		fmt.Sprintf(castWebhook, text(certificate), text(key), text(ca.Certificate)))
 	c.o.copyTo(t, "m1", dir, "/root/cast")
@@ -167,7 +169,8 @@ func (c *cast) failures(t testing.TB) map[string][]string {
 	}
 	testlog.Printf(t, "requests of the cast: %v", c.made)
 	failed := c.failed
-	c.made, c.failed = map[string]int{}, map[string][]string{}
+	c.made = map[string]int{}
+	c.failed = map[string][]string{}
 	return failed
 }
 
@@ -205,11 +208,13 @@ func (c *cast) collect(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", file, err)
 		}
 		c.read[file] = lines[file]
-		kind, outcome := fields[3], fields[4]
+		kind := fields[3]
+		outcome := fields[4]
 		c.made[kind]++
 		c.streak[kind]++
 		if outcome != "ok" {
-			c.streak[kind], c.failed[kind] = 0, append(c.failed[kind], at.Local().Format(clock)+" "+outcome)
+			c.streak[kind] = 0
+			c.failed[kind] = append(c.failed[kind], at.Local().Format(clock)+" "+outcome)
 		}
 	}
 	return nil

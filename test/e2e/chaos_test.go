@@ -25,7 +25,8 @@ func TestChaos(t *testing.T) {
 	writer := o.writes(t, "m5")
 
 	d := deck{random: random, faults: o.faults(t)}
-	start, turns := time.Now(), 0
+	start := time.Now()
+	turns := 0
 	for well := true; well && time.Since(start) < *chaos; turns++ {
 		next := d.draw()
 		at := time.Since(start)
@@ -56,7 +57,8 @@ type fault struct {
 // faults returns all faults except the killing of apply. The last machine is spared, because the client writes through
 // it.
 func (o operator) faults(t *testing.T) []fault {
-	planes, worker := []string{"m1", "m2", "m3"}, []string{"m4"}
+	planes := []string{"m1", "m2", "m3"}
+	worker := []string{"m4"}
 	all := slices.Concat(planes, worker)
 	machines := func(verb string) func(string) { return func(host string) { o.machines(t, verb, host) } }
 	hand := func(command string) func(string) { return func(host string) { o.on(t, host, command) } }

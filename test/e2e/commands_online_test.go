@@ -71,7 +71,8 @@ func (o operator) runHistoryCommands(t *testing.T, original string) {
 		return r.Revision
 	}
 	before := latest()
-	edited, back := filepath.Join(o.dir, "edited.yaml"), filepath.Join(o.dir, "back.yaml")
+	edited := filepath.Join(o.dir, "edited.yaml")
+	back := filepath.Join(o.dir, "back.yaml")
 	o.write(t, edited, original+"\n# a colleague's change\n")
 	o.must(t, "apply", edited, "--yes")
 	o.must(t, "apply", edited, "--yes")

@@ -73,7 +73,8 @@ func listCommands(t *testing.T, parent ...string) []string {
 // checkEveryCommandRan fails if a command has neither succeeded in this test nor names a long test.
 func (o operator) checkEveryCommandRan(t *testing.T) {
 	t.Helper()
-	commands, long := listCommands(t), longCommands()
+	commands := listCommands(t)
+	long := longCommands()
 	if len(commands) < 60 {
 		t.Fatalf("the help lists only these commands: %q", commands)
 	}

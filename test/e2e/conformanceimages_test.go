@@ -56,7 +56,8 @@ func serveConformanceImages(t *testing.T, address string, suite conformanceSuite
 	mirror.Start()
 	t.Cleanup(mirror.Close)
 
-	layers, images := conformanceLayers(t, suite.programs), conformanceImages()
+	layers := conformanceLayers(t, suite.programs)
+	images := conformanceImages()
 	references := strings.Fields(must(t, filepath.Join(suite.runner, "e2e.test"), "-list-images"))
 	slices.Sort(references)
 	for _, reference := range slices.Compact(references) {

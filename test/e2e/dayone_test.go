@@ -194,7 +194,8 @@ func (d dayOne) losePower(t *testing.T) {
 			err = fmt.Errorf("the page is %q, want %q", got, want)
 		}
 		if err != nil {
-			successes, lastFailure = 0, time.Since(start)
+			successes = 0
+			lastFailure = time.Since(start)
 			return err
 		}
 		if first == 0 {

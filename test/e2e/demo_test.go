@@ -81,7 +81,8 @@ func TestDemo(t *testing.T) {
 		}
 		// script(1) provides the terminal.
 		shell := exec.Command("script", "--quiet", "--return", "--command", exports+hint, "/dev/null")
-		shell.Dir, shell.Stdin = "../..", strings.NewReader(answer)
+		shell.Dir = "../.."
+		shell.Stdin = strings.NewReader(answer)
 		out, err := shell.CombinedOutput()
 		if err != nil {
 			t.Errorf("suggested command %q: %v\n%s", hint, err, out)

@@ -27,7 +27,8 @@ const testTag = "v1.999.0"
 // taggedClone returns a new clone of the repository, in which HEAD has testTag.
 func taggedClone(t *testing.T) string {
 	t.Helper()
-	dir, head := t.TempDir(), strings.TrimSpace(must(t, "git", "rev-parse", "HEAD"))
+	dir := t.TempDir()
+	head := strings.TrimSpace(must(t, "git", "rev-parse", "HEAD"))
 	must(t, "git", "clone", "--quiet", "--shared", "--no-checkout", "../..", dir)
 	must(t, "git", "-C", dir, "checkout", "--quiet", "--detach", head)
 	must(t, "git", "-C", dir, "tag", "--no-sign", testTag)
@@ -49,7 +50,9 @@ func versionOf(t *testing.T, program string) programVersion {
 
 // TestMakeRelease makes a release of HEAD twice, under different conditions, and inspects it with the usual tools.
 func TestMakeRelease(t *testing.T) {
-	first, second, targets := taggedClone(t), taggedClone(t), "TARGETS="+*releaseTargets
+	first := taggedClone(t)
+	second := taggedClone(t)
+	targets := "TARGETS=" + *releaseTargets
 	must(t, "make", "-C", first, "release", targets)
 	must(t, "sh", "-ec", `umask 077; chmod -R go= "$0"; TZ=Asia/Tokyo GOAMD64=v2 make -C "$0" release "$1"`, second,
 		targets)
@@ -61,12 +64,14 @@ func TestMakeRelease(t *testing.T) {
 	must(t, "sh", "-ec", `cd "$0"/dist; sha256sum --check --strict SHA256SUMS`, first)
 
 	base := first + "/dist/kubewright_" + testTag[1:]
-	sbom, files := must(t, "cat", base+".cdx.json"), 1
+	sbom := must(t, "cat", base+".cdx.json")
+	files := 1
 	mentions(t, sbom, "kubewright-agent_linux_amd64", "kubewright-agent_linux_arm64", "pkg:golang/stdlib@1.27.",
 		"pkg:golang/github.com/containernetworking/plugins@")
 	for target := range strings.FieldsSeq(*releaseTargets) {
 		goos, arch, _ := strings.Cut(target, "/")
-		name, dir := base+"_"+goos+"_"+arch, t.TempDir()
+		name := base + "_" + goos + "_" + arch
+		dir := t.TempDir()
 		must(t, "tar", "-C", dir, "-xzf", name+".tar.gz")
 		files++
 		checkExecutable(t, dir+"/kubewright", target)

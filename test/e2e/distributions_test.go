@@ -51,7 +51,8 @@ func TestDistributions(t *testing.T) {
 				o.virtualIP(t), priority))
 	}
 	const packages = "cat /var/lib/dpkg/status 2>&1 | md5sum"
-	before, had := map[string][]string{}, map[string]string{}
+	before := map[string][]string{}
+	had := map[string]string{}
 	for _, m := range o.names(t) {
 		before[m], had[m] = o.snapshot(t, m), o.on(t, m, packages)
 	}
@@ -164,7 +165,8 @@ func (o operator) heldByEach(t *testing.T) {
 // TestPackagesBecomeImages creates a cluster that runs HAProxy and keepalived from packages, as with bundles that lack
 // host images. It then applies the current bundle while a client writes through the virtual IP.
 func TestPackagesBecomeImages(t *testing.T) {
-	store, distro := copyOfStore(t), t.TempDir()
+	store := copyOfStore(t)
+	distro := t.TempDir()
 	_, o := newHosts(t, "images", 4)
 	must(t, "cp", "-r", "../../distro/.", distro)
 	must(t, "sed", "-i", "/^hostImages:/,$d", filepath.Join(distro, "debian-12.yaml"))

@@ -61,7 +61,8 @@ func TestDocker(t *testing.T) {
 		named := func(name string) string {
 			return o.on(t, "m2", "docker images --format {{.Repository}}:{{.Tag}} | grep "+name)
 		}
-		deleted, replaced := named("/kube-proxy:"), named("/coredns:")
+		deleted := named("/kube-proxy:")
+		replaced := named("/coredns:")
 		o.on(t, "m2", "docker rmi --force "+deleted+" && docker tag "+testImage+" "+replaced)
 		wants(", maxConcurrentDownloads: 10")
 		mentions(t, o.must(t, "plan"), deleted, replaced, "docker.service restarts")

@@ -44,7 +44,8 @@ func TestExternalDocker(t *testing.T) {
 	const own = "cat /etc/docker/daemon.json; which docker containerd containerd-shim-runc-v2 runc; " +
 		"systemctl show -p MainPID docker containerd; " + processOfMine
 	const all = "docker ps -aq; docker images -q; findmnt -lno TARGET | grep -v netns/default | grep docker; " + own
-	wasOwn, wasAll := o.on(t, "m1", own), o.on(t, "m1", all)
+	wasOwn := o.on(t, "m1", own)
+	wasAll := o.on(t, "m1", all)
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after the first apply")
 	t.Run("Pods", func(t *testing.T) { o.dockerRunsPods(t, "m1") })
@@ -73,7 +74,8 @@ func TestLeavingOwnDocker(t *testing.T) {
 			startsMine)
 	}
 	const containerd = "cat /etc/containerd/config.toml; readlink /proc/$(systemctl show -P MainPID containerd)/exe"
-	own, mine := o.on(t, "m1", containerd), o.on(t, "m1", processOfMine)
+	own := o.on(t, "m1", containerd)
+	mine := o.on(t, "m1", processOfMine)
 	hosts := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2"})
 	becomes := func(runtime, says string) {
 		t.Helper()

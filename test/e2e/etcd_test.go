@@ -86,7 +86,8 @@ func (e *localEtcd) start(t *testing.T, i int) {
 		"--client-cert-auth",
 		"--peer-cert-file="+file("server.crt"), "--peer-key-file="+file("server.key"), "--peer-trusted-ca-file="+
 			file("ca.crt"), "--peer-client-cert-auth")
-	c.Stdout, c.Stderr = log, log
+	c.Stdout = log
+	c.Stderr = log
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +214,8 @@ func etcdPrograms(t *testing.T, dir string) {
 // signed writes a certificate issued by ca and its key to path.crt and path.key.
 func signed(t *testing.T, ca pki.KeyPair, path string, r pki.Request) {
 	t.Helper()
-	r.Algorithm, r.Validity = pki.ECDSAP256, 365*24*time.Hour
+	r.Algorithm = pki.ECDSAP256
+	r.Validity = 365 * 24 * time.Hour
 	key, err := pki.NewKey(r.Algorithm)
 	if err != nil {
 		t.Fatal(err)

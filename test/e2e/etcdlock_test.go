@@ -27,7 +27,8 @@ func TestEtcdLock(t *testing.T) {
 		s, err := etcd.GetStatus(t.Context(), config, e.urls[i])
 		noError(t, err)
 		if s.ID == s.Leader {
-			leader, follower = i, (i+1)%3
+			leader = i
+			follower = (i + 1) % 3
 		}
 	}
 
@@ -43,7 +44,8 @@ func TestEtcdLock(t *testing.T) {
 		}()
 		return ended
 	}
-	holder, bystander := hold(follower, "/lock"), hold(leader, "/other")
+	holder := hold(follower, "/lock")
+	bystander := hold(leader, "/other")
 	wait(t, "both locks to be held", func(context.Context) error {
 		if len(held) < 2 {
 			return fmt.Errorf("%d are held", len(held))

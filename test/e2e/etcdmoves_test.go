@@ -130,9 +130,11 @@ func (o operator) runningContainerID(t *testing.T, machine, pod string) string {
 // etcdctl runs etcdctl in the named etcd container on a machine and returns its output.
 func (o operator) etcdctl(t *testing.T, machine, etcd, args string) string {
 	t.Helper()
-	port, client := "2379", "healthcheck-client"
+	port := "2379"
+	client := "healthcheck-client"
 	if etcd == "etcd-events" {
-		port, client = "2382", "events-healthcheck-client"
+		port = "2382"
+		client = "events-healthcheck-client"
 	}
 	const dir = "/etc/kubernetes/pki/etcd/"
 	return o.on(t, machine,

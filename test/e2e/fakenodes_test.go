@@ -63,7 +63,9 @@ func startFakeNodes(t testing.TB, o operator) *fakeNodes {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config.Host, config.ServerName, config.QPS = "https://"+o.tunnel(t, "m1", "127.0.0.1:6443"), "kubernetes", -1
+	config.Host = "https://" + o.tunnel(t, "m1", "127.0.0.1:6443")
+	config.ServerName = "kubernetes"
+	config.QPS = -1
 	api, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
 	if err != nil {
 		t.Fatal(err)
@@ -179,7 +181,10 @@ func (f *fakeNodes) grow(t testing.TB, n int, version string) {
 // pod returns a running Pod on a node. The last argument is the last byte of its address.
 func (f *fakeNodes) pod(name string, node, host int) *corev1.Pod {
 	pod := f.model.DeepCopy()
-	pod.Name, pod.UID, pod.ResourceVersion, pod.Spec.NodeName = name, types.UID("pod-"+name), "", fakeNodeName(node)
+	pod.Name = name
+	pod.UID = types.UID("pod-" + name)
+	pod.ResourceVersion = ""
+	pod.Spec.NodeName = fakeNodeName(node)
 	pod.Status = runningStatus(pod, fmt.Sprintf("%s.%d", fakePodNetwork(node), host))
 	return pod
 }

@@ -70,7 +70,8 @@ func (o operator) deadUpstream(t *testing.T) {
 	if _, printed := o.statusNow(t); strings.Contains(printed, "name server") {
 		t.Errorf("a site without name servers gets a finding: %s", printed)
 	}
-	file, server := filepath.Join(o.dir, "cluster.yaml"), o.address(t, "m1")
+	file := filepath.Join(o.dir, "cluster.yaml")
+	server := o.address(t, "m1")
 	original, err := os.ReadFile(file)
 	noError(t, err)
 	defer o.write(t, file, string(original))

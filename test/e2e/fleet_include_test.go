@@ -33,7 +33,8 @@ func writeHostsWithTofu(t *testing.T, dir string, byName map[string]tofuMachine)
 	bin, err := filepath.Abs("../../bin/opentofu/bin")
 	noError(t, err)
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "tofu apply -auto-approve -no-color\n"+string(recipe[2]))
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "TF_VAR_machines="+string(variable))
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "TF_VAR_machines="+string(variable))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("the Terraform recipe failed: %v\n%s", err, out)
 	}

@@ -56,7 +56,8 @@ func (o operator) fleetHosts(t *testing.T) map[string]tofuMachine {
 	for i, name := range o.names(t) {
 		m := tofuMachine{Address: o.address(t, name), Roles: []string{"control-plane"}, Zone: []string{"b", "a"}[i%2]}
 		if worker := i - 3; worker >= 0 {
-			m.Roles, m.Pool = []string{"worker"}, []string{"general", "storage"}[worker/2]
+			m.Roles = []string{"worker"}
+			m.Pool = []string{"general", "storage"}[worker/2]
 		}
 		hosts[name] = m
 	}
@@ -66,7 +67,8 @@ func (o operator) fleetHosts(t *testing.T) map[string]tofuMachine {
 // rollOutByZone gives a setting to one host, whose afterReady fails at first, and then to the others.
 func (o operator) rollOutByZone(t *testing.T) {
 	const maxPods = kubectl + "get nodes -o jsonpath='{.items[*].status.capacity.pods}'"
-	load, degraded := o.loaded(t), filepath.Join(o.dir, "degraded")
+	load := o.loaded(t)
+	degraded := filepath.Join(o.dir, "degraded")
 	o.write(t, filepath.Join(o.dir, "base.yaml"), strings.ReplaceAll(fleetBase, "maxPods: 110", "maxPods: 120"))
 	o.write(t, degraded, "")
 	mentions(t, o.must(t, "plan", "--limit", "m4", "--out", "m4.plan"), "m4: rollout.afterReady runs",

@@ -70,9 +70,11 @@ func TestFullEtcd(t *testing.T) {
 // fillEtcd writes to a key, which the shell expands, until the named etcd rejects writes.
 func (o operator) fillEtcd(t *testing.T, etcd, key string) {
 	t.Helper()
-	port, client := "2379", "healthcheck-client"
+	port := "2379"
+	client := "healthcheck-client"
 	if etcd == "etcd-events" {
-		port, client = "2382", "events-healthcheck-client"
+		port = "2382"
+		client = "events-healthcheck-client"
 	}
 	o.on(t, "m1", fmt.Sprintf(`head -c 1400000 /dev/zero | tr '\0' x >/root/filler; cd /etc/kubernetes/pki/etcd
 put="crictl exec -i $(crictl ps -q --name '^%s$') etcdctl --endpoints=https://127.0.0.1:%s --command-timeout=1m
@@ -117,7 +119,8 @@ func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begi
 		case begins && at != "":
 			t.Errorf("%s started before %s had finished", host, at)
 		case begins:
-			order, at = append(order, host), host
+			order = append(order, host)
+			at = host
 		case ends && host == at:
 			at = ""
 		}

@@ -101,8 +101,10 @@ func TestGoInstall(t *testing.T) {
 // TestDebianPackage installs the released package on a minimal Debian 13 machine (m2). There, a user without sudo pulls
 // a bundle from local servers and creates a cluster on m1.
 func TestDebianPackage(t *testing.T) {
-	deb, built := distFile(t, "_linux_"+runtime.GOARCH+".deb"), showJSON(t)
-	upstream, debian := pulltest.New(t, repacked(t, built)), debiantest.Mirror(t)
+	deb := distFile(t, "_linux_"+runtime.GOARCH+".deb")
+	built := showJSON(t)
+	upstream := pulltest.New(t, repacked(t, built))
+	debian := debiantest.Mirror(t)
 	f := newFixture(t, "package")
 	f.machines(t, "up", "--count", "1")
 	f.machines(t, "up", "--count", "2", "--debian", "13")

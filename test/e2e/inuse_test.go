@@ -131,7 +131,9 @@ func (o operator) watchShop(t testing.TB, by, api string, deployments ...string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	config.Host, config.ServerName, config.Timeout = "https://"+o.tunnel(t, by, api), "kubernetes", 3*time.Second
+	config.Host = "https://" + o.tunnel(t, by, api)
+	config.ServerName = "kubernetes"
+	config.Timeout = 3 * time.Second
 	config.NextProtos = []string{"http/1.1"} // a timeout then closes a connection to a host that is down
 	w := &shopWatcher{fewest: map[string]int{}, evicted: map[types.UID]bool{}}
 	if w.api, err = dynamic.NewForConfig(config); err != nil {

@@ -224,7 +224,8 @@ func (c ipCluster) checkRegistry(t *testing.T) {
 func (o operator) withHostsEntry(t *testing.T, address, name string) operator {
 	t.Helper()
 	dir := t.TempDir()
-	hosts, wrapper := filepath.Join(dir, "hosts"), filepath.Join(dir, "kubewright")
+	hosts := filepath.Join(dir, "hosts")
+	wrapper := filepath.Join(dir, "kubewright")
 	o.write(t, hosts, address+" "+name+"\n")
 	noError(t, os.WriteFile(wrapper, fmt.Appendf(nil, `#!/bin/sh
 export NO_PROXY=%s

@@ -288,7 +288,8 @@ func (c ipCluster) vipProbe(t *testing.T) func() error {
 // checkFailover cuts the power of the virtual IP's holder, and logs how long the API is unavailable. When the host is
 // back, the cluster must recover without an apply.
 func (c ipCluster) checkFailover(t *testing.T) {
-	probe, holder := c.vipProbe(t), c.holder(t, ipClusterNodes...)
+	probe := c.vipProbe(t)
+	holder := c.holder(t, ipClusterNodes...)
 	noError(t, poll(t, 20*time.Second, "the API at the virtual IP", probe))
 	start := time.Now()
 	c.machines(t, "kill", holder)

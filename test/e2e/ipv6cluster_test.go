@@ -80,7 +80,8 @@ func (c ipCluster) clusterFile(t *testing.T, network string, roles ...string) st
 	}
 	var pods, services []string
 	for _, family := range c.families {
-		pods, services = append(pods, family.podRange), append(services, family.serviceRange)
+		pods = append(pods, family.podRange)
+		services = append(services, family.serviceRange)
 	}
 	return file + fmt.Sprintf("network: {podRanges: %s, serviceRanges: %s, %s}\n", yamlList(pods...),
 		yamlList(services...), network)

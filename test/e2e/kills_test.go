@@ -61,7 +61,8 @@ type progress struct {
 // and its first, second, fourth, eighth … resource, so that a step with dozens of resources does not get all the kills.
 func (p *progress) advances(v event.Event) bool {
 	if p.reached == nil {
-		p.reached, p.resources = map[string]bool{}, map[string]int{}
+		p.reached = map[string]bool{}
+		p.resources = map[string]int{}
 	}
 	point := fmt.Sprint(v.Kind, "|", v.Host, "|", v.Step, "|", v.Resource)
 	if p.reached[point] || (v.Kind != event.StepStarted && v.Kind != event.ResourceDone && v.Kind != event.StepDone) {

@@ -57,7 +57,8 @@ func againstKubeadm(b *testing.B, cpus string) {
 	}
 	slices.Sort(ours)
 	slices.Sort(theirs)
-	mine, other := ours[len(ours)/2].Seconds(), theirs[len(theirs)/2].Seconds()
+	mine := ours[len(ours)/2].Seconds()
+	other := theirs[len(theirs)/2].Seconds()
 	b.ReportMetric(mine, "kubewright-median-s")
 	b.ReportMetric(other, "kubeadm-median-s")
 	b.ReportMetric(mine/other, "kubewright/kubeadm")
@@ -138,7 +139,8 @@ func (k *kubeadmScript) mark(what string) {
 // run builds the cluster.
 func (k *kubeadmScript) run(b *testing.B) {
 	b.Helper()
-	k.begun, k.marks = time.Now(), nil
+	k.begun = time.Now()
+	k.marks = nil
 	roles := map[string]string{"m1": "control-plane", "m2": "control-plane", "m3": "control-plane", "m4": "worker",
 		"m5": "worker"}
 	endpoint := k.o.address(b, "m1") + " api.e2e.internal"

@@ -155,10 +155,13 @@ func (k kubeadmCluster) applyManifest(t *testing.T, manifest string) {
 func (k kubeadmCluster) installSoftware(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	noError(t, err)
-	version, unpacked, built := k.version, t.TempDir(), t.TempDir()
+	version := k.version
+	unpacked := t.TempDir()
+	built := t.TempDir()
 	programs := filepath.Join(unpacked, "usr/local/bin")
 	if version == unsupportedVersion {
-		version, programs = olderMinor, filepath.Join(root, "bin", "kubernetes-"+k.version, "bin")
+		version = olderMinor
+		programs = filepath.Join(root, "bin", "kubernetes-"+k.version, "bin")
 		if _, err := os.Stat(programs); err != nil {
 			t.Fatalf("%v; run the setup kubeadm in test/long.yaml", err)
 		}
@@ -171,7 +174,8 @@ func (k kubeadmCluster) installSoftware(t *testing.T) {
 		k.copyTo(t, m, filepath.Join(built, "packages"), "/root/kubernetes")
 	}
 
-	site, planes := "site="+k.address(t, k.site), ""
+	site := "site=" + k.address(t, k.site)
+	planes := ""
 	for _, m := range k.planes {
 		planes += k.address(t, m) + " "
 	}
@@ -215,7 +219,8 @@ func (k kubeadmCluster) installSoftware(t *testing.T) {
 
 // installRuntime installs Debian's packages, and copies the programs that Debian lacks to /root/runtime.
 func (k kubeadmCluster) installRuntime(t *testing.T, programs string, machines []string) {
-	packages, dir := "containernetworking-plugins", t.TempDir()
+	packages := "containernetworking-plugins"
+	dir := t.TempDir()
 	switch k.runtime {
 	case v1alpha1.CRIO:
 		packages += " conmon iptables skopeo"
@@ -349,7 +354,9 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 	const lenient = " --ignore-preflight-errors=all 2>&1" // the machines are containers
 	// cri-dockerd's streaming URLs do not work with this feature.
 	gates := map[string]string{v1alpha1.Docker: "ExtendWebSocketsToKubelet: false"}[k.runtime]
-	config, flags, endpoint := fmt.Sprintf(plainKubeadmConfig, k.socket(), gates, k.version), "", k.endpoint(t)
+	config := fmt.Sprintf(plainKubeadmConfig, k.socket(), gates, k.version)
+	flags := ""
+	endpoint := k.endpoint(t)
 	if k.customized || k.externalEtcd || k.keepalived {
 		config += "controlPlaneEndpoint: " + endpoint + ":6443\n"
 	}
@@ -357,7 +364,8 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 		config += k.startEtcds(t)
 	}
 	if k.customized {
-		config, flags = config+customKubeadmConfig, " --upload-certs"
+		config += customKubeadmConfig
+		flags = " --upload-certs"
 		for _, m := range k.planes {
 			k.on(t, m, "umask 077; mkdir /etc/kubernetes/enc; cat >/etc/kubernetes/enc/enc.yaml <<'END'\n"+
 				oldEncryptionConfig+"END")

@@ -62,7 +62,8 @@ const testImage = "kubewright.dev/testserver:1"
 // testserver loads the image of test/testserver on the machines, and returns its name.
 func (o operator) testserver(t testing.TB, machines ...string) string {
 	t.Helper()
-	program, dir := buildProgram(t, "../testserver"), t.TempDir()
+	program := buildProgram(t, "../testserver")
+	dir := t.TempDir()
 	o.write(t, filepath.Join(dir, "testserver.tar"), must(t, program, "image"))
 	for _, m := range machines {
 		o.copyTo(t, m, dir, "/root/image")
@@ -90,7 +91,8 @@ func TestCluster(t *testing.T) {
 	o.useBastion(t)
 	o.runFileCommands(t)
 	o.runBundleCommands(t, versions(t)[0])
-	names, before := o.names(t), o.snapshotAll(t)
+	names := o.names(t)
+	before := o.snapshotAll(t)
 	o.checkInitLook(t)
 	o.checkPreflight(t)
 	o.checkPortConflict(t)

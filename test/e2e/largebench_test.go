@@ -127,7 +127,8 @@ func (o operator) measure(b *testing.B, command string, says []string) {
 	for b.Loop() {
 		cmd := o.command(command)
 		var out bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &out, &out
+		cmd.Stdout = &out
+		cmd.Stderr = &out
 		start := time.Now()
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)

@@ -365,7 +365,8 @@ func (f fixture) answers(machine string) error {
 }
 
 func testCut(t *testing.T, f fixture) {
-	m2, m3 := f.address(t, "m2"), f.address(t, "m3")
+	m2 := f.address(t, "m2")
+	m3 := f.address(t, "m3")
 	expect := func(when, from, to string, want bool) {
 		t.Helper()
 		if got := f.reaches(t, from, to); got != want {
@@ -434,7 +435,8 @@ func testLimit(t *testing.T, f fixture) {
 	}
 	free := measure("m1", "m2")
 	f.machines(t, "limit", "m2", "8mbit")
-	in, out := measure("m1", "m2"), measure("m2", "m1")
+	in := measure("m1", "m2")
+	out := measure("m2", "m1")
 	f.machines(t, "restart", "m2")
 	again := measure("m1", "m2") // m2 only receives, because its server did not survive the restart
 	f.machines(t, "limit", "m2", "none")
@@ -626,7 +628,8 @@ func TestTwoSets(t *testing.T) {
 
 func testTwoSets(t *testing.T, family string) {
 	before := traces(t)
-	a, b := newFixture(t, "a"), newFixture(t, "b")
+	a := newFixture(t, "a")
+	b := newFixture(t, "b")
 	done := make(chan output, 2)
 	for _, f := range []fixture{a, b} {
 		go func() {

@@ -92,11 +92,13 @@ func TestMachinesDualStack(t *testing.T) {
 // this test.
 func TestNoIPv6PacketReachesUplink(t *testing.T) {
 	// Build the machines' root file system first, while the package sources are reachable.
-	f, other := newFixture(t, "isolation6"), newFixture(t, "neighbor6")
+	f := newFixture(t, "isolation6")
+	other := newFixture(t, "neighbor6")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")
 	f.machines(t, "down", "--all")
 
-	host, remote := f.Name()+"-host", f.Name()+"-remote"
+	host := f.Name() + "-host"
+	remote := f.Name() + "-remote"
 	in := func(namespace string, command ...string) string {
 		t.Helper()
 		return must(t, "nsenter", append([]string{"--net=/run/netns/" + namespace}, command...)...)
@@ -134,7 +136,8 @@ ip -6 route add default via 2001:db8::2`)
 		return in(host, "ip", "-6", "route") + must(t, "nsenter", "--net="+f.network(), "ip", "-6", "route")
 	}
 	routesBefore := routes()
-	seen, sent := capture(t, "/run/netns/"+host), capture(t, f.network())
+	seen := capture(t, "/run/netns/"+host)
+	sent := capture(t, f.network())
 
 	// Both the gateway and m1 advertise themselves as routers.
 	f.advertiseRouter(t)

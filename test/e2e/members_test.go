@@ -52,7 +52,8 @@ func TestMembersComeAndGo(t *testing.T) {
 	cluster("m1 m2 m3", "m4 m5")
 	o.must(t, "apply", "--yes")
 	o.deployService(t, "m1")
-	writer, asker := o.writes(t, "m4"), o.queriesService(t, "m4")
+	writer := o.writes(t, "m4")
+	asker := o.queriesService(t, "m4")
 	change := func(what string, do func()) {
 		t.Helper()
 		writer.begin()
@@ -165,7 +166,8 @@ func TestMembersComeAndGo(t *testing.T) {
 		o.planEmpty(t)
 	})
 	change("a control plane and a worker change roles", func() {
-		swapped, worker := append(slices.Clone(planes[:2]), "m5"), planes[2]
+		swapped := append(slices.Clone(planes[:2]), "m5")
+		worker := planes[2]
 		cluster(strings.Join(swapped, " "), "m4 "+worker)
 		planes = swapped
 		apply()
@@ -213,7 +215,8 @@ func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
-	done, at := []string{}, ""
+	done := []string{}
+	at := ""
 	for {
 		v, more := s.until(func(v event.Event) bool {
 			return v.Step == step && (v.Kind == event.StepStarted || v.Kind == event.StepDone)
@@ -228,7 +231,8 @@ func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 			}
 			at = v.Host
 		case event.StepDone:
-			done, at = append(done, v.Host), ""
+			done = append(done, v.Host)
+			at = ""
 		}
 	}
 	if code := s.end(); code != 0 {
@@ -443,14 +447,20 @@ func (c *client) note(n int, took time.Duration, err error) {
 	if c.name != nil {
 		c.names = append(c.names, c.name(n))
 	}
-	c.gap, c.slowest = max(c.gap, time.Since(c.last)), max(c.slowest, took)
+	c.gap = max(c.gap, time.Since(c.last))
+	c.slowest = max(c.slowest, took)
 	c.last = time.Now()
 }
 
 func (c *client) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.gap, c.slowest, c.done, c.failed, c.why, c.last = 0, 0, 0, 0, "", time.Now()
+	c.gap = 0
+	c.slowest = 0
+	c.done = 0
+	c.failed = 0
+	c.why = ""
+	c.last = time.Now()
 }
 
 // disturbedFor returns the time from start until the end of the latest failed or slow request, or 0.
@@ -504,14 +514,16 @@ func (o operator) writesTo(t testing.TB, by, api string) *writer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config.Host, config.ServerName = "https://"+o.tunnel(t, by, api), "kubernetes"
+	config.Host = "https://" + o.tunnel(t, by, api)
+	config.ServerName = "kubernetes"
 	return startWriter(t, config, by)
 }
 
 // startWriter starts a writer whose ConfigMaps have by in their names.
 func startWriter(t testing.TB, config *rest.Config, by string) *writer {
 	t.Helper()
-	config.QPS, config.Burst = -1, 0
+	config.QPS = -1
+	config.Burst = 0
 	all, err := dynamic.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)

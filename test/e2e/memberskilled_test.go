@@ -21,7 +21,8 @@ func TestMembersKilled(t *testing.T) {
 	}
 	cluster("m1 m2 m3")
 	o.must(t, "apply", "--yes")
-	writer, random := o.writes(t, "m6"), seeded(t)
+	writer := o.writes(t, "m6")
+	random := seeded(t)
 	change := func(what, planes string, points int) {
 		t.Helper()
 		cluster(planes)

@@ -122,7 +122,8 @@ func (o operator) loseLeases(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	o.eventually(t, "the newer Pod to get another address", "ip=$("+kubectl+
 		`get pod newer -o jsonpath={.status.podIP}) && [ -n "$ip" ] && [ "$ip" != `+shared+" ] && echo other", "other")
-	after, lease := o.on(t, "m2", sandbox), o.on(t, "m2", "cat "+leaseDir+"/"+shared)
+	after := o.on(t, "m2", sandbox)
+	lease := o.on(t, "m2", "cat "+leaseDir+"/"+shared)
 	if after != before || !strings.HasPrefix(lease, before) {
 		t.Errorf("the older Pod's sandbox was %s and is %s; the lease is %q", before, after, lease)
 	}

@@ -35,7 +35,8 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 		set("10002")
 		writes.begin()
 		s := o.start(t, "apply", "--yes", "--output", "json")
-		restarting, restarted := "", 0
+		restarting := ""
+		restarted := 0
 		s.until(func(v event.Event) bool {
 			switch {
 			case v.Step != "etcd":
@@ -44,7 +45,8 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 			case v.Kind == event.StepStarted:
 				restarting = v.Host
 			case v.Kind == event.StepDone:
-				restarting, restarted = "", restarted+1
+				restarting = ""
+				restarted++
 				if restarted == 2 {
 					unblock(followers[0]) // otherwise apply would wait three minutes for each scheduler
 					unblock(followers[1])

@@ -40,7 +40,8 @@ type origin struct {
 
 func newOrigin(t *testing.T) origin {
 	t.Helper()
-	dir, mux := t.TempDir(), http.NewServeMux()
+	dir := t.TempDir()
+	mux := http.NewServeMux()
 	mux.Handle("/v2/", registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	mux.Handle("/charts/", http.StripPrefix("/charts/", http.FileServer(http.Dir(dir))))
 	server := httptest.NewServer(mux)
@@ -89,7 +90,8 @@ func (s origin) publishImage(t *testing.T, shortName, as string) {
 // publishInRepository makes a chart the only content of the Helm repository, and returns the repository's URL.
 func (s origin) publishInRepository(t *testing.T, dir, chart, version string) string {
 	t.Helper()
-	archive, file := packChart(t, dir, chart), chart+"-"+version+".tgz"
+	archive := packChart(t, dir, chart)
+	file := chart + "-" + version + ".tgz"
 	index := fmt.Appendf(nil, "apiVersion: v1\nentries:\n  %s:\n  - {apiVersion: v2, name: %[1]s, version: %s, "+
 		"digest: \"%x\", urls: [%s]}\n", chart, version, sha256.Sum256(archive), file)
 	noError(t, errors.Join(os.WriteFile(filepath.Join(s.repository, file), archive, 0o600),

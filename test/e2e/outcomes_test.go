@@ -20,7 +20,8 @@ func (o operator) outcomeParts() []part {
 		{"the user's cordon", o.rebootCordonedNode},
 		{"Pods return before a taint", o.taintTolerantPods}} {
 		parts = append(parts, part{p.name, func(t *testing.T) {
-			path, original := filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")
+			path := filepath.Join(o.dir, "cluster.yaml")
+			original := o.fileOf(t, "m1", "m2 m3")
 			o.write(t, path, original+"rollout: {drainTimeout: 30s}\n")
 			defer o.write(t, path, original)
 			p.run(t)
@@ -193,7 +194,8 @@ func (o operator) taintTolerantPods(t *testing.T) {
 	o.openShop(t, withPodFields(shopDeployment("web", testImage, 2, 3), prefersM2, ""), "deployment/web")
 	w := o.watchShop(t, "m1", "127.0.0.1:6443", "web")
 
-	path, original := filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")
+	path := filepath.Join(o.dir, "cluster.yaml")
+	original := o.fileOf(t, "m1", "m2 m3")
 	o.write(t, path, strings.Replace(original, "roles: [worker]", "roles: [worker], pool: gpu", 1)+
 		"pools: [{name: gpu, taints: [{key: gpu, effect: NoExecute}]}]\nrollout: {drainTimeout: 30s}\n")
 	o.exits(t, 1, "apply --yes", "Deployment shop/web cannot move", "return to the node")

@@ -38,7 +38,8 @@ func (n ipipNode) root() string    { return "/work-in/" + n.name }
 // in a disposable virtual machine (see TestVirtualIPIP).
 func TestOwnIPIP(t *testing.T) {
 	// Each node uses one of the two modes, which have different filters. Between subnets, both must encapsulate.
-	a, b := ipipNode{"a", "198.18.1", "10.244.1", "always"}, ipipNode{"b", "198.18.2", "10.244.2", "cross-subnet"}
+	a := ipipNode{"a", "198.18.1", "10.244.1", "always"}
+	b := ipipNode{"b", "198.18.2", "10.244.2", "cross-subnet"}
 	// The router has no routes to the Pods.
 	shell(t, `set -e
 modprobe ipip
@@ -120,7 +121,8 @@ func (n ipipNode) start(t *testing.T, service string) (kill func()) {
 	t.Helper()
 	cmd := exec.Command("ip", "netns", "exec", n.name, "chroot", n.root(), "/etc/service/available/"+service+"/run")
 	var log strings.Builder
-	cmd.Stdout, cmd.Stderr = &log, &log
+	cmd.Stdout = &log
+	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +163,8 @@ func (n ipipNode) configureBIRD(t *testing.T, peer ipipNode, hasBlock bool) {
 	}
 	for _, node := range []ipipNode{n, peer} {
 		host := "/bgp/v1/host/" + node.name
-		keys[host+"/ip_addr_v4"], keys[host+"/network_v4"] = node.address(), node.subnet+".0/24"
+		keys[host+"/ip_addr_v4"] = node.address()
+		keys[host+"/network_v4"] = node.subnet + ".0/24"
 		keys[host+"/rr_cluster_id"] = ""
 	}
 	if hasBlock {

@@ -122,7 +122,8 @@ func calicoManifest(t *testing.T, name string) string {
 // installCalico imports the images that the upstream manifest names, and applies the manifest unchanged.
 func (s small) installCalico(t *testing.T) {
 	t.Helper()
-	dir, manifest := t.TempDir(), calicoManifest(t, "calico-vxlan.yaml")
+	dir := t.TempDir()
+	manifest := calicoManifest(t, "calico-vxlan.yaml")
 	s.write(t, filepath.Join(dir, "calico.yaml"), manifest)
 	images := regexp.MustCompile(`docker\.io/calico/\S+`).FindAllString(manifest, -1)
 	slices.Sort(images)

@@ -135,7 +135,8 @@ func TestPackageManagers(t *testing.T) {
 func (h packageHost) fromBundle(t *testing.T) {
 	const look = "dpkg-query -W; cat /etc/passwd /etc/group; find /etc/systemd -xtype l"
 	before := h.on(t, "m1", look)
-	names, works := "xfsprogs, logrotate", "mkfs.xfs -V && systemctl is-active logrotate.timer"
+	names := "xfsprogs, logrotate"
+	works := "mkfs.xfs -V && systemctl is-active logrotate.timer"
 	if strings.Contains(h.must(t, "bundle", "show", versions(t)[0], "--packages"), "open-iscsi") {
 		names += ", open-iscsi, nfs-common"
 		works += " && systemctl is-active iscsid.socket && systemctl is-enabled iscsid.socket && rpcinfo -p"

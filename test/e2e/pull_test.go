@@ -30,7 +30,8 @@ import (
 // repacked converts a built bundle to upstream's release format, with a separate binary for each command, also in
 // images.
 func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
-	root, blobs := t.TempDir(), store(t)+"/blobs/sha256/"
+	root := t.TempDir()
+	blobs := store(t) + "/blobs/sha256/"
 	must(t, kubewright, "bundle", "unpack", b.Kubernetes, "programs", root)
 	got := func(content []byte, err error) []byte {
 		if err != nil {
@@ -155,7 +156,8 @@ func pullInto(t *testing.T, dir string) {
 // TestPulledBundle creates a cluster from a pulled bundle, uses its DNS cache and tests a backup. It then switches the
 // cluster to the built bundle and back, and resets it.
 func TestPulledBundle(t *testing.T) {
-	built, pulled := filepath.Dir(filepath.Dir(store(t))), t.TempDir()
+	built := filepath.Dir(filepath.Dir(store(t)))
+	pulled := t.TempDir()
 	if !t.Run("pull", func(t *testing.T) { pullInto(t, pulled+"/kubewright/bundles") }) {
 		return
 	}
@@ -212,7 +214,8 @@ func TestPulledBundle(t *testing.T) {
 // The second stage starts only after a backup has passed its test.
 func TestPulledUpgrade(t *testing.T) {
 	older, newer := minors(t, 1)
-	data, debian := t.TempDir(), "--mirror="+debiantest.Mirror(t)
+	data := t.TempDir()
+	debian := "--mirror=" + debiantest.Mirror(t)
 	for _, version := range []string{older, newer} {
 		if !t.Run("pull "+version, func(t *testing.T) { // a subtest frees the server's memory when it ends
 			_, pull := serveUpstream(t, showJSON(t, version), data+"/kubewright/bundles")

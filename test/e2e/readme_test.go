@@ -80,7 +80,8 @@ func (c cloud) readmeCommands(t *testing.T, names ...string) map[string]string {
 // enter runs a command on a terminal, and agrees to its questions, whose number must be as given.
 func (c cloud) enter(t *testing.T, line string, questions int) (screen string, code int) {
 	t.Helper()
-	terminal, start := c.reader, time.Now()
+	terminal := c.reader
+	start := time.Now()
 	terminal.program = "script"
 	cmd := terminal.command("--quiet", "--return", "--command", "stty cols 120 rows 40 && "+line, "/dev/null")
 	keys, err := cmd.StdinPipe()

@@ -80,7 +80,9 @@ func (o operator) rebootUnderLoad(t *testing.T) {
 	l := &load{o, o.writesTo(t, "m6", o.virtualIP(t)+":6443"),
 		queriesServiceAt(t, func() string { return entry.Load().(string) }), time.Now()}
 
-	began, rebooting, outputs := map[string]time.Time{}, 0, 0
+	began := map[string]time.Time{}
+	rebooting := 0
+	outputs := 0
 	follow := func(v event.Event) {
 		timeline(t, v)
 		verb, node, _ := strings.Cut(v.Step, " ")

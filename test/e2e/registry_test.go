@@ -124,7 +124,8 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 				testlog.Printf(t, "%s: %v", tag, err)
 				continue
 			}
-			longest, last = max(longest, time.Since(last)), time.Now()
+			longest = max(longest, time.Since(last))
+			last = time.Now()
 			done.Add(1)
 		}
 		testlog.Printf(t, "%d of %d pushes with their pulls succeeded, at most %s apart", done.Load(), n, longest)
@@ -208,7 +209,8 @@ func (o operator) dockerPushes(t *testing.T, registry string) {
 func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
-	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
+	vip := o.virtualIP(t)
+	before := o.snapshot(t, "m2")
 	o.write(t, filepath.Join(o.dir, "statistics-password"), "made-up-for-statistics\n")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"), "[control-plane]", "[control-plane, worker]",

@@ -20,7 +20,8 @@ func BenchmarkAgainstRelease(b *testing.B) {
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "").withKeyFile(b) // earlier releases lose an idle ssh-agent
 	turns := []struct{ name, program string }{{"released", released}, {"current", kubewright}}
-	path, file := filepath.Join(o.dir, "cluster.yaml"), o.file(b, "")
+	path := filepath.Join(o.dir, "cluster.yaml")
+	file := o.file(b, "")
 	series := map[string][]time.Duration{}
 	for b.Loop() {
 		for _, turn := range turns {

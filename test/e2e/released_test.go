@@ -55,7 +55,8 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // Operators have a separate home directory.
 		t.Setenv(name, strings.TrimSpace(must(t, "go", "env", name)))
 	}
-	cached, data := filepath.Join(source, "bin", "data"), t.TempDir()
+	cached := filepath.Join(source, "bin", "data")
+	data := t.TempDir()
 	t.Setenv("XDG_DATA_HOME", data)
 	f := newFixture(t, "released")
 	f.machines(t, "up", "--count", machines)

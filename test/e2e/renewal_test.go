@@ -214,7 +214,8 @@ func (o operator) leafFiles(t *testing.T, machine, patterns string) (list []leaf
 	all := o.on(t, machine, "for f in "+patterns+"; do [ ! -e $f ] || { echo @@$f; cat $f; }; done") + "\n"
 	for _, file := range strings.Split(all, "@@")[1:] {
 		path, text, _ := strings.Cut(file, "\n")
-		inner, wrap := []byte(text), func(b []byte) string { return string(b) }
+		inner := []byte(text)
+		wrap := func(b []byte) string { return string(b) }
 		if m := embedded.FindStringSubmatch(text); m != nil {
 			inner, _ = base64.StdEncoding.DecodeString(m[1])
 			wrap = func(b []byte) string { return strings.Replace(text, m[1], base64.StdEncoding.EncodeToString(b), 1) }
@@ -260,9 +261,11 @@ func (o operator) age(t *testing.T, machine, patterns string, left time.Duration
 		}
 		cas[ca.Leaf.Subject.CommonName] = ca
 	}
-	dir, script := t.TempDir(), ""
+	dir := t.TempDir()
+	script := ""
 	for i, l := range o.leafFiles(t, machine, patterns) {
-		l.NotBefore, l.NotAfter = time.Now().Add(left-time.Hour), time.Now().Add(left)
+		l.NotBefore = time.Now().Add(left - time.Hour)
+		l.NotAfter = time.Now().Add(left)
 		ca := cas[l.Issuer.CommonName]
 		der, err := x509.CreateCertificate(rand.Reader, l.Certificate, ca.Leaf, l.PublicKey, ca.PrivateKey)
 		if err != nil {

@@ -75,7 +75,8 @@ func TestCPUAndMemory(t *testing.T) {
 // the next one is drained, and that all kubelet checkpoints then have the given policies.
 func (o operator) checkRollingDrain(t *testing.T, policies string, minDrains int) {
 	t.Helper()
-	start, drains := time.Now(), 0
+	start := time.Now()
+	drains := 0
 	o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {
 		does, host, _ := strings.Cut(v.Step, " ")
 		begins = does == "drain" && v.Kind == event.StepStarted

@@ -34,7 +34,8 @@ func TestRollback(t *testing.T) {
 	expect(t, "rollback --yes", 0, "already has the last healthy file, revision 1")
 
 	t.Run("on failure", func(t *testing.T) {
-		before, after := filepath.Join(o.dir, "old-key"), filepath.Join(o.dir, "new-key")
+		before := filepath.Join(o.dir, "old-key")
+		after := filepath.Join(o.dir, "new-key")
 		noError(t, os.Rename(before, after))
 		defer func() { noError(t, os.Rename(after, before)) }()
 		o.writeFile(t, "cluster.yaml",

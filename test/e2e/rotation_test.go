@@ -87,7 +87,8 @@ func TestRotation(t *testing.T) {
 	f, o := newHosts(t, "rotation", 5)
 	o.must(t, "apply", "--yes")
 	o.must(t, "node", "drain", "m5", "--yes")
-	l, c := o.loaded(t), o.cast(t)
+	l := o.loaded(t)
+	c := o.cast(t)
 	o.on(t, "m1", kubectl+`create -f - <<<'{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "legacy",
 		"annotations": {"kubernetes.io/service-account.name": "default"}}, "type": "kubernetes.io/service-account-token"}'`)
 	o.must(t, "kubeconfig", "--merge")
@@ -160,7 +161,8 @@ func TestRotationKilled(t *testing.T) {
 	stolen := o.stealKeys(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	f.machines(t, "stop", "m5")
-	kills, died := 0, false
+	kills := 0
+	died := false
 	for step := "key record"; ; kills++ {
 		ended := o.killedAt(t, func(v event.Event) bool {
 			timeline(t, v)
@@ -207,7 +209,8 @@ func TestRotationRestored(t *testing.T) {
 // restoreRotationStages takes a backup in each rotation stage, and restores each one after the old keys have been
 // retired.
 func (o operator) restoreRotationStages(t *testing.T) {
-	stolen, checkRotated := o.stealKeys(t), o.expectRotation(t)
+	stolen := o.stealKeys(t)
+	checkRotated := o.expectRotation(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	var saved []string
 	for ended := (*output)(nil); ended == nil; {

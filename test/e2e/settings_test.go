@@ -56,7 +56,8 @@ const hostSettings = `hostPreparation:
 // TestSettings runs kube-bench on a default and a hardened cluster, and checks that settings take effect: admission,
 // the audit log, host aliases, ulimits, CoreDNS replicas, and adding, changing and removing files that flags refer to.
 func TestSettings(t *testing.T) {
-	bench, page := buildKubeBench(t), readCISPage(t)
+	bench := buildKubeBench(t)
+	page := readCISPage(t)
 	_, o := newHosts(t, "settings", 2)
 	// keepalived validates its configuration before it starts, and has special rules for one without peers.
 	base := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2"}) +
@@ -88,7 +89,8 @@ func TestSettings(t *testing.T) {
 	write("webhook-ca.pem", o.on(t, "m1", "cat /etc/kubernetes/pki/ca.crt"))
 	write("profiles.yaml", schedulerProfiles)
 	const runtimeLimits = "cat /proc/$(pgrep -xo containerd)/limits"
-	hostsBefore, limitsBefore := o.on(t, "m2", "cat /etc/hosts"), o.on(t, "m2", runtimeLimits)
+	hostsBefore := o.on(t, "m2", "cat /etc/hosts")
+	limitsBefore := o.on(t, "m2", runtimeLimits)
 	hardened := base + hostSettings +
 		strings.Replace(page.hardened, "controllerManager:", flagsWithFiles+"controllerManager:", 1)
 	write("cluster.yaml", hardened+"addons: {coreDNS: {replicas: 1, nodesPerReplica: 1}}\n")

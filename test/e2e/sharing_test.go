@@ -79,7 +79,8 @@ func BenchmarkUplink(b *testing.B) {
 	must(b, "tc", "qdisc", "add", "dev", f.uplink(b), "root", "tbf", "rate", "100mbit", "burst", "128k", "latency",
 		"50ms")
 	o := newOperator(b, f, "")
-	times, megabytes := map[string][]time.Duration{}, map[string]float64{}
+	times := map[string][]time.Duration{}
+	megabytes := map[string]float64{}
 	for b.Loop() {
 		for _, name := range []string{"shared", "unshared"} {
 			file := o.file(b, fmt.Sprintf("hostPreparation: {shareBundle: %t}\n", name == "shared"))
@@ -87,7 +88,8 @@ func BenchmarkUplink(b *testing.B) {
 				"[control-plane]", 1)
 			o.write(b, filepath.Join(o.dir, "cluster.yaml"), file)
 			f.machines(b, "reset", "--all")
-			before, start := o.traffic(b), time.Now()
+			before := o.traffic(b)
+			start := time.Now()
 			r := o.run(b, "apply", "--yes")
 			took := time.Since(start)
 			if r.code != 0 {

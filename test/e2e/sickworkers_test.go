@@ -119,7 +119,9 @@ func (f *sickFleet) refusals(t *testing.T) {
 // follow is like skips with JSON output. It passes each event to a function, and returns the notes and warnings.
 func (f *sickFleet) follow(t *testing.T, handle func(event.Event), args ...string) (messages string) {
 	t.Helper()
-	s, start, listed := f.start(t, append(args, "--yes", "--output", "json")...), time.Now(), false
+	s := f.start(t, append(args, "--yes", "--output", "json")...)
+	start := time.Now()
+	listed := false
 	defer func() { _ = s.cmd.Process.Kill() }() // if handle ends the part, the next one needs the locks
 	for object := (json.RawMessage{}); s.events.Decode(&object) == nil; {
 		listed = listed || listsSickWorkers(object)
@@ -233,7 +235,8 @@ func (f *sickFleet) watchBoots(t *testing.T, machines ...string) (check func(reb
 func (f *sickFleet) rebootAll(t *testing.T) {
 	const inShop, postponed = "-n " + shopNamespace + " ", "its drain follows the others"
 	f.kube(t, inShop+"create pdb database --selector=app=database --min-available=1")
-	healthyRebooted, sickRebooted := f.watchBoots(t, f.healthy...), f.watchBoots(t, notReadyWorker)
+	healthyRebooted := f.watchBoots(t, f.healthy...)
+	sickRebooted := f.watchBoots(t, notReadyWorker)
 	shop := f.watchShop(t, f.bastion, f.address(t, "m1")+":6443", "slow", "busy")
 	shop.every(30*time.Second, shop.edit)
 	lastDrained := "" // of the nodes that had to go first: one whose Pods were still starting may be postponed too
@@ -268,7 +271,8 @@ func (f *sickFleet) catchUp(t *testing.T) {
 	f.machines(t, "heal", notReadyWorker)
 	f.machines(t, "start", offWorker)
 	f.kube(t, "wait --timeout=3m --for=condition=Ready node "+offWorker+" "+notReadyWorker)
-	sickRebooted, othersRebooted := f.watchBoots(t, offWorker, notReadyWorker), f.watchBoots(t, f.healthy...)
+	sickRebooted := f.watchBoots(t, offWorker, notReadyWorker)
+	othersRebooted := f.watchBoots(t, f.healthy...)
 	f.expect(t, 0, "apply", "--yes")
 	sickRebooted(false)
 	f.checkMaxPods(t, offWorker, notReadyWorker)

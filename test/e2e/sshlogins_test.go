@@ -17,7 +17,8 @@ import (
 // TestManyLogins logs in to a fleet with a real ssh-agent. The machine m2 stands for all hosts, and m1 is a bastion
 // with sshd's default limits.
 func TestManyLogins(t *testing.T) {
-	h, agent := newSSHHome(t, "logins"), sshtest.StartAgent(t)
+	h := newSSHHome(t, "logins")
+	agent := sshtest.StartAgent(t)
 	t.Setenv("SSH_AUTH_SOCK", agent.Socket)
 	h.sh(t, "cp "+h.KnownHosts()+" known_hosts; for k in ca user; do ssh-keygen -qt rsa -b 2048 -N '' -f $k; done")
 	h.on(t, "m2", "echo '"+h.sh(t, "cat ca.pub")+"' >/etc/ssh/ca")
@@ -35,7 +36,8 @@ func TestManyLogins(t *testing.T) {
 		return d
 	}
 	logIn := func(d *ssh.Dialer, n int) error {
-		errs, start := make([]error, n), time.Now()
+		errs := make([]error, n)
+		start := time.Now()
 		var all sync.WaitGroup
 		for i := range n {
 			all.Go(func() {

@@ -83,7 +83,8 @@ func TestEtcdRollback(t *testing.T) {
 	start(0, 1) // one of these stays the leader
 	start(2)
 	server := etcd.QueryServer(t.Context(), config, e.urls[2], "/registry")
-	data, old := filepath.Join(e.dir, "data2"), filepath.Join(e.dir, "old")
+	data := filepath.Join(e.dir, "data2")
+	old := filepath.Join(e.dir, "old")
 	e.kill(2)
 	must(t, "cp", "-a", data, old)
 	start(2) // the member publishes its attributes, which adds a log entry

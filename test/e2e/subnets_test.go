@@ -35,7 +35,8 @@ func newSubnets(t *testing.T, name string) subnets {
 	f.machines(t, "up", "--count", "4")
 	s := subnets{newOperator(t, f, "")}
 	for n, members := range map[int][]string{1: {"m1", "m2", "m4"}, 2: {"m3", "m4"}} {
-		link, router := fmt.Sprint("eth", n), fmt.Sprintf("198.19.25%d.1", n)
+		link := fmt.Sprint("eth", n)
+		router := fmt.Sprintf("198.19.25%d.1", n)
 		for _, m := range members {
 			var others []string
 			for _, other := range members {

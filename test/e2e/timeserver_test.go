@@ -72,12 +72,15 @@ func timeAnswer(question []byte, now func() time.Time) []byte {
 	}
 	received := stamp()
 	a := make([]byte, 48)
-	a[0] = question[0]&0o70 | 4             // the request's version; server mode
-	a[1], a[2], a[3] = 1, question[2], 0xec // stratum 1; the request's poll interval; 1 µs precision
-	copy(a[12:], "TEST")                    // reference ID
-	copy(a[16:], received[:])               // reference timestamp
-	copy(a[24:], question[40:48])           // origin timestamp
-	copy(a[32:], received[:])               // receive timestamp
+	a[0] = question[0]&0o70 | 4 // the request's version; server mode
+	// stratum 1; the request's poll interval; 1 µs precision
+	a[1] = 1
+	a[2] = question[2]
+	a[3] = 0xec
+	copy(a[12:], "TEST")          // reference ID
+	copy(a[16:], received[:])     // reference timestamp
+	copy(a[24:], question[40:48]) // origin timestamp
+	copy(a[32:], received[:])     // receive timestamp
 	sent := stamp()
 	copy(a[40:], sent[:])
 	return a

@@ -68,7 +68,8 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 // in its PATH.
 func (o operator) asReader(t *testing.T) operator {
 	t.Helper()
-	bin, node := t.TempDir(), t.TempDir()
+	bin := t.TempDir()
+	node := t.TempDir()
 	must(t, kubewright, "bundle", "unpack", versions(t)[0], "programs", node)
 	program, err := filepath.Abs(o.program)
 	noError(t, err)

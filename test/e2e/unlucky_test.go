@@ -121,8 +121,11 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
 	start := time.Now()
-	agents, connections, dead := 0, 0, false
-	done, tries := map[string]int{}, map[string]int{}
+	agents := 0
+	connections := 0
+	dead := false
+	done := map[string]int{}
+	tries := map[string]int{}
 	stuck := map[string]map[string]int{} // by host and running step: kills since the step last made progress
 	for _, m := range o.names(t) {
 		stuck[m] = map[string]int{}
@@ -155,9 +158,11 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			slices.Max(slices.Collect(maps.Values(stuck[v.Host]))) == 3 {
 			continue
 		}
-		command, n := killAgent, &agents
+		command := killAgent
+		n := &agents
 		if connections < agents {
-			command, n = killConnection, &connections
+			command = killConnection
+			n = &connections
 		}
 		if r := o.try(t, v.Host, command); r.ExitCode == 0 {
 			*n++

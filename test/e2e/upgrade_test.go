@@ -69,13 +69,15 @@ func TestUpgrade(t *testing.T) {
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	older, newer := patches(t)
-	newerEtcd, fresh := withEtcdOf(t, older, newer), o.snapshotAll(t)
+	newerEtcd := withEtcdOf(t, older, newer)
+	fresh := o.snapshotAll(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
 	l := o.loaded(t)
 	for _, way := range [][2]string{{older, newer}, {newer, older}} {
-		from, to := way[0], way[1]
+		from := way[0]
+		to := way[1]
 		if said := o.must(t, "plan", "--to", to); !strings.Contains(said, from+" will be changed to "+to) {
 			t.Errorf("plan --to %s says:\n%s", to, said)
 		}
@@ -98,9 +100,11 @@ func TestUpgrade(t *testing.T) {
 // withEtcdOf returns a store in which the bundle of an older patch has the etcd of the newest version.
 func withEtcdOf(t *testing.T, older, newest string) string {
 	t.Helper()
-	store, distro := copyOfStore(t), t.TempDir()
+	store := copyOfStore(t)
+	distro := t.TempDir()
 	must(t, "cp", "-r", "../../distro/.", distro)
-	etcd, file := regexp.MustCompile(`\n  etcd:(\n    .*)+`), filepath.Join(distro, older+".yaml")
+	etcd := regexp.MustCompile(`\n  etcd:(\n    .*)+`)
+	file := filepath.Join(distro, older+".yaml")
 	newer := etcd.FindString(must(t, "cat", filepath.Join(distro, semver.MajorMinor(newest)+".yaml")))
 	if err := os.WriteFile(file, []byte(etcd.ReplaceAllLiteralString(must(t, "cat", file), newer)), 0o600); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,8 @@ func BenchmarkUpgrade(b *testing.B) {
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "kubeProxy: {mode: nftables}\n")
 	older, newer := patches(b)
-	before, after := newKubeadmScript(b, o, older), newKubeadmScript(b, o, newer)
+	before := newKubeadmScript(b, o, older)
+	after := newKubeadmScript(b, o, newer)
 	var ours, theirs []time.Duration
 	for b.Loop() {
 		f.machines(b, "reset", "--all")
@@ -46,7 +47,8 @@ func BenchmarkUpgrade(b *testing.B) {
 	}
 	slices.Sort(ours)
 	slices.Sort(theirs)
-	mine, other := ours[len(ours)/2].Seconds(), theirs[len(theirs)/2].Seconds()
+	mine := ours[len(ours)/2].Seconds()
+	other := theirs[len(theirs)/2].Seconds()
 	b.ReportMetric(mine, "kubewright-median-s")
 	b.ReportMetric(other, "kubeadm-median-s")
 	b.ReportMetric(mine/other, "kubewright/kubeadm")
@@ -68,7 +70,8 @@ func BenchmarkMinorUpgrade(b *testing.B) {
 		{"kubeadm", script.upgradeMinor},
 		{"kubewright", func(b *testing.B) { o.must(b, "apply", "--yes", "--kubernetes", newer) }},
 	}
-	times, failed := map[string][]time.Duration{}, map[string]int{}
+	times := map[string][]time.Duration{}
+	failed := map[string]int{}
 	for b.Loop() {
 		for _, tool := range tools {
 			f.machines(b, "reset", "--all")
@@ -111,7 +114,8 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 // distribute copies binaries and images to all machines in parallel.
 func (k *kubeadmScript) distribute(b *testing.B) {
 	b.Helper()
-	k.begun, k.marks = time.Now(), nil
+	k.begun = time.Now()
+	k.marks = nil
 	var all errgroup.Group
 	for m, role := range map[string]string{"m1": "control-plane", "m2": "control-plane", "m3": "control-plane",
 		"m4": "worker", "m5": "worker"} {

@@ -68,7 +68,8 @@ func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[str
 	t.Helper()
 	var passed, failed atomic.Int64
 	var running sync.WaitGroup
-	slots, start := make(chan struct{}, atOnce), time.Now()
+	slots := make(chan struct{}, atOnce)
+	start := time.Now()
 	for _, c := range cases {
 		slots <- struct{}{}
 		running.Go(func() {
@@ -182,7 +183,8 @@ func (o operator) upstreamCase(t *testing.T, c, reason, flags string) bool {
 	focus := strings.ReplaceAll(regexp.QuoteMeta(c), "'", `\x27`) + "$"
 	r := o.try(t, "m1", "/root/suite/upstream -kubeconfig=/etc/kubernetes/admin.conf -provider=skeleton "+
 		"-ginkgo.no-color -ginkgo.silence-skips "+flags+" -ginkgo.focus='"+focus+"' 2>&1")
-	took, title := time.Since(start).Seconds(), upstreamTitle(c)
+	took := time.Since(start).Seconds()
+	title := upstreamTitle(c)
 	// The exit code is not enough, because it is also 0 for a skipped case.
 	switch {
 	case r.ExitCode == 0 && strings.Contains(r.Stdout, " 1 Passed | 0 Failed "):

@@ -71,7 +71,8 @@ tar -c --exclude=./dev --exclude=./usr/share --exclude=./var/cache --exclude=./v
 // upstreamImages returns a directory with images.tar, which holds one image under all the names that the cases use.
 func upstreamImages(t *testing.T, bin string) string {
 	t.Helper()
-	dir, start := t.TempDir(), time.Now()
+	dir := t.TempDir()
+	start := time.Now()
 	layer := must(t, "sh", "-ec", upstreamLayer, "sh", filepath.Join(t.TempDir(), "root"),
 		filepath.Join(bin, "agnhost"))
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{

@@ -31,8 +31,11 @@ func TestVersions(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), hosts+settings)
 		return o
 	}
-	outdated, o, colleague := workstation(unpatched), workstation(patched), workstation(patched)
-	ownStore, otherStore := copyOfStore(t), copyOfStore(t)
+	outdated := workstation(unpatched)
+	o := workstation(patched)
+	colleague := workstation(patched)
+	ownStore := copyOfStore(t)
+	otherStore := copyOfStore(t)
 	buildOnlyEtcd(t, filepath.Join(o.dir, "cluster.yaml"), ownStore) // before the cluster needs the CPUs
 
 	outdated.must(t, "apply", "--yes")

@@ -31,7 +31,8 @@ func TestArm64Boots(t *testing.T) {
 // TestArm64Worker joins an emulated arm64 worker to a running amd64 cluster. A Pod on the worker must answer through a
 // Service, and the join must restart nothing on the amd64 hosts.
 func TestArm64Worker(t *testing.T) {
-	program, image := buildWithBothAgents(t), arm64TestImage(t)
+	program := buildWithBothAgents(t)
+	image := arm64TestImage(t)
 	data := dataWithBothPlatforms(t)
 	f := newFixture(t, "arm")
 	f.machines(t, "up", "--count", "2")
@@ -41,7 +42,8 @@ func TestArm64Worker(t *testing.T) {
 	vm := o.startArm64(t, image)
 	serveTime(t, f.network(), vm.gateway, time.Now)
 
-	hosts, file := o.fileOf(t, "m1", "m2"), filepath.Join(o.dir, "cluster.yaml")
+	hosts := o.fileOf(t, "m1", "m2")
+	file := filepath.Join(o.dir, "cluster.yaml")
 	settings := "addons: {metricsServer: {disabled: true}}\ntimeSync: {servers: [" + vm.gateway + "]}\n"
 	o.write(t, file, hosts+settings)
 	o.must(t, "apply", "--yes")
@@ -124,7 +126,8 @@ func arm64TestImage(t *testing.T) string {
 // setup "arm64" in test/long.yaml builds the arm64 bundle.
 func dataWithBothPlatforms(t *testing.T) string {
 	t.Helper()
-	data, version := t.TempDir(), versions(t)[0]
+	data := t.TempDir()
+	version := versions(t)[0]
 	for platform, from := range map[string]string{"linux/amd64": store(t), "linux/arm64": store(t) + "-arm64"} {
 		file := filepath.Join(data, "bundle.tar.zst")
 		must(t, kubewright, "bundle", "export", version, "--platform", platform, "--store", from, "--file", file)
@@ -152,7 +155,8 @@ func (o operator) applyPatiently(t *testing.T) {
 	t.Helper()
 	timedOut := regexp.MustCompile(`still unhealthy after|did not finish within|deadline exceeded|within \d`)
 	for attempt := 1; ; attempt++ {
-		start, apply := time.Now(), o.command("apply", "--yes")
+		start := time.Now()
+		apply := o.command("apply", "--yes")
 		var said strings.Builder
 		apply.Stdout = io.MultiWriter(&said, t.Output())
 		apply.Stderr = apply.Stdout

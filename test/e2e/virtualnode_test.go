@@ -192,7 +192,8 @@ func (o operator) startVM(t *testing.T, image string, settings ...string) virtua
 		return netip.AddrFrom4([4]byte{a[0], a[1], a[2], host}).String()
 	}
 	vm := virtualMachine{o: o, address: at(2), gateway: at(1), ended: make(chan struct{})}
-	dir, keys := t.TempDir(), filepath.Dir(o.SSHConfig())
+	dir := t.TempDir()
+	keys := filepath.Dir(o.SSHConfig())
 	o.write(t, dir+"/eth0.network",
 		"[Match]\nName=eth0\n[Network]\nAddress="+vm.address+"/25\nGateway="+vm.gateway+"\n")
 	o.write(t, dir+"/id_ed25519.pub", must(t, "ssh-keygen", "-y", "-f", keys+"/id_ed25519"))
@@ -207,7 +208,8 @@ func (o operator) startVM(t *testing.T, image string, settings ...string) virtua
 	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2",
 		"VM_LOG="+console)
 	cmd.Env = append(cmd.Env, settings...)
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	cmd.Stdout = t.Output()
+	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

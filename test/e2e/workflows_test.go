@@ -57,7 +57,8 @@ func (r workflowRunner) testGate(t *testing.T) {
 	r.shell(t, `printf 'test-bundles:; @echo built >`+record+`\ntest-gate:; @cat `+record+
 		`; echo $(SHARD); exit $(CODE)\n' >Makefile`)
 	gate := workflowScripts(t, "weekly", "gate")[0]
-	gate.Env["TARGET"], gate.Env["XDG_DATA_HOME"] = "test-gate SHARD=2/4", runnerWorkspace+"/shard"
+	gate.Env["TARGET"] = "test-gate SHARD=2/4"
+	gate.Env["XDG_DATA_HOME"] = runnerWorkspace + "/shard"
 	r.fails(t, gate, "bundles.tar")
 	r.passes(t, workflowScripts(t, "weekly", "bundles")[0], "XDG_DATA_HOME="+runnerWorkspace+"/builder")
 	mentions(t, r.passes(t, gate), "built", "2/4")
@@ -82,8 +83,10 @@ func stubReleases(t *testing.T) []pulltest.Release {
 }
 
 func (r workflowRunner) testPull(t *testing.T) {
-	releases, pull := stubReleases(t), workflowScripts(t, "release", "pull")[0]
-	pull.Env["PROGRAM"], pull.Env["PLATFORM"] = "linux_"+runtime.GOARCH, "linux/"+runtime.GOARCH
+	releases := stubReleases(t)
+	pull := workflowScripts(t, "release", "pull")[0]
+	pull.Env["PROGRAM"] = "linux_" + runtime.GOARCH
+	pull.Env["PLATFORM"] = "linux/" + runtime.GOARCH
 	pull.Env["XDG_DATA_HOME"] = runnerWorkspace + "/stubs"
 
 	incomplete, flags := r.withUpstream(t, releases[1:]...)
@@ -134,8 +137,11 @@ func (r workflowRunner) testPublish(t *testing.T) {
 	api, writes := serveReleaseAPI(t)
 	r = r.reaching(api)
 	publish := workflowScripts(t, "release", "publish")[0]
-	publish.Env["GH_HOST"], publish.Env["HTTP_PROXY"] = "github.localhost", api // gh uses plain HTTP for this host
-	publish.Env["GH_REPO"], publish.Env["GH_TOKEN"] = "example/kubewright", "test"
+	// gh uses plain HTTP for this host
+	publish.Env["GH_HOST"] = "github.localhost"
+	publish.Env["HTTP_PROXY"] = api
+	publish.Env["GH_REPO"] = "example/kubewright"
+	publish.Env["GH_TOKEN"] = "test"
 	for tag, prerelease := range map[string]string{"v1.0.0": "false", "v1.0.0-rc.1": "true"} {
 		r.passes(t, publish, "GITHUB_REF_NAME="+tag)
 		mentions(t, writes(), `"tag_name":"`+tag+`"`, `"prerelease":`+prerelease, workflowArchive, "SHA256SUMS",
@@ -165,7 +171,8 @@ func (r workflowRunner) testUpstream(t *testing.T) {
 // but does not start, are stubs.
 func repackedWithStubs(t *testing.T) pulltest.Release {
 	t.Helper()
-	built, stubs := showJSON(t), stubReleases(t)[0]
+	built := showJSON(t)
+	stubs := stubReleases(t)[0]
 	working := repacked(t, built)
 	return pulltest.Release{
 		Versions: stubs.Versions,

@@ -117,7 +117,8 @@ func (o operator) taintWorkers(t *testing.T) {
 	o.openShop(t, shopDeployment("web", testImage, 4, 0), "deployment/web")
 	o.kube(t, "-n shop create poddisruptionbudget web --selector app=web --min-available 3")
 	w := o.watchShop(t, "m1", "127.0.0.1:6443", "web")
-	path, original := filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")
+	path := filepath.Join(o.dir, "cluster.yaml")
+	original := o.fileOf(t, "m1", "m2 m3")
 	o.write(t, path, strings.ReplaceAll(original, "roles: [worker]", "roles: [worker], pool: gpu")+
 		"pools: [{name: gpu, taints: [{key: gpu, effect: NoExecute}]}]\n")
 	o.exits(t, 0, "plan", "not tolerated by", "outage of Deployment shop/web")

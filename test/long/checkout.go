@@ -53,11 +53,13 @@ func (c *checkout) remove() error { return os.RemoveAll(c.dir) }
 
 // run runs a test after its setups. The duration excludes the setups.
 func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duration, error) {
-	needs, program := t.setups(), "bin/kubewright-quick"
+	needs := t.setups()
+	program := "bin/kubewright-quick"
 	switch {
 	case t.Run != "":
 	case t.RealTimes:
-		needs, program = slices.Concat([]string{e2eSetup, programSetup}, needs), "bin/kubewright"
+		needs = slices.Concat([]string{e2eSetup, programSetup}, needs)
+		program = "bin/kubewright"
 	default:
 		needs = slices.Concat([]string{e2eSetup, quickProgramSetup}, needs)
 	}
@@ -101,16 +103,20 @@ func (c *checkout) setUp(ctx context.Context, name string, log io.Writer) error 
 func (c *checkout) runEndToEnd(ctx context.Context, t test, program string, log io.Writer) error {
 	cmd := c.command(ctx, log, filepath.Join(c.dir, "bin", "e2e.test"), "-test.v", "-test.run=^"+t.Name+"$",
 		"-test.timeout="+t.Timeout.String(), "-journals="+c.journals)
-	cmd.Dir, cmd.Env = filepath.Join(c.dir, "test", "e2e"), append(os.Environ(), "KUBEWRIGHT="+program)
+	cmd.Dir = filepath.Join(c.dir, "test", "e2e")
+	cmd.Env = append(os.Environ(), "KUBEWRIGHT="+program)
 	// On this signal, the test binary stops its programs and removes its machines.
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, cleanupTimeout
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = cleanupTimeout
 	return cmd.Run()
 }
 
 // command returns a command that is killed with all its children when the context ends.
 func (c *checkout) command(ctx context.Context, log io.Writer, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
+	cmd.Dir = c.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = cleanupTimeout // a process that was left behind may keep the output open

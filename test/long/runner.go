@@ -107,7 +107,8 @@ func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summar
 	if err := log.Close(); err != nil {
 		return err
 	}
-	now, result := time.Now().Format(time.TimeOnly), row{c.commit, max(took.Round(time.Second), time.Second)}
+	now := time.Now().Format(time.TimeOnly)
+	result := row{c.commit, max(took.Round(time.Second), time.Second)}
 	switch {
 	case failure == nil:
 		s.passed = append(s.passed, t.Name)
@@ -118,7 +119,8 @@ func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summar
 		fmt.Fprintf(r.out, "%s STOP  %s (%v)\n", now, t.Name, ctx.Err())
 		return nil
 	default:
-		s.failed, result.commit = append(s.failed, t.Name), failedMark
+		s.failed = append(s.failed, t.Name)
+		result.commit = failedMark
 		fmt.Fprintf(r.out, "%s FAIL  %s (%s): %v\n", now, t.Name, result.duration, failure)
 		if err := printTail(r.out, logFile); err != nil {
 			return err

@@ -142,7 +142,8 @@ func TestBudgetSkipsLongTests(t *testing.T) {
 
 // A timeout must not make a test look too long for every later budget.
 func TestFailureKeepsTheDuration(t *testing.T) {
-	path, tests := filepath.Join(t.TempDir(), "passed.tsv"), []test{{Name: "a"}}
+	path := filepath.Join(t.TempDir(), "passed.tsv")
+	tests := []test{{Name: "a"}}
 	for _, result := range []row{{"0123456789ab", time.Minute}, {failedMark, time.Hour}} {
 		if err := updateRecord(path, tests, "a", result); err != nil {
 			t.Fatal(err)

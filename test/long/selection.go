@@ -45,7 +45,8 @@ func selectGate(tests []assessment) (done, left []assessment) {
 func selectWithin(tests []assessment, budget time.Duration) (selected []assessment) {
 	for _, a := range tests {
 		if a.expectedTime() <= budget {
-			selected, budget = append(selected, a), budget-a.expectedTime()
+			selected = append(selected, a)
+			budget -= a.expectedTime()
 		}
 	}
 	return selected
@@ -57,7 +58,8 @@ func runOrder(tests []assessment) []assessment {
 	ordered, rest := partition(tests, assessment.failed)
 	for len(rest) > 0 {
 		group, others := partition(rest, func(a assessment) bool { return a.Bundle == rest[0].Bundle })
-		ordered, rest = append(ordered, group...), others
+		ordered = append(ordered, group...)
+		rest = others
 	}
 	return ordered
 }

@@ -35,7 +35,8 @@ func selectShard(ctx context.Context, repo repository, tests []assessment, shard
 // the order of the tests.
 func divide(tests []assessment, times record, count int) [][]assessment {
 	expected := func(a assessment) time.Duration { return times.row(a.Name).expectedTime() }
-	shards, totals := make([][]assessment, count), make([]time.Duration, count)
+	shards := make([][]assessment, count)
+	totals := make([]time.Duration, count)
 	for _, a := range slices.SortedFunc(slices.Values(tests), func(a, b assessment) int {
 		return cmp.Or(cmp.Compare(expected(b), expected(a)), cmp.Compare(a.Name, b.Name))
 	}) {

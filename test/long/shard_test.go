@@ -28,7 +28,8 @@ func TestWorkflowRunsEachGateTestOnceInBalancedShards(t *testing.T) {
 		t.Fatal("the workflow does not run the gate")
 	}
 	_, gate := selectGate(assess(c.Tests, rows, nil))
-	shards, runs := divide(gate, rows, len(jobs)), map[string]int{}
+	shards := divide(gate, rows, len(jobs))
+	runs := map[string]int{}
 	for i, shard := range shards {
 		if want := fmt.Sprintf("%d/%d", i+1, len(jobs)); jobs[i][1] != want {
 			t.Errorf("the workflow runs shard %s, want %s", jobs[i][1], want)

@@ -19,7 +19,8 @@ func readFolderOrder(t *testing.T) folderOrder {
 	t.Helper()
 	_, table, _ := strings.Cut(string(readFile(t, "CONTRIBUTING.md")), "| Folder |")
 	table, _, _ = strings.Cut(table, "\n\n")
-	order, name := folderOrder{}, regexp.MustCompile("`(?:internal/)?([^`]+)`")
+	order := folderOrder{}
+	name := regexp.MustCompile("`(?:internal/)?([^`]+)`")
 	for row, line := range strings.Split(table, "\n") {
 		cell, _, _ := strings.Cut(line, " | ")
 		for _, match := range name.FindAllStringSubmatch(cell, -1) {
@@ -43,7 +44,8 @@ func within(dir string, parents ...string) bool {
 
 // violation returns the rule that an import breaks, or "".
 func (o folderOrder) violation(file sourceFile, imported string) string {
-	from, to := folderOf(file.dir), folderOf(imported)
+	from := folderOf(file.dir)
+	to := folderOf(imported)
 	inTest := file.isTest || holdsTestHelpers(file.dir) || from == "test"
 	switch {
 	case holdsTestHelpers(imported) && !inTest:
@@ -60,7 +62,8 @@ func (o folderOrder) violation(file sourceFile, imported string) string {
 }
 
 func TestImportsPointDown(t *testing.T) {
-	order, files := readFolderOrder(t), sourceFiles(t)
+	order := readFolderOrder(t)
+	files := sourceFiles(t)
 	if !slices.ContainsFunc(files, func(f sourceFile) bool { return len(f.imports) >= 3 }) {
 		t.Fatalf("found almost no imports; is the module still called %s?", path.Clean(module))
 	}
@@ -79,7 +82,8 @@ func TestImportsPointDown(t *testing.T) {
 }
 
 func TestMapListsExactlyTheFoldersWithCode(t *testing.T) {
-	order, hasCode := readFolderOrder(t), map[string]bool{}
+	order := readFolderOrder(t)
+	hasCode := map[string]bool{}
 	for _, file := range sourceFiles(t) {
 		hasCode[folderOf(file.dir)] = true
 	}

@@ -109,7 +109,8 @@ func (c stringConstants) matchesWording(f *ast.File, n ast.Node) bool {
 
 // TestNoCodeMatchesOwnMessages recognizes messages by the usual names of their fields and variables.
 func TestNoCodeMatchesOwnMessages(t *testing.T) {
-	positions, constants := token.NewFileSet(), stringConstants{}
+	positions := token.NewFileSet()
+	constants := stringConstants{}
 	files := productSyntax(t, positions)
 	for _, f := range files {
 		constants.add(f)
@@ -139,7 +140,8 @@ func TestMatchesOfWordingAreRecognized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		constants, got := stringConstants{}, false
+		constants := stringConstants{}
+		got := false
 		constants.add(f)
 		for n := range ast.Preorder(f) {
 			got = got || constants.matchesWording(f, n)

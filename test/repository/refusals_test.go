@@ -14,7 +14,9 @@ import (
 
 // Without a reason that --allow accepts, only --force could override a finding that states a loss.
 func TestOverridableFindingsHaveAnAllowableReason(t *testing.T) {
-	setsLoss, tree, found := regexp.MustCompile(`\bLoss(: | = (true|"[^"]))`), os.DirFS(root), 0
+	setsLoss := regexp.MustCompile(`\bLoss(: | = (true|"[^"]))`)
+	tree := os.DirFS(root)
+	found := 0
 	err := fs.WalkDir(tree, "internal", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
 			holdsTestHelpers(path.Dir(name)) {

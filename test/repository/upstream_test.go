@@ -9,7 +9,8 @@ import (
 // TestUpstreamVersions checks that the upstream tests use the same module versions as the bundle's Kubernetes. Any
 // difference would also cause most of Kubernetes to be compiled a second time.
 func TestUpstreamVersions(t *testing.T) {
-	bundle, suite := moduleVersions(t, "distro/kubernetes/go.mod"), moduleVersions(t, "test/upstream/go.mod")
+	bundle := moduleVersions(t, "distro/kubernetes/go.mod")
+	suite := moduleVersions(t, "test/upstream/go.mod")
 	if bundle["k8s.io/kubernetes"] == "" || suite["k8s.io/kubernetes"] == "" {
 		t.Fatal("both modules must require k8s.io/kubernetes")
 	}

@@ -5,7 +5,8 @@ package rollouts
 import "testing"
 
 func TestCases(t *testing.T) {
-	w1, both := []string{"w1"}, []string{"w1", "w2"}
+	w1 := []string{"w1"}
+	both := []string{"w1", "w2"}
 	stuckPair := workload{Name: "web", Kind: deployment, Replicas: 2, Placement: together, Node: "w1",
 		NewPods: creating}
 	database := workload{Name: "database", Kind: statefulSet, Replicas: 1, Placement: localVolume, Node: "w1"}

@@ -218,7 +218,8 @@ func (k *kubelets) hasPod(workload string, matches func(*corev1.Pod) bool) bool 
 
 // currentState returns how far a Pod has come towards its fate. The result is readySoon for a Pod that is ready.
 func (k *kubelets) currentState(pod *corev1.Pod, admitted *admittedPod) fate {
-	age, needs := time.Since(admitted.since), k.workloadOf(pod).Needs
+	age := time.Since(admitted.since)
+	needs := k.workloadOf(pod).Needs
 	switch {
 	case age < startTime:
 		return creating

@@ -83,7 +83,8 @@ func (w *world) createWorkloads() {
 
 // hasStarted reports whether all Pods of a workload exist, and are ready or crashing as the scenario describes.
 func (w *world) hasStarted(app workload) bool {
-	wantReady, wantPods := w.readyAtStart(app), app.Replicas
+	wantReady := w.readyAtStart(app)
+	wantPods := app.Replicas
 	switch app.Kind {
 	case daemonSet:
 		wantPods = w.Nodes
@@ -140,7 +141,9 @@ func (w workload) podSpec() fields {
 }
 
 func (w *world) createVolume(app workload) {
-	name, size, modes := w.Name+"-"+app.Name, fields{"storage": "1Gi"}, []string{"ReadWriteOnce"}
+	name := w.Name + "-" + app.Name
+	size := fields{"storage": "1Gi"}
+	modes := []string{"ReadWriteOnce"}
 	volume := fields{"capacity": size, "accessModes": modes}
 	switch app.Placement {
 	case localVolume:

@@ -152,7 +152,8 @@ func (o *observer) observeNode(node *corev1.Node, _ bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.revisions[nodes] = max(o.revisions[nodes], revision(node))
-	name, now := node.Name, time.Now()
+	name := node.Name
+	now := time.Now()
 
 	if id, known := o.bootIDs[name]; known && id != node.Status.NodeInfo.BootID {
 		o.journal.printf("%s has rebooted", name)
@@ -186,7 +187,8 @@ func (o *observer) observePod(pod *corev1.Pod, deleted bool) {
 	if old == nil {
 		old = &corev1.Pod{}
 	}
-	workload, node := pod.Labels[workloadLabel], pod.Spec.NodeName
+	workload := pod.Labels[workloadLabel]
+	node := pod.Spec.NodeName
 
 	if node != old.Spec.NodeName {
 		o.journal.printf("Pod %s is scheduled to %s", pod.Name, node)

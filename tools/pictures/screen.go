@@ -154,9 +154,11 @@ func (s *screen) escape(text string) int {
 		}
 		return len(text) - len(end)
 	case strings.HasPrefix(text, "\x1b7"):
-		s.savedX, s.savedY = s.x, s.y
+		s.savedX = s.x
+		s.savedY = s.y
 	case strings.HasPrefix(text, "\x1b8"):
-		s.x, s.y = s.savedX, s.savedY
+		s.x = s.savedX
+		s.y = s.savedY
 	}
 	return min(2, len(text))
 }
@@ -170,9 +172,11 @@ func (s *screen) control(arguments string, command byte) {
 		}
 		n = append(n, i)
 	}
-	first, steps := 0, 1
+	first := 0
+	steps := 1
 	if len(n) > 0 {
-		first, steps = n[0], max(1, n[0])
+		first = n[0]
+		steps = max(1, n[0])
 	}
 	switch command {
 	case 'm':
@@ -188,7 +192,8 @@ func (s *screen) control(arguments string, command byte) {
 	case 'G':
 		s.x = min(s.width, steps) - 1
 	case 'H':
-		s.x, s.y = 0, min(s.height, steps)-1
+		s.x = 0
+		s.y = min(s.height, steps) - 1
 		if len(n) > 1 {
 			s.x = min(s.width, max(1, n[1])) - 1
 		}
@@ -243,7 +248,8 @@ func (s *screen) setStyle(n []int) {
 		case v == 2:
 			s.style.faint = true
 		case v == 22:
-			s.style.bold, s.style.faint = false, false
+			s.style.bold = false
+			s.style.faint = false
 		case v == 39:
 			s.style.color = ""
 		case v >= 30 && v <= 37:

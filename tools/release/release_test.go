@@ -99,7 +99,8 @@ func TestArchive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, modified := append([]file{programFile([]byte("program"))}, shared...), time.Unix(1767323045, 0)
+	files := append([]file{programFile([]byte("program"))}, shared...)
+	modified := time.Unix(1767323045, 0)
 	data, err := archive(files, modified)
 	if err != nil {
 		t.Fatal(err)

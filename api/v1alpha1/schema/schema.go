@@ -76,7 +76,8 @@ func (n *Node) UnmarshalJSON(content []byte) error {
 	}
 	var types []string
 	if json.Unmarshal(all.Type, &types) == nil && len(types) > 0 {
-		n.Type, n.alsoTypes = types[0], types[1:]
+		n.Type = types[0]
+		n.alsoTypes = types[1:]
 		return nil
 	}
 	return json.Unmarshal(all.Type, &n.Type)
@@ -164,8 +165,9 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	if err := errors.Join(g.addEnums(top), g.addBounds(top), addDefaults(top, top, defaults)); err != nil {
 		return nil, err
 	}
-	top.Schema, top.Title, top.Defs = "https://json-schema.org/draft/2020-12/schema", "Kubewright cluster file",
-		g.defs
+	top.Schema = "https://json-schema.org/draft/2020-12/schema"
+	top.Title = "Kubewright cluster file"
+	top.Defs = g.defs
 	b, err := json.MarshalIndent(top, "", "  ")
 	return append(b, '\n'), err
 }
@@ -296,7 +298,8 @@ func pathOf(e ast.Expr, local map[string]string) string {
 	case *ast.Ident:
 		return local[e.Name]
 	case *ast.BinaryExpr:
-		begin, end := pathOf(e.X, local), pathOf(e.Y, local)
+		begin := pathOf(e.X, local)
+		end := pathOf(e.Y, local)
 		if begin != "" && end != "" {
 			return begin + end
 		}
@@ -325,7 +328,8 @@ func (g generator) addEnums(top *Node) error {
 			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not a string field", path))
 			continue
 		}
-		n.Enum, n.alsoTypes = nil, nil
+		n.Enum = nil
+		n.alsoTypes = nil
 		for _, v := range values {
 			value := ""
 			switch v := v.(type) {
@@ -359,7 +363,8 @@ func (g generator) addBounds(top *Node) error {
 			wrong = append(wrong, fmt.Errorf("validation of %s: %w", path, err))
 			continue
 		}
-		n.Minimum, n.Maximum = &low, &high
+		n.Minimum = &low
+		n.Maximum = &high
 	}
 	return errors.Join(wrong...)
 }
@@ -443,7 +448,8 @@ func (g generator) define(name string) error {
 		// A top-level field named like a constant, such as Kind, must have that constant's value.
 		if value, ok := g.consts[f.Names[0].Name]; ok && name == "Cluster" && field.Type == "string" &&
 			field.Enum == nil {
-			field.Const, field.alsoTypes = value, nil
+			field.Const = value
+			field.alsoTypes = nil
 		}
 		if key == "value" || key == "passwordCommand" || key == "command" ||
 			key == "beforeDrain" || key == "afterReady" {
@@ -456,7 +462,8 @@ func (g generator) define(name string) error {
 		if field.Description == "" {
 			wrong = append(wrong, fmt.Errorf("%s.%s: missing doc comment", name, key))
 		}
-		n.Properties[key], n.order = field, append(n.order, key)
+		n.Properties[key] = field
+		n.order = append(n.order, key)
 		if !strings.HasPrefix(options, "omitempty") {
 			n.Required = append(n.Required, key)
 			if field.Type == "array" {

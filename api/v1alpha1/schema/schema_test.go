@@ -93,7 +93,8 @@ func commonValue(values []any) any {
 		}
 		return values[0]
 	}
-	fields, object := map[string][]any{}, map[string]any{}
+	fields := map[string][]any{}
+	object := map[string]any{}
 	for _, v := range values {
 		for name, value := range v.(map[string]any) {
 			fields[name] = append(fields[name], value)

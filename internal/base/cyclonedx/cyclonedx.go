@@ -49,7 +49,8 @@ func Debian(release string) Component {
 // DebianPackage returns the component for a binary package of Debian. source is the "NAME VERSION" of its source
 // package. The release and the source are empty if they are unknown.
 func DebianPackage(name, version, release, source string) Component {
-	c, qualifiers := library("deb/debian", name, version), url.Values{}
+	c := library("deb/debian", name, version)
+	qualifiers := url.Values{}
 	if release != "" {
 		qualifiers.Set("distro", "debian-"+release)
 	}

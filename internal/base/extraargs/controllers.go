@@ -25,7 +25,8 @@ var controllers = []Controller{
 func controllersOff() map[string]string {
 	off := map[string]string{}
 	for _, c := range controllers {
-		off["-"+c.Name], off["-"+c.legacyName] = c.Without, c.Without
+		off["-"+c.Name] = c.Without
+		off["-"+c.legacyName] = c.Without
 	}
 	return off
 }

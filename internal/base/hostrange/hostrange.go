@@ -25,15 +25,18 @@ func Format(names []string) string { return strings.Join(Ranges(names), ", ") }
 func Ranges(names []string) (ranges []string) {
 	for _, series := range group(names) {
 		for len(series) > 0 {
-			first, n := series[0], 1
+			first := series[0]
+			n := 1
 			for n < len(series) && series[n].digits == fmt.Sprintf("%0*d", len(first.digits), first.value+n) {
 				n++
 			}
 			middle := "[" + first.digits + "-" + series[n-1].digits + "]"
 			if n < shortestRange {
-				middle, n = first.digits, 1
+				middle = first.digits
+				n = 1
 			}
-			ranges, series = append(ranges, first.prefix+middle+first.suffix), series[n:]
+			ranges = append(ranges, first.prefix+middle+first.suffix)
+			series = series[n:]
 		}
 	}
 	return ranges

@@ -45,10 +45,12 @@ func (m Message) Cause() string { return address.ReplaceAllString(m.Masked(), ""
 func Merge(messages []Message) (lines []string) {
 	for _, similar := range lists.Group(messages, Message.Cause) {
 		var hosts, texts []string
-		first, identical := similar[0], true
+		first := similar[0]
+		identical := true
 		rest := strings.TrimPrefix(first.Text, first.Host+": ")
 		for _, m := range similar {
-			hosts, texts = append(hosts, m.Host), append(texts, m.Text)
+			hosts = append(hosts, m.Host)
+			texts = append(texts, m.Text)
 			identical = identical && m.Text == m.Host+": "+rest
 		}
 		switch {

@@ -49,9 +49,11 @@ func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}
 	switch token := token.(type) {
 	case json.Delim:
-		n.Kind, n.Tag = yaml.SequenceNode, "!!seq"
+		n.Kind = yaml.SequenceNode
+		n.Tag = "!!seq"
 		if token == '{' {
-			n.Kind, n.Tag = yaml.MappingNode, "!!map"
+			n.Kind = yaml.MappingNode
+			n.Tag = "!!map"
 		}
 		for p.decoder.More() {
 			child, err := p.node(depth + 1)
@@ -62,7 +64,9 @@ func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 		}
 		_, err = p.decoder.Token() // the closing bracket
 	case string:
-		n.Tag, n.Style, n.Value = "!!str", yaml.DoubleQuotedStyle, token
+		n.Tag = "!!str"
+		n.Style = yaml.DoubleQuotedStyle
+		n.Value = token
 	case nil:
 		n.Tag = "!!null"
 	default: // a number or a boolean

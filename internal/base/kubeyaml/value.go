@@ -81,7 +81,8 @@ func (c *Converter) count(n *yaml.Node, depth int) error {
 // mapping converts a map. Its own keys take precedence over those from a merge key (<<). As in kubectl, a
 // later merge key takes precedence over an earlier one.
 func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
-	own, lines := map[string]any{}, map[string]int{}
+	own := map[string]any{}
+	lines := map[string]int{}
 	merged := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		at, key := n.Content[i], Dereference(n.Content[i])

@@ -11,7 +11,8 @@ import (
 func TestResultsKeepOrderAndLeaveTheInputUnchanged(t *testing.T) {
 	items := []int{3, 4, 1, 3, 2}
 	before := slices.Clone(items)
-	even, negative := func(n int) bool { return n%2 == 0 }, func(n int) bool { return n < 0 }
+	even := func(n int) bool { return n%2 == 0 }
+	negative := func(n int) bool { return n < 0 }
 	for name, c := range map[string]struct{ got, want any }{
 		"Map":                  {Map(items, strconv.Itoa), []string{"3", "4", "1", "3", "2"}},
 		"Map of nothing":       {Map([]int{}, strconv.Itoa), []string(nil)},

@@ -166,7 +166,8 @@ func (c Component) Expand(s string) string { return c.expand(s) }
 func (c Component) About(source, verified string) map[string]string {
 	a := c.annotations(record{Source: source})
 	delete(a, bundle.VendorAnnotation)
-	a[bundle.TitleAnnotation], a[bundle.VerifiedAnnotation] = c.name, verified
+	a[bundle.TitleAnnotation] = c.name
+	a[bundle.VerifiedAnnotation] = verified
 	c.choice(a)
 	return a
 }

@@ -378,7 +378,8 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 	if err != nil {
 		return record{}, false, err
 	}
-	again, say := update && len(c.sysrootPackages) > 0, task.say
+	again := update && len(c.sysrootPackages) > 0
+	say := task.say
 	unchanged, err = b.once(ctx, c.name, key, again, &r, say, func(dir string) error {
 		sum, err := c.sourceSum()
 		if err != nil {

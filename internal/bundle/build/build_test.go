@@ -265,7 +265,8 @@ func TestBuildOlder(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
 	u.thing("v1.0.1")
-	distro, store := filepath.Join(u.work, "distro"), filepath.Join(u.work, "store")
+	distro := filepath.Join(u.work, "distro")
+	store := filepath.Join(u.work, "store")
 	u.distro(distro, "v1.0.0")
 	_, digest := build(t, store, distro)
 	older := map[string]string{}

@@ -206,7 +206,9 @@ func (c Component) expand(s string) string {
 func (c Component) ForImage(name string) Component {
 	for _, i := range c.Images {
 		if i.Name == name && i.Licence != "" {
-			c.Licence, c.version.Version, c.version.Commit = i.Licence, i.Tag, ""
+			c.Licence = i.Licence
+			c.version.Version = i.Tag
+			c.version.Commit = ""
 			c.version.Source = "the version that " + c.name + " uses"
 		}
 	}
@@ -236,7 +238,8 @@ func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
 
 // findPin finds the module file that pins the component's version.
 func findPin(distro string, c Component, r Release) (pin, error) {
-	owner, v := c.name, c.version
+	owner := c.name
+	v := c.version
 	if c.Within != "" {
 		owner = c.Within
 		var ok bool

@@ -64,7 +64,8 @@ func (t toolchain) commandLine(binary string, args ...string) []string {
 func (t toolchain) query(ctx context.Context, dir, binary string, args ...string) ([]byte, error) {
 	line := t.commandLine(binary, args...)
 	run := exec.CommandContext(ctx, line[0], line[1:]...)
-	run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
+	run.Dir = dir
+	run.Env = []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
 	run.WaitDelay = time.Second
 	return run.CombinedOutput()
 }

@@ -13,7 +13,8 @@ import (
 
 // TestCrossBuild needs the cross compiler, the emulator and Debian's packages.
 func TestCrossBuild(t *testing.T) {
-	u, distro := newUpstream(t), t.TempDir()
+	u := newUpstream(t)
+	distro := t.TempDir()
 	u.cgoDistro(distro, "v1.0.0")
 	o := Options{Distro: distro, Platform: "linux/" + otherArch()}
 	store := testStore(t)

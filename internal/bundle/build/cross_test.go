@@ -46,7 +46,8 @@ func TestForTarget(t *testing.T) {
 
 // A cross build names all missing tools before it compiles anything.
 func TestCrossRequirements(t *testing.T) {
-	u, distro := newUpstream(t), t.TempDir()
+	u := newUpstream(t)
+	distro := t.TempDir()
 	u.cgoDistro(distro, "v1.0.0")
 	tools, err := newToolchain(t.Context(), "linux/"+otherArch(), distro)
 	if err != nil {

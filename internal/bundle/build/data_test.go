@@ -238,12 +238,14 @@ func TestAddMade(t *testing.T) {
 
 // An older version is built from the same main package, without the plugins that it lacks.
 func TestVersionWithoutAnImport(t *testing.T) {
-	u, distro := newUpstream(t), t.TempDir()
+	u := newUpstream(t)
+	distro := t.TempDir()
 	u.thing("v1.0.0")
 	u.distro(distro, "v1.0.0")
 	write(t, filepath.Join(distro, "one", "main.go"),
 		strings.Replace(versionProgram("v1.0.0"), "import (", "import (\n\t_ \"example.com/thing/later\"", 1))
-	recipe, release := filepath.Join(distro, "one", "component.yaml"), filepath.Join(distro, "v1.2.yaml")
+	recipe := filepath.Join(distro, "one", "component.yaml")
+	release := filepath.Join(distro, "v1.2.yaml")
 	write(t, recipe, strings.Replace(read(t, recipe), "package: example.com/thing/one", "package: .", 1))
 	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {
 		t.Fatal("the build succeeded with an import that upstream lacks")

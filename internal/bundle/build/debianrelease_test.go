@@ -39,7 +39,8 @@ func TestAptNeedsOnlyDebiansSources(t *testing.T) {
 	source := func(path, suite string) string {
 		return "deb [signed-by=" + keyring + "] " + url + path + " " + suite + " main\n"
 	}
-	main, security := source("/debian", "bookworm"), source("/debian-security", "bookworm-security")
+	main := source("/debian", "bookworm")
+	security := source("/debian-security", "bookworm-security")
 
 	for name, c := range map[string]struct {
 		sources, defaultRelease string

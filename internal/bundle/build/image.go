@@ -26,7 +26,8 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 	name := i.Name + ":" + c.expand(i.Tag)
 	created := v1.Time{Time: c.version.Date.UTC()}
 	if i.Licence != "" {
-		c, built = c.ForImage(i.Name), record{Source: "packages of the distribution"}
+		c = c.ForImage(i.Name)
+		built = record{Source: "packages of the distribution"}
 	}
 	about := c.annotations(built)
 	about[bundle.TitleAnnotation] = i.Name[strings.LastIndex(i.Name, "/")+1:]
@@ -93,7 +94,8 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
 	got collection) (v1.Descriptor, error) {
 	title := bundle.HostImagePrefix + name
-	layer, version := got.Layers[title], ""
+	layer := got.Layers[title]
+	version := ""
 	for _, p := range layer.Packages {
 		if v, is := strings.CutPrefix(p, d.HostImages[name].Packages[0]+" "); is {
 			version = v
@@ -267,14 +269,16 @@ func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
-	d.MediaType, d.ArtifactType = types.OCIManifestSchema1, artifactType
+	d.MediaType = types.OCIManifestSchema1
+	d.ArtifactType = artifactType
 	return putManifest(store, manifest, d)
 }
 
 // putManifest stores a manifest and returns d with the digest and size filled in.
 func putManifest(store *bundle.Store, manifest []byte, d v1.Descriptor) (v1.Descriptor, error) {
 	h, n, err := store.Put(bytes.NewReader(manifest))
-	d.Digest, d.Size = h, n
+	d.Digest = h
+	d.Size = n
 	return d, err
 }
 
@@ -292,7 +296,8 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 		return strings.Compare(a.Annotations[bundle.ComponentAnnotation]+a.Annotations[bundle.RefNameAnnotation],
 			b.Annotations[bundle.ComponentAnnotation]+b.Annotations[bundle.RefNameAnnotation])
 	})
-	r, platform := w.release, w.platform.String()
+	r := w.release
+	platform := w.platform.String()
 	about := map[string]string{
 		bundle.TitleAnnotation:    "Kubernetes " + r.Kubernetes + " for " + platform,
 		bundle.VersionAnnotation:  r.Kubernetes,

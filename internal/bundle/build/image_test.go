@@ -29,7 +29,8 @@ func TestPackageOriginsDoNotChangeAnImage(t *testing.T) {
 		check(err)
 		return d
 	}
-	before, after := imageWith(nil), imageWith(bundle.PackageOrigins{"libc6 2": {Source: "glibc 2"}})
+	before := imageWith(nil)
+	after := imageWith(bundle.PackageOrigins{"libc6 2": {Source: "glibc 2"}})
 	if before.Digest != after.Digest || !strings.Contains(after.Annotations[bundle.OriginsAnnotation], "glibc 2") {
 		t.Errorf("got %v, want the origins and the digest %s", after, before.Digest)
 	}

@@ -100,9 +100,12 @@ func writeEntry(t *tar.Writer, name string, e entry) error {
 	var content io.Reader = strings.NewReader("")
 	switch {
 	case e.dir:
-		h.Typeflag, h.Name = tar.TypeDir, name+"/"
+		h.Typeflag = tar.TypeDir
+		h.Name = name + "/"
 	case e.link != "":
-		h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, e.link, 0o777
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname = e.link
+		h.Mode = 0o777
 	case e.file != "":
 		f, err := os.Open(e.file)
 		if err != nil {
@@ -113,9 +116,13 @@ func writeEntry(t *tar.Writer, name string, e entry) error {
 		if err != nil {
 			return err
 		}
-		h.Typeflag, h.Size, content = tar.TypeReg, info.Size(), f
+		h.Typeflag = tar.TypeReg
+		h.Size = info.Size()
+		content = f
 	default:
-		h.Typeflag, h.Size, content = tar.TypeReg, int64(len(e.content)), strings.NewReader(string(e.content))
+		h.Typeflag = tar.TypeReg
+		h.Size = int64(len(e.content))
+		content = strings.NewReader(string(e.content))
 	}
 	if e.capability != "" {
 		h.PAXRecords = map[string]string{"SCHILY.xattr.security.capability": fileCapability(capabilities[e.capability])}

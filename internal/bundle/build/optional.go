@@ -45,7 +45,8 @@ func (r Release) chooseOptional(held, with, without []string) ([]string, error) 
 
 // with returns a copy of the release in which the named optional components are regular components.
 func (r Release) with(names []string) Release {
-	components, distributions := maps.Collect(maps.All(r.Components)), slices.Clone(r.Distributions)
+	components := maps.Collect(maps.All(r.Components))
+	distributions := slices.Clone(r.Distributions)
 	for _, name := range names {
 		components[name] = r.Optional[name].Version
 		for _, d := range r.Optional[name].Distributions {
@@ -54,6 +55,7 @@ func (r Release) with(names []string) Release {
 			}
 		}
 	}
-	r.Components, r.Distributions = components, distributions
+	r.Components = components
+	r.Distributions = distributions
 	return r
 }

@@ -12,12 +12,15 @@ import (
 )
 
 func TestOptional(t *testing.T) {
-	u, distro, store := newUpstream(t), t.TempDir(), testStore(t)
+	u := newUpstream(t)
+	distro := t.TempDir()
+	store := testStore(t)
 	u.thing("v1.0.0")
 	u.distro(distro, "v1.0.0")
 	run := func(o Options, built ...string) *Result {
 		t.Helper()
-		o.Distro, o.Platform = distro, platform()
+		o.Distro = distro
+		o.Platform = platform()
 		r, err := Build(t.Context(), store, o)
 		if err != nil {
 			t.Fatal(err)
@@ -29,7 +32,8 @@ func TestOptional(t *testing.T) {
 		}
 		return r
 	}
-	release, recipe := filepath.Join(distro, "v1.2.yaml"), filepath.Join(distro, "many", "component.yaml")
+	release := filepath.Join(distro, "v1.2.yaml")
+	recipe := filepath.Join(distro, "many", "component.yaml")
 	required, many, _ := strings.Cut(read(t, release), "  many:")
 	write(t, release, required)
 	plain := run(Options{}, "one").Bundle.Digest

@@ -29,6 +29,8 @@ func (c Component) withOwnSource(temp string) (Component, error) {
 			return c, err
 		}
 	}
-	c.dir, c.pin.dir, c.pin.mod = dir, dir, filepath.Join(dir, filepath.Base(c.pin.mod))
+	c.dir = dir
+	c.pin.dir = dir
+	c.pin.mod = filepath.Join(dir, filepath.Base(c.pin.mod))
 	return c, nil
 }

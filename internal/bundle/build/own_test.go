@@ -13,7 +13,8 @@ import (
 // may be in subdirectories, and any change to a non-test Go file causes a rebuild.
 func TestBuildOwn(t *testing.T) {
 	u := newUpstream(t)
-	distro, store := filepath.Join(u.work, "distro"), filepath.Join(u.work, "store")
+	distro := filepath.Join(u.work, "distro")
+	store := filepath.Join(u.work, "store")
 	mine := filepath.Join(distro, "mine")
 	write(t, filepath.Join(distro, "v1.2.yaml"), "kubernetes: v1.2.3\nplatforms: ["+platform()+"]\ncomponents:\n"+
 		"  mine: {version: v1.0.0, date: 2026-01-02T03:04:05Z, source: Kubewright's own}\n")

@@ -14,7 +14,9 @@ func (c *Component) setPatch(version string) {
 		c.version.Kubeadm = c.version.Version
 	}
 	c.version.Source = "untested, chosen with versions; the tested patch is " + c.version.Version
-	c.version.Version, c.version.Commit, c.Untested = version, "", true
+	c.version.Version = version
+	c.version.Commit = ""
+	c.Untested = true
 }
 
 // pinPatch generates the module files for the component's untested version in temp.
@@ -34,7 +36,8 @@ func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err
 			p.Mains[command.Package] = command.Without
 		}
 	}
-	c.pin.version, c.pin.mod = p.To, filepath.Join(temp, c.name+".mod")
+	c.pin.version = p.To
+	c.pin.mod = filepath.Join(temp, c.name+".mod")
 	c.version.Date, err = p.Write(c.pin.mod)
 	return err
 }

@@ -166,7 +166,8 @@ func chooseForPull(releases []Release, version, platform string) (Release, error
 	if !newer {
 		return choose(releases, version, platform)
 	}
-	base.Kubernetes, base.untested = version, true
+	base.Kubernetes = version
+	base.untested = true
 	return choose([]Release{base}, version, platform)
 }
 

@@ -15,7 +15,8 @@ func (r HostImageRecipe) relink(ctx context.Context, t toolchain, dir string, en
 	if err != nil {
 		return err
 	}
-	loader, file := path.Join(r.Home, s.loader), filepath.Join(dir, "relinked")
+	loader := path.Join(r.Home, s.loader)
+	file := filepath.Join(dir, "relinked")
 	for _, program := range r.Relinked {
 		e := entries[program]
 		if err := os.WriteFile(file, e.content, 0o600); err != nil {

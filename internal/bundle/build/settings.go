@@ -54,7 +54,8 @@ func (b *builder) settings(ctx context.Context, c Component, built record, say f
 		return nil, err
 	}
 	sum := sha256.Sum256(append(source, key+settingsVersion...))
-	name, key := c.name+"-settings", hex.EncodeToString(sum[:])[:16]
+	name := c.name + "-settings"
+	key = hex.EncodeToString(sum[:])[:16]
 	var n settingsRecord
 	if cached, err := loadRecord(b.store, name, key, &n); err != nil {
 		return nil, err
@@ -93,7 +94,8 @@ func (b *builder) querySettings(
 ) (*bundle.Settings, error) {
 	tools := b.tools
 	tools.temp = dir
-	main, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "ask")
+	main := filepath.Join(dir, "main.go")
+	program := filepath.Join(dir, "ask")
 	if err := os.WriteFile(main, source, 0o600); err != nil {
 		return nil, err
 	}
@@ -196,18 +198,21 @@ var flagLine = regexp.MustCompile(`^(?:  -\w, |      |  |  etcd )--([\w.-]+)([ \
 // parseFlags returns the flags described in a help text.
 func parseFlags(help string) map[string]bundle.Flag {
 	flags := map[string]bundle.Flag{}
-	name, text := "", ""
+	name := ""
+	text := ""
 	end := func() {
 		if name != "" {
 			flags[name] = parseFlag(text)
 		}
-		name, text = "", ""
+		name = ""
+		text = ""
 	}
 	for line := range strings.Lines(help) {
 		line = strings.TrimRight(line, " \n")
 		if m := flagLine.FindStringSubmatch(line); m != nil {
 			end()
-			name, text = m[1], m[2]
+			name = m[1]
+			text = m[2]
 		} else if line == "" {
 			end()
 		} else {
@@ -223,7 +228,8 @@ func parseFlags(help string) map[string]bundle.Flag {
 func parseFlag(text string) bundle.Flag {
 	var f bundle.Flag
 	if value, rest, more := strings.Cut(text, "\n"); more && !strings.Contains(value, "  ") {
-		f.Default, text = strings.Trim(value, " '"), rest
+		f.Default = strings.Trim(value, " '")
+		text = rest
 	} else {
 		value, text, _ = strings.Cut(text, "  ")
 		f.Type, _, _ = strings.Cut(strings.TrimSpace(value), "[")
@@ -271,7 +277,8 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 	for _, p := range c.Programs {
 		for _, cmd := range p.Commands {
 			if slices.Contains(queriedBinaries[c.name], cmd.Name) {
-				packages, commands[cmd.Package] = append(packages, cmd.Package), cmd.Name
+				packages = append(packages, cmd.Package)
+				commands[cmd.Package] = cmd.Name
 			}
 		}
 	}

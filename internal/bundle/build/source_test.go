@@ -50,7 +50,8 @@ func TestArchive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	is, want := contents(t, dir), contents(t, distro)
+	is := contents(t, dir)
+	want := contents(t, distro)
 	for path, content := range want {
 		if is[path] != content {
 			t.Errorf("%s is out of date in distro.zip; regenerate it with go test -update", path)

@@ -46,7 +46,8 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 			if err != nil {
 				return err
 			}
-			r.progress.Done, r.progress.Unchanged = true, unchanged
+			r.progress.Done = true
+			r.progress.Unchanged = unchanged
 			r.say("")
 			built[i] = Built{t.name, r.progress.Elapsed, unchanged}
 			return nil
@@ -57,7 +58,8 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 
 // say reports the task's current step.
 func (r *taskRun) say(step string) {
-	r.progress.Step, r.progress.Elapsed = step, time.Since(r.start)
+	r.progress.Step = step
+	r.progress.Elapsed = time.Since(r.start)
 	r.report(r.progress)
 }
 

@@ -185,7 +185,9 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 	origin := address.Host
 	if mirror := a.mirror(origin); mirror != nil {
 		moved := *mirror
-		moved.Path, moved.RawPath, moved.RawQuery = mirror.Path+address.Path, "", address.RawQuery
+		moved.Path = mirror.Path + address.Path
+		moved.RawPath = ""
+		moved.RawQuery = address.RawQuery
 		address = &moved
 	}
 	authorize := func(r *http.Request) {

@@ -169,9 +169,11 @@ type repository struct {
 // cluster file takes precedence over Docker's credentials.
 func (a Access) repository(fullName string) (*repository, error) {
 	origin, path, _ := strings.Cut(fullName, "/")
-	server, plainHTTP := origin, isLoopback(origin)
+	server := origin
+	plainHTTP := isLoopback(origin)
 	if mirror := a.mirror(origin); mirror != nil {
-		server, plainHTTP = mirror.Host, mirror.Scheme == "http"
+		server = mirror.Host
+		plainHTTP = mirror.Scheme == "http"
 		path = strings.TrimPrefix(mirror.Path+"/"+path, "/")
 	}
 	var options []name.Option

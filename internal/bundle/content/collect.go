@@ -55,7 +55,8 @@ func Collect(ctx context.Context, store *bundle.Store, o Options) (*bundle.Colle
 		return nil, err
 	}
 	defer release()
-	o.Applications.Charts, o.indexes = slices.Clone(o.Applications.Charts), &sync.Map{}
+	o.Applications.Charts = slices.Clone(o.Applications.Charts)
+	o.indexes = &sync.Map{}
 	contents := bundle.Contents{Cluster: o.Cluster}
 	if contents.Charts, err = o.collectCharts(ctx, store); err != nil {
 		return nil, err
@@ -144,7 +145,8 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 		}
 		excluded[ref.String()] = true
 	}
-	images, warnings := map[string]bundle.CollectedImage{}, map[string]bool{}
+	images := map[string]bundle.CollectedImage{}
+	warnings := map[string]bool{}
 	for _, entry := range slices.Sorted(maps.Keys(uses)) {
 		for _, use := range uses[entry] {
 			ref, err := parseReference(use.Image)
@@ -163,7 +165,8 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 					"latest; use another tag, or set imagePullPolicy: IfNotPresent", entry, name)] = true
 			}
 			image := images[name]
-			image.Name, image.InBundle = name, o.inBundles(name)
+			image.Name = name
+			image.InBundle = o.inBundles(name)
 			image.ControlPlanes = image.ControlPlanes || use.ControlPlanes
 			image.Users = slices.Compact(append(image.Users, entry))
 			images[name] = image

@@ -168,7 +168,8 @@ func prepareChart(t *testing.T, p Preparation, chart v1alpha1.Chart, r ...cluste
 	[]string) {
 	t.Helper()
 	var warnings []string
-	p.Command, p.Warn = "kubewright bundle collect", func(m string) { warnings = append(warnings, m) }
+	p.Command = "kubewright bundle collect"
+	p.Warn = func(m string) { warnings = append(warnings, m) }
 	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Name: "demo"}, Registries: r,
 		Applications: application.Set{Charts: []application.Chart{{Chart: chart}}}}
 	p.Prepare(t.Context(), c)
@@ -312,7 +313,8 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 }
 
 func TestChartsSeeTheGivenAPIs(t *testing.T) {
-	store, bin := newStore(t), t.TempDir()
+	store := newStore(t)
+	bin := t.TempDir()
 	t.Setenv("PATH", bin)
 	check(t, os.WriteFile(bin+"/helm",
 		[]byte("#!/bin/sh\ncase $* in *--api-versions=example.com/v1*) ;; *) exit 1; esac\n"), 0o700))

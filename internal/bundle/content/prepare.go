@@ -77,7 +77,8 @@ func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2
 				})
 			}
 			for _, chart := range charts {
-				chart.Archive, chart.Err = archive, err
+				chart.Archive = archive
+				chart.Err = err
 			}
 		})
 	}
@@ -106,7 +107,8 @@ func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, erro
 
 // collected returns the images of a collection that the entries of set use. An unreadable entry keeps its images.
 func collected(contents bundle.Contents, set application.Set) *application.Collected {
-	result, current := &application.Collected{}, inputs(set)
+	result := &application.Collected{}
+	current := inputs(set)
 	for _, entry := range slices.Sorted(maps.Keys(current)) {
 		if current[entry] != "" && current[entry] != contents.Inputs[entry] {
 			result.Outdated = append(result.Outdated, entry)

@@ -26,7 +26,8 @@ type reference struct {
 func parseReference(image string) (reference, error) {
 	host, rest, nested := strings.Cut(image, "/")
 	if !nested || (!strings.ContainsAny(host, ".:") && host != "localhost" && host == strings.ToLower(host)) {
-		host, rest = "docker.io", image
+		host = "docker.io"
+		rest = image
 	}
 	m := referencePattern.FindStringSubmatch(rest)
 	if m == nil || len(image) > maxReference || !hostPattern.MatchString(host) {

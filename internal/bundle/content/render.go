@@ -100,8 +100,12 @@ func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte
 	cmd := exec.CommandContext(ctx, r.helm, args...)
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+r.dir, "HELM_CONFIG_HOME="+r.dir, "HELM_DATA_HOME="+r.dir,
 		"HELM_DEBUG=false", "KUBECONFIG="+filepath.Join(r.dir, "no-kubeconfig"))
-	stdout, stderr := &limited.Buffer{Limit: maxRendered}, &limited.Buffer{Limit: limited.MiB}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(values), stdout, stderr, time.Second
+	stdout := &limited.Buffer{Limit: maxRendered}
+	stderr := &limited.Buffer{Limit: limited.MiB}
+	cmd.Stdin = bytes.NewReader(values)
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
+	cmd.WaitDelay = time.Second
 	err := cmd.Run()
 	switch {
 	case stdout.Full:

@@ -97,7 +97,9 @@ func TestNewestVersionIsChosen(t *testing.T) {
 }
 
 func TestSigners(t *testing.T) {
-	good, unknown, expired := debiantest.NewKey(0), debiantest.NewKey(0), debiantest.NewKey(24*time.Hour)
+	good := debiantest.NewKey(0)
+	unknown := debiantest.NewKey(0)
+	expired := debiantest.NewKey(24 * time.Hour)
 	for name, c := range map[string]struct {
 		signers []debiantest.Key
 		want    string

@@ -69,7 +69,9 @@ func (d *Deb) readControl(content io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("reading its control file: %w", err)
 	}
-	d.Name, d.Version, d.Architecture = p.Values["Package"], p.Values["Version"], p.Values["Architecture"]
+	d.Name = p.Values["Package"]
+	d.Version = p.Values["Version"]
+	d.Architecture = p.Values["Architecture"]
 	d.Source = SourcePackage(p.Values["Source"], d.Name, d.Version)
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 // Licences returns the short licence names from a package's copyright file, if the file is machine-readable (DEP-5).
 func (d *Deb) Licences() (string, error) {
-	format, line := regexp.MustCompile(`(?m)^Format:.*copyright-format`),
-		regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
+	format := regexp.MustCompile(`(?m)^Format:.*copyright-format`)
+	line := regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
 	var found []string
 	want := "usr/share/doc/" + d.Name + "/copyright"
 	err := d.EachFile(func(h *tar.Header, content io.Reader) error {

@@ -51,7 +51,8 @@ func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventor
 	if err := os.Remove(scratch.Name()); err != nil { // so that a killed command leaves nothing behind
 		return nil, err
 	}
-	inventory, blobs := &Inventory{Bundle: b}, map[v1.Hash]Contents{}
+	inventory := &Inventory{Bundle: b}
+	blobs := map[v1.Hash]Contents{}
 	for _, p := range b.Parts {
 		if p.Test {
 			continue

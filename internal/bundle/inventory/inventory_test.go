@@ -18,7 +18,8 @@ import (
 )
 
 func TestModulesGetTheirRealVersions(t *testing.T) {
-	etcd, kubernetes := Component{"etcd", "v3.7.4"}, Component{"kubernetes", "v1.37.3"}
+	etcd := Component{"etcd", "v3.7.4"}
+	kubernetes := Component{"kubernetes", "v1.37.3"}
 	for name, c := range map[string]struct {
 		of          Component
 		lines, want string

@@ -88,7 +88,8 @@ func (c Component) Modules(b Binary) []Module {
 			}
 		}
 		if released := c.versionOf(m.Path); released != "" && (i == 0 || m.Version == "" || m.Version == released) {
-			m.Version, m.Own = released, true
+			m.Version = released
+			m.Own = true
 		}
 		modules = append(modules, m)
 	}

@@ -40,7 +40,8 @@ func (p Part) addTo(document *cyclonedx.Document) cyclonedx.Component {
 		contents = append(contents, project.entry())
 	}
 	for _, b := range p.Binaries {
-		owner, name := p.ComponentOf(b), path.Base(b.Path)
+		owner := p.ComponentOf(b)
+		name := path.Base(b.Path)
 		binary := cyclonedx.Component{Ref: name + "@sha256:" + b.SHA256, Type: "application", Name: name,
 			Version: owner.Version, Hashes: cyclonedx.SHA256(b.SHA256)}
 		if b.Info != nil { // in CycloneDX, an empty list would state that the binary has no dependencies

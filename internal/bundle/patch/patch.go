@@ -23,7 +23,8 @@ func (c Choice) Untested(kubernetes string, tested func(component string) string
 	untested := bundle.Versions{}
 	var errs []error
 	for _, name := range c.Versions.Names() {
-		base, wanted := tested(name), c.Versions[name]
+		base := tested(name)
+		wanted := c.Versions[name]
 		switch {
 		case wanted == base:
 		case IsNewer(wanted, base):

@@ -20,7 +20,8 @@ func TestOnlyNewerPatchesAreChosen(t *testing.T) {
 		{"v3.6.18", "", "v3.6.18 is older than v3.7.4"},
 		{"v3.8.0", "", "a different minor version"},
 	} {
-		choice, skipped := Choice{Versions: bundle.Versions{"etcd": c.wanted}}, "<nil>"
+		choice := Choice{Versions: bundle.Versions{"etcd": c.wanted}}
+		skipped := "<nil>"
 		got, err := choice.Untested("v1.37.3", tested)
 		if got.String() != c.chosen || !strings.Contains(fmt.Sprint(err), c.problem) {
 			t.Errorf("%s: got %q, %v", c.wanted, got, err)

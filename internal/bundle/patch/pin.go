@@ -40,7 +40,8 @@ func (p Pin) Write(file string) (date time.Time, err error) {
 	if err := p.copyWithNewVersion(file); err != nil {
 		return date, err
 	}
-	flag, query := "-modfile="+file, p.Module+"@"+p.To
+	flag := "-modfile=" + file
+	query := p.Module + "@" + p.To
 	list := []string{"list", "-mod=mod", flag}
 	if _, err := p.Go("mod", "download", flag, query); err != nil {
 		return date, err
@@ -108,7 +109,9 @@ func (p Pin) copyWithNewVersion(file string) error {
 // imports, the remaining imports. upstream is the directory of the new version's source.
 func (p Pin) packages(upstream string) (packages []string, err error) {
 	target := build.Default
-	target.GOOS, target.GOARCH, target.BuildTags = "linux", p.Arch, p.Tags
+	target.GOOS = "linux"
+	target.GOARCH = p.Arch
+	target.BuildTags = p.Tags
 	for _, main := range slices.Sorted(maps.Keys(p.Mains)) {
 		if len(p.Mains[main]) == 0 {
 			packages = append(packages, main)

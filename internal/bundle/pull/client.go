@@ -195,7 +195,8 @@ var challengeParameter = regexp.MustCompile(`(\w+)="([^"]*)"`)
 
 // authorize obtains an anonymous bearer token in response to a registry's WWW-Authenticate challenge.
 func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
-	challenge, query := refusal.Header.Get("WWW-Authenticate"), url.Values{}
+	challenge := refusal.Header.Get("WWW-Authenticate")
+	query := url.Values{}
 	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) {
 		query.Set(m[1], m[2])
 	}
@@ -204,8 +205,10 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 		return statusError(refusal.StatusCode)
 	}
 	ask := realm.Query()
-	ask["service"], ask["scope"] = query["service"], query["scope"]
-	realm.RawQuery, c.tokenHost = ask.Encode(), ""
+	ask["service"] = query["service"]
+	ask["scope"] = query["scope"]
+	realm.RawQuery = ask.Encode()
+	c.tokenHost = ""
 	r, err := c.send(ctx, realm.String(), http.Header{})
 	if err != nil {
 		return fmt.Errorf("getting a token from %s: %w", realm.Host, err)
@@ -222,6 +225,7 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	if err != nil {
 		return fmt.Errorf("getting a token from %s: %w", realm.Host, err)
 	}
-	c.token, c.tokenHost = cmp.Or(answer.Token, answer.AccessToken), refusal.Request.URL.Host
+	c.token = cmp.Or(answer.Token, answer.AccessToken)
+	c.tokenHost = refusal.Request.URL.Host
 	return nil
 }

@@ -64,10 +64,12 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	if err != nil {
 		return err
 	}
-	has, most := earlier, earlier
+	has := earlier
+	most := earlier
 	err = c.retry(ctx, address, func() (further bool, err error) {
 		has, err = c.downloadRest(ctx, f, address, has, want)
-		further, most = has > most, max(has, most)
+		further = has > most
+		most = max(has, most)
 		return further, err
 	})
 	if err != nil {

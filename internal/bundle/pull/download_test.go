@@ -83,7 +83,8 @@ func TestInterruptedAtAnyByte(t *testing.T) {
 
 func TestChangedAtAnyByte(t *testing.T) {
 	for n := range len(sample) + 1 {
-		wrong, store := sample[:n]+"!", newStore(t)
+		wrong := sample[:n] + "!"
+		store := newStore(t)
 		downloadSample(t, store, "verification failed", cut(wrong), withRanges)
 		downloadSample(t, store, "", withRanges)
 		store = newStore(t)

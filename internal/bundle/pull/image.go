@@ -79,12 +79,15 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 		}
 		return "no signature, but a digest pinned in " + sourcesFile, nil
 	}
-	what, find, by := "digests, and cosign signature", r.signatures, cmp.Or(i.Cosign, i.Provenance)
+	what := "digests, and cosign signature"
+	find := r.signatures
+	by := cmp.Or(i.Cosign, i.Provenance)
 	if by == nil {
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
 	if i.Cosign == nil {
-		what, find = "digests, and build provenance", r.attestations
+		what = "digests, and build provenance"
+		find = r.attestations
 	}
 	layers, err := find(ctx, digest)
 	if err != nil {

@@ -101,7 +101,8 @@ func versionVariables(f *elf.File) ([]string, error) {
 			return nil, err
 		}
 		for i := int(-segment.Vaddr % word); i+2*word <= len(data); i += word {
-			address, length := f.ByteOrder.Uint64(data[i:]), f.ByteOrder.Uint64(data[i+word:])
+			address := f.ByteOrder.Uint64(data[i:])
+			length := f.ByteOrder.Uint64(data[i+word:])
 			if length == 0 || length > maxVersion {
 				continue
 			}

@@ -21,7 +21,8 @@ func parseMirrors(list, known []string) (mirrors, error) {
 		origin, to, _ := strings.Cut(text, "=")
 		name := origin
 		if origin == debian.MirrorName || origin == debian.Origin {
-			name, origin = debian.MirrorName, debian.Origin
+			name = debian.MirrorName
+			origin = debian.Origin
 		}
 		u, err := url.Parse(strings.TrimRight(to, "/"))
 		switch {

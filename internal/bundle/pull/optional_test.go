@@ -12,7 +12,8 @@ import (
 func TestHelmAndAddons(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
 	o.With = []string{"helm", "local-storage", "metallb", "traefik"}
-	store, root := newStore(t), t.TempDir()
+	store := newStore(t)
+	root := t.TempDir()
 	b := runPull(t, store, o, "").Bundle
 	verified := map[string]string{}
 	for _, p := range b.Parts {

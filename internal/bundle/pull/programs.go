@@ -94,7 +94,9 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 	var from, verified []string
 	for _, b := range binaries {
 		origin, _ := splitOrigin(b.layer.Annotations[bundle.SourceAnnotation])
-		layers, from, verified = append(layers, b.layer), append(from, origin), append(verified, b.verified)
+		layers = append(layers, b.layer)
+		from = append(from, origin)
+		verified = append(verified, b.verified)
 	}
 	if c.linkedVersion() != "" {
 		verified = append(verified, "version in each binary")
@@ -115,7 +117,8 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		// List the same symlinks as a built bundle, so that none is left behind when a host switches between built and
 		// pulled bundles.
 		script.Annotations[bundle.CommandsAnnotation] = strings.Join(c.Commands(name), ",")
-		kind, layers = bundle.SplitProgramsType, append(layers, script)
+		kind = bundle.SplitProgramsType
+		layers = append(layers, script)
 	}
 	return p.assembly.Programs(kind, layers, settings,
 		c.About(strings.Join(slices.Compact(from), ", "), strings.Join(slices.Compact(verified), "; ")))

@@ -228,7 +228,10 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 // buildRequest returns the request that builds the bundle instead of pulling it.
 func (p *puller) buildRequest() bundle.Request {
 	r := p.store.Request()
-	r.Kubernetes, r.Platform, r.With, r.Build = p.assembly.Release.Kubernetes, p.Platform, p.With, true
+	r.Kubernetes = p.assembly.Release.Kubernetes
+	r.Platform = p.Platform
+	r.With = p.With
+	r.Build = true
 	r.Versions = p.untestedVersions()
 	return r
 }

@@ -118,7 +118,8 @@ func TestLikeBuilt(t *testing.T) {
 
 func TestPull(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
-	store, root := newStore(t), t.TempDir()
+	store := newStore(t)
+	root := t.TempDir()
 	b := runPull(t, store, o, "").Bundle
 	for _, p := range b.Parts {
 		want, found := map[string]string{"kubernetes": pulltest.Staging + " without the transparency log",
@@ -178,7 +179,8 @@ func TestOtherPlatform(t *testing.T) {
 	arch := otherArch()
 	u, o := serveFor(t, releases(t)[0], arch)
 	o.With = []string{"calico", "helm", "local-storage", "metallb", "registry", "traefik"}
-	store, root := newStore(t), t.TempDir()
+	store := newStore(t)
+	root := t.TempDir()
 	b := runPull(t, store, o, "").Bundle
 	if s, _ := b.Settings("kubernetes"); b.Platform != "linux/"+arch || s != nil {
 		t.Errorf("the bundle is for %s and has the settings %+v", b.Platform, s)
@@ -222,7 +224,8 @@ func TestOtherVersionInImage(t *testing.T) {
 func TestNewerPatch(t *testing.T) {
 	all := releases(t)
 	r := all[len(all)-1] // not the newest minor version
-	minor, tested := semver.MajorMinor(r.Kubernetes), r.Kubernetes
+	minor := semver.MajorMinor(r.Kubernetes)
+	tested := r.Kubernetes
 	r.Kubernetes = minor + ".99"
 	r.Components["kubernetes"] = build.Version{Version: r.Kubernetes}
 	_, o := serve(t, r)
@@ -239,7 +242,8 @@ func TestNewerPatch(t *testing.T) {
 	}
 	o.With = []string{"cri-o"}
 	runPull(t, store, o, "cannot be built")
-	o.Kubernetes, o.With = minor+".98", nil
+	o.Kubernetes = minor + ".98"
+	o.With = nil
 	_, err := Pull(t.Context(), store, o)
 	if checkError(t, err, "has been released"); strings.Contains(err.Error(), "bundle build") {
 		t.Errorf("the error advises a build, which refuses this version: %v", err)
@@ -282,7 +286,8 @@ func flipped(b []byte) []byte { b[len(b)/2] ^= 1; return b }
 // replaced returns a Change that serves different content for a file, with a matching checksum. If s is not nil, the
 // content is also signed with the Kubernetes identity.
 func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
-	paths, sum := regexp.MustCompile(pattern), fmt.Appendf(nil, "%x", sha256.Sum256([]byte(content)))
+	paths := regexp.MustCompile(pattern)
+	sum := fmt.Appendf(nil, "%x", sha256.Sum256([]byte(content)))
 	files := map[string][]byte{"": []byte(content), ".gz": []byte(content), "." + runtime.GOARCH: []byte(content),
 		".sha256": sum, ".sha256sum": sum}
 	if s != nil {
@@ -422,7 +427,8 @@ func TestWrongSize(t *testing.T) {
 	o.With = []string{"calico"}
 	var right, wrong []byte
 	u.Set(changing(`typha/manifests/sha256:`, func(b []byte) []byte {
-		right, wrong = b, bytes.Replace(b, []byte(`"size":`), []byte(`"size":1`), 1)
+		right = b
+		wrong = bytes.Replace(b, []byte(`"size":`), []byte(`"size":1`), 1)
 		return b
 	}))
 	runPull(t, newStore(t), o, "")
@@ -468,11 +474,13 @@ func TestOwnImageHasLibraries(t *testing.T) {
 	dynamic, err := os.ReadFile("/bin/true")
 	checkError(t, err, "")
 	o.Agent = string(dynamic)
-	store, root := newStore(t), t.TempDir()
+	store := newStore(t)
+	root := t.TempDir()
 	image, _ := runPull(t, store, o, "").Bundle.Image("kubewright-approver")
 	image.Kind = bundle.Programs
 	checkError(t, store.Unpack(t.Context(), &bundle.Bundle{Parts: []bundle.Part{image}}, bundle.Programs, root), "")
 	cmd := exec.Command("/kubewright-approver")
-	cmd.Env, cmd.SysProcAttr = []string{"LD_LIBRARY_PATH=/lib"}, &syscall.SysProcAttr{Chroot: root}
+	cmd.Env = []string{"LD_LIBRARY_PATH=/lib"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root}
 	checkError(t, cmd.Run(), "")
 }

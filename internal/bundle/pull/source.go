@@ -87,8 +87,11 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 			continue
 		}
 		for _, b := range f.Binaries {
-			one, r := f, strings.NewReplacer("${binary}", b)
-			one.URL, one.Checksum, one.Binaries = r.Replace(f.URL), r.Replace(f.Checksum), []string{b}
+			one := f
+			r := strings.NewReplacer("${binary}", b)
+			one.URL = r.Replace(f.URL)
+			one.Checksum = r.Replace(f.Checksum)
+			one.Binaries = []string{b}
 			files = append(files, one)
 		}
 	}

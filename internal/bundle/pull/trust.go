@@ -52,7 +52,8 @@ func readTrust(o Options) (t trust, err error) {
 		signature.ParseRoot); err != nil {
 		return t, err
 	}
-	t.keyrings, t.keyringFiles = map[string]*signature.Keyring{}, keyringFiles(o.Keyrings)
+	t.keyrings = map[string]*signature.Keyring{}
+	t.keyringFiles = keyringFiles(o.Keyrings)
 	for name, keys := range builtInKeyrings() {
 		t.keyrings[name], err = parseFileOrDefault("--keyring", t.keyringFiles[name], keys, signature.ParseKeyring)
 		if err != nil {

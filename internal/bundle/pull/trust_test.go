@@ -7,7 +7,8 @@ import (
 
 func TestPinnedDigestReplacesTheSignature(t *testing.T) {
 	_, o := serve(t, releases(t)[0])
-	store, sources := newStore(t), o.Distro+"/"+sourcesFile
+	store := newStore(t)
+	sources := o.Distro + "/" + sourcesFile
 	pause, _ := runPull(t, store, o, "").Bundle.Image("pause")
 	_, tag, _ := strings.Cut(pause.Name, ":")
 	_, digest, _ := strings.Cut(pause.Source, "@")
@@ -23,7 +24,8 @@ func TestPinnedDigestReplacesTheSignature(t *testing.T) {
 func TestKeyringReplacesOnlyItsProjectsKeys(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
 	store := newStore(t)
-	o.With, o.Keyrings = []string{"helm"}, []string{"runc=" + u.Keyring}
+	o.With = []string{"helm"}
+	o.Keyrings = []string{"runc=" + u.Keyring}
 	runPull(t, store, o, "--keyring helm=FILE")
 	o.Keyrings = append(o.Keyrings, "helm="+u.Keyring)
 	runPull(t, store, o, "")

@@ -49,7 +49,8 @@ func TestPatchChangesOnlyItsComponent(t *testing.T) {
 }
 
 func TestUntestedVersionsSurviveAnExport(t *testing.T) {
-	store, o := newStore(t), servePatch(t, "runc")
+	store := newStore(t)
+	o := servePatch(t, "runc")
 	var file bytes.Buffer
 	checkError(t, store.Export(t.Context(), &file, []*bundle.Bundle{runPull(t, store, o, "").Bundle}, nil), "")
 	site, err := bundle.Open(t.TempDir())
@@ -76,7 +77,8 @@ func TestUnpublishedPatchNamesTheField(t *testing.T) {
 }
 
 func TestOutdatedOptionalComponentIsPulledAgain(t *testing.T) {
-	store, r := newStore(t), releases(t)[0]
+	store := newStore(t)
+	r := releases(t)[0]
 	_, o := serve(t, r)
 	o.With = []string{"helm"}
 	old := runPull(t, store, o, "").Bundle.Versions()["helm"]

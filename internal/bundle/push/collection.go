@@ -95,7 +95,8 @@ func (t Target) collectedUpload(store *bundle.Store, c *bundle.Collection, image
 		if err != nil {
 			return u, err
 		}
-		u.images, u.entries = append(u.images, opened), append(u.entries, entry)
+		u.images = append(u.images, opened)
+		u.entries = append(u.entries, entry)
 	}
 	return u, nil
 }

@@ -138,7 +138,8 @@ func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload
 				if err != nil {
 					return nil, err
 				}
-				i, list = len(list), append(list, upload{source: p.Name, tag: tag})
+				i = len(list)
+				list = append(list, upload{source: p.Name, tag: tag})
 			}
 			if err := list[i].add(store, b, p); err != nil {
 				return nil, fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", p.Name, store.Dir(),
@@ -161,7 +162,8 @@ func (u *upload) add(store *bundle.Store, b *bundle.Bundle, p bundle.Part) error
 		u.mislabeled = true
 		entry.Platform, err = v1.ParsePlatform(b.Platform)
 	}
-	u.images, u.entries = append(u.images, image), append(u.entries, entry)
+	u.images = append(u.images, image)
+	u.entries = append(u.entries, entry)
 	return err
 }
 
@@ -232,7 +234,8 @@ func (t Target) connect() (*registry, error) {
 	}
 	roots.AppendCertsFromPEM(t.CAs)
 	web := http.DefaultTransport.(*http.Transport).Clone()
-	web.TLSClientConfig, web.ResponseHeaderTimeout = &tls.Config{RootCAs: roots}, 5*time.Minute
+	web.TLSClientConfig = &tls.Config{RootCAs: roots}
+	web.ResponseHeaderTimeout = 5 * time.Minute
 	if !t.PlainHTTP {
 		web.RegisterProtocol("http", noPlainHTTP{})
 	}

@@ -129,7 +129,8 @@ func (e *entry) fixedIn(module, version, platform string) string {
 	var regular, custom []versionRange
 	for _, a := range e.Affected {
 		if a.Package.Name == module {
-			regular, custom = append(regular, a.Ranges...), append(custom, a.Go.CustomRanges...)
+			regular = append(regular, a.Ranges...)
+			custom = append(custom, a.Go.CustomRanges...)
 		}
 	}
 	fixes := slices.DeleteFunc(fixesAfter(regular, version),

@@ -18,7 +18,8 @@ import (
 // directoryOf returns a directory with the files, and with vulndb.zip, which also contains them.
 func directoryOf(t *testing.T, contents map[string]string) string {
 	t.Helper()
-	dir, files := t.TempDir(), fstest.MapFS{}
+	dir := t.TempDir()
+	files := fstest.MapFS{}
 	for name, content := range contents {
 		files[name] = &fstest.MapFile{Data: []byte(content)}
 	}

@@ -24,7 +24,8 @@ type Fixes struct {
 func (f Fixes) ChangeClusterFile() bool { return f.KubernetesVersion != "" || len(f.Versions) > 0 }
 
 func fixesOf(components []*Component, b *bundle.Bundle) Fixes {
-	fixes, toolchain := Fixes{Versions: map[string]string{}}, inventory.GoVersion(b.Toolchain)
+	fixes := Fixes{Versions: map[string]string{}}
+	toolchain := inventory.GoVersion(b.Toolchain)
 	for _, c := range components {
 		for _, f := range c.Findings {
 			if c.Name == "kubernetes" {

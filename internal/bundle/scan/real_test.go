@@ -20,7 +20,9 @@ import (
 func runGo(t *testing.T, dir string, args ...string) []byte {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), "go", args...)
-	c.Dir, c.Env, c.Stderr = dir, append(os.Environ(), "GOOS=linux", "CGO_ENABLED=0"), t.Output()
+	c.Dir = dir
+	c.Env = append(os.Environ(), "GOOS=linux", "CGO_ENABLED=0")
+	c.Stderr = t.Output()
 	out, err := c.Output()
 	if err != nil {
 		t.Fatalf("go %q: %v\n%s", args, err, out)

@@ -12,7 +12,8 @@ import (
 
 func newUp(f *setFlags) *cobra.Command {
 	o := machines.UpOptions{Hardware: machines.DefaultHardware()}
-	memory, disk := bytesValue(o.Memory), bytesValue(o.Disk)
+	memory := bytesValue(o.Memory)
+	disk := bytesValue(o.Disk)
 	var family string
 	c := &cobra.Command{
 		Use:   "up",
@@ -27,7 +28,8 @@ sources, and elsewhere from ftp.debian.org.`,
 			"--memory 8G",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			o.Memory, o.Disk = int64(memory), int64(disk)
+			o.Memory = int64(memory)
+			o.Disk = int64(disk)
 			o.SetCPUs, o.SetMemory = c.Flags().Changed("cpus"), c.Flags().Changed("memory")
 			if c.Flags().Changed("ip-family") {
 				o.IPFamily = machines.IPFamily(family)

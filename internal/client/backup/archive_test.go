@@ -61,7 +61,8 @@ func read(content []byte, key age.Identity) (*Archive, []byte, error) {
 }
 
 func TestArchive(t *testing.T) {
-	cluster, person := newKey(t), newKey(t)
+	cluster := newKey(t)
+	person := newKey(t)
 	info := Info{Format: Format, Name: testName, Cluster: "prod", Time: time.Now().UTC().Truncate(time.Second),
 		Revision: 7}
 	files := []File{{"/etc/kubernetes/pki/ca.key", 0o600, []byte("secret")}, {"/var/lib/kubewright/cluster.yaml", 0o600,

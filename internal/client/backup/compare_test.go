@@ -48,7 +48,8 @@ func TestCompareKeysAtRandom(t *testing.T) {
 		want := Difference{}
 		for i := range 50 {
 			k := etcd.Key{Name: "/registry/configmaps/" + string(rune('0'+i)), Revision: int64(r.IntN(20))}
-			was, is := r.IntN(3) > 0, r.IntN(3) > 0
+			was := r.IntN(3) > 0
+			is := r.IntN(3) > 0
 			if was {
 				then = append(then, k)
 			}

@@ -53,7 +53,8 @@ func TestS3ListsOnlyMetadataThatMatchesItsObject(t *testing.T) {
 }
 
 func TestTotalSizeOfFilesIsLimited(t *testing.T) {
-	key, content := newKey(t), make([]byte, maxFile)
+	key := newKey(t)
+	content := make([]byte, maxFile)
 	var files []File
 	for n := range maxTotal/maxFile + 1 {
 		files = append(files, File{Path: fmt.Sprint("/file", n), Content: content})

@@ -35,7 +35,8 @@ func (s Settings) writeMarker(ctx context.Context) string {
 		return ""
 	}
 	defer c.Close()
-	marker, value := MarkerSecret(), rand.Text()
+	marker := MarkerSecret()
+	value := rand.Text()
 	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": marker.APIVersion, "kind": marker.Kind, "metadata": map[string]any{"namespace": marker.Namespace,
 			"name": marker.Name},

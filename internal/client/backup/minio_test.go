@@ -30,13 +30,16 @@ func startMinIO(t *testing.T) S3 {
 	address := listener.Addr().String()
 	_ = listener.Close()
 	s := testStore(onlyTo(t, address))
-	s.Endpoint, s.Prefix, s.SecretKey = "http://"+address, "prod", "hunter2hunter2"
+	s.Endpoint = "http://" + address
+	s.Prefix = "prod"
+	s.SecretKey = "hunter2hunter2"
 	dir := t.TempDir()
 	server := exec.CommandContext(t.Context(), *minioProgram, "server", "--quiet", "--address", address,
 		filepath.Join(dir, "data"))
 	server.Env = []string{"HOME=" + dir, "MINIO_ROOT_USER=" + s.AccessKey, "MINIO_ROOT_PASSWORD=" + s.SecretKey,
 		"MINIO_SITE_REGION=" + s.Region, "MINIO_UPDATE=off", "MINIO_BROWSER=off"}
-	server.Stdout, server.Stderr = t.Output(), t.Output()
+	server.Stdout = t.Output()
+	server.Stderr = t.Output()
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +108,8 @@ func TestMinIO(t *testing.T) {
 func storeAndDelete(t *testing.T, s S3, size int64) {
 	file := noError(os.Create(filepath.Join(t.TempDir(), "backup")))
 	defer func() { _ = file.Close() }()
-	sent, received := sha256.New(), sha256.New()
+	sent := sha256.New()
+	received := sha256.New()
 	noError(io.CopyN(io.MultiWriter(file, sent), rand.Reader, size))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -175,7 +175,8 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 	if a.Services != "" {
 		flags = append(flags, "--service-cluster-ip-range="+a.Services)
 	}
-	p.Server, p.Credentials = "127.0.0.1:"+ports[0], credentials
+	p.Server = "127.0.0.1:" + ports[0]
+	p.Credentials = credentials
 	if p.Kubeconfig, err = credentials.Kubeconfig(p.Server); err != nil {
 		return err
 	}

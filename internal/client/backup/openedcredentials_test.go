@@ -29,7 +29,8 @@ func archiveWithKeys(t *testing.T) *Archive {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Files["/pki/sa.key"], a.Files["/pki/sa.pub"] = File{Content: private}, File{Content: public}
+	a.Files["/pki/sa.key"] = File{Content: private}
+	a.Files["/pki/sa.pub"] = File{Content: public}
 	return a
 }
 

@@ -30,7 +30,9 @@ const (
 func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, *outputTail) {
 	output := &outputTail{}
 	c := exec.CommandContext(ctx, filepath.Join(programDir, name), args...)
-	c.Dir, c.Stdout, c.Stderr = dir, output, output
+	c.Dir = dir
+	c.Stdout = output
+	c.Stderr = output
 	c.Env = []string{"PATH=" + programDir + ":/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + dir}
 	c.SysProcAttr = childAttributes()
 	return c, output
@@ -39,7 +41,8 @@ func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, 
 // startChild starts a command, and returns a channel for the result of its Wait. The kernel kills the child when the
 // thread that started it ends, and the agent ends threads that enter a Pod's network. So each child has its own thread.
 func startChild(c *exec.Cmd) (<-chan error, error) {
-	started, exited := make(chan error), make(chan error, 1)
+	started := make(chan error)
+	exited := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()

@@ -169,7 +169,8 @@ func strip(u unstructured.Unstructured) *unstructured.Unstructured {
 func kubectl(ctx context.Context, dir, kubeconfig string, stdin []byte, args ...string) ([]byte, error) {
 	c, stderr := command(ctx, dir, "kubectl", append([]string{"--kubeconfig=" + kubeconfig}, args...)...)
 	var out bytes.Buffer
-	c.Stdin, c.Stdout = bytes.NewReader(stdin), &out
+	c.Stdin = bytes.NewReader(stdin)
+	c.Stdout = &out
 	if err := runChild(c); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

@@ -39,7 +39,8 @@ func (h Host) Test(ctx context.Context, all bool) error {
 		tested := false
 		for _, p := range h.stores() {
 			found, err := h.testNewest(ctx, p, all)
-			tested, failed = tested || found, append(failed, err)
+			tested = tested || found
+			failed = append(failed, err)
 		}
 		if err := errors.Join(failed...); err != nil || tested || !all {
 			return err

@@ -29,7 +29,8 @@ func (r Retention) Expired(all []Info) []Info {
 		seen := map[string]bool{}
 		for _, i := range all {
 			if p := period(i); wanted(i) && !seen[p] && len(seen) < n {
-				seen[p], keep[i.Name] = true, true
+				seen[p] = true
+				keep[i.Name] = true
 			}
 		}
 	}

@@ -25,7 +25,8 @@ func TestRetention(t *testing.T) {
 			if r.IntN(4) == 0 {
 				i.Test = &Test{Failed: []string{"", "it is damaged"}[r.IntN(2)]}
 			}
-			all, kept = append(all, i), append(kept, i)
+			all = append(all, i)
+			kept = append(kept, i)
 			gone := keep.Expired(kept)
 			kept = slices.DeleteFunc(kept,
 				func(i Info) bool { return slices.ContainsFunc(gone, func(g Info) bool { return g.Name == i.Name }) })

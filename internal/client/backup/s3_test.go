@@ -108,7 +108,9 @@ func TestStoreAddresses(t *testing.T) {
 			VirtualHost: true},
 	} {
 		var got []string
-		s.AccessKey, s.SecretKey, s.SessionToken = "key", "hunter2", "token"
+		s.AccessKey = "key"
+		s.SecretKey = "hunter2"
+		s.SessionToken = "token"
 		s.network = inMemory(func(w http.ResponseWriter, r *http.Request) {
 			got = append(got, r.URL.Scheme+"://"+r.URL.Host+r.URL.Path)
 			if signature := r.Header.Get("Authorization"); !strings.Contains(signature, "/"+s.Region+"/s3/") ||
@@ -235,7 +237,8 @@ func TestStoreProxy(t *testing.T) {
 		{"http://s3.test", "me:hunter2%", "the URL of its proxy is invalid"},
 	} {
 		s := storeAt(t, proxy)
-		s.Endpoint, s.Proxy = c.endpoint, "http://"+c.login+"@"+addressOf(proxy)
+		s.Endpoint = c.endpoint
+		s.Proxy = "http://" + c.login + "@" + addressOf(proxy)
 		_, err := s.List(t.Context())
 		wantError(t, err, c.want)
 	}
@@ -297,7 +300,9 @@ func TestInstanceRole(t *testing.T) {
 				_, _ = io.WriteString(w, emptyListing)
 			})
 			s := testStore(onlyTo(t, addressOf(proxy), addressOf(metadata)))
-			s.Endpoint, s.Proxy, s.network.metadata = "http://s3.test", proxy.URL, metadata.URL
+			s.Endpoint = "http://s3.test"
+			s.Proxy = proxy.URL
+			s.network.metadata = metadata.URL
 			c.change(&s)
 			if _, err := s.List(t.Context()); err != nil || issued.Load() != c.issued {
 				t.Errorf("%d credentials were issued, want %d: %v", issued.Load(), c.issued, err)
@@ -316,7 +321,8 @@ func TestMissingInstanceRole(t *testing.T) {
 				}
 				http.Redirect(w, r, "http://other.test/", status)
 			}))
-			s.InstanceRole, s.network.metadata = true, "http://metadata.test"
+			s.InstanceRole = true
+			s.network.metadata = "http://metadata.test"
 			_, err := s.List(t.Context())
 			wantError(t, err, "attach an IAM role to this machine")
 		})

@@ -41,7 +41,8 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Last-Modified", lastModified)
-	key, query := strings.TrimPrefix(r.URL.Path, "/bucket/"), r.URL.Query()
+	key := strings.TrimPrefix(r.URL.Path, "/bucket/")
+	query := r.URL.Query()
 	switch {
 	case r.Method == http.MethodPut && !hasValidDigests(r):
 		refuse(w, http.StatusBadRequest, "InvalidRequest") // as a bucket with Object Lock does
@@ -83,7 +84,8 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // hasValidDigests reports whether Content-MD5 and the signed SHA-256 digest match the body. It consumes a large body.
 func hasValidDigests(r *http.Request) bool {
-	md5Sum, sha256Sum := md5.New(), sha256.New()
+	md5Sum := md5.New()
+	sha256Sum := sha256.New()
 	body := io.TeeReader(r.Body, io.MultiWriter(md5Sum, sha256Sum))
 	start, _ := io.ReadAll(io.LimitReader(body, 1<<16))
 	_, _ = io.Copy(io.Discard, body)
@@ -156,7 +158,8 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 					ClusterID: "id", Host: "m1", Time: at, Revision: at.Unix(), Size: c.size}))
 			}
 			now := time.Now().UTC().Truncate(time.Second)
-			old, fresh := taken(now.Add(-time.Hour)), taken(now)
+			old := taken(now.Add(-time.Hour))
+			fresh := taken(now)
 			metadata, err := json.Marshal(old)
 			if err != nil {
 				t.Fatal(err)

@@ -22,7 +22,10 @@ type S3Keys struct {
 
 // WithKeys returns a copy of the store that uses the keys instead of an instance role.
 func (s S3) WithKeys(k S3Keys) S3 {
-	s.InstanceRole, s.AccessKey, s.SecretKey, s.SessionToken = false, k.AccessKey, k.SecretKey, k.SessionToken
+	s.InstanceRole = false
+	s.AccessKey = k.AccessKey
+	s.SecretKey = k.SecretKey
+	s.SessionToken = k.SessionToken
 	return s
 }
 

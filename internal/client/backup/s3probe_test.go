@@ -34,7 +34,8 @@ func TestProbe(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				objects := map[string][]byte{}
 				s := testStore(inMemory(func(w http.ResponseWriter, r *http.Request) {
-					step, key := r.Method, strings.TrimPrefix(r.URL.Path, "/bucket/")
+					step := r.Method
+					key := strings.TrimPrefix(r.URL.Path, "/bucket/")
 					if key == "" {
 						step = "LIST"
 					}

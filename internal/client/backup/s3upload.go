@@ -72,7 +72,8 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 	}()
 	var parts []minio.CompletePart
 	for at := int64(0); at < content.Size(); at += partSize {
-		part, number := io.NewSectionReader(content, at, min(partSize, content.Size()-at)), len(parts)+1
+		part := io.NewSectionReader(content, at, min(partSize, content.Size()-at))
+		number := len(parts) + 1
 		if err := sendWithDigests(ctx, part, func(body io.Reader, d digests) error {
 			sent, err := c.api.PutObjectPart(ctx, bucket, key, id, number, body, part.Size(),
 				minio.PutObjectPartOptions{Md5Base64: d.md5, Sha256Hex: d.sha256, DisableContentSha256: true})
@@ -107,7 +108,8 @@ type digests struct{ md5, sha256 string }
 // sendWithDigests computes the digests of content, and retries send with a new reader for each attempt.
 func sendWithDigests(ctx context.Context, content *io.SectionReader, send func(io.Reader, digests) error) error {
 	reader := func() io.Reader { return io.NewSectionReader(content, 0, content.Size()) }
-	md5Sum, sha256Sum := md5.New(), sha256.New()
+	md5Sum := md5.New()
+	sha256Sum := sha256.New()
 	if _, err := io.CopyN(io.MultiWriter(md5Sum, sha256Sum), reader(), content.Size()); err != nil {
 		return fmt.Errorf("reading the file to upload: %w", err)
 	}

@@ -96,7 +96,8 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members
 	if err != nil || revision == 0 {
 		return members, "", ctx.Err()
 	}
-	hashes, errs := make([]etcd.Hash, len(members)), make([]error, len(members))
+	hashes := make([]etcd.Hash, len(members))
+	errs := make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
 		asking.Go(func() { hashes[i], errs[i] = etcd.HashAt(ctx, config, m.URL, revision) })
@@ -106,7 +107,8 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members
 	var have []etcd.Hash
 	for i, m := range members {
 		if errs[i] == nil {
-			answered, have = append(answered, m), append(have, hashes[i])
+			answered = append(answered, m)
+			have = append(have, hashes[i])
 		}
 	}
 	if len(answered) < 2 {

@@ -33,8 +33,9 @@ func TestSource(t *testing.T) {
 
 func TestCompareMembers(t *testing.T) {
 	members := []etcd.Progress{{URL: "m1"}, {URL: "m2"}, {URL: "m3"}}
-	same, other, compacted := etcd.Hash{Of: 1, Compacted: 5}, etcd.Hash{Of: 2, Compacted: 5},
-		etcd.Hash{Of: 3, Compacted: 9}
+	same := etcd.Hash{Of: 1, Compacted: 5}
+	other := etcd.Hash{Of: 2, Compacted: 5}
+	compacted := etcd.Hash{Of: 3, Compacted: 9}
 	for _, c := range []struct {
 		name    string
 		hashes  []etcd.Hash

@@ -59,7 +59,9 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if _, err := os.Stat(h.Restoring); err == nil {
 		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
 	}
-	run, taken, copies := Run{Time: time.Now()}, false, map[string]Run{}
+	run := Run{Time: time.Now()}
+	taken := false
+	copies := map[string]Run{}
 	patience := etcdStartTimeout
 	if occasion != Scheduled {
 		patience = 0

@@ -107,7 +107,8 @@ func errorText(err error) string {
 }
 
 func TestOriginOfArchives(t *testing.T) {
-	ours, other := newOrigin(t), newOrigin(t)
+	ours := newOrigin(t)
+	other := newOrigin(t)
 	of := func(o origin, signed bool, change func(*Info)) []byte {
 		i := infoAt(0)
 		if change != nil {
@@ -116,7 +117,8 @@ func TestOriginOfArchives(t *testing.T) {
 		_, content := o.backup(t, ours, i, signed)
 		return content
 	}
-	genuine, trusted := of(ours, true, nil), []Signer{ours.key.Signer()}
+	genuine := of(ours, true, nil)
+	trusted := []Signer{ours.key.Signer()}
 	otherState := fakeSnapshot(2)[:databasePageSize]
 	sum := sha256.Sum256(otherState)
 	otherState = append(otherState, sum[:]...)
@@ -149,7 +151,8 @@ func TestOriginOfArchives(t *testing.T) {
 }
 
 func TestVerifyMetadata(t *testing.T) {
-	ours, other := newOrigin(t), newOrigin(t)
+	ours := newOrigin(t)
+	other := newOrigin(t)
 	trust := Trust{Signers: []Signer{ours.key.Signer()}}
 	for name, c := range map[string]struct {
 		change func(*Info)
@@ -174,7 +177,8 @@ func TestVerifyMetadata(t *testing.T) {
 
 func TestStoredBackupsOpen(t *testing.T) {
 	file := func(path string) []byte { return noError(os.ReadFile("testdata/" + path)) }
-	oldKey, clusterKey := file("unsigned/backup.key"), file("unsigned/cluster.key")
+	oldKey := file("unsigned/backup.key")
+	clusterKey := file("unsigned/cluster.key")
 	signer := noError(DeriveSigningKey(clusterKey)).Signer()
 	recorded := AddSigner(AddSigner(oldKey, signer), signer)
 	if keys := noError(ParseKeyFile(recorded)); !slices.Equal(keys.Signers, []Signer{signer}) {
@@ -240,7 +244,8 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 	for signing, want := range map[bool]Verdict{false: Unsigned, true: Verified} {
 		h := ours.host(t)
 		h.Signing = signing
-		d, i := Directory(h.Directory), infoAt(0)
+		d := Directory(h.Directory)
+		i := infoAt(0)
 		i.Keys = h.Keys
 		if err := h.write(t.Context(), &i, bytes.NewReader(fakeSnapshot(1))); err != nil {
 			t.Fatal(err)
@@ -272,7 +277,8 @@ func TestRestoreTestFailsWithoutTheClusterID(t *testing.T) {
 }
 
 func TestHostRefusesForgedBackups(t *testing.T) {
-	ours, other := newOrigin(t), newOrigin(t)
+	ours := newOrigin(t)
+	other := newOrigin(t)
 	h := ours.host(t)
 	d := Directory(h.Directory)
 	want := map[string]string{}
@@ -304,7 +310,8 @@ func TestHostRefusesForgedBackups(t *testing.T) {
 type remoteStore struct{ Directory }
 
 func TestForgedMetadataDeletesNoBackup(t *testing.T) {
-	ours, other := newOrigin(t), newOrigin(t)
+	ours := newOrigin(t)
+	other := newOrigin(t)
 	sign := func(o origin, hour int) Info { return noError(o.key.Sign(infoAt(hour))) }
 	for name, c := range map[string]struct {
 		local   bool
@@ -319,7 +326,8 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 	} {
 		h := ours.host(t)
 		h.Retention = Retention{Hourly: 2}
-		d, want := Directory(h.Directory), map[string]bool{}
+		d := Directory(h.Directory)
+		want := map[string]bool{}
 		for _, i := range c.stored {
 			d.add(t, i, nil)
 			want[i.Name] = true
@@ -345,11 +353,14 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 func TestForgedMetadataPreventsNoCopy(t *testing.T) {
 	ours := newOrigin(t)
 	h := ours.host(t)
-	h.Every, h.Retention = time.Hour, Retention{Hourly: 2}
+	h.Every = time.Hour
+	h.Retention = Retention{Hourly: 2}
 	i, content := ours.backup(t, ours, infoAt(0), true)
 	Directory(h.Directory).add(t, i, content)
-	store, forged := remoteStore{Directory(t.TempDir())}, infoAt(0)
-	forged.Host, forged.Name = "m2", backupName("prod", "m2", forged.Time)
+	store := remoteStore{Directory(t.TempDir())}
+	forged := infoAt(0)
+	forged.Host = "m2"
+	forged.Name = backupName("prod", "m2", forged.Time)
 	store.add(t, forged, nil)
 	if made, err := h.copyTo(t.Context(), store, i); !made || err != nil {
 		t.Errorf("the backup is not copied: %v", err)

@@ -28,7 +28,8 @@ func TestAsk(t *testing.T) {
 			a.status.Errors = []string{"memberID:1 alarm:NOSPACE ", "memberID:2 alarm:NOSPACE "}
 		}, func(s *etcd.Status) { s.Alarms = []string{"NOSPACE"} }, ""},
 		{"alone", func(a *stubMember) {
-			a.status.Leader, a.status.Errors = 0, []string{"etcdserver: no leader"}
+			a.status.Leader = 0
+			a.status.Errors = []string{"etcdserver: no leader"}
 			a.refuses = map[string]error{"health": rpctypes.ErrGRPCNoLeader}
 		}, func(s *etcd.Status) { s.Leader, s.Unhealthy = "", "no leader" }, ""},
 		{"learner", func(a *stubMember) {

@@ -24,7 +24,9 @@ func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.S
 	return func(yield func(Key, error) bool) {
 		end := []byte(prefix)
 		end[len(end)-1]++
-		from, at, going := []byte(prefix), int64(0), true
+		from := []byte(prefix)
+		at := int64(0)
+		going := true
 		err := withConnection(config, member, func(c *grpc.ClientConn) error {
 			for going {
 				page, err := call(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: from, RangeEnd: end,

@@ -57,7 +57,8 @@ func TestLifeOfAMember(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	c, config := three(t)
-	cp1, ctx := c.URL("cp1"), t.Context()
+	cp1 := c.URL("cp1")
+	ctx := t.Context()
 	said := func(message string) func() error {
 		return func() error {
 			c.SetFailure(func(string, string) string { return message })

@@ -51,7 +51,10 @@ func (s *Server) query(ctx context.Context, c *grpc.ClientConn, prefix string) e
 		return err
 	default:
 		s.setIdentity(said.Header)
-		s.Version, s.Size, s.Quota, s.Alarms = said.Version, said.DbSize, said.DbSizeQuota, alarms(said.Errors)
+		s.Version = said.Version
+		s.Size = said.DbSize
+		s.Quota = said.DbSizeQuota
+		s.Alarms = alarms(said.Errors)
 		if said.Leader != 0 {
 			s.Leader = hex(said.Leader)
 		}
@@ -93,7 +96,9 @@ func DistinctClusters(servers []Server) [][]string {
 		}
 		at := slices.Index(clusters, s.Cluster)
 		if at < 0 {
-			at, clusters, all = len(clusters), append(clusters, s.Cluster), append(all, nil)
+			at = len(clusters)
+			clusters = append(clusters, s.Cluster)
+			all = append(all, nil)
 		}
 		all[at] = append(all[at], s.URL)
 	}

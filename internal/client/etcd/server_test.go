@@ -40,8 +40,8 @@ func TestAskServer(t *testing.T) {
 	}
 	// A user with only an API server's permissions gets neither the size nor the alarms.
 	member.refuses = map[string]error{"status": status.Error(codes.PermissionDenied, "etcdserver: permission denied")}
-	got, want = etcd.QueryServer(t.Context(), config.Clone(), at, "/registry"), etcd.Server{URL: at, Cluster: "c1",
-		ID: "a1", Holds: 5}
+	got = etcd.QueryServer(t.Context(), config.Clone(), at, "/registry")
+	want = etcd.Server{URL: at, Cluster: "c1", ID: "a1", Holds: 5}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("without the root role: got %+v; want %+v", got, want)
 	}

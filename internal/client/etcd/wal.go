@@ -113,7 +113,8 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if err := binary.Read(d.in, binary.LittleEndian, &frame); err != nil {
 		return 0, nil, err
 	}
-	size, padding := frame&(1<<56-1), frame>>56&7
+	size := frame & (1<<56 - 1)
+	padding := frame >> 56 & 7
 	if frame == 0 {
 		return 0, nil, io.EOF
 	}
@@ -131,7 +132,8 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	kind, sum := m.numbers[1], uint32(m.numbers[2])
+	kind = m.numbers[1]
+	sum := uint32(m.numbers[2])
 	if kind == crcRecord { // continues the checksum of the previous segment
 		d.crc = sum
 	}

@@ -29,7 +29,8 @@ func TestExplain(t *testing.T) {
 		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: d}, status: "+
 			"{desiredNumberScheduled: 2, currentNumberScheduled: %d}}", current)
 	}
-	p, d := kube.PodRef("a", "p"), kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: "a", Name: "d"}
+	p := kube.PodRef("a", "p")
+	d := kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: "a", Name: "d"}
 	for _, c := range []struct {
 		name    string
 		of      kube.Ref

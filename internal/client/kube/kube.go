@@ -70,7 +70,8 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
-	cfg.GroupVersion, cfg.NegotiatedSerializer = new(corev1.SchemeGroupVersion), readCodecs()
+	cfg.GroupVersion = new(corev1.SchemeGroupVersion)
+	cfg.NegotiatedSerializer = readCodecs()
 	reader, err := rest.RESTClientForConfigAndClient(cfg, h)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
@@ -268,9 +269,11 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 	if err != nil {
 		return err
 	}
-	create, deletion := metav1.CreateOptions{}, map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
+	create := metav1.CreateOptions{}
+	deletion := map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
 	if dryRun { // webhooks with side effects read either of the two options
-		create.DryRun, deletion["dryRun"] = []string{metav1.DryRunAll}, []any{metav1.DryRunAll}
+		create.DryRun = []string{metav1.DryRunAll}
+		deletion["dryRun"] = []any{metav1.DryRunAll}
 	}
 	answer, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,

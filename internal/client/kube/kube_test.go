@@ -143,7 +143,8 @@ func TestFirstServerThatIsReady(t *testing.T) {
 		c.Close()
 	}
 	a.SetReady("[-]etcd failed: reason withheld")
-	closed, quiet := closedPort(t), unresponsive(t)
+	closed := closedPort(t)
+	quiet := unresponsive(t)
 	_, err := kube.Open(t.Context(), a.Kubeconfig, []string{closed, a.Address, quiet, other.Address})
 	u, ok := errors.AsType[*kube.UnreachableError](err)
 	if !ok || len(u.Reasons) != 4 || !kube.IsTransient(err) {
@@ -215,7 +216,8 @@ func TestWhatMayPass(t *testing.T) {
 }
 
 func TestPool(t *testing.T) {
-	a, other := start(t), start(t)
+	a := start(t)
+	other := start(t)
 	servers := []string{a.Address, other.Address}
 	p := &kube.Pool{}
 	defer p.Close()

@@ -62,7 +62,8 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 				do(item)
 			}
 		}
-		next, visited = p.Metadata.Continue, visited+len(p.Items)
+		next = p.Metadata.Continue
+		visited += len(p.Items)
 		if next == "" {
 			return nil
 		}
@@ -79,7 +80,8 @@ func (q Query) selectPage(request *rest.Request, size int, token string) *rest.R
 	}
 	if q.Read == Cached && token == "" {
 		// This accepts any version, like resourceVersion=0, with which an API server would ignore the limit.
-		params["resourceVersion"], params["resourceVersionMatch"] = "1", string(metav1.ResourceVersionMatchNotOlderThan)
+		params["resourceVersion"] = "1"
+		params["resourceVersionMatch"] = string(metav1.ResourceVersionMatchNotOlderThan)
 	}
 	for name, value := range params {
 		if value != "" {

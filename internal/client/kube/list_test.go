@@ -56,7 +56,8 @@ func TestVisit(t *testing.T) {
 				}
 				return nil
 			})
-			client, q := open(t, a), kube.Query{PageSize: 2, Limit: c.limit, Read: kube.Cached}
+			client := open(t, a)
+			q := kube.Query{PageSize: 2, Limit: c.limit, Read: kube.Cached}
 			got := ""
 			err := kube.Visit(t.Context(), client, kube.NodeRef(""), q, func(n *corev1.Node) { got += n.Name })
 			if got != c.want || !c.isErr(err) {

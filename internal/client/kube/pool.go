@@ -52,12 +52,14 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 	a.failed = nil
 	if u, ok := errors.AsType[*UnreachableError](err); ok {
 		u.Before = a.before
-		a.failed, a.at = u, time.Now()
+		a.failed = u
+		a.at = time.Now()
 	}
 	if err != nil {
 		return nil, err
 	}
-	a.client, a.before = c, true
+	a.client = c
+	a.before = true
 	return c, nil
 }
 

@@ -20,9 +20,11 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 		return nil, err
 	}
 	// Policies often depend on a Pod's owner and creator, so the request imitates the controller's.
-	owner, account := "ReplicaSet", "replicaset-controller"
+	owner := "ReplicaSet"
+	account := "replicaset-controller"
 	if workload.GetKind() == "DaemonSet" {
-		owner, account = "DaemonSet", "daemon-set-controller"
+		owner = "DaemonSet"
+		account = "daemon-set-controller"
 	}
 	pod := unstructured.Unstructured{Object: template}
 	pod.SetAPIVersion("v1")

@@ -33,7 +33,8 @@ func (c *Client) Node(ctx context.Context, name string, f Freshness) (*corev1.No
 // Nodes returns all Nodes, without their managed fields and images, which make up most of their size.
 func (c *Client) Nodes(ctx context.Context, f Freshness) ([]*corev1.Node, error) {
 	return collect(ctx, c, NodeRef(""), Query{Read: f}, func(n *corev1.Node) *corev1.Node {
-		n.ManagedFields, n.Status.Images = nil, nil
+		n.ManagedFields = nil
+		n.Status.Images = nil
 		return n
 	})
 }

@@ -80,7 +80,8 @@ func (a *keyAgent) keys(ctx context.Context) ([]ssh.PublicKey, error) {
 
 func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	a.mu.Lock()
-	limit, deaf := a.timeout, a.deaf
+	limit := a.timeout
+	deaf := a.deaf
 	if a.responded { // an agent answers nothing while it waits for the user
 		limit = maxMissed * a.userTimeout
 	}
@@ -155,7 +156,8 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 	took := time.Since(a.signing)
 	a.signing = (time.Time{})
 	if took > a.slowAfter {
-		a.lastSlow, a.needsTouch = time.Now(), true
+		a.lastSlow = time.Now()
+		a.needsTouch = true
 	}
 	switch {
 	case err == nil:

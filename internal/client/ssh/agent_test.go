@@ -21,11 +21,14 @@ func newServerAndAgent(t *testing.T, flags ...string) (*server, *person, *sshtes
 	if _, err := exec.LookPath("ssh-agent"); err != nil {
 		t.Skip("needs OpenSSH")
 	}
-	s, p, a := newServer(t), newPerson(t), sshtest.StartAgent(t)
+	s := newServer(t)
+	p := newPerson(t)
+	a := sshtest.StartAgent(t)
 	_, key := newKey(t, p.file("token"))
 	s.allow("root", key)
 	a.Add(t, append(flags, p.file("token"))...)
-	p.config.Agent, p.config.Timeout = a.Socket, time.Second
+	p.config.Agent = a.Socket
+	p.config.Timeout = time.Second
 	return s, p, a
 }
 

@@ -89,14 +89,17 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		if public != nil {
 			named = append(named, public)
 			if s := findSigner(held, public); s != nil {
-				signer, file, err = s, file+" (via ssh-agent)", nil
+				signer = s
+				file += " (via ssh-agent)"
+				err = nil
 			}
 		}
 		if err != nil {
 			l.tried = append(l.tried, file+" ("+err.Error()+")")
 			continue
 		}
-		keys, l.tried = append(keys, signer), append(l.tried, file)
+		keys = append(keys, signer)
+		l.tried = append(l.tried, file)
 	}
 	for _, file := range certificates {
 		signer, note := readCertificate(file, slices.Concat(keys, held))

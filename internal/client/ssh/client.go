@@ -56,7 +56,8 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	answered := make(chan error, 1)
-	asked, missed := false, 0
+	asked := false
+	missed := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -137,7 +138,9 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 		if err == nil {
 			opened <- session
 			var stdout, stderr bytes.Buffer
-			session.Stdin, session.Stdout, session.Stderr = stdin, &stdout, &stderr
+			session.Stdin = stdin
+			session.Stdout = &stdout
+			session.Stderr = &stderr
 			err = session.Run(command)
 			r.out = Output{Stdout: stdout.Bytes(), Stderr: stderr.Bytes()}
 			_ = session.Close()

@@ -55,7 +55,8 @@ func parseConfig(file, content string) []block {
 
 func parseOption(line string) option {
 	end := strings.IndexAny(line+" ", " \t=")
-	o, rest := option{keyword: strings.ToLower(line[:end])}, strings.TrimLeft(line[end:], " \t=")
+	o := option{keyword: strings.ToLower(line[:end])}
+	rest := strings.TrimLeft(line[end:], " \t=")
 	if o.keyword == "proxycommand" { // the shell splits the command
 		o.args = []string{rest}
 	} else if o.args, o.err = splitArguments(rest); o.err != nil {

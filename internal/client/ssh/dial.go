@@ -140,7 +140,9 @@ const (
 // out while waiting for the answer.
 func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, error) {
 	var err error
-	began, queues, drops := time.Now(), false, 0
+	began := time.Now()
+	queues := false
+	drops := 0
 	for range maxTries {
 		h := &handshake{dialer: d, route: r, login: d.keys.login(ctx, r), began: began, queuesFirst: queues}
 		h.login.password = password

@@ -39,7 +39,8 @@ type handshake struct {
 
 // run waits for everything that does not depend on the host, and then connects.
 func (h *handshake) run(ctx context.Context) (*Client, error) {
-	d, r := h.dialer, h.route
+	d := h.dialer
+	r := h.route
 	var bastion *Client
 	if r.via != nil {
 		var err error
@@ -84,7 +85,8 @@ func (h *handshake) limitTime(ctx context.Context, cancel context.CancelCauseFun
 }
 
 func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, error) {
-	d, r := h.dialer, h.route
+	d := h.dialer
+	r := h.route
 	trust, err := d.hosts.trust(r)
 	if err != nil {
 		return nil, err
@@ -136,7 +138,8 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 // sign requests a signature from ssh-agent, after those of the logins that asked earlier.
 func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, algorithm string) (
 	*ssh.Signature, error) {
-	a, start := h.login.agent, time.Now()
+	a := h.login.agent
+	start := time.Now()
 	h.signing.Store(true)
 	defer func() {
 		h.waited = time.Since(start) > a.timeout

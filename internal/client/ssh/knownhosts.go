@@ -63,7 +63,8 @@ func parseKnownHosts(file, content string, notice func(string)) *knownFile {
 
 func parseKnownLine(fields []string) (l knownLine, err error) {
 	if fields[0] == markCA || fields[0] == markRevoked {
-		l.marker, fields = fields[0], fields[1:]
+		l.marker = fields[0]
+		fields = fields[1:]
 	}
 	if len(fields) < 3 || fields[0][0] == '@' {
 		return l, errors.New("expected [@cert-authority or @revoked] HOSTS TYPE KEY")
@@ -98,7 +99,8 @@ func (f *knownFile) find(host string) []knownKey {
 	if done {
 		return keys
 	}
-	name, sum := []byte(host), make([]byte, 0, sha1.Size)
+	name := []byte(host)
+	sum := make([]byte, 0, sha1.Size)
 	for i := range f.lines {
 		l := &f.lines[i]
 		fits := matchesAny(l.patterns, host)

@@ -40,7 +40,8 @@ var errLoginEnded = errors.New("no further authentication method is tried")
 
 func (l *login) configure(c *ssh.ClientConfig) {
 	c.AuthCallback = func(c *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
-		l.methods, l.partial = c.AllowedMethods, len(c.PartialSuccessMethods) > 0
+		l.methods = c.AllowedMethods
+		l.partial = len(c.PartialSuccessMethods) > 0
 		if l.sent {
 			// Do not resend the password with another method, because each failure counts towards locking the account.
 			return nil, errLoginEnded
@@ -144,7 +145,8 @@ func (l *login) refusal(r *route, err error) *Error {
 		return r.newError(WorkstationFailed,
 			fmt.Errorf("the key of the last login has expired or is gone; %s", l.describeKeys()), restoreKey)
 	case valid == 0 && l.agent != nil:
-		e.Reason, e.Remedy = WorkstationFailed, restoreKey+", or specify a key in the cluster file"
+		e.Reason = WorkstationFailed
+		e.Remedy = restoreKey + ", or specify a key in the cluster file"
 	case valid < len(l.signers) && l.acceptedBefore == nil:
 		e.Remedy = "Renew the expired certificate, or specify the user and key in the cluster file"
 	}

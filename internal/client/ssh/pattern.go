@@ -4,17 +4,23 @@ import "strings"
 
 // matches reports whether text matches an ssh_config(5) pattern, in which only * and ? are special.
 func matches(pattern, text string) bool {
-	p, t, star, resume := 0, 0, -1, 0
+	p := 0
+	t := 0
+	star := -1
+	resume := 0
 	for t < len(text) {
 		switch {
 		case p < len(pattern) && pattern[p] == '*':
-			star, resume = p, t
+			star = p
+			resume = t
 			p++
 		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == text[t]):
-			p, t = p+1, t+1
+			p++
+			t++
 		case star >= 0:
 			resume++
-			p, t = star+1, resume
+			p = star + 1
+			t = resume
 		default:
 			return false
 		}

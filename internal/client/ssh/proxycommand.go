@@ -37,7 +37,8 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	ours, theirs := os.NewFile(uintptr(pair[0]), "proxy"), os.NewFile(uintptr(pair[1]), "proxy")
+	ours := os.NewFile(uintptr(pair[0]), "proxy")
+	theirs := os.NewFile(uintptr(pair[1]), "proxy")
 	defer func() { _, _ = ours.Close(), theirs.Close() }()
 	p := &proxied{stderr: limited.Tail{Keep: 500}}
 	if p.Conn, err = net.FileConn(ours); err != nil {
@@ -45,7 +46,10 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	cmd := shell(ctx, "exec "+command)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = theirs, theirs, &p.stderr, time.Second
+	cmd.Stdin = theirs
+	cmd.Stdout = theirs
+	cmd.Stderr = &p.stderr
+	cmd.WaitDelay = time.Second
 	// Detach from the terminal, because running steps need their connections to finish after the first Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGHUP) }

@@ -54,7 +54,8 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 	if err != nil {
 		return nil, err
 	}
-	s.name, s.final = name, true
+	s.name = name
+	s.final = true
 	if s.wantFinal || s.enabled("canonicalizehostname") {
 		pass()
 	}
@@ -146,7 +147,8 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 	from.within = append(slices.Clip(from.within), glob)
 	for _, file := range s.local.read(glob) {
 		for i := range file.blocks {
-			b, in := &file.blocks[i], from
+			b := &file.blocks[i]
+			in := from
 			in.foreign = from.foreign || file.foreign
 			applies, err := s.applies(ctx, b, in)
 			if err != nil && ctx.Err() == nil {

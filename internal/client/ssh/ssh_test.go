@@ -66,7 +66,8 @@ func (s *server) target() Target { return Target{Name: "m1", Address: s.host, Po
 // newServerAndUser returns a server and a user who may log in to it as root.
 func newServerAndUser(t testing.TB) (*server, *person) {
 	t.Helper()
-	s, p := newServer(t), newPerson(t)
+	s := newServer(t)
+	p := newPerson(t)
 	_, key := newKey(t, p.file("id_ed25519"))
 	s.allow("root", key)
 	return s, p
@@ -125,9 +126,11 @@ func TestLogin(t *testing.T) {
 	_, other := newKey(t, p.file("cluster"))
 	s.allow("admin", other)
 	target := s.target()
-	target.User, target.Key = "admin", "~/.ssh/cluster"
+	target.User = "admin"
+	target.Key = "~/.ssh/cluster"
 	checkConnects(t, p.dialer(), target, "admin ran true")
-	p.config.Dir, target.Key = p.home, ".ssh/cluster"
+	p.config.Dir = p.home
+	target.Key = ".ssh/cluster"
 	checkConnects(t, p.dialer(), target, "admin ran true")
 
 	target.Key = "" // root's key is not authorized for admin
@@ -256,7 +259,8 @@ func TestDeafAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	p.config.Agent, p.config.Timeout = l.Addr().String(), time.Second
+	p.config.Agent = l.Addr().String()
+	p.config.Timeout = time.Second
 	d := p.dialer()
 	var wg sync.WaitGroup
 	for range 3 {
@@ -330,7 +334,8 @@ func TestChangedHostKey(t *testing.T) {
 // Two unknown keys are presented for one address at the same time. Once one is accepted, the other counts as changed.
 func TestTwoKeysAtFirstContact(t *testing.T) {
 	s, p := newServerAndUser(t)
-	asked, go2 := make(chan struct{}), make(chan struct{})
+	asked := make(chan struct{})
+	go2 := make(chan struct{})
 	p.config.FirstContact = func(context.Context, FirstContact) (bool, error) {
 		close(asked)
 		<-go2
@@ -341,7 +346,8 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, second := make(chan error, 1), make(chan error, 1)
+	first := make(chan error, 1)
+	second := make(chan error, 1)
 	go func() { first <- d.hosts.acceptNewKey(t.Context(), r, unknownKeyError{key: s.key.PublicKey()}) }()
 	<-asked
 	_, other := newKey(t, "")
@@ -409,7 +415,8 @@ func TestKnownHostInOtherWords(t *testing.T) {
 
 // The prompt for a bastion takes longer than the connection timeout, and the first caller cancels in the meantime.
 func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
-	bastion, s := newServer(t), newServer(t)
+	bastion := newServer(t)
+	s := newServer(t)
 	p := newPerson(t)
 	_, key := newKey(t, p.file("id_ed25519"))
 	bastion.allow("jump", key)
@@ -442,7 +449,8 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 }
 
 func TestBastion(t *testing.T) {
-	bastion, s := newServer(t), newServer(t)
+	bastion := newServer(t)
+	s := newServer(t)
 	p := newPerson(t)
 	_, key := newKey(t, p.file("id_ed25519"))
 	bastion.allow("jump", key)

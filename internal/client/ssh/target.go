@@ -74,7 +74,8 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 		if beside := filepath.Join(w.Dir, key); !filepath.IsAbs(key) && exists(beside) {
 			key = beside
 		}
-		r.keys, r.only = []string{key}, true
+		r.keys = []string{key}
+		r.only = true
 		if !exists(key) {
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
@@ -168,7 +169,8 @@ func cutLast(list string) (before, last string) {
 func splitBastion(s string) (user, address string, port int, err error) {
 	rest := strings.TrimPrefix(s, "ssh://")
 	if i := strings.LastIndex(rest, "@"); i >= 0 { // domain user names contain an @ too
-		user, rest = rest[:i], rest[i+1:]
+		user = rest[:i]
+		rest = rest[i+1:]
 	}
 	address = rest
 	if host, p, err := net.SplitHostPort(rest); err == nil {

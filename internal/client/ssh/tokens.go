@@ -24,7 +24,8 @@ const (
 func (s *settings) expand(text string, p purpose) (string, error) {
 	var out strings.Builder
 	for text != "" {
-		value, rest := text[:1], text[1:]
+		value := text[:1]
+		rest := text[1:]
 		var ok bool
 		switch {
 		case text[0] == '%':

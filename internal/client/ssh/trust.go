@@ -58,7 +58,8 @@ func withMarker(keys []knownKey, marker string) []knownKey {
 // whether the host has a known key. If so, only that key's type is accepted, because any other type would look like a
 // changed key.
 func (t trust) algorithms() (list []string, known bool) {
-	all, plain := slices.Concat(t.keys, t.portless), withMarker(t.keys, "")
+	all := slices.Concat(t.keys, t.portless)
+	plain := withMarker(t.keys, "")
 	known = len(plain) > 0
 	if !known {
 		plain = withMarker(t.portless, "")
@@ -75,7 +76,8 @@ func (t trust) algorithms() (list []string, known bool) {
 		}
 	}
 	if !known || len(list) == 0 {
-		list, others = append(list, others...), nil
+		list = append(list, others...)
+		others = nil
 	}
 	var certified []string
 	switch {

@@ -63,7 +63,8 @@ func TestPack(t *testing.T) {
 	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3", ""}) {
 		t.Errorf("got %v, %v", info, err)
 	}
-	elsewhere, old := files.write(t), time.Unix(1e9, 0)
+	elsewhere := files.write(t)
+	old := time.Unix(1e9, 0)
 	changed := elsewhere("real/a.md")
 	if err := errors.Join(os.Chtimes(changed, old, old), os.Chmod(changed, 0o700)); err != nil {
 		t.Fatal(err)

@@ -30,7 +30,8 @@ func Declared(spec *v1alpha1.Cluster) Set {
 // cluster file to a path on this computer. A failure is recorded in the Err of its entry. For run, see
 // decrypt.Decrypter.Run. If k is nil, kustomizations have the error ErrNotLoaded.
 func Load(spec *v1alpha1.Cluster, resolve func(string) string, run func(string) ([]byte, error), k Kustomizer) Set {
-	s, d := Declared(spec), decrypt.Decrypter{Decryption: spec.Decryption, Run: run}
+	s := Declared(spec)
+	d := decrypt.Decrypter{Decryption: spec.Decryption, Run: run}
 	for i := range s.Manifests {
 		m := &s.Manifests[i]
 		m.Err = m.load(file{m.Path, resolve(m.Path)}, d, k)

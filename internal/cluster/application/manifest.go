@@ -22,7 +22,8 @@ const kustomizeAdvice = "a kustomization is built only if path is its directory;
 // load reads the objects in a file or directory. It keeps none if there is any error.
 func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
 	p := newManifestParser(m.Namespace)
-	p.decrypter, p.kustomizer = d, k
+	p.decrypter = d
+	p.kustomizer = k
 	if err := p.read(root); err != nil {
 		return err
 	}
@@ -30,7 +31,8 @@ func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
 		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
 	}
-	m.Objects, m.EmptyFiles = p.objects, p.emptyFiles
+	m.Objects = p.objects
+	m.EmptyFiles = p.emptyFiles
 	return nil
 }
 
@@ -91,7 +93,8 @@ func (p *manifestParser) parse(f file, content []byte) error {
 	if err != nil {
 		return err
 	}
-	before, copies := len(p.objects), p.copies
+	before := len(p.objects)
+	copies := p.copies
 	for _, n := range documents {
 		value, err := p.converter.Value(n)
 		if err != nil {

@@ -26,7 +26,8 @@ func Providers(spec *v1alpha1.Cluster) map[string]bool {
 	found := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
 		if name := queue[0]; !found[name] {
-			found[name], queue = true, append(queue, after[name]...)
+			found[name] = true
+			queue = append(queue, after[name]...)
 		}
 	}
 	return found

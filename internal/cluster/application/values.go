@@ -10,7 +10,8 @@ import (
 
 // mergeValues sets MergedValues from all documents in the chart's values files, and from its inline values.
 func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (err error) {
-	sources, anyEncrypted := []any{c.Values}, false
+	sources := []any{c.Values}
+	anyEncrypted := false
 	var converter kubeyaml.Converter
 	var merged map[string]any
 	for _, name := range c.ValuesFiles {
@@ -23,7 +24,8 @@ func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (e
 		if err != nil {
 			return err
 		}
-		sources, anyEncrypted = append(sources, sha256.Sum256(content)), anyEncrypted || encrypted
+		sources = append(sources, sha256.Sum256(content))
+		anyEncrypted = anyEncrypted || encrypted
 		for _, n := range documents {
 			value, err := converter.Value(n)
 			if err != nil {

@@ -236,10 +236,15 @@ func (k Kubernetes) Untrusted() Kubernetes {
 	onDisk := func(e Etcd) Etcd {
 		return Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}
 	}
-	k.Etcd, k.Events = onDisk(k.Etcd), onDisk(k.Events)
+	k.Etcd = onDisk(k.Etcd)
+	k.Events = onDisk(k.Events)
 	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
 	k.Formed = k.Formed && k.External == ""
-	k.Shared, k.Keys, k.Settings, k.External, k.Restoring = nil, rotation.State{}, nil, "", nil
+	k.Shared = nil
+	k.Keys = rotation.State{}
+	k.Settings = nil
+	k.External = ""
+	k.Restoring = nil
 	k.Manifests = maps.Clone(k.Manifests)
 	for name := range k.Manifests {
 		k.Manifests[name] = unknownImage

@@ -39,7 +39,8 @@ func run(files *fileSystem) (objects [][]byte, err error) {
 	log.SetOutput(io.Discard) // the library logs the values of some vars
 	defer func() {
 		if recover() != nil { // for example, on an invalid OpenAPI schema
-			objects, err = nil, errors.New("panic")
+			objects = nil
+			err = errors.New("panic")
 		}
 	}()
 	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(files, files.sources.Dir())

@@ -65,7 +65,8 @@ func (f *fileSystem) ReadFile(resolved string) ([]byte, error) {
 	u := f.uses[path]
 	if err == nil && (u.isYAML || application.IsKustomization(path)) {
 		text, _ := v1alpha1.Text(content)
-		content, err = []byte(text), f.sources.CheckYAML(path, text, false)
+		content = []byte(text)
+		err = f.sources.CheckYAML(path, text, false)
 	}
 	if err == nil && application.IsKustomization(path) {
 		referrer{f, path, filepath.Dir(path)}.checkKustomization(content)

@@ -54,7 +54,8 @@ func (r referrer) checkKustomization(content []byte) {
 	r.addYAML("configurations", k.Configurations...)
 	r.addYAML("openapi", k.OpenAPI["path"])
 	//lint:ignore SA1019 The library still reads these deprecated fields, so they can name a URL.
-	jsonPatches, mergePatches := k.PatchesJson6902, k.PatchesStrategicMerge
+	jsonPatches := k.PatchesJson6902
+	mergePatches := k.PatchesStrategicMerge
 	for _, p := range slices.Concat(k.Patches, jsonPatches) {
 		r.addYAML("a patch", p.Path)
 		r.checkInline(p.Patch)

@@ -65,7 +65,8 @@ func Encryption(content []byte) (provider string, resources []string, err error)
 		if len(r.Providers) == 0 || len(r.Providers[0]) != 1 {
 			return "", nil, fmt.Errorf("resources[%d] does not specify an encryption provider", i)
 		}
-		provider, resources = slices.Collect(maps.Keys(r.Providers[0]))[0], append(resources, r.Resources...)
+		provider = slices.Collect(maps.Keys(r.Providers[0]))[0]
+		resources = append(resources, r.Resources...)
 	}
 	switch len(c.Resources) {
 	case 0:

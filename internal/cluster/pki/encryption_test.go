@@ -28,7 +28,8 @@ func TestNewEncryption(t *testing.T) {
 			len(c.Resources[0].Providers) != 2 {
 			t.Fatalf("%s: got %+v", provider, c)
 		}
-		first, second := c.Resources[0].Providers[0], c.Resources[0].Providers[1]
+		first := c.Resources[0].Providers[0]
+		second := c.Resources[0].Providers[1]
 		var keys []apiserver.Key
 		switch {
 		case provider == "secretbox" && first.Secretbox != nil:

@@ -22,7 +22,8 @@ func companyCA(t *testing.T, change func(*x509.Certificate)) (own, root KeyPair)
 	if err := errors.Join(errRoot, errOwn, errParent, err); err != nil {
 		t.Fatal(err)
 	}
-	c.MaxPathLen, c.MaxPathLenZero = 0, true
+	c.MaxPathLen = 0
+	c.MaxPathLenZero = true
 	change(c)
 	der, err := x509.CreateCertificate(rand.Reader, c, parent, c.PublicKey, key)
 	if err != nil {

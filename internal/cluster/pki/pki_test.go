@@ -160,7 +160,9 @@ func TestSign(t *testing.T) {
 	for _, a := range []Algorithm{ECDSAP256, ECDSAP384, RSA2048} {
 		key := newKey(t, a)
 		r := apiServer()
-		r.Algorithm, r.Organizations, r.Client = a, []string{"g"}, true
+		r.Algorithm = a
+		r.Organizations = []string{"g"}
+		r.Client = true
 		text := signed(t, ca, r, key, now)
 		c := parsed(t, text)
 		if _, err := c.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now.Add(-time.Minute),
@@ -268,8 +270,10 @@ func TestSignRefuses(t *testing.T) {
 }
 
 func TestProblem(t *testing.T) {
-	ca, other := testCA(t, "kubernetes", 10*year, now), testCA(t, "kubernetes", 10*year, now)
-	key, another := newKey(t, ECDSAP256), newKey(t, ECDSAP256)
+	ca := testCA(t, "kubernetes", 10*year, now)
+	other := testCA(t, "kubernetes", 10*year, now)
+	key := newKey(t, ECDSAP256)
+	another := newKey(t, ECDSAP256)
 	wanted := apiServer()
 	fine := signed(t, ca, wanted, key, now)
 	with := func(change func(*Request)) []byte {

@@ -49,7 +49,8 @@ func (r Record) Contents() (map[string][]byte, error) {
 		if !k.Recorded() {
 			continue
 		}
-		signs, other := []byte(r.Secrets[name].Old), []byte(r.Secrets[name].New)
+		signs := []byte(r.Secrets[name].Old)
+		other := []byte(r.Secrets[name].New)
 		if k.newSigns() {
 			signs, other = other, signs
 		}

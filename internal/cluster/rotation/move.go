@@ -66,7 +66,8 @@ func (s State) Next(name Name, w WantedKey, changed bool) (m Move, moves bool) {
 	case k.Stage != Done:
 		m.To = stages()[slices.Index(stages(), k.Stage)+1]
 	case w.Generation > k.Generation || changed:
-		m.Generation, m.To = max(w.Generation, k.Generation), Made
+		m.Generation = max(w.Generation, k.Generation)
+		m.To = Made
 	case k.Bridge == "" || w.Forget < k.From:
 		return Move{}, false
 	}
@@ -126,7 +127,8 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 			k.Bridge = string(cross) + k.OldChain
 		}
 	}
-	r.Keys[m.Name], r.Secrets[m.Name] = k, Secrets{Old: string(old.Key), New: secret}
+	r.Keys[m.Name] = k
+	r.Secrets[m.Name] = Secrets{Old: string(old.Key), New: secret}
 	return r.updateDigests()
 }
 
@@ -140,7 +142,8 @@ func First(w Wanted, now time.Time) (Record, error) {
 			if err != nil {
 				return Record{}, fmt.Errorf("%s: %w", name.Title(), err)
 			}
-			r.Keys[name], r.Secrets[name] = k, Secrets{New: secret}
+			r.Keys[name] = k
+			r.Secrets[name] = Secrets{New: secret}
 			r.enter(name, Done, now)
 		case wanted.Generation > 1:
 			r.Keys[name] = Key{Generation: wanted.Generation, Stage: Done}

@@ -19,7 +19,8 @@ func newKey(name Name, generation int, w Wanted, now time.Time) (k Key, secret s
 		// Values in etcd refer to their key by name. Add a random suffix, because a generation number can be reused
 		// with another provider or after a restore.
 		called := fmt.Sprintf("key-%d-%s", generation, strings.ToLower(rand.Text()[:6]))
-		k.Marker, k.Resources = "k8s:enc:"+w.Provider+":v1:"+called+":", w.Resources
+		k.Marker = "k8s:enc:" + w.Provider + ":v1:" + called + ":"
+		k.Resources = w.Resources
 		pair.Key, err = pki.NewEncryption(w.Provider, called, w.Resources)
 	case name == ServiceAccounts:
 		pair.Key, pair.Certificate, err = pki.NewServiceAccount(w.Algorithm)
@@ -28,7 +29,8 @@ func newKey(name Name, generation int, w Wanted, now time.Time) (k Key, secret s
 	default:
 		pair, err = pki.NewCA(fmt.Sprintf("%s-%d", name.CommonName(), generation), w.Algorithm, w.Validity, now)
 	}
-	k.New, k.Chain = string(pair.Certificate), string(pair.Chain)
+	k.New = string(pair.Certificate)
+	k.Chain = string(pair.Chain)
 	return k, string(pair.Key), err
 }
 

@@ -88,13 +88,15 @@ func (r *Record) updateDigests() error {
 // enter moves a key to the given stage.
 func (r *Record) enter(name Name, stage Stage, now time.Time) {
 	k := r.Keys[name]
-	k.Stage, k.Since[stage] = stage, now.UTC()
+	k.Stage = stage
+	k.Since[stage] = now.UTC()
 	if stage == Retiring {
 		// Never list the new CA as retired: the user may have reinstated an earlier CA.
 		k.Retired = slices.DeleteFunc(slices.Concat(k.Retired, pki.Digests([]byte(k.Old))), func(d string) bool {
 			return slices.Contains(pki.Digests([]byte(k.New)), d)
 		})
-		k.Old, k.OldChain = "", ""
+		k.Old = ""
+		k.OldChain = ""
 		r.Secrets[name] = Secrets{New: r.Secrets[name].New}
 	}
 	r.Keys[name] = k

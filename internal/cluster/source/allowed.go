@@ -19,7 +19,8 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 	if len(hosts) == 0 {
 		return nil
 	}
-	records, all := Recorded(c, observed), Addresses{}
+	records := Recorded(c, observed)
+	all := Addresses{}
 	owners := newOwners(c, observed, records)
 	for _, h := range hosts {
 		recorded := records.sources(h)

@@ -29,7 +29,8 @@ import (
 // in both; the test logs them.
 func TestOneWorkerMore(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
-	few, many := changedByOneMore(t, 5, plane, worker), changedByOneMore(t, 1000, plane, worker)
+	few := changedByOneMore(t, 5, plane, worker)
+	many := changedByOneMore(t, 1000, plane, worker)
 	for _, what := range few {
 		t.Log(what)
 	}
@@ -49,7 +50,8 @@ func TestOneWorkerMore(t *testing.T) {
 // given size with three control planes.
 func changedByOneMore(t *testing.T, hosts int, plane, worker facts.Kubernetes) (list []string) {
 	t.Helper()
-	before, after := resourcesOf(t, hosts, plane, worker), resourcesOf(t, hosts+1, plane, worker)
+	before := resourcesOf(t, hosts, plane, worker)
+	after := resourcesOf(t, hosts+1, plane, worker)
 	for _, id := range slices.Sorted(maps.Keys(after)) {
 		if host := newest(hosts + 1); before[id] != after[id] && !strings.HasPrefix(id, host+": ") {
 			list = append(list, strings.ReplaceAll(id, host, "the new one"))
@@ -138,7 +140,8 @@ func TestOneMoreComponent(t *testing.T) {
 	f := w.Hosts["w1"]
 	f.Firewall = "ufw"
 	w.Hosts["w1"] = f
-	b, image := clustertest.Everything(), containerd.Image{Name: "example.com/agent:v1"}
+	b := clustertest.Everything()
+	image := containerd.Image{Name: "example.com/agent:v1"}
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: image.Name})
 
 	steps, _ := all.Build(w, b, list)

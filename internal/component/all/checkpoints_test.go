@@ -22,7 +22,8 @@ func withCheckpoints(t *testing.T, r alltest.Recorded, down string) all.Input {
 	for host := range r.Is {
 		if f, there := w.Hosts[host]; there {
 			f.Kubernetes.Checkpoints = alltest.DefaultCheckpoints()
-			f.Kubernetes.Kubelet, f.Kubernetes.Checkpoints.Down = host != down, host == down
+			f.Kubernetes.Kubelet = host != down
+			f.Kubernetes.Checkpoints.Down = host == down
 			w.Hosts[host] = f
 		}
 	}

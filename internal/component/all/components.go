@@ -95,7 +95,8 @@ func componentSteps(c component.Context, preparesHosts bool, omitted omissions) 
 		if one.PreparesHosts == preparesHosts {
 			s, p := one.Steps(c)
 			omitted.note(c, s, p)
-			steps, problems = append(steps, s...), append(problems, p...)
+			steps = append(steps, s...)
+			problems = append(problems, p...)
 		}
 	}
 	return steps, problems

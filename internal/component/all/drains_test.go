@@ -20,11 +20,13 @@ import (
 func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan.Step {
 	t.Helper()
 	plane, worker := alltest.RunningHosts(t)
-	is, members := map[string]facts.Kubernetes{}, map[string]string{}
+	is := map[string]facts.Kubernetes{}
+	members := map[string]string{}
 	w := alltest.InputFor(t, file, func(name string, f *facts.Host) {
 		is[name] = worker
 		if strings.HasPrefix(name, "cp") {
-			is[name], members[name] = plane, f.Addresses[0].String()
+			is[name] = plane
+			members[name] = f.Addresses[0].String()
 		}
 	})
 	alltest.WithEtcdMembers(is, members)

@@ -141,7 +141,10 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 func runningPlane(k facts.Kubernetes, n string) facts.Kubernetes {
 	k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1",
 		"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
-	k.Etcd.Leader, k.Etcd.Quorum, k.Etcd.ID, k.Etcd.Members = "1", true, n, nil
+	k.Etcd.Leader = "1"
+	k.Etcd.Quorum = true
+	k.Etcd.ID = n
+	k.Etcd.Members = nil
 	for _, n := range []string{"1", "2", "3"} {
 		k.Etcd.Members = append(k.Etcd.Members, facts.EtcdMember{ID: n, Name: "cp" + n,
 			PeerURLs: []string{"https://10.0.0.1" + n + ":2380"}})
@@ -173,7 +176,8 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
-	comes, told := plan.StepID{Host: "cp4", Name: controlplane.Step}, plan.StepID{Host: "w1", Name: loadbalancer.Step}
+	comes := plan.StepID{Host: "cp4", Name: controlplane.Step}
+	told := plan.StepID{Host: "w1", Name: loadbalancer.Step}
 	for _, c := range []struct {
 		step plan.StepID
 		want bool
@@ -196,12 +200,15 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 func TestControlPlanesCome(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
 	broken := runningPlane(plane, "3")
-	broken.API, broken.Etcd = false, facts.Etcd{Data: true, Log: true, InitialCluster: broken.Etcd.InitialCluster,
+	broken.API = false
+	broken.Etcd = facts.Etcd{Data: true, Log: true, InitialCluster: broken.Etcd.InitialCluster,
 		Unhealthy: "it does not answer"}
 	learner := runningPlane(plane, "3")
-	learner.Etcd.Learner, learner.Etcd.Quorum = true, false
+	learner.Etcd.Learner = true
+	learner.Etcd.Quorum = false
 	unserved := runningPlane(plane, "3")
-	unserved.API, unserved.Manifests = false, map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
+	unserved.API = false
+	unserved.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
 	const another = "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	two := strings.SplitAfter(clustertest.PlanesFile, "\n")[0] + strings.SplitAfter(clustertest.PlanesFile, "\n")[1]
 	three := map[string]facts.Kubernetes{"cp1": runningPlane(plane, "1"), "cp2": runningPlane(plane, "2"),
@@ -213,8 +220,10 @@ func TestControlPlanesCome(t *testing.T) {
 	}
 	member := func(n string) facts.Kubernetes {
 		k := worker
-		k.Formed, k.Kubelet, k.Manifests, k.Etcd = true, true,
-			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}, runningPlane(plane, n).Etcd
+		k.Formed = true
+		k.Kubelet = true
+		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
+		k.Etcd = runningPlane(plane, n).Etcd
 		for i := range k.Etcd.Members {
 			k.Etcd.Members[i] = facts.EtcdMember{ID: k.Etcd.Members[i].ID, Name: "e" + k.Etcd.Members[i].ID,
 				PeerURLs: []string{"https://10.0.0.3" + k.Etcd.Members[i].ID + ":2380"}}
@@ -222,8 +231,8 @@ func TestControlPlanesCome(t *testing.T) {
 		return k
 	}
 	beside := runningPlane(plane, "")
-	beside.Etcd, beside.Manifests = facts.Etcd{},
-		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+	beside.Etcd = facts.Etcd{}
+	beside.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	apart := map[string]facts.Kubernetes{"cp1": beside, "cp2": beside, "cp3": beside, "w1": worker, "e1": member("1"),
 		"e2": member("2"), "e3": member("3")}
 	nodes := strings.ReplaceAll(clustertest.EtcdFile, "[etcd]", "[etcd, worker]")

@@ -52,7 +52,8 @@ func TestOnlyASilentServerIsRestarted(t *testing.T) {
 			t.Parallel()
 			for path, want := range map[string]bool{"/hangs": true, "/fails": false} {
 				p := probes[name]
-				p.URL, p.CA = server.URL+path, ""
+				p.URL = server.URL + path
+				p.CA = ""
 				failure, err := p.Check(t.Context(), &resource.Env{})
 				if err != nil || !failure.Failed() {
 					t.Fatalf("%s: the probe reports %q, %v; want a failure", path, failure, err)

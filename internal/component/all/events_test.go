@@ -152,8 +152,8 @@ func TestEventsMoveToAnotherHost(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
-	votes, leaves := plan.StepID{Host: "cp1", Name: "etcd-events member cp2 votes"},
-		plan.StepID{Host: "cp1", Name: "etcd-events member cp1 leaves"}
+	votes := plan.StepID{Host: "cp1", Name: "etcd-events member cp2 votes"}
+	leaves := plan.StepID{Host: "cp1", Name: "etcd-events member cp1 leaves"}
 	for _, plane := range []string{"cp1", "cp2", "cp3"} {
 		serves := plan.StepID{Host: plane, Name: controlplane.Step}
 		if !waitsFor(steps, serves, votes) {

@@ -32,7 +32,9 @@ func Groups(c *cluster.Cluster) []plan.Group {
 		n := len(members[name])
 		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
 		if rollout, ofWorkers := rollouts[name]; ofWorkers {
-			g.AtOnce, g.Canary, g.StopAfter = rollout.AtOnce(n), true, max(1, n/20)
+			g.AtOnce = rollout.AtOnce(n)
+			g.Canary = true
+			g.StopAfter = max(1, n/20)
 		} else {
 			g.MinHealthy = min(quorum.Majority(n), n-1)
 		}

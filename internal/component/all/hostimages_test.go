@@ -39,14 +39,18 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 		"units already run images": {bundle: clustertest.Everything(), images: images, packages: "apparmor iptables",
 			is: func(f *facts.Host) { f.Brought, f.AppArmor = brought, true }},
 		"another distribution": {bundle: clustertest.Everything(), images: images, is: func(f *facts.Host) {
-			f.OS, f.Packages, f.Lacks = facts.OS{ID: "rocky"}, "", []string{facts.Nft, facts.AppArmorParser}
+			f.OS = facts.OS{ID: "rocky"}
+			f.Packages = ""
+			f.Lacks = []string{facts.Nft, facts.AppArmorParser}
 		}},
 		"a stripped Debian 12": {bundle: clustertest.Everything(), images: images, packages: "apparmor",
 			is: func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser, facts.HAProxy} }},
 		"a stripped Debian 13": {bundle: clustertest.Everything(), images: images,
 			says: "the host lacks /sbin/apparmor_parser, so AppArmor does not confine containers",
 			is: func(f *facts.Host) {
-				f.OS.Version, f.AppArmor, f.Lacks = "13", true, []string{facts.AppArmorParser}
+				f.OS.Version = "13"
+				f.AppArmor = true
+				f.Lacks = []string{facts.AppArmorParser}
 			}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,7 +89,8 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 // balancer's unit would be restarted with a binary that does not exist.
 func TestOlderBundleOnAnotherDistribution(t *testing.T) {
 	w := alltest.InputFor(t, clustertest.PlanesFile+clustertest.WorkerFile, func(_ string, f *facts.Host) {
-		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}
+		f.OS.Version = "13"
+		f.Lacks = []string{facts.HAProxy, facts.Keepalived}
 	})
 	_, findings := all.Standard(withoutHostImages(clustertest.Everything()))(w)
 	if got := clustertest.Blocking(findings); len(got) != 1 || !strings.Contains(got[0], facts.HAProxy) {

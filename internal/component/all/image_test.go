@@ -14,7 +14,8 @@ import (
 )
 
 func TestImages(t *testing.T) {
-	plane, member := []v1alpha1.Role{v1alpha1.ControlPlane}, []v1alpha1.Role{v1alpha1.Etcd}
+	plane := []v1alpha1.Role{v1alpha1.ControlPlane}
+	member := []v1alpha1.Role{v1alpha1.Etcd}
 	for _, c := range []struct {
 		roles []v1alpha1.Role
 		apart bool // etcd runs on other hosts

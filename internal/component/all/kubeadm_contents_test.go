@@ -183,7 +183,8 @@ func bindingFromDump(t *testing.T, dump []byte) map[string]any {
 	if err := binding.Unmarshal(envelope.Raw); err != nil {
 		t.Fatal(err)
 	}
-	binding.APIVersion, binding.Kind = envelope.APIVersion, envelope.Kind
+	binding.APIVersion = envelope.APIVersion
+	binding.Kind = envelope.Kind
 	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&binding)
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +218,8 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 			env := machine
 			switch {
 			case kinds.TraitsOf(r.ID()).Scope == resource.ScopeCluster:
-				r, env = served.retarget(t, r), served.env
+				r = served.retarget(t, r)
+				env = served.env
 			case s.Host != host || !inKubeadmDirs(r):
 				continue
 			}
@@ -256,7 +258,8 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring, string
 		w.Hosts[h.Name] = f
 	}
 	w.Keys = keys.Current(c, w.Hosts)
-	b, its := clustertest.Everything(), strings.NewReplacer(of.images...)
+	b := clustertest.Everything()
+	its := strings.NewReplacer(of.images...)
 	b.Kubernetes = its.Replace(b.Kubernetes)
 	for i, p := range b.Parts {
 		b.Parts[i].Name = its.Replace(p.Name)

@@ -48,7 +48,8 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 // files and objects that only one tool creates.
 func inMarkdown(table []difference) string {
 	var b strings.Builder
-	section, of := "", ""
+	section := ""
+	of := ""
 	for _, d := range table {
 		if d.field == "" {
 			continue

@@ -11,7 +11,8 @@ import (
 )
 
 func TestMachineThatReturnsUnderANewNameIsNoLongerBarred(t *testing.T) {
-	gone, back := facts.InventoryHost{Name: "w1", Left: true}, facts.InventoryHost{Name: "w2", Left: true}
+	gone := facts.InventoryHost{Name: "w1", Left: true}
+	back := facts.InventoryHost{Name: "w2", Left: true}
 	got := notReset(component.Context{Cluster: &cluster.Cluster{Cluster: &v1alpha1.Cluster{}},
 		Hosts:   map[string]facts.Host{"cp1": {Inventory: &facts.Inventory{Hosts: []facts.InventoryHost{gone, back}}}},
 		Leaving: []facts.Leaver{{InventoryHost: back, Renamed: "w3", Host: &facts.Host{}}}})

@@ -36,7 +36,8 @@ func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 			for _, c := range s.Requires {
 				for id := range implied(before, c) {
 					if !before[s.StepID][id] {
-						before[s.StepID][id], changed = true, true
+						before[s.StepID][id] = true
+						changed = true
 					}
 				}
 			}
@@ -109,7 +110,8 @@ func order(steps []plan.Step) string {
 		after := strings.Join(describe(s.Host, reduced(before, s)), "\n")
 		i := slices.IndexFunc(entries, func(e *entry) bool { return e.name == s.Name && e.after == after })
 		if i < 0 {
-			i, entries = len(entries), append(entries, &entry{name: s.Name, after: after})
+			i = len(entries)
+			entries = append(entries, &entry{name: s.Name, after: after})
 		}
 		entries[i].hosts = append(entries[i].hosts, s.Host)
 	}
@@ -187,7 +189,8 @@ func TestOrder(t *testing.T) {
 // A goal (a named prerequisite of steps) counts as met if no step provides it, so this test checks that every needed
 // goal is provided by some step.
 func TestGoalsAreProvided(t *testing.T) {
-	needed, provided := map[string]bool{}, map[string]bool{}
+	needed := map[string]bool{}
+	provided := map[string]bool{}
 	for _, r := range alltest.Topologies(t) {
 		w := r.Input(t)
 		steps, _ := all.Build(w, clustertest.Everything(), all.Declared())
@@ -245,7 +248,8 @@ func TestOrderWithCalico(t *testing.T) {
 		for _, how := range []string{"vxlan", "none", "policy", "gone"} {
 			w := r.Input(t)
 			if n := &w.Cluster.Network; how == "vxlan" || how == "none" {
-				n.Plugin, n.Calico.Encapsulation = v1alpha1.Calico, how
+				n.Plugin = v1alpha1.Calico
+				n.Calico.Encapsulation = how
 			} else {
 				n.Policy = how == "policy"
 			}
@@ -275,7 +279,8 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 				w := r.Input(t)
 				for host := range r.Is {
 					if f, there := w.Hosts[host]; there {
-						f.Kubernetes.Runtime, f.Kubernetes.Kubelet = v1alpha1.Docker, host != down
+						f.Kubernetes.Runtime = v1alpha1.Docker
+						f.Kubernetes.Kubelet = host != down
 						w.Hosts[host] = f
 					}
 				}

@@ -48,7 +48,9 @@ func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.S
 	}
 	for i := range steps {
 		if s := &steps[i]; lacking[s.Host] {
-			s.Resources, s.Ensures, s.Action = nil, nil, plan.Unavailable{}
+			s.Resources = nil
+			s.Ensures = nil
+			s.Action = plan.Unavailable{}
 		}
 	}
 	return steps

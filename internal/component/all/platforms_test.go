@@ -109,7 +109,8 @@ monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 					t.Errorf("with %v on arm64, the findings are\n%v, want\n%v", arm64, findings, wantFindings)
 				}
 				for _, host := range every {
-					own, other := "amd64", "arm64"
+					own := "amd64"
+					other := "arm64"
 					if slices.Contains(arm64, host) {
 						own, other = other, own
 					}

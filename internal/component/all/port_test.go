@@ -54,7 +54,8 @@ func planned[T resource.Resource](steps []plan.Step, host string) (none T) {
 func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	f.Firewall = "ufw"
 	in := declared(c)
-	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, bundle.NewSet(clustertest.Everything())
+	in.Hosts = map[string]facts.Host{host: f}
+	in.Bundle = bundle.NewSet(clustertest.Everything())
 	steps := all.HostSteps(in)
 	rules := planned[firewall.Ports](steps, host)
 	return slices.Concat(rules.Ports, rules.Protocols)

@@ -50,7 +50,8 @@ func TestProxyMode(t *testing.T) {
 					f.Kernel = "5.4.0-216-generic"
 				}
 				if strings.Contains(c.joined, h.Name) {
-					f.Identity.Cluster, f.Kubernetes = "id", worker
+					f.Identity.Cluster = "id"
+					f.Kubernetes = worker
 					if w.Cluster.RunsStaticPods(h) {
 						f.Kubernetes = plane
 					}

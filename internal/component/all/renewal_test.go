@@ -90,7 +90,8 @@ func TestEveryCertificateIsRenewed(t *testing.T) {
 }
 
 func TestUnreachableEtcdHostKeepsItsGrants(t *testing.T) {
-	got, want := renewingHosts(t, threeEtcdHosts, "e2")["cp1"].Grants, renewingHosts(t, threeEtcdHosts)["cp1"].Grants
+	got := renewingHosts(t, threeEtcdHosts, "e2")["cp1"].Grants
+	want := renewingHosts(t, threeEtcdHosts)["cp1"].Grants
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the grants are %v; want %v", got, want)
 	}

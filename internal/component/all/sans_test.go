@@ -46,7 +46,8 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 		}
 		return is
 	}
-	were, are := all(before), all(after)
+	were := all(before)
+	are := all(after)
 	var list []string
 	for id := range were {
 		if are[id] != were[id] {
@@ -66,8 +67,8 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 // restarts, because API servers reload their certificates.
 func TestNameMoreOfTheAPI(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
-	before, after := stepsOfRunning(t, sansFile, plane, worker),
-		stepsOfRunning(t, sansFile+"apiServer: {extraSANs: [api.example.com, 192.0.2.1]}\n", plane, worker)
+	before := stepsOfRunning(t, sansFile, plane, worker)
+	after := stepsOfRunning(t, sansFile+"apiServer: {extraSANs: [api.example.com, 192.0.2.1]}\n", plane, worker)
 	const serving = "certificate /etc/kubernetes/pki/apiserver"
 	want := []string{
 		// kubeadm reads the SANs from this ConfigMap

@@ -63,10 +63,12 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 
 // report adds an interface with addresses to the facts of a host.
 func (m multihomed) report(host string, addresses ...string) *facts.Interface {
-	f, link := m.hosts[host], facts.Interface{Name: "eth"}
+	f := m.hosts[host]
+	link := facts.Interface{Name: "eth"}
 	for _, text := range addresses {
 		a := netip.MustParseAddr(text)
-		f.Addresses, link.Addresses = append(f.Addresses, a), append(link.Addresses, netip.PrefixFrom(a, 24))
+		f.Addresses = append(f.Addresses, a)
+		link.Addresses = append(link.Addresses, netip.PrefixFrom(a, 24))
 	}
 	f.Interfaces = append(f.Interfaces, link)
 	m.hosts[host] = f
@@ -161,7 +163,8 @@ func TestReplacementInheritsNoSources(t *testing.T) {
 	m := newMultihomed(t)
 	m.apply()
 	e := m.cluster.Host("e")
-	e.Address, e.InternalAddresses = "10.0.0.9", []string{"10.0.0.9"}
+	e.Address = "10.0.0.9"
+	e.InternalAddresses = []string{"10.0.0.9"}
 	delete(m.hosts, "e")
 	m.expect("map[e:[10.0.0.9] r:[10.0.0.4]]")
 }

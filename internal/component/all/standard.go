@@ -107,7 +107,9 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 		return append(steps, omitted.steps(c)...), problems
 	}
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
-	c.Keys, c.Moves, c.Cluster = keys.State, keys.Moves, c.Cluster.WithEncryption(keys.Encrypts)
+	c.Keys = keys.State
+	c.Moves = keys.Moves
+	c.Cluster = c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false, omitted)
 	wrong = append(wrong, patches.Apply(c.Cluster, more, wrong)...)
 	authority.MarkWorkloads(c, more)

@@ -48,7 +48,8 @@ func TestStandardOfANewCluster(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
-	planes, all := []string{"cp1", "cp2", "cp3"}, []string{"cp1", "cp2", "cp3", "w1", "w2"}
+	planes := []string{"cp1", "cp2", "cp3"}
+	all := []string{"cp1", "cp2", "cp3", "w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, etcd.Formed: planes, controlplane.Step: planes,
 		kubelet.Step:        all,
 		clusterobjects.Join: {"cp1"}, clusterobjects.Roles: {"cp1"}} {
@@ -67,8 +68,10 @@ func TestStandardOfANewCluster(t *testing.T) {
 // first.
 func TestStandardOrdersKubelets(t *testing.T) {
 	healthy, worker := alltest.RunningHosts(t)
-	noKubelet, noAPI := healthy, healthy
-	noKubelet.Kubelet, noAPI.API = false, false
+	noKubelet := healthy
+	noAPI := healthy
+	noKubelet.Kubelet = false
+	noAPI.API = false
 	steps, problems := standard(t, map[string]facts.Kubernetes{"cp1": healthy, "cp2": noKubelet, "cp3": noAPI,
 		"w1": worker, "w2": worker})
 	if got := clustertest.Blocking(problems); len(got) > 0 {

@@ -70,7 +70,8 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
-	planes, members := []string{"cp1", "cp2", "cp3"}, []string{"e1", "e2", "e3"}
+	planes := []string{"cp1", "cp2", "cp3"}
+	members := []string{"e1", "e2", "e3"}
 	for name, want := range map[string][]string{
 		etcd.Step: members, etcd.Formed: slices.Concat(planes, members), controlplane.Step: planes,
 		kubelet.Step:     slices.Concat(planes, members, []string{"w1"}),
@@ -116,7 +117,8 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 		func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, "hostNetwork: true") }) {
 		t.Errorf("no warning about webhooks: %q", problems)
 	}
-	planes, workers := []string{"cp1", "cp2", "cp3"}, []string{"w1", "w2"}
+	planes := []string{"cp1", "cp2", "cp3"}
+	workers := []string{"w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, controlplane.Step: planes,
 		kubelet.Step: slices.Concat(planes, workers), network.HostStep: workers} {
 		if got := clustertest.HostsOf(steps, name); !slices.Equal(got, want) {
@@ -212,8 +214,8 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 		t.Errorf("control planes are stopped on %q", got)
 	}
 	for _, host := range []string{"e2", "e3"} {
-		leaves, reset := plan.StepID{Host: "e1", Name: "etcd member " + host + " leaves"},
-			plan.StepID{Host: host, Name: leave.Reset}
+		leaves := plan.StepID{Host: "e1", Name: "etcd member " + host + " leaves"}
+		reset := plan.StepID{Host: host, Name: leave.Reset}
 		for _, plane := range []string{"cp1", "cp2", "cp3"} {
 			if !waitsFor(steps, leaves, plan.StepID{Host: plane, Name: controlplane.Step}) {
 				t.Errorf("%s does not wait for the API server of %s", leaves, plane)

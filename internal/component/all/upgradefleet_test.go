@@ -67,7 +67,8 @@ func TestUpgradeOfFleets(t *testing.T) {
 					f.apply()
 					clear(f.dead)
 				}
-				f.calm, f.sick = true, false
+				f.calm = true
+				f.sick = false
 				for range 3 { // a minor upgrade has two stages
 					f.apply()
 				}
@@ -107,7 +108,8 @@ type upgradeFleet struct {
 
 // file generates a cluster file of random size, with etcd on the control planes or on dedicated hosts.
 func (f *upgradeFleet) file() {
-	f.serves, f.cordoned = map[string]string{}, map[string]bool{}
+	f.serves = map[string]string{}
+	f.cordoned = map[string]bool{}
 	var b strings.Builder
 	f.members = map[string]string{}
 	host := func(name, role string, n, of int) {
@@ -118,9 +120,13 @@ func (f *upgradeFleet) file() {
 	planes := 1 + 2*f.random.IntN(2)
 	host("cp", "control-plane", planes, 1)
 	host("w", "worker", 1+f.random.IntN(12), 2)
-	role, of, members := "cp", 1, planes
+	role := "cp"
+	of := 1
+	members := planes
 	if f.random.IntN(4) == 0 {
-		role, of, members = "e", 3, 3
+		role = "e"
+		of = 3
+		members = 3
 		host("e", "etcd", members, 3)
 	}
 	for i := range members {
@@ -148,7 +154,8 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 			k := f.plane
 			k.Etcd = facts.Etcd{}
 			version, as, _ := strings.Cut(cmp.Or(f.serves[name], before), "/")
-			k.KubeletVersion, k.Settings = f.kubelet(name, before), map[string]string{facts.Emulated: as}
+			k.KubeletVersion = f.kubelet(name, before)
+			k.Settings = map[string]string{facts.Emulated: as}
 			k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + version}
 			is[name] = k
 		default:
@@ -259,7 +266,8 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	f.mu.Lock()
 	f.allowed(s)
 	f.busy[s.String()] = true
-	takes, dies := time.Duration(1+f.random.IntN(30))*time.Second, !f.calm && f.random.IntN(40) == 0
+	takes := time.Duration(1+f.random.IntN(30)) * time.Second
+	dies := !f.calm && f.random.IntN(40) == 0
 	f.mu.Unlock()
 	time.Sleep(takes)
 	f.mu.Lock()
@@ -292,7 +300,8 @@ func (f *upgradeFleet) allowed(s plan.Step) {
 	if f.minor {
 		f.allowedInMinor(s)
 	}
-	worker, lack := strings.HasPrefix(s.Host, "w"), 0
+	worker := strings.HasPrefix(s.Host, "w")
+	lack := 0
 	for _, name := range f.names {
 		plane := strings.HasPrefix(name, "cp")
 		if !strings.HasPrefix(name, "e") && !f.done[name+" images"] && !f.dead[name] {

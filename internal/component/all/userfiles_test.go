@@ -53,9 +53,11 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 			for _, s := range steps {
 				left[s.Host+" "+s.Name] = len(s.Resources)
 			}
-			users, told := 1, 1
+			users := 1
+			told := 1
 			if c.free {
-				users, told = 2, 0
+				users = 2
+				told = 0
 			}
 			if left["c1 ours"] != 1 || left["c1 "+hostprep.Step] != users || left["c2 "+hostprep.Step] != 1 ||
 				len(problems) != told {

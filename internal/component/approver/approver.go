@@ -39,9 +39,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
-	hosts, on := in.Cluster.With(v1alpha1.ControlPlane), controlPlanesOnly()
+	hosts := in.Cluster.With(v1alpha1.ControlPlane)
+	on := controlPlanesOnly()
 	if in.Cluster.ControlPlane.Standalone {
-		hosts, on = in.Cluster.Nodes(), nil // standalone control plane hosts cannot run these Pods
+		// standalone control plane hosts cannot run these Pods
+		hosts = in.Cluster.Nodes()
+		on = nil
 	}
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,

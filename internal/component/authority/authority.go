@@ -35,7 +35,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
 		// removes all of it.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
-		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), keyuse.Goal(in, h)}
+		s.Requires = in.First(h.Name)
+		s.Provides = []plan.Goal{component.CAs(h.Name), keyuse.Goal(in, h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			s.Resources = append(s.Resources, controlPlane(in)...)
 			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
@@ -44,7 +45,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				if len(in.Moves) == 0 { // the record is written first, so its step creates the directory
 					record.Resources, s.Resources = slices.Concat(s.Resources[:1], record.Resources), s.Resources[1:]
 				}
-				steps, s.Needs = append(steps, record), []plan.Goal{component.KeysRecorded}
+				steps = append(steps, record)
+				s.Needs = []plan.Goal{component.KeysRecorded}
 			}
 		} else {
 			s.Resources = append(s.Resources, trustedCertificates(in, h)...)

@@ -76,7 +76,9 @@ func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
 		EtcdCA: rotation.Etcd.Path(), EtcdClient: credential.PKIDir + "/apiserver-etcd-client",
 	}
 	if e := in.Cluster.Etcd.External; e.Wanted() {
-		r.Etcd, r.EtcdCA, r.EtcdClient = e.Endpoints, etcdmember.ExternalDir+"/ca.crt", etcdmember.ExternalDir+"/client"
+		r.Etcd = e.Endpoints
+		r.EtcdCA = etcdmember.ExternalDir + "/ca.crt"
+		r.EtcdClient = etcdmember.ExternalDir + "/client"
 		r.EventsEtcd = e.EventsEndpoints
 	}
 	return r

@@ -33,7 +33,8 @@ func recordStep(in component.Context, host string) plan.Step {
 	for _, m := range in.Moves {
 		c := change(m)
 		if m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring && forcesNewTokens(in) {
-			record.TokenReload, c.Why = tokenReload, "after a minute, in which Pods read their new tokens"
+			record.TokenReload = tokenReload
+			c.Why = "after a minute, in which Pods read their new tokens"
 		}
 		record.Moves = append(record.Moves, c)
 		if !m.Begins() && !m.Expired {
@@ -48,7 +49,8 @@ func change(m rotation.Move) resource.Change {
 	c := resource.Change{What: fmt.Sprintf("%s, generation %d", m.Name, m.Generation), New: string(m.To)}
 	switch {
 	case m.Forgets():
-		c.Old, c.New = "with a cross certificate", "without"
+		c.Old = "with a cross certificate"
+		c.New = "without"
 	case !m.Begins():
 		c.Old = string(m.From)
 	}

@@ -85,7 +85,8 @@ func TestSteps(t *testing.T) {
 			Cluster: load(t,
 				"etcd: {external: {endpoints: [\"https://10.0.0.1:2379\"], ca: a, certificate: b, key: c}}\n")},
 	} {
-		in.Bundle, in.Hosts = bundle.NewSet(testBundle()), map[string]facts.Host{"cp1": {}}
+		in.Bundle = bundle.NewSet(testBundle())
+		in.Hosts = map[string]facts.Host{"cp1": {}}
 		if steps, problems := Steps(in); len(steps)+len(problems) > 0 {
 			t.Errorf("%s: got steps %v, findings %v; want none", what, steps, problems)
 		}
@@ -119,14 +120,16 @@ func pulledBundle(version string, members ...string) *bundle.Bundle {
 		programs = append(programs, bundle.MemberName("kubernetes", m))
 	}
 	b := testBundle(programs...)
-	b.Kubernetes, b.Parts[0].Verified = version, "digests"
+	b.Kubernetes = version
+	b.Parts[0].Verified = "digests"
 	b.Parts[0].Blobs[0].Commands = []string{"kube-apiserver", "kubelet"}
 	return b
 }
 
 func TestPulledAPIServer(t *testing.T) {
 	withServer := pulledBundle("v1.36.8", "kubelet", "kube-apiserver")
-	complete, newer := bundle.NewSet(withServer), bundle.NewSet(pulledBundle("v1.37.3", "kubelet"))
+	complete := bundle.NewSet(withServer)
+	newer := bundle.NewSet(pulledBundle("v1.37.3", "kubelet"))
 	released := bundle.NewSet(pulledBundle("v1.36.8", "kubelet"))
 	for name, c := range map[string]struct {
 		in                      component.Context
@@ -138,7 +141,9 @@ func TestPulledAPIServer(t *testing.T) {
 		"older pull, second stage": {in: component.Context{Bundle: newer, PreviousBundle: released},
 			warns: true, blocks: true},
 	} {
-		c.in.Cluster, c.in.Hosts, c.in.Executor = load(t, ""), map[string]facts.Host{"cp1": {}, "w1": {}}, "cp1"
+		c.in.Cluster = load(t, "")
+		c.in.Hosts = map[string]facts.Host{"cp1": {}, "w1": {}}
+		c.in.Executor = "cp1"
 		c.in.Shared = map[string]string{credential.BackupKey: "x"}
 		steps, findings := Steps(c.in)
 		installs := slices.ContainsFunc(steps[0].Resources, func(r resource.Resource) bool {

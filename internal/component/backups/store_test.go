@@ -29,7 +29,8 @@ func TestSecretsOfStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	temporary, role := StoreOf(c.Stores[0]), StoreOf(c.Stores[1])
+	temporary := StoreOf(c.Stores[0])
+	role := StoreOf(c.Stores[1])
 	proxy, err := url.Parse(temporary.Proxy)
 	if err != nil {
 		t.Fatal(err)

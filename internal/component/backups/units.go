@@ -69,7 +69,8 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	if !is {
 		return "", 0, fmt.Errorf("%q does not specify times of day", schedule)
 	}
-	days, weekdays := numbers(s.Dom, 1, 31), numbers(s.Dow, 0, 6)
+	days := numbers(s.Dom, 1, 31)
+	weekdays := numbers(s.Dow, 0, 6)
 	time := numbers(s.Hour, 0, 23) + ":" + numbers(s.Minute, 0, 59) + ":00"
 	month := numbers(s.Month, 1, 12)
 	// If both the day of the month and the day of the week are restricted, cron runs when either matches. If one is *,
@@ -113,7 +114,8 @@ func longestInterval(s *cron.SpecSchedule) time.Duration {
 	last := s.Next(begin)
 	for end := begin.AddDate(0, 0, 15); !last.IsZero() && (last.Before(end) || longest == 0); {
 		next := s.Next(last)
-		longest, last = max(longest, next.Sub(last)), next
+		longest = max(longest, next.Sub(last))
+		last = next
 	}
 	return longest
 }

@@ -39,7 +39,8 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	}
 	if bundled {
 		spare := program
-		spare.Name, spare.Path = part+"-temporary", program.Path+".tmp"
+		spare.Name = part + "-temporary"
+		spare.Path = program.Path + ".tmp"
 		removed.Spare = &spare
 	} else {
 		removed.BundleCommand = bundleCommand(in)
@@ -56,10 +57,12 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	for _, c := range in.Cluster.Applications.Charts {
 		step := in.EntryStep("chart", c.Name, c.After, c.Provides)
 		if problem, found := obstacle(c, removed.BundleCommand); found {
-			step.Action, findings = plan.Unavailable{}, append(findings, problem)
+			step.Action = plan.Unavailable{}
+			findings = append(findings, problem)
 		} else {
 			removed.Keep[c.Name] = c.Namespace
-			step.Requires, step.Resources = slices.Clone(before), []resource.Resource{release(in, runner, c)}
+			step.Requires = slices.Clone(before)
+			step.Resources = []resource.Resource{release(in, runner, c)}
 			step.Timeout = c.Wait
 			step.Ensures = []resource.Probe{helm.Ready{API: in.API, Timeout: c.Wait,
 				Scope: workload.NewScope(in.AwaitsCustomResources(c.Name), c.Wait),
@@ -99,7 +102,9 @@ func stepID(in component.Context, name string) plan.StepID {
 // bundledProgram returns the executor's helm. If the bundle has none, only the ID of the result is valid.
 func bundledProgram(in component.Context) (p files.Program, found bool) {
 	p, found = component.Program(in.BundleOf(*in.Cluster.Host(in.Executor)), part)
-	p.From, p.Path, p.Commands = p.Path, helm.ProgramPath, nil
+	p.From = p.Path
+	p.Path = helm.ProgramPath
+	p.Commands = nil
 	return p, found
 }
 
@@ -119,9 +124,11 @@ func obstacle(c application.Chart, addHelm string) (f plan.Finding, found bool) 
 	case c.Err != nil:
 		f.Message = c.Err.Error()
 	case addHelm != "":
-		f.Message, f.Remedy = "the bundle does not contain helm", "Add it with "+addHelm
+		f.Message = "the bundle does not contain helm"
+		f.Remedy = "Add it with " + addHelm
 	case c.Archive == nil:
-		f.Message, f.Remedy = "the chart has not been fetched", `Run "kubewright plan", which fetches it`
+		f.Message = "the chart has not been fetched"
+		f.Remedy = `Run "kubewright plan", which fetches it`
 	default:
 		return plan.Finding{}, false
 	}

@@ -74,10 +74,12 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
 	first := step(Roles)
-	first.Needs, first.Provides = []plan.Goal{component.APIReady}, []plan.Goal{component.Access}
+	first.Needs = []plan.Goal{component.APIReady}
+	first.Provides = []plan.Goal{component.Access}
 	first.Resources = component.AsResources(slices.Concat(objects[0], objects[1]))
 	second := step(Join)
-	second.Needs, second.Provides = []plan.Goal{component.Access}, []plan.Goal{component.CanJoin}
+	second.Needs = []plan.Goal{component.Access}
+	second.Provides = []plan.Goal{component.CanJoin}
 	if joining(in.Context) {
 		second.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
 	}

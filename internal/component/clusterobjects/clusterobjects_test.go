@@ -108,7 +108,8 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 		}
 		return all
 	}
-	before, after := objects(""), objects("- {name: a1, address: 10.0.0.24, roles: [worker]}\n")
+	before := objects("")
+	after := objects("- {name: a1, address: 10.0.0.24, roles: [worker]}\n")
 	if len(before) == 0 || len(before) != len(after) {
 		t.Fatalf("got %d objects before and %d after adding a host", len(before), len(after))
 	}

@@ -17,7 +17,8 @@ import (
 
 // certificates returns the API server's certificates, which match kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go).
 func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
-	c, kubelets := in.Cluster, pki.Kubernetes
+	c := in.Cluster
+	kubelets := pki.Kubernetes
 	if in.Keys.HasKubeletCA(rotation.Issuing) {
 		kubelets = pki.Kubelet
 	}

@@ -121,9 +121,11 @@ func nodeMasks(c *cluster.Cluster) map[string]int {
 		if err != nil {
 			continue // cannot happen: the cluster file was validated
 		}
-		family, mask := "-ipv4", c.Network.NodeMask
+		family := "-ipv4"
+		mask := c.Network.NodeMask
 		if p.Addr().Is6() {
-			family, mask = "-ipv6", c.Network.NodeMaskIPv6
+			family = "-ipv6"
+			mask = c.Network.NodeMaskIPv6
 		}
 		if len(c.Network.PodRanges) == 1 {
 			family = ""

@@ -63,7 +63,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !f.Kubernetes.API && !in.Cluster.Balancer(h) {
 			s.Resources = append([]resource.Resource{systemd.UnitStopped{Name: facts.BalancerUnit}}, s.Resources...)
 		}
-		s.Needs, s.Provides = needs(in, h), provides(in, h, f)
+		s.Needs = needs(in, h)
+		s.Provides = provides(in, h, f)
 		steps = append(steps, s)
 	}
 	return steps, problems
@@ -147,7 +148,8 @@ func missingImages(b *bundle.Set) []plan.Finding {
 
 // controlPlane returns the step for one control plane node.
 func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Step, error) {
-	c, images := in.Cluster, map[string]bundle.Part{}
+	c := in.Cluster
+	images := map[string]bundle.Part{}
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
 		images[name], _ = in.BundleFrom(transition.ControlPlaneBundle(in), h).Image(name)
 	}
@@ -213,7 +215,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 			outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
 			s.Outages = []plan.Outage{outage}
 		}
-		s.Resources, s.Ensures = append(s.Resources, inputs, manifest, copies), append(s.Ensures, runs)
+		s.Resources = append(s.Resources, inputs, manifest, copies)
+		s.Ensures = append(s.Ensures, runs)
 	}
 	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
 	if in.Restore != nil {

@@ -150,7 +150,8 @@ func TestManifestsAreShownWhole(t *testing.T) {
 
 // Changing an API server setting replaces the API server's Pod, but no other Pod.
 func TestSettingsOfAPIServersRestartThem(t *testing.T) {
-	before, after := load(t, hosts, ""), load(t, hosts, "audit: {maxAge: 7}\n")
+	before := load(t, hosts, "")
+	after := load(t, hosts, "audit: {maxAge: 7}\n")
 	if manifest(t, before, apiServer) == manifest(t, after, apiServer) {
 		t.Error("changing audit.maxAge did not change the API server's manifest")
 	}
@@ -163,7 +164,8 @@ func TestSettingsOfAPIServersRestartThem(t *testing.T) {
 
 // The user's audit policy replaces the default one and restarts the API servers, which read it at startup.
 func TestAuditPolicyOfTheUser(t *testing.T) {
-	ours, theirs := load(t, hosts, ""), load(t, hosts, "")
+	ours := load(t, hosts, "")
+	theirs := load(t, hosts, "")
 	theirs.AuditPolicy = []byte("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]\n")
 	if manifest(t, ours, apiServer) == manifest(t, theirs, apiServer) {
 		t.Error("changing the audit policy does not restart API servers")

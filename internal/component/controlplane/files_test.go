@@ -133,7 +133,8 @@ func TestAdmission(t *testing.T) {
 		{"{extraArgs: {admission-control-config-file: /etc/mine}}", "NodeRestriction", nil},
 	} {
 		model := load(t, hosts, "apiServer: "+c.more+"\n")
-		text, list := manifest(t, model, apiServer), admissionFiles(model)
+		text := manifest(t, model, apiServer)
+		list := admissionFiles(model)
 		if !strings.Contains(text, "--"+pluginsFlag+"="+c.plugins+"\n") ||
 			strings.Contains(text, admissionFile) != (c.file != nil) || len(list) != min(len(c.file), 1) {
 			t.Fatalf("%s: %d files, and\n%s", c.more, len(list), text)

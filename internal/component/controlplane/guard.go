@@ -80,7 +80,8 @@ func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, 
 		case value == want:
 			return "", ""
 		case has == "":
-			has, on = value, h.Name
+			has = value
+			on = h.Name
 		}
 	}
 	return has, on

@@ -94,7 +94,8 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 			free, findings = freeSteps(in)
 			list = append(list, free...)
 		}
-		steps, problems = slices.Concat(steps, m.Steps, list), slices.Concat(problems, m.Problems, findings)
+		steps = slices.Concat(steps, m.Steps, list)
+		problems = slices.Concat(problems, m.Problems, findings)
 	}
 	return append(steps, stopEventsSteps(c)...), problems
 }
@@ -125,7 +126,8 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 				Remedy: "Correct the etcd section of the cluster file"})
 			continue
 		}
-		members, ids = append(members, s), append(ids, s.StepID)
+		members = append(members, s)
+		ids = append(ids, s.StepID)
 	}
 	// With dedicated etcd hosts, control plane nodes also get the marker, because all etcd hosts could have their disks
 	// replaced.
@@ -229,7 +231,9 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 // GetEtcdAltNames). etcd reloads them for each connection.
 func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
 	request := func(r pki.Request) pki.Request {
-		r.CA, r.Client = pki.Etcd, true // etcd's gRPC gateway uses the server certificate as a client certificate
+		// etcd's gRPC gateway uses the server certificate as a client certificate
+		r.CA = pki.Etcd
+		r.Client = true
 		return keyuse.Request(in, r)
 	}
 	// kubeadm includes only the node's first address, but a dual-stack host is reached on both.

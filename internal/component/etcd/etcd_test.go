@@ -122,7 +122,8 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 			strings.Join(resource.DiffLines(string(first.Content), string(now.Content)), "\n"))
 	}
 	// A member without data gets the current member list.
-	runningHosts.Kubernetes.Etcd.Data, runningHosts.Kubernetes.Etcd.Log = false, false
+	runningHosts.Kubernetes.Etcd.Data = false
+	runningHosts.Kubernetes.Etcd.Log = false
 	if now := manifestOf(three, runningHosts); !strings.Contains(string(now.Content), "--initial-cluster="+alone+
 		",cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380\n") {
 		t.Errorf("unexpected manifest for a member without data:\n%s", now.Content)

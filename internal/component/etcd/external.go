@@ -255,7 +255,8 @@ func (p *externalProblems) apiServerConfigured() bool {
 // servers keep working with the endpoints that respond, but a new endpoint must respond before they are configured with
 // it.
 func (p *externalProblems) checkConnectivity() {
-	now, tells := serversNow(p.Hosts), map[string]bool{}
+	now := serversNow(p.Hosts)
+	tells := map[string]bool{}
 	for _, s := range p.servers() {
 		tells[s.URL] = s.Cluster != ""
 	}
@@ -351,10 +352,12 @@ func (p *externalProblems) checkHealth() {
 // checkContent checks that the prefix holds data if the cluster exists, and is empty if the cluster is new.
 func (p *externalProblems) checkContent() {
 	e := p.Cluster.Etcd.External
-	asked, holds := false, int64(0)
+	asked := false
+	holds := int64(0)
 	for _, s := range p.servers() {
 		if s.Unhealthy == "" && slices.Contains(e.Endpoints, s.URL) {
-			asked, holds = true, max(holds, s.Holds)
+			asked = true
+			holds = max(holds, s.Holds)
 		}
 	}
 	switch {

@@ -122,11 +122,15 @@ func TestExternalProblems(t *testing.T) {
 	}
 	runningHosts := func(urls string) facts.Kubernetes {
 		k := asks(urls)
-		k.Formed, k.External = true, "1"
+		k.Formed = true
+		k.External = "1"
 		return k
 	}
-	none, began, lives, livesOnC, livesOnA := facts.Kubernetes{}, asks(urlA+","+urlB), runningHosts(urlA+","+urlB),
-		runningHosts(urlC), runningHosts(urlA)
+	none := facts.Kubernetes{}
+	began := asks(urlA + "," + urlB)
+	lives := runningHosts(urlA + "," + urlB)
+	livesOnC := runningHosts(urlC)
+	livesOnA := runningHosts(urlA)
 	all := func(of string, holds int64) []etcd.Server {
 		return []etcd.Server{healthy(urlA, of, holds), healthy(urlB, of, holds)}
 	}

@@ -52,7 +52,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil // the members' steps report the error
 	}
 	var steps []plan.Step
-	last, hosts := []plan.Prerequisite{plan.After(started...)}, in.AllFacts()
+	last := []plan.Prerequisite{plan.After(started...)}
+	hosts := in.AllFacts()
 	for _, name := range in.Members.voters {
 		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"},
@@ -60,10 +61,13 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
 			DataDir: is.DataDir}
 		if in.Etcd.HasHost(name) { // members that are being removed keep their current settings
-			member.Report, member.Quota, s.Group = Report(in.Etcd, *in.Cluster.Host(name)), quota.Value(), in.group()
+			member.Report = Report(in.Etcd, *in.Cluster.Host(name))
+			member.Quota = quota.Value()
+			s.Group = in.group()
 		}
 		s.Resources = []resource.Resource{member}
-		steps, last = append(steps, s), append(slices.Clip(last), plan.After(s.StepID))
+		steps = append(steps, s)
+		last = append(slices.Clip(last), plan.After(s.StepID))
 	}
 	on := *in.Cluster.Host(in.Members.changeHost)
 	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"},

@@ -181,13 +181,16 @@ func (g guard) ports() []plan.Finding {
 		{"clientPort", g.etcd.ClientPort, func(e facts.Etcd) string { return e.ClientURL }},
 		{"peerPort", g.etcd.PeerPort, func(e facts.Etcd) string { return e.PeerURL }},
 	} {
-		has, on, same := "", "", false
+		has := ""
+		on := ""
+		same := false
 		for _, name := range g.candidateHosts() {
 			e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name)
 			is := portOf(p.is(e))
 			same = same || is == strconv.Itoa(p.want)
 			if is != "" && e.Log && on == "" {
-				has, on = is, name
+				has = is
+				on = name
 			}
 		}
 		if on != "" && !same {

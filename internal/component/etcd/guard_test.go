@@ -22,7 +22,8 @@ func host(has ...string) facts.Host {
 			k.Manifests = map[string]string{"kube-apiserver.yaml": "image", "etcd.yaml": "image"}
 			k.Etcd.InitialCluster = allMembers
 		case "data":
-			k.Etcd.Data, k.Etcd.Log = true, true
+			k.Etcd.Data = true
+			k.Etcd.Log = true
 		case "data with cp4":
 			k.Etcd = facts.Etcd{Data: true, Log: true, InitialCluster: allMembers + ",cp4=https://10.0.0.14:2380"}
 		case "data of cp1 alone":
@@ -37,7 +38,9 @@ func host(has ...string) facts.Host {
 }
 
 func TestGuard(t *testing.T) {
-	bare, began, lives := host(), host("authority", "manifest", "data"), host("authority", "manifest", "data", "formed")
+	bare := host()
+	began := host("authority", "manifest", "data")
+	lives := host("authority", "manifest", "data", "formed")
 	elsewhere := host("authority", "manifest", "data", "formed")
 	elsewhere.Kubernetes.Etcd.DataDir = "/data/etcd"
 	for _, c := range []struct {
@@ -127,7 +130,8 @@ func TestGuard(t *testing.T) {
 func TestGuardOfPorts(t *testing.T) {
 	at := func(client, peer string) facts.Host {
 		h := host("authority", "manifest", "data", "formed")
-		h.Kubernetes.Etcd.ClientURL, h.Kubernetes.Etcd.PeerURL = "https://10.0.0.11:"+client, "https://10.0.0.11:"+peer
+		h.Kubernetes.Etcd.ClientURL = "https://10.0.0.11:" + client
+		h.Kubernetes.Etcd.PeerURL = "https://10.0.0.11:" + peer
 		return h
 	}
 	for _, c := range []struct {
@@ -181,7 +185,8 @@ func TestGuardOfMembersThatMove(t *testing.T) {
 		ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380", ID: "1", Quorum: true,
 		Members: []facts.EtcdMember{{ID: "1", Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"}}}}
 	left := is // removed from the cluster file
-	left.Kubernetes.Etcd.ID, left.Kubernetes.Etcd.Members = "", nil
+	left.Kubernetes.Etcd.ID = ""
+	left.Kubernetes.Etcd.Members = nil
 	for _, c := range []struct {
 		file string
 		want []string // prefixes of "host: message" of the blocking findings
@@ -216,7 +221,8 @@ func TestGuardOfMembersThatMove(t *testing.T) {
 
 // Without a quorum, the remedy names a host from which etcd can be recovered, if there is one.
 func TestGuardNamesRecovery(t *testing.T) {
-	lives, learner := host("authority", "data", "formed"), host("authority", "data", "formed")
+	lives := host("authority", "data", "formed")
+	learner := host("authority", "data", "formed")
 	learner.Kubernetes.Etcd.Learner = true
 	for _, c := range []struct {
 		name          string

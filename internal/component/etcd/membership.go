@@ -79,7 +79,8 @@ func Members(in MembershipInput) Membership {
 	m := membership{MembershipInput: in, Membership: Membership{
 		initial: map[string]string{}, learner: map[string]bool{}, stale: map[string]etcdmember.StaleData{},
 	}}
-	m.replaced, m.stopped = map[string]string{}, map[string]bool{}
+	m.replaced = map[string]string{}
+	m.stopped = map[string]bool{}
 	m.changeHost, m.listed = changeHost(in)
 	if m.changeHost == "" {
 		m.Problems = withClusterPrefix(m.Etcd, staleWarnings(in))
@@ -174,7 +175,8 @@ func (m *membership) plan() {
 		case listed && !unused && (!data.Log || stale):
 			// Its data is lost or stale. It no longer has the votes and entries that it acknowledged, so it needs a new
 			// member ID.
-			dead, fresh = append(dead, change{h, is}), append(fresh, change{host: h})
+			dead = append(dead, change{h, is})
+			fresh = append(fresh, change{host: h})
 			m.replaced[h.Name] = is.ID
 		case blocked[h.Name], !stale && data.Log && (!listed || (data.ID != "" && data.ID != is.ID)):
 			// Its data belongs to another member and is left untouched. planStale or Guard has reported why.
@@ -289,8 +291,8 @@ func (m *membership) servers() []string {
 
 // step appends a step that waits for the previous membership change and for the prerequisites in s.
 func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
-	s.StepID, s.Resources = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does},
-		[]resource.Resource{r}
+	s.StepID = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does}
+	s.Resources = []resource.Resource{r}
 	s.Requires = slices.Concat(m.last, s.Requires)
 	m.Steps, m.last = append(m.Steps, s), []plan.Prerequisite{plan.After(s.StepID)}
 }
@@ -359,7 +361,9 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 	if m.moved != "" {
 		requires = []plan.Prerequisite{m.started(m.moved)}
 	}
-	voters, healthy, unhealthy := 0, 0, []string{}
+	voters := 0
+	healthy := 0
+	unhealthy := []string{}
 	for _, is := range m.listed { // members that are added later cannot be waited for
 		name := m.nameOf(is)
 		if is.Learner || name == "" {
@@ -424,7 +428,8 @@ func (m *membership) addMember(h v1alpha1.Host) {
 			PeerURLs: []string{m.Etcd.PeerURL(h)}})
 	}
 	m.relist(h)
-	m.initial[h.Name], m.learner[h.Name] = m.initialFor(h), true
+	m.initial[h.Name] = m.initialFor(h)
+	m.learner[h.Name] = true
 	member := etcdmember.Member{
 		Client: client(m.Etcd), Servers: servers, Name: h.Name, PeerURL: m.Etcd.PeerURL(h),
 		Replaces: m.replaced[h.Name],
@@ -501,7 +506,8 @@ func (p *quorumPath) addVoter() {
 func (p *quorumPath) note(at string) {
 	p.changes = true
 	if m := p.margin(); m < p.minTolerance {
-		p.minTolerance, p.at = m, at
+		p.minTolerance = m
+		p.at = at
 	}
 	if p.margin() < 0 && p.broken == "" {
 		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
@@ -517,9 +523,11 @@ func (p *quorumPath) note(at string) {
 // drained and its API server stopped for nothing. An override is also unnecessary: the cluster still has quorum, so
 // permanently lost members can be removed first.
 func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
-	stops, without := "the cluster would stop", "without an API outage"
+	stops := "the cluster would stop"
+	without := "without an API outage"
 	if e.Events() {
-		stops, without = "no events would be stored", "without losing events"
+		stops = "no events would be stored"
+		without = "without losing events"
 	}
 	switch {
 	case p.broken != "":

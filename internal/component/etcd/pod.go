@@ -109,7 +109,8 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 			flags["initial-cluster-state"] = found.InitialClusterState
 		}
 	case joins != "":
-		flags["initial-cluster"], flags["initial-cluster-state"] = joins, "existing"
+		flags["initial-cluster"] = joins
+		flags["initial-cluster-state"] = "existing"
 	}
 	return flags, nil
 }

@@ -142,7 +142,8 @@ func MayRecover(in Input, host string) (again bool, err error) {
 		return false, errors.New(lacks[0].String())
 	}
 	e := f.Kubernetes.EtcdOf(in.Etcd.Name)
-	has, image := e.DataDir, ""
+	has := e.DataDir
+	image := ""
 	if i, found := in.Bundle.Image("etcd"); found {
 		image = i.Name
 	}

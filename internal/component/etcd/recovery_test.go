@@ -28,7 +28,8 @@ func survivor() facts.Host {
 func TestMayRecover(t *testing.T) {
 	quorum := func(members ...facts.EtcdMember) facts.Host {
 		f := survivor()
-		f.Kubernetes.Etcd.Quorum, f.Kubernetes.Etcd.Members = true, members
+		f.Kubernetes.Etcd.Quorum = true
+		f.Kubernetes.Etcd.Members = members
 		return f
 	}
 	change := func(do func(k *facts.Kubernetes)) facts.Host {
@@ -123,7 +124,8 @@ func TestRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forced, usual := manifestOf(t, alone), manifestOf(t, settles)
+	forced := manifestOf(t, alone)
+	usual := manifestOf(t, settles)
 	if !strings.Contains(forced, "--force-new-cluster=true\n") || strings.Contains(usual, "force-new") {
 		t.Errorf("want --force-new-cluster only in the first manifest:\n%s\nsecond manifest:\n%s", forced, usual)
 	}

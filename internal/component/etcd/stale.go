@@ -34,7 +34,8 @@ func (s StaleMember) Finding() plan.Finding {
 		Message: "the etcd data is stale: " + s.Evidence,
 		Remedy:  "\"kubewright apply\" sets the data aside and replaces the member"}
 	if !s.Replaceable() {
-		f.Message, f.Remedy = f.Message+"; the member is not replaced, because "+s.Obstacle, s.Remedy
+		f.Message = f.Message + "; the member is not replaced, because " + s.Obstacle
+		f.Remedy = s.Remedy
 	}
 	return f
 }
@@ -113,7 +114,8 @@ const rolledBack = "its log lacks entries that it had acknowledged, as after a r
 
 // evidence returns the reason why a host's data does not fit the quorum that witness is part of, or "" if it fits.
 func (m *membership) evidence(h v1alpha1.Host, witness string) string {
-	data, quorum := m.etcdOn(h.Name), m.etcdOn(witness)
+	data := m.etcdOn(h.Name)
+	quorum := m.etcdOn(witness)
 	id := memberID(data)
 	is, listed := m.listedMember(h)
 	switch {
@@ -158,7 +160,8 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 	is, _ := m.listedMember(h)
 	byHand := "If the data is not needed, " + discardByHand(m.Etcd, h.Name)
 	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
-	healthy, all := m.quorumHosts(witness), 0
+	healthy := m.quorumHosts(witness)
+	all := 0
 	for _, other := range m.Etcd.Hosts {
 		if m.dataUnknown(other.Name) || m.etcdOn(other.Name).Log {
 			all++
@@ -205,7 +208,8 @@ func splitBrain(in MembershipInput) []plan.Finding {
 	}
 	for _, a := range sides {
 		for _, b := range sides {
-			x, y := in.etcdOn(a.Name), in.etcdOn(b.Name)
+			x := in.etcdOn(a.Name)
+			y := in.etcdOn(b.Name)
 			if !x.Quorum ||
 				!y.Quorum ||
 				len(x.Members) == 0 ||

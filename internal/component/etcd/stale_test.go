@@ -27,7 +27,10 @@ func identified() *fakeCluster {
 // downWith stops a host's member, and gives it the data of a member of a cluster.
 func (l *fakeCluster) downWith(host, member, cluster string) *fakeCluster {
 	return l.host(host, func(e *facts.Etcd) {
-		e.ID, e.Quorum, e.DataMember, e.DataCluster = "", false, member, cluster
+		e.ID = ""
+		e.Quorum = false
+		e.DataMember = member
+		e.DataCluster = cluster
 	})
 }
 
@@ -136,7 +139,9 @@ func TestStaleMemberStep(t *testing.T) {
 		hosts := identified().rolledBack("cp3").facts()
 		for name, f := range hosts {
 			if k := &f.Kubernetes; e.Events() {
-				k.Events, k.EventsFormed, k.Etcd = k.Etcd, true, facts.Etcd{}
+				k.Events = k.Etcd
+				k.EventsFormed = true
+				k.Etcd = facts.Etcd{}
 			}
 			hosts[name] = f
 		}

@@ -24,7 +24,8 @@ func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			strings.Join(rules, `", "`) + "\". Then run \"fagenrules && systemctl try-restart fapolicyd\""}
 	if f.Identity.Cluster == "" {
 		finding.Reason = condition.Fapolicyd
-		finding.Blocks, finding.Loss = true, "if fapolicyd denies a binary, the host is left partly installed"
+		finding.Blocks = true
+		finding.Loss = "if fapolicyd denies a binary, the host is left partly installed"
 	}
 	return []plan.Finding{finding}
 }

@@ -59,7 +59,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		usersFiles, conflicts := usersFiles(in, h, s.Resources)
 		s.Resources = append(s.Resources, usersFiles...)
 		problems = append(problems, conflicts...)
-		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.Prepared(h.Name)}
+		s.Requires = in.First(h.Name)
+		s.Provides = []plan.Goal{component.Prepared(h.Name)}
 		steps = append(steps, s)
 	}
 	return steps, problems
@@ -156,7 +157,8 @@ func header(field string) string {
 // usersFiles returns the user-supplied files for h, and a blocking finding for each one whose path Kubewright manages
 // itself.
 func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
-	c, taken := in.Cluster, map[string]bool{}
+	c := in.Cluster
+	taken := map[string]bool{}
 	for _, r := range ours {
 		taken[managedPath(r)] = true
 	}

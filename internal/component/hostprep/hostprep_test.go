@@ -71,8 +71,14 @@ func server(address string) facts.Host {
 // container returns the facts of a host that shares its kernel, like the local test machines.
 func container(address string) facts.Host {
 	f := server(address)
-	f.BootID, f.Virtualization, f.Container, f.Cgroup, f.Kernel = "shared", "systemd-nspawn", true, 1, "6.18.44"
-	f.RaisePriority, f.SetClock, f.LoadModules = false, false, false
+	f.BootID = "shared"
+	f.Virtualization = "systemd-nspawn"
+	f.Container = true
+	f.Cgroup = 1
+	f.Kernel = "6.18.44"
+	f.RaisePriority = false
+	f.SetClock = false
+	f.LoadModules = false
 	return f
 }
 
@@ -80,7 +86,10 @@ func container(address string) facts.Host {
 func rocky(address string) facts.Host {
 	f := server(address)
 	f.OS = facts.OS{ID: "rocky", Like: []string{"rhel", "centos", "fedora"}, Version: "9.4", Name: "Rocky Linux 9.4"}
-	f.Kernel, f.Packages, f.SELinux, f.Firewall = "5.14.0-427.el9.x86_64", "dnf", "enforcing", "firewalld"
+	f.Kernel = "5.14.0-427.el9.x86_64"
+	f.Packages = "dnf"
+	f.SELinux = "enforcing"
+	f.Firewall = "firewalld"
 	return f
 }
 
@@ -314,10 +323,12 @@ func TestProblems(t *testing.T) {
 			says: "1GiB of memory, but a control plane node needs 1.66GiB"},
 		{name: "one CPU", change: func(f *facts.Host) { f.CPUs = 1 }, says: "1 CPU, but a control plane node needs 2"},
 		{name: "low disk space", change: func(f *facts.Host) {
-			f.Free, f.Identity.Machine = map[string]uint64{"/var/lib": 1 << 30}, "x"
+			f.Free = map[string]uint64{"/var/lib": 1 << 30}
+			f.Identity.Machine = "x"
 		}, blocks: true, says: "/var/lib has 1GiB free"},
 		{name: "low disk space, already prepared", change: func(f *facts.Host) {
-			f.Free, f.Identity.Cluster = map[string]uint64{"/var/lib": 1 << 30}, "x"
+			f.Free = map[string]uint64{"/var/lib": 1 << 30}
+			f.Identity.Cluster = "x"
 		}, says: "/var/lib has 1GiB free"},
 		{name: "other address", change: func(f *facts.Host) {
 			f.Addresses = []netip.Addr{netip.MustParseAddr("192.168.0.1")}
@@ -330,8 +341,8 @@ func TestProblems(t *testing.T) {
 		{name: "same identity", change: func(f *facts.Host) { f.Identity.Machine = "worker" }, blocks: true,
 			says: "the host has the same machine identity as w1"},
 		{name: "containers on the same machine", change: func(f *facts.Host) {
-			f.BootID, f.Container = "boot-10.0.0.21",
-				true
+			f.BootID = "boot-10.0.0.21"
+			f.Container = true
 		},
 			none: true},
 		{name: "limits", change: func(f *facts.Host) { f.RaisePriority = false }, says: "limits cannot be raised"},
@@ -340,15 +351,16 @@ func TestProblems(t *testing.T) {
 		}, blocks: true,
 			says: "the host already runs docker.service, /etc/kubernetes/manifests; Kubewright would take it over"},
 		{name: "in use by Kubewright", change: func(f *facts.Host) {
-			f.Carries, f.Identity.Cluster = []string{"containerd.service"}, "x"
+			f.Carries = []string{"containerd.service"}
+			f.Identity.Cluster = "x"
 		}, none: true},
 		{name: "cloud-init", change: func(f *facts.Host) {
 			f.WritesHosts = "/etc/cloud/cloud.cfg: manage_etc_hosts: true"
 		},
 			says: "cloud-init overwrites /etc/hosts at boot (/etc/cloud/cloud.cfg: manage_etc_hosts: true)"},
 		{name: "cloud-init with a template", change: func(f *facts.Host) {
-			f.WritesHosts, f.HostsTemplate = "/etc/cloud/cloud.cfg: manage_etc_hosts: true",
-				"/etc/cloud/templates/hosts.debian.tmpl"
+			f.WritesHosts = "/etc/cloud/cloud.cfg: manage_etc_hosts: true"
+			f.HostsTemplate = "/etc/cloud/templates/hosts.debian.tmpl"
 		}, none: true},
 		{name: "another firewall", change: func(f *facts.Host) { f.OtherFirewalls = []string{"nftables.service"} },
 			says: "the host's firewall is nftables.service"},
@@ -430,7 +442,8 @@ func TestHostsWithoutInternalAddresses(t *testing.T) {
 func TestHostsTemplate(t *testing.T) {
 	const template = "/etc/cloud/templates/hosts.debian.tmpl"
 	f := server("10.0.0.11")
-	f.WritesHosts, f.HostsTemplate = "/etc/cloud/cloud.cfg: manage_etc_hosts: true", template
+	f.WritesHosts = "/etc/cloud/cloud.cfg: manage_etc_hosts: true"
+	f.HostsTemplate = template
 	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f},
 		Bundle: bundle.NewSet(testBundle())})
 	texts := map[string]string{}
@@ -457,7 +470,8 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 		model.Cluster.HostPreparation.OpenFiles = c.open
 		steps, _ := Steps(component.Context{Cluster: model, Hosts: map[string]facts.Host{"cp1": f},
 			Bundle: bundle.NewSet(testBundle())})
-		limit, raised := -1, -1
+		limit := -1
+		raised := -1
 		for i, r := range steps[0].Resources {
 			switch r := r.(type) {
 			case files.File:

@@ -30,7 +30,9 @@ func TestFirewalldPolicyOnlyWithoutATunnel(t *testing.T) {
 		hostGW + "hostPreparation: {firewall: leave}\n":                           false,
 	} {
 		c := load(t, more)
-		in, h, f := component.Context{Cluster: c}, c.Hosts[0], rocky("10.0.0.11")
+		in := component.Context{Cluster: c}
+		h := c.Hosts[0]
+		f := rocky("10.0.0.11")
 		list := append(firewallRules(in, h, f), forwarding(in, h, f)...)
 		if got := slices.ContainsFunc(list, func(r resource.Resource) bool {
 			return r.ID() == firewall.FirewalldPolicy{}.ID()
@@ -48,7 +50,8 @@ func TestUnmanagedDevices(t *testing.T) {
 		"network: {plugin: none}\n":   "",
 		standalone:                    "",
 	} {
-		c, got := load(t, more), ""
+		c := load(t, more)
+		got := ""
 		list := networkManager(c, c.Hosts[0], facts.Host{Services: facts.Services{NetworkManager: true}})
 		if len(list) > 0 {
 			_, got, _ = strings.Cut(string(list[0].(files.File).Content), "[keyfile]\nunmanaged-devices+=")
@@ -79,8 +82,10 @@ func TestMissingNetfilterModules(t *testing.T) {
 		{"network: {plugin: calico}\nkubeProxy: {mode: nftables}\n", "",
 			[]string{"wrong: nft_compat is missing, so Calico and host ports", "wrong: ip_set is missing, so Calico"}},
 	} {
-		model, f := load(t, c.more), rocky("10.0.0.11")
-		f.MissingModules, f.Identity.Cluster = []string{facts.NftCompat, facts.IPSet}, c.cluster
+		model := load(t, c.more)
+		f := rocky("10.0.0.11")
+		f.MissingModules = []string{facts.NftCompat, facts.IPSet}
+		f.Identity.Cluster = c.cluster
 		var got []string
 		for _, p := range checkNetfilter(model, model.Hosts[0], f) {
 			message := strings.NewReplacer("the kernel module ", "", " cannot work", "").Replace(p.Message)

@@ -71,7 +71,8 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 	var has4, has6 bool
 	for _, s := range h.InternalAddresses {
 		a, _ := netip.ParseAddr(s) // the addresses were validated or detected
-		has4, has6 = has4 || a.Unmap().Is4(), has6 || a.Unmap().Is6()
+		has4 = has4 || a.Unmap().Is4()
+		has6 = has6 || a.Unmap().Is6()
 	}
 	var missing string
 	switch {

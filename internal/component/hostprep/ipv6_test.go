@@ -101,7 +101,8 @@ func TestIPv6Findings(t *testing.T) {
 		{"ifupdown on a node", "w1", "the stanza at /etc/network/interfaces:3", ifupdown},
 		{"ifupdown on another host", "lb1", "", ifupdown},
 		{"only IPv4 was detected", "w1", "no usable IPv6 address", func(h *v1alpha1.Host, f *facts.Host) {
-			h.InternalAddresses, *f = []string{"10.0.0.21"}, server("10.0.0.21")
+			h.InternalAddresses = []string{"10.0.0.21"}
+			*f = server("10.0.0.21")
 		}},
 	} {
 		model := loadIPv6(t, "")

@@ -42,7 +42,8 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 		}
 		if len(users[m]) > 0 && f.Identity.Cluster == "" {
 			finding.Reason = condition.ModuleMissing
-			finding.Blocks, finding.Loss = true, "Pods on this node may be unreachable"
+			finding.Blocks = true
+			finding.Loss = "Pods on this node may be unreachable"
 		}
 		if m == facts.NftCompat {
 			use("host ports", m) // the portmap plugin calls iptables

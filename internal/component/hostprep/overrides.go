@@ -115,7 +115,9 @@ func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line f
 		}
 		for _, s := range f.Settings {
 			if q.setBy(s, explicit) {
-				file, line, set = f, s, true
+				file = f
+				line = s
+				set = true
 			}
 		}
 	}

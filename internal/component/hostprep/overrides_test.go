@@ -59,7 +59,8 @@ func TestOverrides(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := server("10.0.0.21")
-			f.Identity.Cluster, f.KernelConfig = "c", c.config
+			f.Identity.Cluster = "c"
+			f.KernelConfig = c.config
 			steps, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"w1": f},
 				Bundle: bundle.NewSet(testBundle()), All: others()})
 			var got []string

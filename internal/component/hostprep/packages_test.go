@@ -15,12 +15,14 @@ import (
 
 func TestPackagesAndTheirSources(t *testing.T) {
 	const mixed = "packages: [xfsprogs], packageManagers: {apt: {packages: [nfs-common]}, dnf: {packages: [nfs-utils]}}"
-	debian, rhel := server("10.0.0.11"), rocky("10.0.0.11")
+	debian := server("10.0.0.11")
+	rhel := rocky("10.0.0.11")
 	debian.Installed, rhel.Installed = []string{"bash"}, []string{"bash"}
 	trixie := debian
 	trixie.OS.Version = "13"
 	existing := trixie
-	existing.Identity.Cluster, existing.Installed = "x", nil
+	existing.Identity.Cluster = "x"
+	existing.Installed = nil
 	prepared := trixie
 	prepared.Installed = []string{"bash", "nfs-common"}
 	upgraded := trixie
@@ -48,14 +50,17 @@ func TestPackagesAndTheirSources(t *testing.T) {
 			in := component.Context{Cluster: load(t, "hostPreparation: {"+c.file+"}\n"),
 				Bundle: bundle.NewSet(testBundle()),
 				Hosts:  map[string]facts.Host{"cp1": c.host}, All: others()}
-			got, says, blocks := "", "", false
+			got := ""
+			says := ""
+			blocks := false
 			for _, r := range packages(in, in.Cluster.Hosts[0], c.host) {
 				p := r.(ospackage.Packages)
 				got = fmt.Sprintf("%s %s %s", p.ID().Name, p.Requested,
 					map[bool]string{true: "bundle", false: "host"}[p.Source == nil])
 			}
 			for _, f := range unavailable(in, in.Cluster.Hosts[0], c.host) {
-				says, blocks = says+f.Message+f.Remedy, blocks || f.Blocks
+				says = says + f.Message + f.Remedy
+				blocks = blocks || f.Blocks
 			}
 			if got != c.want || !strings.Contains(says, c.says) || blocks != c.blocks {
 				t.Errorf("got packages %q; blocks: %t; findings: %s", got, blocks, says)
@@ -65,7 +70,8 @@ func TestPackagesAndTheirSources(t *testing.T) {
 }
 
 func TestBundleWithoutRepository(t *testing.T) {
-	b, host := testBundle(), server("10.0.0.11")
+	b := testBundle()
+	host := server("10.0.0.11")
 	host.Installed = []string{"bash"}
 	b.Parts = slices.DeleteFunc(b.Parts, func(p bundle.Part) bool { return p.Kind == bundle.Packages })
 	for file, want := range map[string]bool{

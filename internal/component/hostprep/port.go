@@ -62,7 +62,8 @@ func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resour
 		if name, _, found := f.InterfaceOf(address); found && f.Firewall == "firewalld" {
 			// Open the node interface's zone in addition to the default zone, through which clients may connect on
 			// another interface.
-			rules.Interface, rules.Sources = name, nil
+			rules.Interface = name
+			rules.Sources = nil
 			list = append(list, rules)
 		}
 	}

@@ -229,7 +229,8 @@ type hostsByID map[string][]string
 // sameMachines groups hosts by boot ID and by machine identity, to detect duplicates. Boot IDs are ignored for
 // containers, which share the boot ID of their host.
 func sameMachines(in component.Context) (boots, identities hostsByID) {
-	boots, identities = hostsByID{}, hostsByID{}
+	boots = hostsByID{}
+	identities = hostsByID{}
 	for _, h := range in.Cluster.Hosts {
 		f := in.Hosts[h.Name]
 		if f.BootID != "" && !f.Container {

@@ -53,7 +53,9 @@ type hostRequirement struct {
 
 // missing returns the requirements that a host lacks and that no host image provides.
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirement {
-	c, node, older := in.Cluster, in.Cluster.IsNode(h), !hostimage.Available(in.BundleOf(h))
+	c := in.Cluster
+	node := in.Cluster.IsNode(h)
+	older := !hostimage.Available(in.BundleOf(h))
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
 	rebuild := "the bundle cannot be used for the host until it is created again with " +

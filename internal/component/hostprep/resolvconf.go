@@ -58,12 +58,14 @@ func wildcards(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []plan.Finding 
 // KeepSearchDomains preserves wildcard search domains if the cluster's Pods already use them, because those Pods may
 // rely on short names. It returns the host facts with the wildcards cleared, and a warning for each affected host.
 func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Finding) {
-	runs, wild := false, false
+	runs := false
+	wild := false
 	for _, f := range in.Hosts {
 		if f.DNS.LeavesOut {
 			return in.Hosts, nil
 		}
-		runs, wild = runs || f.Kubernetes.Joined, wild || len(f.DNS.Wildcards) > 0
+		runs = runs || f.Kubernetes.Joined
+		wild = wild || len(f.DNS.Wildcards) > 0
 	}
 	if !runs || !wild {
 		return in.Hosts, nil

@@ -15,7 +15,8 @@ func TestKernelParametersPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range parameters {
-		value, optional := p.value, "no"
+		value := p.value
+		optional := "no"
 		if p.limit {
 			value = "at least " + value
 		}

@@ -91,8 +91,8 @@ func TestSecret(t *testing.T) {
 	keys := freshKeys(t, clustertest.RingCluster(t, ""))
 	at := clustertest.Machines{"cp1": keys, "cp2": keys, "cp3": keys}
 	k := ring(t, at, at.Fetch)
-	account, authority := credential.SharedFile{Path: credential.ServiceAccountKey}.ID(),
-		credential.CA{Name: pki.Kubernetes}.ID()
+	account := credential.SharedFile{Path: credential.ServiceAccountKey}.ID()
+	authority := credential.CA{Name: pki.Kubernetes}.ID()
 	for _, tt := range []struct {
 		name, host string
 		of         resource.ID

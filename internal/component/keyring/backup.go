@@ -16,7 +16,8 @@ import (
 func (k *Keyring) UseBackup(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
 	files map[string][]byte, fileKey []byte) (rotation.State, error) {
 	k.mu.Lock()
-	k.backupFiles, k.backupFileKey = files, fileKey
+	k.backupFiles = files
+	k.backupFileKey = fileKey
 	k.mu.Unlock()
 	if err := k.record.restore(ctx, c, hosts, files); err != nil {
 		return rotation.State{}, err
@@ -46,7 +47,8 @@ func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 			continue
 		}
 		digest := resource.DigestOf(content)
-		keys.Shared[path], k.digests[path] = digest, digest
+		keys.Shared[path] = digest
+		k.digests[path] = digest
 	}
 	return left
 }

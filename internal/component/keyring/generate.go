@@ -24,7 +24,8 @@ func Generate(c *cluster.Cluster) (map[string][]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("generating the CA %s: %w", name, err)
 		}
-		fresh[name.Path()], fresh[name.KeyPath()] = pair.Certificate, pair.Key
+		fresh[name.Path()] = pair.Certificate
+		fresh[name.KeyPath()] = pair.Key
 	}
 	fresh[credential.ServiceAccountKey], fresh[credential.ServiceAccountPublic], err = pki.NewServiceAccount(algorithm)
 	if err != nil {

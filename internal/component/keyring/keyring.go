@@ -66,7 +66,9 @@ func New(fetch func(ctx context.Context, host string) (map[string][]byte, error)
 // provides it.
 func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
-	content, at, digest := k.files[path], slices.Clone(k.at[path]), k.digests[path]
+	content := k.files[path]
+	at := slices.Clone(k.at[path])
+	digest := k.digests[path]
 	recorded := digest != "" && digest == k.state.Files[path]
 	k.mu.Unlock()
 	if recorded {

@@ -62,7 +62,8 @@ func ring(t *testing.T, at clustertest.Machines,
 		CommonName: "kube-apiserver", DNSNames: []string{"kubernetes"}, Server: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}}
 	strange := server
-	strange.Path, strange.Request.CA = credential.PKIDir+"/strange", "strange"
+	strange.Path = credential.PKIDir + "/strange"
+	strange.Request.CA = "strange"
 	shared := func(path string) credential.SharedFile {
 		return credential.SharedFile{Path: path, Secret: path, Digest: keys.Shared[path]}
 	}
@@ -83,7 +84,8 @@ func ring(t *testing.T, at clustertest.Machines,
 
 // A shared file is fetched once, from the first control plane that still has it unchanged.
 func TestFetching(t *testing.T) {
-	keys, others := freshKeys(t, clustertest.RingCluster(t, "")), freshKeys(t, clustertest.RingCluster(t, ""))
+	keys := freshKeys(t, clustertest.RingCluster(t, ""))
+	others := freshKeys(t, clustertest.RingCluster(t, ""))
 	account := credential.SharedFile{Path: credential.ServiceAccountKey}.ID()
 	changed := maps.Clone(keys)
 	changed[credential.ServiceAccountKey] = others[credential.ServiceAccountKey]

@@ -33,7 +33,9 @@ type observation struct {
 func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.at, k.digests, k.planes = map[string][]string{}, map[string]string{}, map[string]bool{}
+	k.at = map[string][]string{}
+	k.digests = map[string]string{}
+	k.planes = map[string]bool{}
 	o := &observation{cluster: c, hosts: hosts,
 		keys: Keys{Certificates: map[string]string{}, Shared: map[string]string{}}}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -152,7 +154,8 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 			o.lacking = append(o.lacking, path)
 			continue
 		}
-		o.keys.Shared[path], k.digests[path] = digest, digest
+		o.keys.Shared[path] = digest
+		k.digests[path] = digest
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
 			if o.hosts[h].Kubernetes.Shared[path] == digest {
 				k.at[path] = append(k.at[path], h)
@@ -171,7 +174,8 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 			return []plan.Finding{{Blocks: true, Message: "cannot generate the backup key: " +
 				err.Error()}}
 		}
-		o.keys.Shared[credential.BackupKey], k.digests[credential.BackupKey] = digest, digest
+		o.keys.Shared[credential.BackupKey] = digest
+		k.digests[credential.BackupKey] = digest
 		return nil
 	case len(o.lacking) == 0:
 		return nil
@@ -191,7 +195,8 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 			continue
 		}
 		digest := resource.DigestOf(k.fresh[path])
-		o.keys.Shared[path], k.digests[path] = digest, digest
+		o.keys.Shared[path] = digest
+		k.digests[path] = digest
 	}
 	return nil
 }

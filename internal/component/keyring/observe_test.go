@@ -16,7 +16,8 @@ import (
 
 func TestKeysAreObservedFromHosts(t *testing.T) {
 	c := clustertest.RingCluster(t, "")
-	keys, others := freshKeys(t, c), freshKeys(t, c)
+	keys := freshKeys(t, c)
+	others := freshKeys(t, c)
 	all := clustertest.FactsWithKeys(keys)
 	worker := workerWith(keys)
 	foreign := workerWith(others)

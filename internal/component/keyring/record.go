@@ -70,7 +70,8 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 // argument holds the files of a backup that is being restored.
 func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.State, saved map[string][]byte) bool {
 	const path = rotation.EncryptionConfig
-	recorded, without := keys.Key(rotation.Encryption).Recorded(), saved != nil
+	recorded := keys.Key(rotation.Encryption).Recorded()
+	without := saved != nil
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
 		if digest := k.Shared[path]; (digest != "" && !keys.Knows(path, digest)) ||
@@ -99,7 +100,8 @@ func (k *Keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 // the encryption configuration of a cluster without encryption.
 func (k *Keyring) live(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
-	known, digest := k.caCertificates, k.digests[path]
+	known := k.caCertificates
+	digest := k.digests[path]
 	k.mu.Unlock()
 	for name, certificate := range known {
 		if path == credential.CACertificatePath(name) {

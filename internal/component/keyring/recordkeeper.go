@@ -38,7 +38,8 @@ func State(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.Stat
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		f, answered := hosts[h.Name]
 		if f.Kubernetes.Keys.Serial > state.Serial {
-			state, at = f.Kubernetes.Keys, nil
+			state = f.Kubernetes.Keys
+			at = nil
 		}
 		if answered && f.Kubernetes.Keys.Serial == state.Serial {
 			at = append(at, h.Name)
@@ -53,7 +54,8 @@ func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) 
 	defer r.mu.Unlock()
 	r.state, r.at = State(c, hosts)
 	if r.full.Serial > r.state.Serial {
-		r.state, r.at = r.full.State, nil
+		r.state = r.full.State
+		r.at = nil
 	}
 	return r.state
 }
@@ -73,7 +75,8 @@ func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 	if !slices.Equal(moves, r.moves) {
 		r.next = rotation.Record{}
 	}
-	r.moves, r.wanted = moves, wanted
+	r.moves = moves
+	r.wanted = wanted
 }
 
 // current returns the cluster's key rotation state including private keys, fetching it from a control plane if
@@ -106,7 +109,8 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 		return nil, err
 	}
 	r.mu.Lock()
-	moves, wanted := r.moves, r.wanted
+	moves := r.moves
+	wanted := r.wanted
 	r.mu.Unlock()
 	if len(moves) == 0 {
 		return record.Encode()
@@ -133,7 +137,8 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	if err != nil {
 		return err
 	}
-	hasRecord, encryption := record.Serial > 0, ""
+	hasRecord := record.Serial > 0
+	encryption := ""
 	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
 		encryption = resource.DigestOf(content)
 	}

@@ -65,7 +65,8 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 		}
 		findings = append(findings, blocked...)
 		if blocked == nil {
-			moves, findings = append(moves, m), append(findings, r.announce(m)...)
+			moves = append(moves, m)
+			findings = append(findings, r.announce(m)...)
 		}
 	}
 	// Do not advance any key rotation until all control plane nodes have the current version of the key record, the
@@ -94,7 +95,8 @@ func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
 	m, wanted := r.keys.State.Next(name, r.wanted.Keys[name], changed)
 	if _, until := r.validity(name); wanted && !m.Forgets() && !m.To.Reached(rotation.Retiring) &&
 		!until.IsZero() && r.now.After(until) {
-		m.To, m.Expired = rotation.Retiring, true
+		m.To = rotation.Retiring
+		m.Expired = true
 	}
 	return m, wanted
 }

@@ -79,7 +79,8 @@ func (k *keyCluster) state() rotation.State {
 
 // look returns the facts and shared files as the agents would report them.
 func (k *keyCluster) look() (map[string]facts.Host, clustertest.Machines) {
-	hosts, held := map[string]facts.Host{}, clustertest.Machines{}
+	hosts := map[string]facts.Host{}
+	held := clustertest.Machines{}
 	for _, h := range k.cluster.Hosts {
 		if slices.Contains(k.off, h.Name) {
 			continue
@@ -98,9 +99,11 @@ func (k *keyCluster) look() (map[string]facts.Host, clustertest.Machines) {
 				facts.EncryptedResources: strings.Join(resources, ",")}
 		}
 		if k.formed && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-			f.Kubernetes.Formed, f.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "api:v1.37.1"}
+			f.Kubernetes.Formed = true
+			f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "api:v1.37.1"}
 		}
-		hosts[h.Name], held[h.Name] = f, has
+		hosts[h.Name] = f
+		held[h.Name] = has
 	}
 	return hosts, held
 }
@@ -236,7 +239,8 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 		t.Skip("slow")
 	}
 	for seed := range uint64(2) {
-		k, chance := newKeyCluster(t, ""), rand.New(rand.NewPCG(seed, 0))
+		k := newKeyCluster(t, "")
+		chance := rand.New(rand.NewPCG(seed, 0))
 		k.off = []string{"w2"} // w2 is offline during two key rotations
 		for _, generation := range []int{2, 3} {
 			_, before := k.look()
@@ -342,7 +346,8 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 
 func TestKeysMoveWithTheRole(t *testing.T) {
 	k := newKeyCluster(t, "certificates: {authorities: {kubelet: {generation: 1}}}")
-	was, becomes := &k.cluster.Hosts[2], &k.cluster.Hosts[3]
+	was := &k.cluster.Hosts[2]
+	becomes := &k.cluster.Hosts[3]
 	was.Roles, becomes.Roles = becomes.Roles, was.Roles
 	k.settle(nil)
 	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.Kubelet} {

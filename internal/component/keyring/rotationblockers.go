@@ -73,14 +73,16 @@ func (r rotations) reports() map[string][]resource.Report {
 	var holders keyrotation.HoldersReport
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
-		c, k := r.lockoutRisk(m), r.keys.State.Key(name)
+		c := r.lockoutRisk(m)
+		k := r.keys.State.Key(name)
 		if !wanted || !c.needsReports() || asks == "" {
 			continue
 		}
 		holders.API.Servers = r.cluster.APIServers(asks)
 		if c.copies {
 			holders.OldCAs = slices.Concat(k.Retired, pki.Digests([]byte(k.Old)))
-			holders.NewCA, holders.Before = strings.Join(pki.Digests([]byte(k.New)), ""), k.Since[rotation.Trusted]
+			holders.NewCA = strings.Join(pki.Digests([]byte(k.New)), "")
+			holders.Before = k.Since[rotation.Trusted]
 			continue
 		}
 		back := clientWindow
@@ -219,10 +221,12 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 			w.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
 				"Notify your users")
 		}
-		whom, remedy := "users with old kubeconfigs", "Unless their kubeconfigs have expired, ask these users to "+
+		whom := "users with old kubeconfigs"
+		remedy := "Unless their kubeconfigs have expired, ask these users to " +
 			"run the same programs with new ones (\"kubewright kubeconfig\")"
 		if c.tokens {
-			whom, remedy = "clients that use old tokens", "Restart the clients that read their token only once"
+			whom = "clients that use old tokens"
+			remedy = "Restart the clients that read their token only once"
 		}
 		w.add(whom, r.staleClients(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
 	}
@@ -250,10 +254,12 @@ func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key
 			first[u.Credential] = u.First
 		}
 	}
-	lastOld, newest := map[string]time.Time{}, map[string]time.Time{}
+	lastOld := map[string]time.Time{}
+	newest := map[string]time.Time{}
 	for _, u := range uses {
 		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + " from " + u.From
-		age, began := r.now.Sub(u.Last), first[u.Credential]
+		age := r.now.Sub(u.Last)
+		began := first[u.Credential]
 		switch old := began.Before(k.Since[rotation.Issued]); {
 		case !old && began.After(newest[client]):
 			newest[client] = began

@@ -16,7 +16,8 @@ import (
 // idleKeyFindings returns the warnings about a key that is not being rotated.
 func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 	const twoYears = 2 * 365 * 24 * time.Hour
-	k, w := r.keys.State.Key(name), r.wanted.Keys[name]
+	k := r.keys.State.Key(name)
+	w := r.wanted.Keys[name]
 	rotate := "\"kubewright certificates rotate " + name.Flag() + "\""
 	switch from, until := r.validity(name); {
 	case w.Generation < k.Generation:

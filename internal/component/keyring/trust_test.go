@@ -15,7 +15,8 @@ import (
 
 func TestCAOfAWorkerIsNotInstalled(t *testing.T) {
 	c := clustertest.RingCluster(t, "")
-	keys, path := alltest.FreshKeys(t, c), credential.CACertificatePath(pki.Kubernetes)
+	keys := alltest.FreshKeys(t, c)
+	path := credential.CACertificatePath(pki.Kubernetes)
 	withForeignCA := slices.Concat(keys[path], alltest.FreshKeys(t, c)[path])
 	worker := clustertest.FactsWithKeys(map[string][]byte{path: withForeignCA})
 

@@ -17,7 +17,8 @@ import (
 // credentials returns the resource for a kubelet's initial credentials and, if it uses TLS bootstrapping, a resource
 // that waits until it has joined. Both are nil for a standalone kubelet.
 func credentials(in component.Context, h v1alpha1.Host) (credentials, joined resource.Resource) {
-	c, client := in.Cluster, clientRequest(in, h)
+	c := in.Cluster
+	client := clientRequest(in, h)
 	server := c.EndpointURL()
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		// As with kubeadm, the kubelet uses the local API server, which is never older than the kubelet.
@@ -53,7 +54,9 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 		client.Trust = in.Certificates[pki.Kubernetes]
 	}
 	server := client // a kubelet that needs more SANs requests them through a CSR
-	server.Client, server.Server, server.DNSNames = false, true, []string{h.Name}
+	server.Client = false
+	server.Server = true
+	server.DNSNames = []string{h.Name}
 	for _, address := range h.InternalAddresses {
 		if a, err := netip.ParseAddr(address); err == nil {
 			server.Addresses = append(server.Addresses, a)

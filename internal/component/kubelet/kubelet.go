@@ -111,7 +111,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			(transition.StaleCheckpoints(in, h) && !transition.Drains(in, h) && !restartsPods(in, h)) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
-		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
+		steps = append(steps, s)
+		problems = append(problems, checkpointFindings(in, h)...)
 		steps = append(steps, reconnectSteps(in, h)...)
 	}
 	return steps, problems
@@ -201,18 +202,22 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 	var restart []resource.ID
 	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
-		list, restart = append(list, file), append(restart, file.ID())
+		list = append(list, file)
+		restart = append(restart, file.ID())
 	}
 	for _, r := range in.Cluster.EnforcedReservations(h) {
 		file, service := reservationUnit(r, f)
-		list, restart = append(list, file, service), append(restart, service.ID())
+		list = append(list, file, service)
+		restart = append(restart, service.ID())
 	}
 	for _, r := range append(reissued(in, h), restored(in, h)...) {
-		list, restart = append(list, r), append(restart, r.ID())
+		list = append(list, r)
+		restart = append(restart, r.ID())
 	}
 	credentials, joined := credentials(in, h)
 	if credentials != nil {
-		list, restart = append(list, credentials), append(restart, credentials.ID())
+		list = append(list, credentials)
+		restart = append(restart, credentials.ID())
 	}
 
 	running := systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)}
@@ -238,7 +243,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 // changes.
 func private(path, content string) files.File {
 	f := files.NewFile(path, content)
-	f.Mode, f.ShowMasked = 0o600, true
+	f.Mode = 0o600
+	f.ShowMasked = true
 	return f
 }
 

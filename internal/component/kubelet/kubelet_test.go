@@ -115,7 +115,8 @@ cloudProvider: external
 			in := input(model, "a", c.facts)
 			steps, problems := ProgramSteps(in)
 			kubelets, more := Steps(in)
-			steps, problems = append(steps, kubelets...), append(problems, more...)
+			steps = append(steps, kubelets...)
+			problems = append(problems, more...)
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1},
 				{Name: cluster.EtcdHosts, AtOnce: 1}, {Name: cluster.Workers, AtOnce: 1}}); err != nil {
 				t.Error(err)
@@ -144,7 +145,8 @@ func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 			u = found
 		}
 	}
-	before, after := digests("a"), digests("b")
+	before := digests("a")
+	after := digests("b")
 	changed := 0
 	for _, id := range u.RestartOn {
 		if before[id] != after[id] {

@@ -27,7 +27,8 @@ func TestGracefulShutdown(t *testing.T) {
 		if err := yaml.Unmarshal([]byte(c.config), &config); err != nil {
 			t.Fatal(err)
 		}
-		defaults, seconds := shutdownDefaults(config) != nil, shutdownSeconds(config)
+		defaults := shutdownDefaults(config) != nil
+		seconds := shutdownSeconds(config)
 		files := len(inhibitDelayFiles(config))
 		if defaults != c.defaults || seconds != c.seconds || files != c.files {
 			t.Errorf("%s: defaults %t, %d seconds, %d files", c.config, defaults, seconds, files)

@@ -43,7 +43,8 @@ func DefaultMode(in component.Context) string {
 func recordedDefault(in component.Context) (iptables, exists bool) {
 	ask := func(f facts.Host) {
 		k := f.Kubernetes
-		iptables, exists = iptables || k.DefaultIPTables, exists || k.Formed || (k.Joined && f.Identity.Cluster != "")
+		iptables = iptables || k.DefaultIPTables
+		exists = exists || k.Formed || (k.Joined && f.Identity.Cluster != "")
 	}
 	for _, h := range in.Cluster.CoreHosts() {
 		ask(in.Hosts[h.Name])
@@ -79,7 +80,8 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 // missing kernel modules.
 func checkKernels(in component.Context) []plan.Finding {
 	var list []plan.Finding
-	mode, byDefault := in.Cluster.ProxyMode(), DefaultMode(in)
+	mode := in.Cluster.ProxyMode()
+	byDefault := DefaultMode(in)
 	for _, h := range in.Cluster.Nodes() {
 		switch f := in.Hosts[h.Name]; {
 		case mode == v1alpha1.IPVS && f.Container:
@@ -104,7 +106,9 @@ func oldKernel(host string, f facts.Host, byDefault string) plan.Finding {
 			"nodes, and NodePorts then listen on all node addresses"}
 	if f.Kubernetes.Joined && byDefault == v1alpha1.IPTables {
 		// Block the whole plan: the DaemonSet would roll out to a blocked host anyway.
-		p.Host, p.Blocks, p.Message = "", true, host+": "+p.Message
+		p.Host = ""
+		p.Blocks = true
+		p.Message = host + ": " + p.Message
 		p.Reason = condition.KernelTooOld
 		p.Loss = "kube-proxy will not start on " + host
 	}

@@ -46,7 +46,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops, ends := transition.StopsAPIServer(in, h.Name), losesEtcdMember(in, h)
+		stops := transition.StopsAPIServer(in, h.Name)
+		ends := losesEtcdMember(in, h)
 		if !stops && !ends {
 			continue
 		}
@@ -87,7 +88,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if n := len(lanes[plane]); n >= together {
 			begin = append(begin, lanes[plane][n-together])
 		}
-		d.Node, d.Dead = l.Name, l.Host == nil
+		d.Node = l.Name
+		d.Dead = l.Host == nil
 		list, end := removalSteps(in, l, d, begin)
 		steps = append(steps, list...)
 		lanes[plane] = append(lanes[plane], end)
@@ -133,7 +135,8 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 	done := []plan.Prerequisite{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
 		s := stop(in, l.Name, l.Name, done...)
-		steps, done = append(steps, s), append(done, plan.After(s.StepID))
+		steps = append(steps, s)
+		done = append(done, plan.After(s.StepID))
 	}
 	needs := membersRemoved(in, l.Name)
 	if slices.Contains(l.Roles, string(v1alpha1.LoadBalancer)) {
@@ -145,11 +148,14 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 		if len(retire) > 0 {
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Disruption: plan.Disruption{Leaves: l.Name},
 				Order: plan.Order{Requires: done, Needs: needs}, Resources: retire}
-			steps, done = append(steps, s), append(slices.Clip(done), plan.After(s.StepID))
+			steps = append(steps, s)
+			done = append(slices.Clip(done), plan.After(s.StepID))
 		}
 		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Disruption: plan.Disruption{Leaves: l.Name},
 			Action: plan.Reset{}, Order: plan.Order{Requires: done, Needs: needs}}
-		steps, done, needs = append(steps, reset), []plan.Prerequisite{plan.After(reset.StepID)}, nil
+		steps = append(steps, reset)
+		done = []plan.Prerequisite{plan.After(reset.StepID)}
+		needs = nil
 	}
 	node := plan.Step{
 		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},

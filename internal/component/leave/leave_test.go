@@ -45,7 +45,8 @@ func member(name string) facts.Leaver {
 }
 
 func dead(l facts.Leaver) facts.Leaver {
-	l.Host, l.Unreachable = nil, "no route to host"
+	l.Host = nil
+	l.Unreachable = "no route to host"
 	return l
 }
 

@@ -42,7 +42,8 @@ func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
 // ports returns the ports of the load balancer that h should run, and of the one that it currently runs for other
 // hosts.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
-	c, has := in.Cluster, in.Hosts[h.Name].EndpointServices
+	c := in.Cluster
+	has := in.Hosts[h.Name].EndpointServices
 	var list []component.Port
 	if c.LocalBalancer(h) {
 		list = append(list, component.LocalTCP(c.Cluster.APIServer.Port, "haproxy"))

@@ -42,8 +42,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)}}
 		if in.Cluster.Balancer(h) {
-			s.Resources, s.Ensures = []resource.Resource{files.Directory{Path: "/etc/kubewright"}},
-				[]resource.Probe{systemd.UnitActive{Name: Unit}}
+			s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubewright"}}
+			s.Ensures = []resource.Probe{systemd.UnitActive{Name: Unit}}
 		}
 		if in.Cluster.HoldsVIP(h) {
 			s.Rollout = "" // VRRP peers must reload together: with different settings, several claim the address
@@ -62,7 +62,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				s.Disconnects = files.Block{Name: hostsBlock, Path: "/etc/hosts"}.ID()
 			}
 		}
-		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), keyuse.Goal(in, h))
+		s.Needs = needs(in, h)
+		s.Provides = append(provides(in, h, held), keyuse.Goal(in, h))
 		steps = append(steps, s)
 	}
 	return steps, problems(in)
@@ -79,9 +80,12 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 	for _, a := range addresses {
 		fmt.Fprintf(&text, "%s %s\n", a, c.Endpoint.Name)
 	}
-	b, first, at := files.Block{Name: hostsBlock, Text: text.String()}, "", c.PublicAddress()
+	b := files.Block{Name: hostsBlock, Text: text.String()}
+	first := ""
+	at := c.PublicAddress()
 	if len(addresses) > 0 {
-		first, at = addresses[0], net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
+		first = addresses[0]
+		at = net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
 	}
 	if in.Running {
 		way := apiProbe(c, "the API", at)
@@ -93,7 +97,8 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 
 // balancer returns the resources that run HAProxy on a host.
 func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
-	c, p := in.Cluster, programOf(in, h, "haproxy")
+	c := in.Cluster
+	p := programOf(in, h, "haproxy")
 	restartOn := []resource.Resource{files.NewFile("/etc/systemd/system/"+Unit, service(c, h, p))}
 	if c.HoldsVIP(h) && c.Endpoint.Keepalived.Statistics.Wanted() {
 		password := files.NewFile(passwordPath, environment(c.StatisticsPassword))

@@ -43,7 +43,8 @@ func held(in component.Context) bool {
 // provides returns the goals that the step on h contributes to. A host that must first stop its API server has no load
 // balancer clients yet.
 func provides(in component.Context, h v1alpha1.Host, held bool) []plan.Goal {
-	c, stops := in.Cluster, transition.StopsAPIServer(in, h.Name)
+	c := in.Cluster
+	stops := transition.StopsAPIServer(in, h.Name)
 	var list []plan.Goal
 	if c.HoldsVIP(h) {
 		list = append(list, component.APIPort(h.Name)) // its current load balancer may still occupy the API port

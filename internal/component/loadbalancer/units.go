@@ -114,9 +114,12 @@ func (p program) user() string {
 func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
 	// If the configuration fails this test, keepalived would start and hold the virtual IP without a health check.
 	check := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
-	user, ip := "User="+p.user(), "/sbin/ip"
+	user := "User=" + p.user()
+	ip := "/sbin/ip"
 	if p.packaged() { // keep the unit that such hosts already have: any change would restart keepalived
-		user, ip, check = user+"\nGroup="+p.user(), "+"+ip, ""
+		user = user + "\nGroup=" + p.user()
+		ip = "+" + ip
+		check = ""
 	}
 	after := ""
 	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {

@@ -82,7 +82,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
 	prunes := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests) && in.Restore == nil && in.Restored == nil
-	namesakes, listings := objectset.Namesakes(objects), make([]objectset.Listing, len(entries))
+	namesakes := objectset.Namesakes(objects)
+	listings := make([]objectset.Listing, len(entries))
 	for i := range entries {
 		listings[i] = objectset.ListingOf(objects[i])
 	}

@@ -27,7 +27,8 @@ func TestSteps(t *testing.T) {
 	s.list("db", configMap("a", "one"))
 	s.list("web", deployment("a", "")).After = []string{"db"}
 	steps, _ := s.steps()
-	web, removed := steps[1], steps[2]
+	web := steps[1]
+	removed := steps[2]
 	if web.Name != "manifest web" || web.Application != "web" || len(web.Ensures) != 1 || len(steps[0].Ensures) != 0 ||
 		!slices.Contains(web.Needs, component.ApplicationReady("db")) ||
 		!slices.Contains(web.Provides, component.ApplicationReady("web")) {
@@ -45,8 +46,10 @@ func TestSteps(t *testing.T) {
 func TestNoPruningWithoutFullKnowledge(t *testing.T) {
 	s, _ := fakeSite(t)
 	s.list("shop", configMap("a", "one"))
-	restored, unloaded := s.context(), s.context()
-	restored.Restored, unloaded.Cluster.Applications.Manifests = &component.Restored{}, nil
+	restored := s.context()
+	unloaded := s.context()
+	restored.Restored = &component.Restored{}
+	unloaded.Cluster.Applications.Manifests = nil
 	for _, in := range []component.Context{restored, unloaded} {
 		steps, _ := manifests.Steps(in)
 		for _, step := range steps {
@@ -109,7 +112,8 @@ func TestRemovalReadsNoSchemas(t *testing.T) {
 func TestNewCluster(t *testing.T) {
 	s, a := fakeSite(t)
 	a.Close()
-	s.env.Kube, s.api.New = nil, true
+	s.env.Kube = nil
+	s.api.New = true
 	s.list("shop", configMap("a", "one"))
 	if p := s.plan(); p != "ConfigMap ns/a: absent → present" {
 		t.Errorf("plan = %s", p)

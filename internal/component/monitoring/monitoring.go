@@ -50,14 +50,16 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 }
 
 func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []resource.Resource {
-	secret, text := login(c), files.NewFile(facts.UnitDir+"/"+Unit, service(image))
+	secret := login(c)
+	text := files.NewFile(facts.UnitDir+"/"+Unit, service(image))
 	list := []resource.Resource{image, secret, text}
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{image.ID(), secret.ID(), text.ID()}}
 	var listed files.File
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // adding a worker must not change other workers
 		listed = files.NewFile(targetsPath, targets(c))
-		list, unit.ReloadOn = append(list, listed), append(unit.ReloadOn, listed.ID())
+		list = append(list, listed)
+		unit.ReloadOn = append(unit.ReloadOn, listed.ID())
 	}
 	config := files.NewFile(configPath, haproxyConfig(c, h, len(listed.Content)))
 	unit.ReloadOn = append(unit.ReloadOn, config.ID())

@@ -26,8 +26,11 @@ func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
 	reload := systemd.Reloaded{Name: "mount dependencies"}
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
 		file := files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.MountsDropIn, dropIn(byUnit[unit], all))
-		file.Mode, file.ShowMasked = 0o600, true // CIS Kubernetes Benchmark 4.1.1
-		list, reload.After = append(list, file), append(reload.After, file.ID())
+		// CIS Kubernetes Benchmark 4.1.1
+		file.Mode = 0o600
+		file.ShowMasked = true
+		list = append(list, file)
+		reload.After = append(reload.After, file.ID())
 	}
 	return append(list, reload)
 }

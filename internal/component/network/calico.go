@@ -34,9 +34,11 @@ func calico(c *cluster.Cluster) plugin {
 		nodePods: "-n kube-system -l k8s-app=calico-node"}
 	switch kind, _ := c.Network.Calico.Tunnel(); kind {
 	case v1alpha1.VXLAN:
-		p.overhead4, p.overhead6 = overhead, overhead+20
+		p.overhead4 = overhead
+		p.overhead6 = overhead + 20
 		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
-		p.vxlan4, p.vxlan6 = "vxlan.calico", "vxlan-v6.calico"
+		p.vxlan4 = "vxlan.calico"
+		p.vxlan6 = "vxlan-v6.calico"
 		p.hint += "UDP port 4789 is open between them"
 		return p
 	case v1alpha1.IPIP:
@@ -60,7 +62,8 @@ func speaksBGP(n v1alpha1.Network) bool {
 
 func families(n v1alpha1.Network) (v4, v6 bool) {
 	for _, p := range cluster.Prefixes(n.PodRanges) {
-		v4, v6 = v4 || p.Addr().Is4(), v6 || p.Addr().Is6()
+		v4 = v4 || p.Addr().Is4()
+		v6 = v6 || p.Addr().Is6()
 	}
 	return v4, v6
 }
@@ -134,7 +137,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		stepErr = errors.Join(stepErr, err)
 		return s
 	}
-	definitions, pools := step(definitionsStep, r.definitions), step(poolsStep, calicoPools(n))
+	definitions := step(definitionsStep, r.definitions)
+	pools := step(poolsStep, calicoPools(n))
 	objects, err := calicoWorkloads(in, r)
 	if err = errors.Join(stepErr, err); err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
@@ -160,7 +164,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = []plan.Step{definitions, workloads}
 	case speaksBGP(n) && in.Running:
 		// Felix restarts when the encapsulation changes, but its Pod stays Ready for three more probes.
-		pools.Ensures, pools.HealthyFor = workloads.Ensures, 25*time.Second
+		pools.Ensures = workloads.Ensures
+		pools.HealthyFor = 25 * time.Second
 		steps = []plan.Step{definitions, workloads, pools}
 	}
 	// Prune last, because Typha must keep running while any node uses it.

@@ -27,7 +27,8 @@ func withCalico(t *testing.T, network string, had *facts.Calico) component.Conte
 	}
 	f := in.Hosts["cp1"]
 	f.Kubernetes.Calico = had
-	in.Hosts, in.Running = map[string]facts.Host{"cp1": f, "w1": in.Hosts["w1"]}, true
+	in.Hosts = map[string]facts.Host{"cp1": f, "w1": in.Hosts["w1"]}
+	in.Running = true
 	return in
 }
 
@@ -130,7 +131,8 @@ func TestPulledCalicoWarnsAboutNewerIPSets(t *testing.T) {
 		want     bool
 	}{{"calico@v3", 6, false}, {"node@sha256:1", 5, false}, {"node@sha256:1", 6, true}} {
 		in := withCalico(t, "plugin: calico", pool26())
-		parts, f := in.BundleOf(v1alpha1.Host{}).Parts, in.Hosts["cp1"]
+		parts := in.BundleOf(v1alpha1.Host{}).Parts
+		f := in.Hosts["cp1"]
 		for i := range parts {
 			parts[i].Source, parts[i].Verified = c.source, "by a pull"
 		}

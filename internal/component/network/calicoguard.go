@@ -23,7 +23,8 @@ func calicoGuard(in component.Context) []plan.Finding {
 	joined := false
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if k := in.Hosts[h.Name].Kubernetes; k.Joined {
-			joined, had = true, cmp.Or(had, k.Calico)
+			joined = true
+			had = cmp.Or(had, k.Calico)
 		}
 	}
 	routed := had != nil && len(had.BlockSizes) > 0

@@ -45,7 +45,9 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resource {
 	n := in.Cluster.Network
 	v4, v6 := families(n)
-	name, mtu := "k8s-pod-network", n.MTU // if 0, Felix detects the MTU
+	// if 0, Felix detects the MTU
+	name := "k8s-pod-network"
+	mtu := n.MTU
 	ipam := map[string]any{"type": "calico-ipam",
 		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
 	if n.Plugin != v1alpha1.Calico {
@@ -58,7 +60,8 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 			ranges = append(ranges, []map[string]string{{"subnet": subnet}})
 		}
 		// Using the same network name keeps the addresses of existing Pods on the bridge allocated.
-		name, ipam = cniNetwork, map[string]any{"type": "host-local", "ranges": ranges}
+		name = cniNetwork
+		ipam = map[string]any{"type": "host-local", "ranges": ranges}
 		mtu = podMTU(in, h)
 	}
 	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers always encode

@@ -93,7 +93,8 @@ func calicoEnv(c *cluster.Cluster) []any {
 	if n.Plugin == v1alpha1.Calico {
 		maps.Copy(env, routingEnv(n, v4, v6))
 	} else {
-		env["CALICO_NETWORKING_BACKEND"], env["USE_POD_CIDR"] = "none", "true"
+		env["CALICO_NETWORKING_BACKEND"] = "none"
+		env["USE_POD_CIDR"] = "true"
 	}
 	list := []any{map[string]any{"name": "NODENAME",
 		"valueFrom": map[string]any{"fieldRef": map[string]any{"apiVersion": "v1", "fieldPath": "spec.nodeName"}}}}
@@ -113,14 +114,17 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 	for name, has := range map[string]bool{"IP": v4, "IP6": v6} {
 		env[name] = "none"
 		if has {
-			env[name], env[name+"_AUTODETECTION_METHOD"] = "autodetect", "kubernetes-internal-ip"
+			env[name] = "autodetect"
+			env[name+"_AUTODETECTION_METHOD"] = "kubernetes-internal-ip"
 		}
 	}
 	if !v4 {
 		env["CALICO_ROUTER_ID"] = "hash"
 	}
 	if mtu := strconv.Itoa(n.MTU); n.MTU > 0 {
-		env["FELIX_IPINIPMTU"], env["FELIX_VXLANMTU"], env["FELIX_VXLANMTUV6"] = mtu, mtu, mtu
+		env["FELIX_IPINIPMTU"] = mtu
+		env["FELIX_VXLANMTU"] = mtu
+		env["FELIX_VXLANMTUV6"] = mtu
 	}
 	return env
 }

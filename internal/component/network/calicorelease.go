@@ -38,7 +38,8 @@ func calicoImages() map[string]string {
 
 // releaseOf returns the Calico release from the manifest that the cluster file names, or else the bundled release.
 func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
-	own, text := in.Cluster.Network.Calico.Manifest, bundledRelease
+	own := in.Cluster.Network.Calico.Manifest
+	text := bundledRelease
 	if own != "" {
 		text = in.Cluster.CalicoManifest
 	}

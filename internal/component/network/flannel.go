@@ -28,8 +28,11 @@ func flannel(c *cluster.Cluster) plugin {
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
-		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is 20 bytes longer
-		p.vxlan4, p.vxlan6 = "flannel.1", "flannel-v6.1"
+		// the outer IPv6 header is 20 bytes longer
+		p.overhead4 = overhead
+		p.overhead6 = overhead + 20
+		p.vxlan4 = "flannel.1"
+		p.vxlan6 = "flannel-v6.1"
 		p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
 	}
 	return p
@@ -109,13 +112,16 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 		Backend: flannelBackend{Type: n.Flannel.Backend}}
 	for _, r := range n.PodRanges {
 		if strings.Contains(r, ":") {
-			config.EnableIPv6, config.IPv6Network = true, r
+			config.EnableIPv6 = true
+			config.IPv6Network = r
 		} else {
-			config.EnableIPv4, config.Network = true, r
+			config.EnableIPv4 = true
+			config.Network = r
 		}
 	}
 	if n.Flannel.Backend == v1alpha1.VXLAN {
-		config.Backend.Port, config.Backend.DirectRouting = n.Flannel.Port, n.Flannel.DirectRouting
+		config.Backend.Port = n.Flannel.Port
+		config.Backend.DirectRouting = n.Flannel.DirectRouting
 		if n.MTU > 0 {
 			config.Backend.MTU = n.MTU + overhead
 		}

@@ -37,9 +37,11 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 		return nil
 	}
 	for _, a := range in.Cluster.PodFamilyAddresses(h) {
-		family, unrouted := "IPv4", f.NoDefaultRoute.IPv4
+		family := "IPv4"
+		unrouted := f.NoDefaultRoute.IPv4
 		if a.Is6() {
-			family, unrouted = "IPv6", f.NoDefaultRoute.IPv6
+			family = "IPv6"
+			unrouted = f.NoDefaultRoute.IPv6
 		}
 		if unrouted {
 			list = append(list, plan.Finding{Host: h.Name,

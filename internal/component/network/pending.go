@@ -15,9 +15,12 @@ import (
 // Pending returns the network settings that an apply alone does not put into effect on a host. It reads only the
 // Cluster and Hosts of the context.
 func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
-	c, state := in.Cluster, in.Hosts[h.Name].PodNetwork
+	c := in.Cluster
+	state := in.Hosts[h.Name].PodNetwork
 	list := leftovers(c, state)
-	mtu, dnsField, servers := newPodMTU(in, h), "kubelet.clusterDNS", c.ClusterDNS()
+	mtu := newPodMTU(in, h)
+	dnsField := "kubelet.clusterDNS"
+	servers := c.ClusterDNS()
 	if cache := c.DNSCacheAddress(); cache.IsValid() {
 		servers = []string{cache.String()}
 	}
@@ -38,9 +41,11 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 		return list
 	}
 	for _, r := range state.Ranges {
-		field, mask := "network.nodeMask", c.Network.NodeMask
+		field := "network.nodeMask"
+		mask := c.Network.NodeMask
 		if r.Addr().Is6() {
-			field, mask = "network.nodeMaskIPv6", c.Network.NodeMaskIPv6
+			field = "network.nodeMaskIPv6"
+			mask = c.Network.NodeMaskIPv6
 		}
 		if r.Bits() != mask {
 			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)
@@ -60,11 +65,13 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 	has := func(parts ...facts.NetworkPart) bool {
 		return slices.ContainsFunc(parts, func(p facts.NetworkPart) bool { return slices.Contains(state.Parts, p) })
 	}
-	n, mode := c.Network, c.KubeProxy.Mode
+	n := c.Network
+	mode := c.KubeProxy.Mode
 	if mode == "" && has(facts.ProxyNFTables) { // the default mode differs between clusters
 		mode = v1alpha1.NFTables
 	}
-	isFlannel, isCalico := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c), n.Plugin == v1alpha1.Calico
+	isFlannel := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c)
+	isCalico := n.Plugin == v1alpha1.Calico
 	// The user's own flannel would write the subnet file again, which the apply removes.
 	dropsFlannel := n.Plugin == v1alpha1.NoPlugin && (has(facts.OwnFlannel) || len(state.Ranges) == 0)
 	for _, rule := range []struct {

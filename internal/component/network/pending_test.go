@@ -19,7 +19,9 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		s.Tunnels = append(s.Tunnels, facts.Tunnel{Name: "flannel-v6.1", Port: 8472, MTU: 1300, ParentMTU: 1450})
 	}
 	calico := func(s *state) {
-		s.Tunnels, s.CalicoMTU, s.Parts = nil, 1400, []facts.NetworkPart{facts.CalicoVXLANRoutes}
+		s.Tunnels = nil
+		s.CalicoMTU = 1400
+		s.Parts = []facts.NetworkPart{facts.CalicoVXLANRoutes}
 	}
 	for _, c := range []struct {
 		file   string
@@ -57,7 +59,8 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		{"addons: {nodeLocalDNS: {enabled: true}}", nil, "addons.nodeLocalDNS NeedsNewPods"},
 	} {
 		in := input(t, c.file+"\n")
-		h, f := in.Cluster.Hosts[0], in.Hosts["cp1"]
+		h := in.Cluster.Hosts[0]
+		f := in.Hosts["cp1"]
 		f.PodNetwork = state{Ranges: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")},
 			Tunnels: []facts.Tunnel{{Name: "flannel.1", Port: 8472, MTU: 1400, ParentMTU: 1450}},
 			Pods:    []facts.PodGroup{{MTU: 1400, NameServer: "10.96.0.10"}},

@@ -50,7 +50,8 @@ func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 func evictionStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 	d.Timeout = in.Cluster.DrainTimeout(h)
 	s := plan.NodeStep(in.Executor, plan.DrainKey, h.Name)
-	s.Group, s.Until = cluster.GroupOf(h), plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}
+	s.Group = cluster.GroupOf(h)
+	s.Until = plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}
 	s.Resources = []resource.Resource{d}
 	s.Needs = append(transition.Settled(in, h), component.Access, component.Networked, component.Images(h.Name))
 	return s
@@ -65,7 +66,8 @@ func EvictingTaints(h v1alpha1.Host) []kubenode.Taint {
 // them.
 func taintingDrains(in component.Context) map[string]drain.Drain {
 	hosts := lists.Filter(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return in.Untainted[h.Name] })
-	together, drains := map[string][]string{}, map[string]drain.Drain{}
+	together := map[string][]string{}
+	drains := map[string]drain.Drain{}
 	for _, h := range hosts {
 		key := fmt.Sprint(EvictingTaints(h))
 		together[key] = append(together[key], h.Name)

@@ -40,7 +40,8 @@ func Component() component.Component {
 // Steps returns the steps for each reachable node.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
-	unreachable, tainting := in.Unreachable(), taintingDrains(in)
+	unreachable := in.Unreachable()
+	tainting := taintingDrains(in)
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
@@ -53,7 +54,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			node.Runtime = in.Runtime(h).Name
 		}
 		d, tainted := tainting[h.Name]
-		d.API, d.Node, d.Returns, d.Unreachable = in.API, h.Name, true, unreachable
+		d.API = in.API
+		d.Node = h.Name
+		d.Returns = true
+		d.Unreachable = unreachable
 		if transition.Drains(in, h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
 			if transition.DropsCheckpointsLast(in, h) {
@@ -64,7 +68,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			steps = append(steps, taintStep(in, h, d))
 		}
 		s := plan.NodeStep(in.Executor, Key, h.Name)
-		s.Resources, s.Needs = []resource.Resource{node}, []plan.Goal{component.Kubelet(h.Name), component.Access}
+		s.Resources = []resource.Resource{node}
+		s.Needs = []plan.Goal{component.Kubelet(h.Name), component.Access}
 		if transition.RuntimeUnproven(in, h) {
 			s.Needs = append(s.Needs, component.RuntimesProven)
 		}
@@ -103,7 +108,8 @@ func becomesNode(in component.Context, h v1alpha1.Host) bool {
 func Labels(h v1alpha1.Host) map[string]string {
 	labels := map[string]string{}
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		labels[cluster.ControlPlaneRole], labels[noBalancerLabel] = "", ""
+		labels[cluster.ControlPlaneRole] = ""
+		labels[noBalancerLabel] = ""
 	}
 	maps.Copy(labels, h.Labels)
 	if h.Pool != "" {

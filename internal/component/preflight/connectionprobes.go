@@ -53,9 +53,12 @@ func probeTCP(all []Connection, collect Collect) (results []Connection) {
 
 // probeUDP opens one port on each receiver, sends the senders' names to it, and queries which names are missing.
 func probeUDP(all []Connection, collect Collect) (results []Connection) {
-	ports, targets, senders := map[string]netip.AddrPort{}, map[string][]netip.AddrPort{}, map[string][]string{}
+	ports := map[string]netip.AddrPort{}
+	targets := map[string][]netip.AddrPort{}
+	senders := map[string][]string{}
 	for _, c := range all {
-		ports[c.To], senders[c.To] = c.At, append(senders[c.To], c.From)
+		ports[c.To] = c.At
+		senders[c.To] = append(senders[c.To], c.From)
 		targets[c.From] = append(targets[c.From], c.At)
 	}
 	query[bool](collect, ports, func(_ string, at netip.AddrPort) resource.Report {
@@ -81,7 +84,8 @@ func probeUDP(all []Connection, collect Collect) (results []Connection) {
 // query runs one report on each host that has an input, and returns the results of those that succeeded.
 func query[Result, Input any](collect Collect, inputs map[string]Input,
 	report func(host string, in Input) resource.Report) map[string]Result {
-	reports, results := map[string][]resource.Report{}, map[string]Result{}
+	reports := map[string][]resource.Report{}
+	results := map[string]Result{}
 	for host, in := range inputs {
 		reports[host] = []resource.Report{report(host, in)}
 	}

@@ -69,12 +69,14 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 				stops := hosts[from.Name].Firewall != "" && c.PreparationOf(from).Firewall == v1alpha1.Disable
 				if from.Name != to.Name && (tested[from.Name] || tested[to.Name]) && addresses[from.Name].IsValid() &&
 					!stops && !added[one] {
-					added[one], list = true, append(list, one)
+					added[one] = true
+					list = append(list, one)
 				}
 			}
 		}
 	}
-	planes, nodes := c.With(v1alpha1.ControlPlane), c.Nodes()
+	planes := c.With(v1alpha1.ControlPlane)
+	nodes := c.Nodes()
 	for _, e := range c.EtcdClusters() {
 		add("tcp", e.ClientPort, planes, e.Hosts...)
 		add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
@@ -96,7 +98,8 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 // these hosts. Of too many workers, it takes an even sample.
 func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool,
 ) (addresses map[string]netip.Addr, tested map[string]bool) {
-	addresses, tested = map[string]netip.Addr{}, map[string]bool{}
+	addresses = map[string]netip.Addr{}
+	tested = map[string]bool{}
 	for _, isSelected := range []bool{true, false} {
 		group := lists.Filter(c.Hosts, func(h v1alpha1.Host) bool { return selected(hosts[h.Name]) == isSelected })
 		stride := (len(group) + maxTested - 1) / maxTested
@@ -117,7 +120,8 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 // ClosedPorts returns the findings of a plan about failed connections. They block a new cluster as a whole. In a
 // running cluster, they block only the hosts that join, and only warn if a sick member is the likelier cause.
 func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
-	byHost, running := map[string][]Connection{}, inventory.Bootstrapped(hosts)
+	byHost := map[string][]Connection{}
+	running := inventory.Bootstrapped(hosts)
 	type use struct {
 		host string
 		port uint16
@@ -134,7 +138,8 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 	withMember := func(r Connection) bool { return running && IsNew(hosts[r.From]) != IsNew(hosts[r.To]) }
 	ofEtcd := map[int]bool{} // a new member that cannot reach all others endangers the quorum
 	for _, e := range c.EtcdClusters() {
-		ofEtcd[e.ClientPort], ofEtcd[e.PeerPort] = true, true
+		ofEtcd[e.ClientPort] = true
+		ofEtcd[e.PeerPort] = true
 	}
 	works := map[use]bool{}
 	for _, r := range results {
@@ -170,7 +175,8 @@ func DescribeClosed(failed []Connection) string {
 		port := component.Port{Protocol: r.Protocol, Number: int(r.At.Port())}.String()
 		pair := r.From + " to " + r.To
 		if pairs[port] == nil {
-			ports, pair = append(ports, port), fmt.Sprintf("%s (%s: %s)", pair, r.At.Addr(), r.Failure)
+			ports = append(ports, port)
+			pair = fmt.Sprintf("%s (%s: %s)", pair, r.At.Addr(), r.Failure)
 		}
 		pairs[port] = append(pairs[port], pair)
 	}

@@ -23,7 +23,8 @@ func hostsOf(c *cluster.Cluster, joined int) map[string]facts.Host {
 	for i, h := range c.Hosts {
 		f := facts.Host{Addresses: lists.Map(h.InternalAddresses, netip.MustParseAddr)}
 		if i < joined {
-			f.Identity.Cluster, f.Kubernetes.Formed = "id", true
+			f.Identity.Cluster = "id"
+			f.Kubernetes.Formed = true
 		}
 		hosts[h.Name] = f
 	}

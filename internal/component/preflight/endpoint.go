@@ -49,7 +49,8 @@ func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 	why := ""
 	for _, host := range asked {
 		if unhealthy[host] != "" {
-			from, why = append(from, host), unhealthy[host]
+			from = append(from, host)
+			why = unhealthy[host]
 		}
 	}
 	if len(from) == 0 {

@@ -13,8 +13,8 @@ import (
 const external = "{kind: external, address: 10.0.0.10}"
 
 func TestAskersOfAnEndpoint(t *testing.T) {
-	plane, joined := facts.Host{Kubernetes: facts.Kubernetes{API: true}},
-		facts.Host{Kubernetes: facts.Kubernetes{Joined: true}}
+	plane := facts.Host{Kubernetes: facts.Kubernetes{API: true}}
+	joined := facts.Host{Kubernetes: facts.Kubernetes{Joined: true}}
 	unclaimed := plane
 	plane.Identity.Cluster = "id"
 	claimed := plane

@@ -31,7 +31,9 @@ const (
 // name server has dnsTime to respond.
 func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime time.Duration,
 ) map[string][]resource.Report {
-	reports, users, etcd := map[string][]resource.Report{}, map[string][]string{}, c.EtcdClusters()
+	reports := map[string][]resource.Report{}
+	users := map[string][]string{}
+	etcd := c.EtcdClusters()
 	for _, h := range c.Hosts {
 		f, reachable := hosts[h.Name]
 		if f.Identity.Cluster != "" && c.HasKubelet(h) {
@@ -88,9 +90,11 @@ func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
 	var paths kubenode.Paths
 	_ = found.Get(id, &paths) // an unreachable host has its own finding
 	for _, m := range paths.Missing {
-		state, remedy := "does not exist", "Restore the file, or correct the setting that names it"
+		state := "does not exist"
+		remedy := "Restore the file, or correct the setting that names it"
 		if m.Target != "" {
-			state, remedy = "is a dangling symbolic link to "+m.Target, "Restore the link's target, or replace the link"
+			state = "is a dangling symbolic link to " + m.Target
+			remedy = "Restore the link's target, or replace the link"
 		}
 		findings = append(findings, plan.NewFinding(plan.SeverityError, host,
 			condition.Newf(condition.PathMissing, m.Path, "%s %s, so new Pods cannot start", m.Path, state), remedy))
@@ -105,10 +109,12 @@ func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
 
 // Unwritable returns the reason, if any, why a file system accepts no writes, and its remedy.
 func Unwritable(r measure.Room) (fault condition.Condition, remedy string) {
-	reason, state := condition.DiskFull, "is full"
+	reason := condition.DiskFull
+	state := "is full"
 	switch {
 	case r.ReadOnly:
-		reason, state = condition.DiskError, "is read-only"
+		reason = condition.DiskError
+		state = "is read-only"
 		remedy = `Check "dmesg" for disk errors, then remount the file system`
 	case r.Size > 0 && r.Free < minFreeBytes:
 		remedy = FreeSpace(r.Dir)
@@ -128,14 +134,17 @@ func FreeSpace(dir string) string {
 
 // nameServerFindings reports the servers that responded to none of the nodes that queried them.
 func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (findings []plan.Finding) {
-	silent, responded := map[string]condition.Condition{}, map[string]bool{}
+	silent := map[string]condition.Condition{}
+	responded := map[string]bool{}
 	for _, h := range c.Hosts {
 		var results []measure.NameServer
 		_ = found[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
 		for _, r := range results {
 			fault := silent[r.Address].WithPeers(h.Name)
-			fault.Subject, fault.Message = r.Address, r.Why
-			silent[r.Address], responded[r.Address] = fault, responded[r.Address] || r.Why == ""
+			fault.Subject = r.Address
+			fault.Message = r.Why
+			silent[r.Address] = fault
+			responded[r.Address] = responded[r.Address] || r.Why == ""
 		}
 	}
 	resolves := slices.ContainsFunc(upstreams(c), func(server string) bool { return responded[server] })
@@ -143,12 +152,17 @@ func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (fi
 		if responded[server] {
 			continue
 		}
-		fault, severity, source, effect := silent[server], plan.SeverityWarning, "the hosts' resolver settings", ""
+		fault := silent[server]
+		severity := plan.SeverityWarning
+		source := "the hosts' resolver settings"
+		effect := ""
 		fault.Reason = condition.LookupFailed
 		if slices.Contains(upstreams(c), server) {
-			fault.Reason, source = condition.UpstreamDNSDown, "addons.coreDNS.upstream"
+			fault.Reason = condition.UpstreamDNSDown
+			source = "addons.coreDNS.upstream"
 			if !resolves {
-				severity, effect = plan.SeverityError, ", so Pods cannot resolve external names"
+				severity = plan.SeverityError
+				effect = ", so Pods cannot resolve external names"
 			}
 		}
 		fault = fault.Prefixed(fmt.Sprintf("name server %s does not respond to %s%s: ", server,

@@ -23,7 +23,8 @@ func TestPublicPodNetworkWarnsAboutNewNodes(t *testing.T) {
 		{addresses: "10.0.0.11 203.0.113.1", file: routed},
 		{addresses: "203.0.113.1", file: "network: {plugin: none}", want: "the network plugin's ports on cp1"},
 	} {
-		spec, addresses := clustertest.Addressed(t, c.file), strings.Fields(c.addresses)
+		spec := clustertest.Addressed(t, c.file)
+		addresses := strings.Fields(c.addresses)
 		spec.Hosts[0].InternalAddresses = addresses[:1]
 		got := preflight.PublicPodNetwork(spec, map[string]facts.Host{"cp1": {
 			Identity: facts.Identity{Cluster: c.cluster}, Addresses: lists.Map(addresses, netip.MustParseAddr)}})

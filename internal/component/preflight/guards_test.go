@@ -37,7 +37,8 @@ func TestAdoptedClusterDoesNotOutgrowItsPodCIDR(t *testing.T) {
 		{"10.244.0.0/24", []bool{true, true, false}, false},
 	} {
 		c := clustertest.Addressed(t, "")
-		c.Adopted, c.Network.PodRanges = true, []string{tc.cidr}
+		c.Adopted = true
+		c.Network.PodRanges = []string{tc.cidr}
 		hosts := map[string]facts.Host{}
 		for i, h := range c.Nodes()[:len(tc.joined)] {
 			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: tc.joined[i]}}

@@ -17,7 +17,8 @@ import (
 // unreachable.
 func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var smallest plan.Finding
-	least, most := 0, 0
+	least := 0
+	most := 0
 	for _, h := range c.Nodes() {
 		a, _ := netip.ParseAddr(cluster.NodeAddress(h))
 		mtu := hosts[h.Name].MTUOf(a)
@@ -28,7 +29,8 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		most = max(most, fits)
 		if least == 0 || fits < least {
 			name, _, _ := hosts[h.Name].InterfaceOf(a)
-			least, smallest = fits, plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
+			least = fits
+			smallest = plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
 				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, mtu),
 				Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
 		}

@@ -67,14 +67,17 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 }
 
 func (r clusterRange) finding(host, relation string, items []overlap, remedy string) plan.Finding {
-	name, field := "Service", "serviceRanges"
+	name := "Service"
+	field := "serviceRanges"
 	if r.pods {
-		name, field = "Pod", "podRanges"
+		name = "Pod"
+		field = "podRanges"
 	}
 	var texts []string
 	var c condition.Condition
 	for _, o := range items {
-		texts, c = append(texts, o.text), c.WithPeers(o.captures)
+		texts = append(texts, o.text)
+		c = c.WithPeers(o.captures)
 	}
 	return plan.Finding{Reason: condition.NetworkOverlap, Host: host, Subject: r.String(), Peer: c.Peer,
 		Message: fmt.Sprintf("the %s CIDR %s %s %s", name, r.Prefix, relation,

@@ -49,7 +49,8 @@ func TestOverlaps(t *testing.T) {
 			pods + "overlaps the name server 10.244.0.2"},
 	} {
 		cluster := clustertest.Addressed(t, "")
-		cluster.Network.Plugin, cluster.Network.ServiceRanges = c.plugin, []string{"10.96.0.0/16"}
+		cluster.Network.Plugin = c.plugin
+		cluster.Network.ServiceRanges = []string{"10.96.0.0/16"}
 		cluster.Network.PodRanges = []string{"10.244.0.0/16", "fd00:244::/56"}
 		got := ""
 		for _, f := range Overlaps(cluster, map[string]facts.Host{"w1": c.host}) {

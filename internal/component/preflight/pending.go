@@ -23,7 +23,8 @@ func pendingOn(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host)
 	if !hosts[h.Name].Kubernetes.Joined {
 		return nil
 	}
-	list, state := network.Pending(component.Context{Cluster: c, Hosts: hosts}, h), hosts[h.Name].PodNetwork
+	list := network.Pending(component.Context{Cluster: c, Hosts: hosts}, h)
+	state := hosts[h.Name].PodNetwork
 	limits := strings.TrimSpace(cluster.LimitDirectives(c.PreparationOf(h)))
 	for _, pods := range state.Pods {
 		if state.Limits != "" && (pods.OldLimits || state.Limits != limits) {
@@ -52,10 +53,13 @@ func PendingSettings(c *cluster.Cluster, hosts map[string]facts.Host) (list []pl
 		for _, p := range pendingOn(c, hosts, h) {
 			i := slices.IndexFunc(all, func(s pendingSetting) bool { return s.Field == p.Field && s.State == p.State })
 			if i < 0 {
-				i, all = len(all), append(all, pendingSetting{Pending: p})
+				i = len(all)
+				all = append(all, pendingSetting{Pending: p})
 			}
 			s := &all[i]
-			s.hosts, s.pods, s.count = append(s.hosts, h.Name), append(s.pods, p.Pods.Names...), s.count+p.Pods.Count
+			s.hosts = append(s.hosts, h.Name)
+			s.pods = append(s.pods, p.Pods.Names...)
+			s.count += p.Pods.Count
 		}
 	}
 	for _, s := range all {
@@ -72,7 +76,8 @@ type pendingSetting struct {
 }
 
 func (s pendingSetting) finding() plan.Finding {
-	needs, remedy := "a reboot", `run "kubewright node reboot --needed"`
+	needs := "a reboot"
+	remedy := `run "kubewright node reboot --needed"`
 	switch s.Needs {
 	case condition.NeedsNewPods:
 		named := s.pods[:min(len(s.pods), facts.MaxNamedPods)]
@@ -80,9 +85,11 @@ func (s pendingSetting) finding() plan.Finding {
 		if more := s.count - len(named); more > 0 {
 			pods += fmt.Sprintf(" and %d more", more)
 		}
-		needs, remedy = "new Pods", "re-create "+pods+", or "+remedy
+		needs = "new Pods"
+		remedy = "re-create " + pods + ", or " + remedy
 	case condition.NeedsNewNode:
-		needs, remedy = "new Node objects", "renumber one node at a time: "+renumbering
+		needs = "new Node objects"
+		remedy = "renumber one node at a time: " + renumbering
 	}
 	return plan.Finding{Reason: s.Needs, Subject: s.Field, Remedy: "Once the cluster file is applied, " + remedy,
 		Message: fmt.Sprintf("%s needs %s on %s: %s", s.Field, needs, words.Join(slices.Compact(s.hosts), 5), s.State)}

@@ -21,7 +21,8 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 	if len(c.Manifests)+len(c.Charts) > 0 {
 		install = `If a manifest or chart installs it, add "provides" to that entry. Otherwise install it with: `
 	}
-	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
+	pods := "Pod CIDR " + strings.Join(c.Network.PodRanges, ",")
+	api := ""
 	if c.KubeProxy.Disabled { // without kube-proxy, the Service default/kubernetes does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
 		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,

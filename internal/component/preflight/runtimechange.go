@@ -13,7 +13,8 @@ import (
 // replace, and the host to request it from. The host is empty if there is nothing to ask.
 func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubenode.RuntimeUsersReport, string) {
 	in := component.Context{Cluster: c, Hosts: hosts}
-	report, host := kubenode.RuntimeUsersReport{Leaves: map[string]string{}}, component.Executor(c, hosts)
+	report := kubenode.RuntimeUsersReport{Leaves: map[string]string{}}
+	host := component.Executor(c, hosts)
 	for _, h := range c.Nodes() {
 		if transition.ChangesRuntime(in, h) {
 			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime

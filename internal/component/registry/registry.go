@@ -127,7 +127,8 @@ func settingsFile(in component.Context, h v1alpha1.Host) files.File {
 }
 
 func usersFile(c *cluster.Cluster) files.File {
-	users, puller := registry.Users{}, c.Registry.PullCredentials
+	users := registry.Users{}
+	puller := c.Registry.PullCredentials
 	for name, password := range c.RegistryPasswords {
 		pushes := puller == nil || puller.Username != name
 		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, pushes)

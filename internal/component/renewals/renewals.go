@@ -73,7 +73,8 @@ func certifying(steps []plan.Step) map[string][]plan.Step {
 
 // grants returns the certificate requests that control plane nodes sign for other hosts, by host and resource ID.
 func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[string]pki.Request {
-	all, records := map[string]map[string]pki.Request{}, source.Recorded(in.Cluster, in.Hosts)
+	all := map[string]map[string]pki.Request{}
+	records := source.Recorded(in.Cluster, in.Hosts)
 	for _, h := range signingClients(in.Cluster) {
 		steps := byHost[h.Name]
 		_, answered := in.Hosts[h.Name]
@@ -84,7 +85,8 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				if c, ok := anyStage(r).(resource.Certified); ok && certified(r) {
-					id, request := r.ID().String(), c.Requested()
+					id := r.ID().String()
+					request := c.Requested()
 					// an etcd peer certificate may contain an address that only the host itself reports
 					if !answered {
 						request.Addresses = records.Certified(h.Name, id, request.Addresses)
@@ -133,7 +135,8 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {
 			if existing, ok := r.(files.OwnProgram); ok { // reuse the copy that the backup step installs
-				program, s.Resources = existing, nil
+				program = existing
+				s.Resources = nil
 			}
 		}
 	}

@@ -39,13 +39,15 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 				leaves = append(leaves, r.ID())
 				s.Certificates = append(s.Certificates, encoded(resource.Encode(anyStage(r))))
 			} else if reader := readerOf(r, leaves); reader != nil {
-				restarts, s.Readers = true, append(s.Readers, encoded(resource.Encode(reader)))
+				restarts = true
+				s.Readers = append(s.Readers, encoded(resource.Encode(reader)))
 			}
 			if own, ok := r.(credential.Certificate); ok && !hasKeys(h) && own.Request.CommonName == h.Name {
 				if !slices.Contains(own.Request.DNSNames, registry.PeerName) {
 					s.Identities = append(s.Identities, own.Path)
 				} else if !in.Cluster.HasAnyMember(h) {
-					s.Identities, s.AsRegistry = append(s.Identities, own.Path), true
+					s.Identities = append(s.Identities, own.Path)
+					s.AsRegistry = true
 				}
 			}
 		}
@@ -57,7 +59,9 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 		}
 	}
 	if hasKeys(h) {
-		s.Lock, s.Grants, s.Sources = lock(in.Cluster), granted.grants, granted.sources
+		s.Lock = lock(in.Cluster)
+		s.Grants = granted.grants
+		s.Sources = granted.sources
 		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 		return s, failed
 	}
@@ -75,13 +79,16 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 func anyStage(r resource.Resource) resource.Resource {
 	switch r := r.(type) {
 	case credential.Certificate:
-		r.Request.Trust, r.Request.Chain = "", ""
+		r.Request.Trust = ""
+		r.Request.Chain = ""
 		return r
 	case credential.Kubeconfig:
-		r.Request.Trust, r.Request.Chain = "", ""
+		r.Request.Trust = ""
+		r.Request.Chain = ""
 		return r
 	case credential.KubeletIdentity:
-		r.Request.Trust, r.Request.Chain = "", ""
+		r.Request.Trust = ""
+		r.Request.Chain = ""
 		return r
 	}
 	return r
@@ -100,7 +107,9 @@ func readerOf(r resource.Resource, leaves []resource.ID) resource.Resource {
 		return nil
 	}
 	if u, ok := r.(systemd.Unit); ok {
-		u.RestartOn, u.EndFirst = by, nil // Pods are stopped first only during upgrades
+		// Pods are stopped first only during upgrades
+		u.RestartOn = by
+		u.EndFirst = nil
 		return u
 	}
 	return r

@@ -23,7 +23,8 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 	k := in.Hosts[h.Name].Kubernetes
 	h.Runtime = v1alpha1.HostRuntime{Name: k.Runtime, Root: k.RuntimeRoot}
 	r := in.Cluster.RuntimeOf(h)
-	r.Docker.External, r.CRIO.External = in.Hosts[h.Name].Docker.External, in.Hosts[h.Name].CRIO.External
+	r.Docker.External = in.Hosts[h.Name].Docker.External
+	r.CRIO.External = in.Hosts[h.Name].CRIO.External
 	return r
 }
 
@@ -31,7 +32,9 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 // Nothing of the new runtime is installed before the host's disruption slot. The old runtime is pruned afterwards, like
 // any other orphaned resource.
 func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
-	from, to, images := formerRuntime(in, h), in.Cluster.RuntimeOf(h), imagesOf(in, h)
+	from := formerRuntime(in, h)
+	to := in.Cluster.RuntimeOf(h)
+	images := imagesOf(in, h)
 	s.Resources = append(s.Resources, engineOf(to).images(in, h, images))
 	if copiesImages(from, to) && !in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		copied := container.ImagesCopied{Root: to.Root, Ctr: bundle.ProgramPath("ctr")}
@@ -52,7 +55,8 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
 	if !transition.ChangesRuntimeLast(in, h) { // the host's other steps run afterwards and make it healthy
-		s.Provides, s.Stops = append(s.Provides, component.Images(h.Name)), stoppedWithPods(in, h)
+		s.Provides = append(s.Provides, component.Images(h.Name))
+		s.Stops = stoppedWithPods(in, h)
 		return s
 	}
 	s.Restarts = stoppedWithPods(in, h)
@@ -88,8 +92,10 @@ func copiesImages(from, to v1alpha1.Runtime) bool {
 // changeFinding returns a warning about the disruption that a runtime change causes, or a finding that blocks the
 // change.
 func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
-	from, to := formerRuntime(in, h), in.Cluster.RuntimeOf(h)
-	kubelet, change := in.Hosts[h.Name].Kubernetes.KubeletVersion, from.Name+" will be replaced by "+to.Name
+	from := formerRuntime(in, h)
+	to := in.Cluster.RuntimeOf(h)
+	kubelet := in.Hosts[h.Name].Kubernetes.KubeletVersion
+	change := from.Name + " will be replaced by " + to.Name
 	if kubelet != "" && semver.MajorMinor(kubelet) != semver.MajorMinor(transition.ControlPlaneBundle(in).Kubernetes) {
 		return plan.Finding{Host: h.Name, Blocks: true,
 			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
@@ -117,7 +123,8 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Message: change + ", but Docker is not responding, so its images cannot be copied",
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
-	pods, images := "all Pods on the host restart without a drain", "images that are not in the bundle are pulled again"
+	pods := "all Pods on the host restart without a drain"
+	images := "images that are not in the bundle are pulled again"
 	if transition.Drains(in, h) {
 		pods = "the node is drained, and its remaining Pods restart"
 	}

@@ -47,7 +47,8 @@ func TestChangeBesideOwnDocker(t *testing.T) {
 		{"containerd", "name: docker, docker: {external: true}", "The bundle's containerd stays", false},
 	} {
 		f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: c.from}}
-		f.Docker.ContainerdRoot, f.Docker.ContainerdBundled = "/srv/containerd", c.from == "containerd"
+		f.Docker.ContainerdRoot = "/srv/containerd"
+		f.Docker.ContainerdBundled = c.from == "containerd"
 		in := component.Context{Cluster: load(t, "runtime: {"+c.to+"}\n"), Bundle: bundle.NewSet(testBundle()),
 			Hosts: map[string]facts.Host{"cp1": f}}
 		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||

@@ -85,7 +85,8 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 		return s
 	}
 	s.unloadable = map[string]obstacle{}
-	own, b := namesOf(imagesOf(in, h)), in.BundleOf(h)
+	own := namesOf(imagesOf(in, h))
+	b := in.BundleOf(h)
 	for _, image := range all.Images {
 		if slices.Contains(own, image.Name) || (!image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker)) {
 			continue

@@ -17,7 +17,8 @@ import (
 )
 
 func TestCollectedSteps(t *testing.T) {
-	amd64, web := map[string]string{"linux/amd64": "sha256:1"}, []string{"web"}
+	amd64 := map[string]string{"linux/amd64": "sha256:1"}
+	web := []string{"web"}
 	all := &application.Collected{Images: []application.Image{
 		{Name: "r/agent:1", Manifests: amd64, Users: web, ControlPlanes: true},
 		{Name: "r/arm:1", Manifests: map[string]string{"linux/arm64": "sha256:2"}, Users: web},

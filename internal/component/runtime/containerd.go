@@ -54,7 +54,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			restart := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
 			read := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
 			for _, file := range read {
-				list, restart = append(list, file), append(restart, file.ID())
+				list = append(list, file)
+				restart = append(restart, file.ID())
 			}
 			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart}
 			// The time of the directory shows that a drop-in was deleted.

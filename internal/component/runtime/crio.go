@@ -58,7 +58,8 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	runc := bundle.ProgramPath("runc")
 	if !f.RaisePriority {
 		wrapper := crioRunc()
-		list, runc = append(list, wrapper), wrapper.Path
+		list = append(list, wrapper)
+		runc = wrapper.Path
 	}
 	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
 		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))+
@@ -71,11 +72,13 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	unit := systemd.Unit{Name: crioUnit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{files.Program{Name: "crio"}.ID()}}
 	for _, file := range atStart {
-		list, unit.RestartOn = append(list, file), append(unit.RestartOn, file.ID())
+		list = append(list, file)
+		unit.RestartOn = append(unit.RestartOn, file.ID())
 	}
 	pinned := append(namesOf(imagesOf(in, h)), collectedNames(in, h)...)
 	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(pinned)} {
-		list, unit.ReloadOn = append(list, file), append(unit.ReloadOn, file.ID())
+		list = append(list, file)
+		unit.ReloadOn = append(unit.ReloadOn, file.ID())
 	}
 	return append(list, unit, systemd.InputsOf(unit, resource.TrustStores()...))
 }

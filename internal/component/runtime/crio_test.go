@@ -19,7 +19,8 @@ import (
 
 func crioContext(t *testing.T, more string, worker facts.Host) component.Context {
 	t.Helper()
-	b, p := testBundle(), bundle.Part{Kind: bundle.Programs, Name: "cri-o", Version: "v1.34.0"}
+	b := testBundle()
+	p := bundle.Part{Kind: bundle.Programs, Name: "cri-o", Version: "v1.34.0"}
 	for _, name := range []string{"crio", "crio-import", "pinns"} {
 		p.Blobs = append(p.Blobs, bundle.Blob{Digest: hash("e"), MediaType: bundle.ProgramLayer, Title: name})
 	}

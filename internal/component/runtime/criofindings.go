@@ -18,7 +18,8 @@ const podmanRoot = "/var/lib/containers/storage"
 // that upstream does not support.
 func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	var list []plan.Finding
-	r, has := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Kubernetes
+	r := in.Cluster.RuntimeOf(h)
+	has := in.Hosts[h.Name].Kubernetes
 	if own := in.Hosts[h.Name].CRIO; own.External && (own.Unreachable == "" || has.Runtime == r.Name) {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 			Message: "the host already has its own CRI-O, which the bundle's CRI-O would replace",
@@ -34,7 +35,8 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}
 	for _, p := range in.BundleOf(h).Parts {
-		minor, kubernetes := semver.MajorMinor(p.Version), semver.MajorMinor(in.Bundle.Kubernetes)
+		minor := semver.MajorMinor(p.Version)
+		kubernetes := semver.MajorMinor(in.Bundle.Kubernetes)
 		if p.Kind == bundle.Programs && p.Name == r.Name && minor != kubernetes {
 			list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(
 				"upstream supports CRI-O %s only with Kubernetes %s, not with %s", p.Version, minor, kubernetes),

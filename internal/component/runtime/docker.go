@@ -76,7 +76,8 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
 		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " stop $id; done"
 		p.Tasks = dockerState + "/containerd/daemon/io.containerd.runtime.v2.task/moby"
-		p.Mounts, p.Namespaces = append(p.Mounts, r.Root+"/overlay2", r.Root+"/containers"), dockerState+"/netns/"
+		p.Mounts = append(p.Mounts, r.Root+"/overlay2", r.Root+"/containers")
+		p.Namespaces = dockerState + "/netns/"
 	}
 	p.Remove = []string{"sh", "-c", "systemctl start " + facts.DockerUnit + "; " + remove}
 	return p

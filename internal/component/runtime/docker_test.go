@@ -25,7 +25,8 @@ func TestDockerSteps(t *testing.T) {
 			bundle.Part{Kind: bundle.Image, Name: "kubewright.dev/host-" + name + ":1", Digest: hash("f").String()})
 	}
 	returned := fitDocker()
-	returned.ContainerdRoot, returned.ContainerdBundled = "/srv/containerd", true
+	returned.ContainerdRoot = "/srv/containerd"
+	returned.ContainerdBundled = true
 	for name, c := range map[string]struct {
 		runtime string
 		host    facts.Host

@@ -49,10 +49,13 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		list = append(list, files.Directory{Path: dir},
 			files.NewFile(dir+"/kubewright.conf", dockerHeader+"[Scope]\nDelegate=blkio cpuacct devices\n"))
 	}
-	reads, proxy := []resource.ID{home.ID(), config.ID()}, ""
+	reads := []resource.ID{home.ID(), config.ID()}
+	proxy := ""
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = "/etc/docker/proxy.env"
-		list, reads, proxy = append(list, file), append(reads, file.ID()), "EnvironmentFile="+file.Path+"\n"
+		list = append(list, file)
+		reads = append(reads, file.ID())
+		proxy = "EnvironmentFile=" + file.Path + "\n"
 	}
 	return slices.Concat(list, dockerCAs(in.Cluster), dockerContainerd(in, h, r),
 		dockerService(in, h, facts.DockerUnit, `Description=Docker
@@ -100,7 +103,9 @@ func dockerJSON(config map[string]any) string {
 // dockerLogOptions returns the options that make Docker rotate logs according to the kubelet's settings. Docker rotates
 // slightly earlier, because the kubelet's own attempt would fail.
 func dockerLogOptions(kubelet map[string]any) map[string]string {
-	size, count := int64(10<<20), "5" // the kubelet's defaults
+	// the kubelet's defaults
+	size := int64(10 << 20)
+	count := "5"
 	if q, err := quantity.ParseQuantity(fmt.Sprint(kubelet["containerLogMaxSize"])); err == nil {
 		size = q.Value()
 	}

@@ -24,7 +24,8 @@ const (
 
 // dockerFindings returns the findings that block Docker on a host, and warnings about its limitations.
 func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
-	r, f := in.Cluster.RuntimeOf(h), in.Hosts[h.Name]
+	r := in.Cluster.RuntimeOf(h)
+	f := in.Hosts[h.Name]
 	var list []plan.Finding
 	if r.Docker.External {
 		list = append(checkExternalDocker(in.Cluster, f), ignoredSettings(in.Cluster, h, f.Docker.Root)...)
@@ -84,7 +85,8 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 
 // checkExternalDocker returns the findings that prevent a host's own Docker from running Pods.
 func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
-	d, check := f.Docker, externalCheck{name: v1alpha1.Docker, service: "docker", inUse: f.Kubernetes.Runtime}
+	d := f.Docker
+	check := externalCheck{name: v1alpha1.Docker, service: "docker", inUse: f.Kubernetes.Runtime}
 	set := func(setting string) string {
 		return "Set " + setting + " in " + facts.DockerConfig + ", and restart Docker"
 	}

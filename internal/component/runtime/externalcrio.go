@@ -17,7 +17,8 @@ import (
 
 // onExternalCRIO adapts the engine of the bundle's CRI-O to a host's own. It needs no optional part of a bundle.
 func onExternalCRIO(e engine) engine {
-	e.programs, e.findings = []string{"crictl", "cni"}, externalCRIOFindings
+	e.programs = []string{"crictl", "cni"}
+	e.findings = externalCRIOFindings
 	e.resources = func(in component.Context, h v1alpha1.Host, _ string) []resource.Resource {
 		return loginsAndDropIns(in.Cluster, h, crioUnit)
 	}
@@ -27,7 +28,8 @@ func onExternalCRIO(e engine) engine {
 	}
 	// podman shares the storage and the state of crun or runc, so Pods are counted by their UTS namespaces. Containers
 	// stop first, because CRI-O leaves them running if the network teardown fails.
-	e.pods.Tasks, e.pods.Mounts = "/run/utsns", append(crioNamespaces(), kubeletRoot)
+	e.pods.Tasks = "/run/utsns"
+	e.pods.Mounts = append(crioNamespaces(), kubeletRoot)
 	e.pods.Remove = []string{"sh", "-c", fmt.Sprintf(`%[1]s ps --quiet | xargs -r -n 1 -P 16 %[1]s stop --timeout 1
 %[1]s rmp --all --force
 running=$(%[1]s ps --quiet) && [ -z "$running" ] || exit 1
@@ -39,7 +41,8 @@ for n in /run/utsns/*; do umount -l "$n"; rm -f "$n"; done
 
 func externalCRIOFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	f := in.Hosts[h.Name]
-	own, check := f.CRIO, externalCheck{name: v1alpha1.CRIO, service: "crio", inUse: f.Kubernetes.Runtime}
+	own := f.CRIO
+	check := externalCheck{name: v1alpha1.CRIO, service: "crio", inUse: f.Kubernetes.Runtime}
 	set := func(setting string) string { return "Set " + setting + " in /etc/crio/crio.conf.d, and restart CRI-O" }
 	if own.External && !own.Skopeo {
 		check.unfit("the host lacks skopeo, which loads the bundle's images into its CRI-O",

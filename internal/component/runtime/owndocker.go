@@ -23,10 +23,12 @@ func keepsContainerd(in component.Context, h v1alpha1.Host) bool {
 // onContainerd extends the engine of such a Docker with the bundle's containerd.
 func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 	h.Runtime = v1alpha1.HostRuntime{Name: v1alpha1.Containerd, Root: in.Hosts[h.Name].Docker.ContainerdRoot}
-	below, e := containerdEngine(in.Cluster.RuntimeOf(h)), docker
+	below := containerdEngine(in.Cluster.RuntimeOf(h))
+	e := docker
 	e.programs = append(below.programs, criDockerd)
 	e.resources = func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
-		own, bare := docker.resources(in, h, pause), *in.Cluster
+		own := docker.resources(in, h, pause)
+		bare := *in.Cluster
 		bare.Files, in.Cluster = nil, &bare // containerd drop-ins are now installed as ordinary user files
 		return slices.Concat(below.resources(in, h, pause), own)
 	}
@@ -36,7 +38,8 @@ func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 // externalDockerConflict returns a blocking finding if a host's own Docker conflicts with the configured runtime or its
 // root directory, and nil otherwise.
 func externalDockerConflict(in component.Context, h v1alpha1.Host) *plan.Finding {
-	to, d := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Docker
+	to := in.Cluster.RuntimeOf(h)
+	d := in.Hosts[h.Name].Docker
 	switch {
 	case !d.External || to.Name == v1alpha1.Docker:
 	case to.Name != v1alpha1.Containerd:

@@ -18,7 +18,8 @@ import (
 // Moving the root is complete when the host's etcd responds again, regardless of the manifest version, because a new
 // manifest is written later.
 func TestMoveWaitsForEtcd(t *testing.T) {
-	c, f := load(t, settings), server
+	c := load(t, settings)
+	f := server
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
 	answers := systemd.HTTPAnswers{Name: "etcd"}
 	member := plan.Step{Disruption: plan.Disruption{Group: cluster.ControlPlanes},

@@ -93,12 +93,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 		if transition.ChangesRuntime(in, h) {
-			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
+			s = changeStep(in, h, s)
+			problems = append(problems, changeFinding(in, h))
 		} else if rootMoves(in, h) {
-			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
+			s.Restarts = stoppedWithPods(in, h)
+			problems = append(problems, moveFinding(in, h))
 		}
 		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged && !transition.ChangesRuntime(in, h) {
-			s, problems = rebuildStep(in, h, s, len(programs)), append(problems, f)
+			s = rebuildStep(in, h, s, len(programs))
+			problems = append(problems, f)
 		}
 		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
 		// how a reset must stop its Pods.

@@ -162,7 +162,8 @@ func TestPasswordsAreSecret(t *testing.T) {
 // to that table.
 func TestSettingsOfUsersAreRead(t *testing.T) {
 	config := containerdConfig(load(t, "").Cluster.Runtime, server, "pause", false)
-	imports, table := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`), strings.Index(config, "\n[")
+	imports := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`)
+	table := strings.Index(config, "\n[")
 	if imports < 0 || table < imports {
 		t.Errorf("unexpected config.toml:\n%s", config)
 	}
@@ -186,7 +187,8 @@ func TestBundlesAreKnown(t *testing.T) {
 			continue
 		}
 		for line := range strings.Lines(string(content)) {
-			n, p := name.FindStringSubmatch(line), place.FindStringSubmatch(line)
+			n := name.FindStringSubmatch(line)
+			p := place.FindStringSubmatch(line)
 			if n != nil && p != nil && slices.Contains(containerdEngine(v1alpha1.Runtime{}).programs, n[1]) {
 				placed++
 				if "/"+p[1] != bundle.ProgramPath(n[1]) {

@@ -26,7 +26,8 @@ func rebuildStep(in component.Context, h v1alpha1.Host, s plan.Step, at int) pla
 		Images: containerd.Images{Images: imagesOf(in, h), Socket: containerdSocket, Root: k.RuntimeRoot},
 		Pods:   containerdPods(), LosesImages: !k.Store.OnlyBundle, // storeFinding then requires --force
 	}))
-	s.Restarts, s.KillsPods = stoppedWithPods(in, h), true
+	s.Restarts = stoppedWithPods(in, h)
+	s.KillsPods = true
 	return s
 }
 
@@ -48,7 +49,8 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 	finding.Warning = store.OnlyBundle
 	if !store.OnlyBundle {
 		finding.Reason = condition.CorruptStore
-		finding.Blocks, finding.Loss = true, "images on "+h.Name+" that are not in the bundle are lost"
+		finding.Blocks = true
+		finding.Loss = "images on " + h.Name + " that are not in the bundle are lost"
 		finding.Remedy = "The store may hold your own images: check that they can be pulled or imported again"
 	}
 	return finding, true

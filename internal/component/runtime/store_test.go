@@ -15,8 +15,10 @@ import (
 )
 
 func TestCorruptStore(t *testing.T) {
-	c, f := load(t, ""), server
-	f.Kubernetes.Runtime, f.Kubernetes.RuntimeRoot = "containerd", c.Cluster.Runtime.Root
+	c := load(t, "")
+	f := server
+	f.Kubernetes.Runtime = "containerd"
+	f.Kubernetes.RuntimeRoot = c.Cluster.Runtime.Root
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
 	member := plan.Step{
 		Disruption: plan.Disruption{Group: cluster.ControlPlanes, Outages: []plan.Outage{{Service: "etcd"}}},

@@ -117,9 +117,12 @@ func workstationSkewed(in Input) (bool, plan.Finding) {
 			return false, plan.Finding{}
 		}
 		if n == 0 {
-			first, last = f.ClockOffset, f.ClockOffset
+			first = f.ClockOffset
+			last = f.ClockOffset
 		}
-		first, last, slack = min(first, f.ClockOffset), max(last, f.ClockOffset), max(slack, f.ClockError)
+		first = min(first, f.ClockOffset)
+		last = max(last, f.ClockOffset)
+		slack = max(slack, f.ClockError)
 		n++
 	}
 	if n < 2 || last-first-slack > maxOffset {

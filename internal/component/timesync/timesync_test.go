@@ -105,7 +105,8 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 			Hosts: fleet(c, map[string]facts.Host{"cp": server, "w": server})}})
 		return s
 	}
-	before, after := steps(mode), steps("- {name: w3, address: 10.0.0.23, roles: [worker]}\n"+mode)
+	before := steps(mode)
+	after := steps("- {name: w3, address: 10.0.0.23, roles: [worker]}\n" + mode)
 	if len(after) != 6 || !reflect.DeepEqual(before, after[:5]) {
 		t.Errorf("before:\n%s\nafter:\n%s", plantest.Render(t, before, nil), plantest.Render(t, after, nil))
 	}
@@ -114,8 +115,10 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 func TestClocks(t *testing.T) {
 	const outside = "timeSync: {servers: [10.9.9.9]}\n"
 	const worker = "timeSync: {mode: chrony, serverHosts: [w1]}\n" // cp1 syncs from w1
-	unkept, installed := server, server
-	unkept.Clocks, installed.Chrony = nil, true
+	unkept := server
+	installed := server
+	unkept.Clocks = nil
+	installed.Chrony = true
 	for _, c := range []struct {
 		name           string
 		more           string
@@ -168,7 +171,8 @@ func TestClocks(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
-			c.cp1.ClockOffset, c.cp1.ClockError = c.offset, c.answer
+			c.cp1.ClockOffset = c.offset
+			c.cp1.ClockError = c.answer
 			other := server
 			other.ClockOffset = c.others
 			w1 := other

@@ -34,7 +34,9 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 	}
 	for i := range findings {
 		f := &findings[i]
-		f.Reason, f.Blocks, f.Warning = condition.VersionMismatch, !w.Restoring, w.Restoring
+		f.Reason = condition.VersionMismatch
+		f.Blocks = !w.Restoring
+		f.Warning = w.Restoring
 	}
 	blocked := slices.ContainsFunc(slices.Concat(problems, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
@@ -50,11 +52,14 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 // mismatches returns a finding for each component whose version in the wanted bundle is not the one that the cluster
 // file chooses. Without an entry, the file chooses the tested version.
 func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
-	chosen, bundled := w.Cluster.Versions.ByComponent(), b.Versions()
+	chosen := w.Cluster.Versions.ByComponent()
+	bundled := b.Versions()
 	request := b.Request()
 	request.Versions = chosen
 	for _, name := range v1alpha1.PatchableComponents() {
-		want, has, untested := chosen[name], bundled[name], b.UntestedVersions[name] != ""
+		want := chosen[name]
+		has := bundled[name]
+		untested := b.UntestedVersions[name] != ""
 		f := plan.Finding{Subject: name}
 		switch {
 		case want == has || (want == "" && !untested):
@@ -79,7 +84,8 @@ func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
 // missingPatches returns a finding for each chosen patch that a bundle on the way to the wanted one could have, but
 // lacks. Such a bundle may have other patches, because the cluster file describes only the end of the upgrade.
 func (w State) missingPatches(b *bundle.Bundle) (findings []plan.Finding) {
-	missing, bundled := bundle.Versions(w.Cluster.Versions.ByComponent()), b.Versions()
+	missing := bundle.Versions(w.Cluster.Versions.ByComponent())
+	bundled := b.Versions()
 	maps.DeleteFunc(missing, func(name, want string) bool { return !patch.IsNewer(want, bundled[name]) })
 	request := b.Request()
 	request.Versions = maps.Collect(maps.All(b.UntestedVersions))
@@ -99,7 +105,8 @@ func lacksPatch(b *bundle.Bundle, name string, request bundle.Request) plan.Find
 
 // compareWithInstalled returns the versions to record when a bundle is applied, and describes its downgrades.
 func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string) (history.Versions, []string) {
-	target, needed := b.Versions(), w.Cluster.OptionalComponents()
+	target := b.Versions()
+	needed := w.Cluster.OptionalComponents()
 	maps.DeleteFunc(target, func(name, _ string) bool {
 		// Stage reports changes of Kubernetes.
 		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))

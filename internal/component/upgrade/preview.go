@@ -27,7 +27,8 @@ type Preview struct {
 // Reports returns the reports to request from each host: disk space before any version change, and information from the
 // API before a minor upgrade.
 func (v Preview) Reports() map[string][]resource.Report {
-	c, all := v.Cluster, map[string][]resource.Report{}
+	c := v.Cluster
+	all := map[string][]resource.Report{}
 	for _, h := range c.Hosts {
 		if is := v.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && v.To != "" && is != v.To {
 			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})

@@ -29,7 +29,8 @@ const MinImageFree = 0.15
 // Findings returns the pre-upgrade warnings derived from the hosts' reports, in the order of the cluster file.
 func (v Preview) Findings() []plan.Finding {
 	var list []plan.Finding
-	ending, reports := map[string]kubeapi.EndingAPI{}, v.Reports()
+	ending := map[string]kubeapi.EndingAPI{}
+	reports := v.Reports()
 	for _, h := range v.Cluster.Hosts {
 		if why := v.Lost[h.Name]; why != "" {
 			list = append(list, v.previewFailed(h.Name, why, reports[h.Name]...))
@@ -147,10 +148,12 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		}
 		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet, false}
 		if v.Cluster.Host(n.Name) != nil {
-			g.why, g.remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
+			g.why = "is unreachable"
+			g.remedy = "Bring the host back first, or remove it from the cluster file"
 		}
 		if v.Skipped.Has(n.Name) {
-			g.why, g.blocks = "is skipped", true
+			g.why = "is skipped"
+			g.blocks = true
 		}
 		if names[g] == nil {
 			order = append(order, g)

@@ -29,7 +29,8 @@ func TestPreview(t *testing.T) {
 					{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 			}}})
 	}
-	disk, nodes := kernel.RoomReport{}.ID(), kubenode.NodesReport{}.ID()
+	disk := kernel.RoomReport{}.ID()
+	nodes := kubenode.NodesReport{}.ID()
 	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }
 	for _, c := range []struct {
 		name, from string

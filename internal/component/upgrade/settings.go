@@ -111,7 +111,8 @@ type settingsCheck struct {
 func (s *settingsCheck) refuse(at, remedy, format string, a ...any) {
 	s.warn(at, format, a...)
 	p := &s.problems[len(s.problems)-1]
-	p.Blocks, p.Remedy = true, remedy
+	p.Blocks = true
+	p.Remedy = remedy
 }
 
 func (s *settingsCheck) warn(at, format string, a ...any) {
@@ -237,7 +238,8 @@ func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields
 			at := field + "." + name
 			below, found := known[name]
 			if every, any := known["*"]; any {
-				below, found = every, true
+				below = every
+				found = true
 			}
 			switch {
 			case found:

@@ -197,7 +197,8 @@ func TestOwnSettings(t *testing.T) {
 			writeSettings(t, path.Join("testdata/settings", semver.MajorMinor(b.Kubernetes)+".json"), r)
 		}
 	}
-	checked, seen := map[string]bool{}, map[string]bool{}
+	checked := map[string]bool{}
+	seen := map[string]bool{}
 	for name, topology := range alltest.Topologies(t) {
 		w := topology.Input(t)
 		steps, _ := all.Standard(clustertest.Everything())(w)

@@ -95,7 +95,8 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 	if len(problems) > 0 || len(servers) == 0 {
 		return last, problems
 	}
-	reached, programs := servers[0], servers[0]
+	reached := servers[0]
+	programs := servers[0]
 	for _, s := range servers {
 		if s.EffectiveMinor < reached.EffectiveMinor {
 			reached = s
@@ -142,7 +143,8 @@ func (w State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
 // wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
 func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
-	servers, to := w.Servers(), Minor(wanted.Kubernetes)
+	servers := w.Servers()
+	to := Minor(wanted.Kubernetes)
 	reached := to
 	for _, s := range servers {
 		reached = min(reached, s.EffectiveMinor)
@@ -280,7 +282,8 @@ func (w State) newestEtcd() (version, host string) {
 		for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 			runs := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
 			if semver.Compare(runs, version) > 0 {
-				version, host = runs, h.Name
+				version = runs
+				host = h.Name
 			}
 		}
 	}
@@ -372,7 +375,8 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	}
 	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
 	request := wanted.Request()
-	request.Kubernetes, request.With = "v"+like, w.Cluster.OptionalComponents()
+	request.Kubernetes = "v" + like
+	request.With = w.Cluster.OptionalComponents()
 	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so their patches may not fit.
 	request.Versions = maps.Clone(request.Versions)
 	delete(request.Versions, "etcd")

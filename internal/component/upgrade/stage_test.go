@@ -68,7 +68,8 @@ func TestStages(t *testing.T) {
 		{"no bundle for a rollback", "v1.35.2 v1.35.2 v1.35.2", "v1.36.8", "v1.36.8",
 			"!missing bundle for Kubernetes 1.35.2"},
 	} {
-		servers, file := strings.Fields(c.servers), clustertest.PlanesFile
+		servers := strings.Fields(c.servers)
+		file := clustertest.PlanesFile
 		if c.wanted != "" {
 			file += "kubernetesVersion: " + c.wanted + "\n"
 		}
@@ -97,7 +98,8 @@ func TestStages(t *testing.T) {
 			}
 		}
 		got, problems := stateOf(w).Stage(wanted)
-		stage, says := got.Bundle.Kubernetes, ""
+		stage := got.Bundle.Kubernetes
+		says := ""
 		if got.NextBundle != nil {
 			stage += ", ahead " + got.NextBundle.Kubernetes
 		}
@@ -164,7 +166,8 @@ func TestSecondStageWaitsForTheBundleOfAWorker(t *testing.T) {
 	f := w.Hosts["w2"]
 	f.Arch = "arm64"
 	w.Hosts["w2"] = f
-	wanted, older := w.Bundles[0], w.Bundles[1]
+	wanted := w.Bundles[0]
+	older := w.Bundles[1]
 	got, says := stateOf(w).Stage(wanted)
 	if got != (upgrade.Stage{Bundle: older, NextBundle: wanted}) || len(says) != 1 ||
 		!strings.Contains(says[0].Message, "w2 has no usable bundle") {

@@ -34,7 +34,8 @@ func Check(all application.Set, kubernetes string) Result {
 }
 
 func (r Result) checkManifests(manifests []application.Manifest) {
-	objects, errs := make([][]objectset.Object, len(manifests)), make([]error, len(manifests))
+	objects := make([][]objectset.Object, len(manifests))
+	errs := make([]error, len(manifests))
 	for i, m := range manifests {
 		objects[i], errs[i] = objectset.ObjectsOf(m)
 	}

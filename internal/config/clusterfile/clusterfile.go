@@ -317,7 +317,8 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 
 // withScalar replaces the scalar n in line with to, keeping the quoting style.
 func withScalar(line string, n *yaml.Node, to string) (string, bool) {
-	at, quote := offset(line, n.Column), ""
+	at := offset(line, n.Column)
+	quote := ""
 	switch n.Style {
 	case yaml.DoubleQuotedStyle:
 		quote = `"`

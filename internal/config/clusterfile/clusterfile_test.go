@@ -61,7 +61,8 @@ const ranges = head + `hosts:
 `
 
 func TestEdits(t *testing.T) {
-	worker, plane := []v1alpha1.Role{v1alpha1.Worker}, []v1alpha1.Role{v1alpha1.ControlPlane}
+	worker := []v1alpha1.Role{v1alpha1.Worker}
+	plane := []v1alpha1.Role{v1alpha1.ControlPlane}
 	add := func(roles []v1alpha1.Role, namesAndAddresses ...string) func([]byte) ([]byte, error) {
 		return func(content []byte) ([]byte, error) {
 			var hosts []v1alpha1.Host

@@ -68,7 +68,8 @@ func IsFragment(text string) bool {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		settings[name] = name != "apiVersion" && name != "kind"
 	}
-	known, keys := 0, len(documents[0].Content)/2
+	known := 0
+	keys := len(documents[0].Content) / 2
 	for i := range keys {
 		if settings[documents[0].Content[2*i].Value] {
 			known++

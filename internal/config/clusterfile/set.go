@@ -28,7 +28,8 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if err := yaml.Unmarshal([]byte(body), &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	keys, root := strings.Split(path, "."), document.Content[0]
+	keys := strings.Split(path, ".")
+	root := document.Content[0]
 	s := newSetter(body, root, number)
 	made := save(whole[:len(whole)-len(body)] + s.set(root, keys, s.documentEnd(root)))
 	var was, is any
@@ -92,9 +93,11 @@ func (s setter) documentEnd(root *yaml.Node) int {
 
 // set returns the text with the number set at keys below mapping. The mapping ends no later than line last.
 func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
-	flow, fields := mapping.Style&yaml.FlowStyle != 0, mapping.Content
+	flow := mapping.Style&yaml.FlowStyle != 0
+	fields := mapping.Content
 	for i := 0; i+1 < len(fields); i += 2 {
-		key, value := fields[i], fields[i+1]
+		key := fields[i]
+		value := fields[i+1]
 		if key.Value != keys[0] {
 			continue
 		}

@@ -13,12 +13,14 @@ func ParseHost(argument string) (Host, error) {
 	h := Host{Argument: strings.TrimSpace(argument)}
 	login := h.Argument
 	if name, rest, named := strings.Cut(login, "="); named {
-		h.Name, login = name, rest
+		h.Name = name
+		login = rest
 	}
 	if at := strings.LastIndex(login, "@"); at == 0 {
 		return h, errors.New("missing user before the @")
 	} else if at > 0 {
-		h.User, login = login[:at], login[at+1:]
+		h.User = login[:at]
+		login = login[at+1:]
 	}
 	address, port, hasPort := splitPort(login)
 	h.Address = address

@@ -53,7 +53,8 @@ func tidy(n *yaml.Node, prune bool) {
 	}
 	var kept []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
+		key := n.Content[i]
+		value := n.Content[i+1]
 		tidy(key, prune)
 		tidy(value, prune && key.Value != "config" && key.Value != "values" && key.Value != "patches")
 		if !prune || value.Kind != yaml.MappingNode || len(value.Content) > 0 {

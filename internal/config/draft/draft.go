@@ -85,7 +85,8 @@ func File(in Input) (string, error) {
 	}
 	planes, workers := Split(len(in.Hosts))
 	if in.ControlPlanes != 0 {
-		planes, workers = in.ControlPlanes, in.ControlPlanes == len(in.Hosts)
+		planes = in.ControlPlanes
+		workers = in.ControlPlanes == len(in.Hosts)
 	}
 	if planes < 0 || planes > len(in.Hosts) {
 		return "", tooMany(len(in.Hosts), planes)
@@ -141,7 +142,8 @@ func File(in Input) (string, error) {
 		for _, r := range h.remarks(inside[i], i < planes, moved) {
 			line("# %s", r)
 		}
-		roles, more := "worker", ""
+		roles := "worker"
+		more := ""
 		switch {
 		case i < planes && workers:
 			roles = "control-plane, worker"
@@ -160,7 +162,8 @@ func File(in Input) (string, error) {
 	}
 	if len(in.Network.PodRanges) == 0 && usesIPv6(hosts, inside) {
 		line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
-		in.Network.PodRanges, in.Network.ServiceRanges = []string{"fd00:10:244::/56"}, []string{"fd00:10:96::/112"}
+		in.Network.PodRanges = []string{"fd00:10:244::/56"}
+		in.Network.ServiceRanges = []string{"fd00:10:96::/112"}
 	}
 	settings, err := toJSONObject(struct {
 		Network v1alpha1.Network `json:"network"`

@@ -11,7 +11,8 @@ import (
 
 // commonLogin returns the SSH settings for all hosts, including a user or port that every host shares.
 func commonLogin(in Input) v1alpha1.SSH {
-	common, first := v1alpha1.SSH{User: in.User, Key: in.Key}, in.Hosts[0]
+	common := v1alpha1.SSH{User: in.User, Key: in.Key}
+	first := in.Hosts[0]
 	if !slices.ContainsFunc(in.Hosts, func(h Host) bool { return h.User != first.User }) {
 		common.User = cmp.Or(first.User, in.User)
 	}

@@ -56,7 +56,8 @@ func orderHosts(hosts []Host) []Host {
 // assignNames names the hosts that have no name. It uses the machine's own host name if that is unique, and otherwise a
 // name based on the role.
 func assignNames(hosts []Host, planes int) {
-	taken, hostnameCount := map[string]bool{}, map[string]int{}
+	taken := map[string]bool{}
+	hostnameCount := map[string]int{}
 	for _, h := range hosts {
 		names, _ := v1alpha1.Names(h.Name) // Parse reports invalid names
 		for _, name := range names {
@@ -66,13 +67,16 @@ func assignNames(hosts []Host, planes int) {
 	}
 	for i := range hosts {
 		if own := hosts[i].hostname(); hosts[i].Name == "" && own != "" && hostnameCount[own] == 1 && !taken[own] {
-			hosts[i].Name, taken[own] = own, true
+			hosts[i].Name = own
+			taken[own] = true
 		}
 	}
-	role, number := "cp", 1
+	role := "cp"
+	number := 1
 	for i, h := range hosts {
 		if i == planes {
-			role, number = "w", 1
+			role = "w"
+			number = 1
 		}
 		for n := number; hosts[i].Name == ""; n++ {
 			name, names := byRole(role, n, h.size())
@@ -104,7 +108,8 @@ func (h Host) hostname() string {
 // needed if the given address is not on the host, as with NAT, or if the host is given by name and has several
 // addresses. It chooses the IPv4 address on the default route, because Pods use IPv4 by default.
 func internalAddresses(hosts []Host) []string {
-	list, times := make([]string, len(hosts)), map[string]int{}
+	list := make([]string, len(hosts))
+	times := map[string]int{}
 	for i, h := range hosts {
 		if h.Found == nil {
 			continue

@@ -50,7 +50,8 @@ func TestLookedAt(t *testing.T) {
 				f.Identity = facts.Identity{Cluster: "2c4e", ClusterName: "old"}
 			}),
 			inspectedHost("10.0.0.16", "a_b", func(f *facts.Host) {
-				f.Carries, f.OS.Name = []string{"docker.service", "kubelet.service"}, "My Linux\nname: other # \x1b[31m"
+				f.Carries = []string{"docker.service", "kubelet.service"}
+				f.OS.Name = "My Linux\nname: other # \x1b[31m"
 			}),
 			inspectedHost("node7.example.com", "seven", addressed("10.0.0.17")),
 		},
@@ -125,7 +126,8 @@ func TestLookingChangesNothingElse(t *testing.T) {
 		}
 		return c
 	}
-	a, b := parse(Input{Name: "prod", Hosts: hosts(5)}), parse(Input{Name: "prod", Hosts: looked})
+	a := parse(Input{Name: "prod", Hosts: hosts(5)})
+	b := parse(Input{Name: "prod", Hosts: looked})
 	if !slices.EqualFunc(a.Hosts, b.Hosts, func(a, b v1alpha1.Host) bool {
 		return a.Name == b.Name && a.Address == b.Address && slices.Equal(a.InternalAddresses, b.InternalAddresses) &&
 			slices.Equal(a.Roles, b.Roles)

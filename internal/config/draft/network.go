@@ -29,9 +29,11 @@ var networkTemplates embed.FS
 func (in *Input) SetNetwork(name string) error {
 	switch plugin := v1alpha1.Plugin(name); plugin {
 	case "", v1alpha1.Flannel, v1alpha1.Calico, v1alpha1.Routed, v1alpha1.NoPlugin:
-		in.Network.Plugin, in.networkChart = plugin, ""
+		in.Network.Plugin = plugin
+		in.networkChart = ""
 	case v1alpha1.Plugin(Cilium), v1alpha1.Plugin(CalicoOperator):
-		in.Network.Plugin, in.networkChart = v1alpha1.NoPlugin, NetworkChart(name)
+		in.Network.Plugin = v1alpha1.NoPlugin
+		in.networkChart = NetworkChart(name)
 	default:
 		return fmt.Errorf("%q is invalid; expected %s", name, Networks)
 	}

@@ -48,13 +48,15 @@ func ByMachines(in Input) (Input, error) {
 		return in, tooMany(all, planes)
 	}
 	hosts := in.Hosts
-	in.Hosts, in.ControlPlanes = nil, 0
+	in.Hosts = nil
+	in.ControlPlanes = 0
 	for _, h := range hosts {
 		for _, part := range h.cut(planes) {
 			if planes > 0 {
 				in.ControlPlanes++
 			}
-			in.Hosts, planes = append(in.Hosts, part), planes-part.size()
+			in.Hosts = append(in.Hosts, part)
+			planes -= part.size()
 		}
 	}
 	return in, nil

@@ -63,7 +63,8 @@ var listIndex = regexp.MustCompile(`\[[0-9]*\]`)
 
 // Find returns the description of the field at a dotted path.
 func (s Schema) Find(path string) (Field, error) {
-	at, done := s.Node, ""
+	at := s.Node
+	done := ""
 	f := s.explain("", at, true)
 	if path == "" {
 		return f, nil

@@ -50,7 +50,8 @@ func (f *field) child(name string) *field {
 	if f.byName == nil {
 		f.byName = map[string]*field{}
 	}
-	f.byName[name], f.kids = k, append(f.kids, k)
+	f.byName[name] = k
+	f.kids = append(f.kids, k)
 	return k
 }
 
@@ -189,11 +190,13 @@ func (f *field) remove(reason string) (fromSource bool) {
 	for _, n := range f.from {
 		n.refuse("%s", reason)
 	}
-	fromSource, f.removedFor = len(f.from) > 0, reason
+	fromSource = len(f.from) > 0
+	f.removedFor = reason
 	for _, k := range f.kids {
 		fromSource = k.remove(reason) || fromSource
 	}
-	f.value, f.from = nil, nil
+	f.value = nil
+	f.from = nil
 	return fromSource
 }
 
@@ -206,11 +209,13 @@ func (f *field) discard(o Outcome, reason string) {
 	for _, k := range f.kids {
 		k.discard(o, reason)
 	}
-	f.value, f.from = nil, nil
+	f.value = nil
+	f.from = nil
 }
 
 // absorb merges another field with the same value into f and removes the other field.
 func (f *field) absorb(other *field) {
 	f.set(fmt.Sprint(other.value), other.from...)
-	other.value, other.from = nil, nil
+	other.value = nil
+	other.from = nil
 }

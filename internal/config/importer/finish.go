@@ -44,7 +44,8 @@ func (c *conversion) finishEndpoint() {
 		}
 		return
 	}
-	port, local := endpoint.at("port"), endpoint.at("local")
+	port := endpoint.at("port")
+	local := endpoint.at("local")
 	apiPort := cmp.Or(c.file.at("apiServer.port").value, any(int64(6443)))
 	if port.isSet() && port.value != apiPort && !local.isSet() {
 		local.set("true")
@@ -213,7 +214,9 @@ func (c *conversion) removeObsolete() {
 		return
 	}
 	for _, p := range programs {
-		section, program, gates := p[0], p[1], upstream.KubernetesGates
+		section := p[0]
+		program := p[1]
+		gates := upstream.KubernetesGates
 		if program == "etcd" {
 			gates = upstream.EtcdGates
 		}

@@ -49,7 +49,8 @@ func splitCommandLine(n *node) {
 	if n.refused {
 		return
 	}
-	n.kind, n.raw = list, ""
+	n.kind = list
+	n.raw = ""
 	for i, word := range all {
 		if i > 0 && !strings.HasPrefix(word, "-") && !strings.Contains(n.kids[len(n.kids)-1].raw, "=") {
 			n.kids[len(n.kids)-1].raw += "=" + word
@@ -61,7 +62,8 @@ func splitCommandLine(n *node) {
 
 // nameFlag converts a list item into a mapping from the flag's name to its value.
 func nameFlag(item *node) {
-	name, value := item.get("name"), item.get("value")
+	name := item.get("name")
+	value := item.get("value")
 	switch m := flagPattern().FindStringSubmatch(item.raw); {
 	case m != nil:
 		text := cmp.Or(m[2], "true")

@@ -78,10 +78,12 @@ func bastion(f *field, address, user, port *node) {
 		text = "[" + text + "]"
 	}
 	if name, _ := user.text(); name != "" {
-		text, from = name+"@"+text, append(from, user)
+		text = name + "@" + text
+		from = append(from, user)
 	}
 	if number, _ := port.text(); number != "" {
-		text, from = text+":"+number, append(from, port)
+		text = text + ":" + number
+		from = append(from, port)
 	}
 	f.at("ssh.bastion").set(text, from...)
 }
@@ -98,16 +100,20 @@ func hasRole(h *field, role string) bool { return h.at("roles").child(role).isSe
 // that have the winning value and calls lose for the others.
 func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why string)) []*node {
 	var all []*node
-	values, votes := map[*node]string{}, map[string]int{}
-	has, lacks := map[string]bool{}, map[string]bool{}
+	values := map[*node]string{}
+	votes := map[string]int{}
+	has := map[string]bool{}
+	lacks := map[string]bool{}
 	for i, n := range of {
 		for _, role := range hosts[i].at("roles").kids {
 			if role.isSet() {
-				has[role.name], lacks[role.name] = true, lacks[role.name] || n == nil
+				has[role.name] = true
+				lacks[role.name] = lacks[role.name] || n == nil
 			}
 		}
 		if _, seen := values[n]; n != nil && !seen {
-			values[n], all = n.fingerprint(), append(all, n)
+			values[n] = n.fingerprint()
+			all = append(all, n)
 		}
 		if n != nil {
 			votes[values[n]]++
@@ -168,12 +174,15 @@ func (c *conversion) hostsFromFlags() {
 // finishHosts names the hosts that have no name, and moves SSH settings that all hosts share to the top level.
 func (c *conversion) finishHosts() {
 	hosts := c.hosts()
-	taken, numbers := map[string]bool{}, map[string]int{}
+	taken := map[string]bool{}
+	numbers := map[string]int{}
 	for _, h := range hosts {
 		taken[h.at("name").String()] = true
 	}
 	for _, h := range hosts {
-		name, address, internal := h.at("name"), h.at("address"), h.at("internalAddresses")
+		name := h.at("name")
+		address := h.at("address")
+		internal := h.at("internalAddresses")
 		if len(internal.kids) == 1 && internal.kids[0].value == address.value {
 			address.absorb(internal.kids[0])
 		}

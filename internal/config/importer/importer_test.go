@@ -37,7 +37,8 @@ func samples(t testing.TB) map[string]Input {
 			t.Fatal(err)
 		}
 		in := input(string(content))
-		in.File, in.Beside = file, os.DirFS(filepath.Join("testdata", dir))
+		in.File = file
+		in.Beside = os.DirFS(filepath.Join("testdata", dir))
 		if dir == "kubeadm-v1beta4" {
 			in.ControlPlanes = []draft.Host{{Address: "192.0.2.11"}, {Address: "192.0.2.12"}, {Address: "192.0.2.13"}}
 			in.Workers = []draft.Host{{Address: "192.0.2.13"},
@@ -99,7 +100,8 @@ func TestSamples(t *testing.T) {
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	utf16 := encoding.UTF16(encoding.LittleEndian, encoding.UseBOM).NewEncoder()
 	for name, in := range samples(t) {
-		text, want := string(in.Content), convert(t, in).Content
+		text := string(in.Content)
+		want := convert(t, in).Content
 		wide, err := utf16.String(text)
 		if err != nil {
 			t.Fatal(err)
@@ -175,7 +177,8 @@ func TestPrecedenceOfVariables(t *testing.T) {
 	layers := []string{"[all:vars]\n", "[kube_node:vars]\n", "[a:vars]\n", "[b:vars]\n", "group_vars/all/1.yml",
 		"group_vars/all/2/x", "group_vars/k8s_cluster.yaml", "group_vars/kube_node.json", "group_vars/a",
 		"[a]\nh.example ", "host_vars/h.example"}
-	text, files := "[kube_node:children]\nb\na\n[b]\nh.example\n[a]\nh.example\n", fstest.MapFS{}
+	text := "[kube_node:children]\nb\na\n[b]\nh.example\n[a]\nh.example\n"
+	files := fstest.MapFS{}
 	for i, layer := range layers {
 		if layer[0] == '[' {
 			text = fmt.Sprintf("%sansible_user=u%d\n%s", layer, i, text)

@@ -29,7 +29,8 @@ func isINI(text string) bool {
 // ini parses an INI inventory into the same tree as a YAML inventory: groups with hosts, vars and children. Errors do
 // not quote the line, which may contain a password.
 func (r *reader) ini(file, text string) ([]*node, error) {
-	root, at := group(nil), place{file: file}
+	root := group(nil)
+	at := place{file: file}
 	var section *node
 	begin := func(name, part string) {
 		section = &node{place: at, name: part, kind: mapping}
@@ -51,7 +52,8 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 		if section == nil {
 			begin("ungrouped", "hosts")
 		}
-		into, assignments := section, []string{line}
+		into := section
+		assignments := []string{line}
 		if section.name != "vars" {
 			all, ok := words(line)
 			if !ok || len(all) == 0 {
@@ -60,7 +62,8 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 			if strings.Contains(all[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
 				return nil, at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
 			}
-			into, assignments = &node{place: at, name: all[0], kind: mapping}, all[1:]
+			into = &node{place: at, name: all[0], kind: mapping}
+			assignments = all[1:]
 			section.kids = append(section.kids, into)
 		}
 		for _, assignment := range assignments {
@@ -87,7 +90,9 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	// Python lists and dictionaries are also valid YAML. As in Ansible, a value that does not parse remains a string.
 	if strings.IndexAny(v.raw, "[{") == 0 && v.withheld() == "" {
 		if docs, err := r.yaml(at.file, "v: "+v.raw); err == nil && len(docs) == 1 {
-			v.kind, v.kids, v.raw = docs[0].kids[0].kind, docs[0].kids[0].kids, ""
+			v.kind = docs[0].kids[0].kind
+			v.kids = docs[0].kids[0].kids
+			v.raw = ""
 			v.moveInto(m[1], at)
 		}
 	}

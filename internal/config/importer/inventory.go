@@ -56,9 +56,11 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			n.refuse("the host name is a template or looks like a secret: add the host manually")
 			continue
 		}
-		pattern, port := n.name, ""
+		pattern := n.name
+		port := ""
 		if m := hostAndPort().FindStringSubmatch(pattern); m != nil {
-			pattern, port = m[1], m[2]
+			pattern = m[1]
+			port = m[2]
 		}
 		names, err := expand(pattern)
 		if err != nil {
@@ -71,7 +73,8 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			h := inv.byName[host]
 			if h == nil {
 				h = &ansibleHost{name: host, mentions: map[string][]*node{}}
-				inv.byName[host], inv.hosts = h, append(inv.hosts, h)
+				inv.byName[host] = h
+				inv.hosts = append(inv.hosts, h)
 				if port != "" {
 					h.vars = []*node{{place: n.place, name: "ansible_port", raw: port}}
 				}
@@ -113,7 +116,9 @@ func expand(pattern string) (names []string, err error) {
 	step, _ := strconv.Atoi(cmp.Or(m[6], "1"))
 	format := "%s%d%s"
 	if m[4] != "" {
-		from, last, format = int(m[4][0]), int(m[5][0]), "%s%c%s"
+		from = int(m[4][0])
+		last = int(m[5][0])
+		format = "%s%c%s"
 	} else if strings.HasPrefix(m[2], "0") {
 		format = "%s%0" + strconv.Itoa(len(m[2])) + "d%s"
 	}
@@ -144,7 +149,8 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 	// Ansible reads only the first of NAME, NAME.yml, NAME.yaml and NAME.json that exists.
-	extensions, first := []string{"", ".yml", ".yaml", ".json"}, map[string]string{}
+	extensions := []string{"", ".yml", ".yaml", ".json"}
+	first := map[string]string{}
 	for _, ext := range slices.Backward(extensions) {
 		for _, e := range entries {
 			if name, ok := strings.CutSuffix(e.Name(), ext); ok {
@@ -153,17 +159,20 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 		}
 	}
 	for _, e := range entries {
-		name, ext := e.Name(), path.Ext(e.Name())
+		name := e.Name()
+		ext := path.Ext(e.Name())
 		at := place{file: filepath.Join(filepath.Dir(c.File), dir, name), line: 1}
 		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") {
 			continue
 		}
-		whose, known := owner, slices.Contains(extensions, ext)
+		whose := owner
+		known := slices.Contains(extensions, ext)
 		if owner == "" {
 			if known {
 				name = strings.TrimSuffix(name, ext)
 			}
-			whose, known = dir+"/"+groupName(name), first[name] == e.Name() && (known || inv.byName[name] != nil)
+			whose = dir + "/" + groupName(name)
+			known = first[name] == e.Name() && (known || inv.byName[name] != nil)
 		}
 		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
 		err = cmp.Or(err, c.spend(at, 10))
@@ -233,7 +242,8 @@ func (inv *inventory) layers(h *ansibleHost, groups map[string]int) []*node {
 	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b string) int {
 		return cmp.Or(groups[a]-groups[b], cmp.Compare(a, b))
 	}) {
-		inline, files = append(inline, inv.vars[name]...), append(files, inv.files["group_vars/"+name]...)
+		inline = append(inline, inv.vars[name]...)
+		files = append(files, inv.files["group_vars/"+name]...)
 	}
 	return slices.Concat(inline, files, h.vars, inv.files["host_vars/"+h.name])
 }

@@ -70,7 +70,8 @@ func (c *conversion) k0sHosts(all []*node) {
 				"API servers can reach webhooks without konnectivity; controlPlane.standalone is closer to the " +
 				"k0s behaviour.")
 		}
-		hosts, kubelets = append(hosts, h), append(kubelets, withoutNodeFlags(kubelet))
+		hosts = append(hosts, h)
+		kubelets = append(kubelets, withoutNodeFlags(kubelet))
 	}
 	if slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
 		for _, args := range c.shared(hosts, kubelets, func(n *node, why string) {
@@ -190,12 +191,14 @@ func k0sFeatureGates(f *field, n *node) {
 	sectionOf := cases{"kube-apiserver": "apiServer", "kube-controller-manager": "controllerManager",
 		"kube-scheduler": "scheduler", "kubelet": "kubelet", "kube-proxy": "kubeProxy"}
 	for _, gate := range n.children() {
-		from, sections := gate.find("name enabled"), gateSections
+		from := gate.find("name enabled")
+		sections := gateSections
 		if components := gate.get("components").items(); len(components) > 0 {
 			sections = nil
 			for _, component := range components {
 				if section := sectionOf[component.peek()]; section != "" {
-					from, sections = append(from, component), append(sections, section)
+					from = append(from, component)
+					sections = append(sections, section)
 				}
 			}
 		}
@@ -237,7 +240,8 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 				n.explain(NotNeeded, otherPlugin)
 				return
 			}
-			mode, overlay := n.get("mode"), n.get("overlay")
+			mode := n.get("mode")
+			overlay := n.get("overlay")
 			tunnel := cases{"": "vxlan", "vxlan": "vxlan", "bird": "ipip", "ipip": "ipip"}[mode.peek()]
 			encapsulate(f, encapsulation(tunnel, cmp.Or(overlay.peek(), "Always")), mode, overlay)
 			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))},

@@ -36,8 +36,8 @@ func (c *conversion) kubeadm() {
 // kubeadmHost converts the host-specific settings of an InitConfiguration or JoinConfiguration. If flags list the hosts
 // of that role, it adds no new host and only extends the one with the same name or address.
 func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
-	name, address := doc.get("nodeRegistration.name"),
-		doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
+	name := doc.get("nodeRegistration.name")
+	address := doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
 	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" {
 		if isIP(text) {
 			address.explain(NotNeeded, "this is a placeholder, not a real host address")
@@ -46,9 +46,12 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		}
 		address = nil
 	}
-	hosts, role, flagged := c.file.at("hosts"), "worker", c.Workers
+	hosts := c.file.at("hosts")
+	role := "worker"
+	flagged := c.Workers
 	if controlPlane {
-		role, flagged = "control-plane", c.ControlPlanes
+		role = "control-plane"
+		flagged = c.ControlPlanes
 	}
 	h := hosts.byName[address.peek()]
 	for i := 0; h == nil && nodeName(name.peek()) != "" && i < len(hosts.kids); i++ {

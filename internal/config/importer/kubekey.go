@@ -180,7 +180,9 @@ func kubekeyHostAliases(f *field, n *node) {
 }
 
 func kubekeyEndpoint(f *field, n *node) {
-	address, domain, balancer := n.get("address"), n.get("domain"), n.get("internalLoadbalancer")
+	address := n.get("address")
+	domain := n.get("domain")
+	balancer := n.get("internalLoadbalancer")
 	if n.get("externalDNS").isTrue() && address.empty() {
 		address = domain
 	}

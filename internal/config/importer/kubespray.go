@@ -31,7 +31,9 @@ func (c *conversion) kubespray(doc *node) error {
 		}
 	}
 	var hosts []*field
-	byName, counts, lookups := map[string][]*node{}, map[*node]bool{}, 0
+	byName := map[string][]*node{}
+	counts := map[*node]bool{}
+	lookups := 0
 	for _, h := range inv.hosts {
 		groups := inv.groups(h)
 		layers := inv.layers(h, groups)
@@ -89,7 +91,8 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 			hostVars = append(hostVars, v)
 		}
 	}
-	f, v := c.file.at("hosts").next(), group(hostVars)
+	f := c.file.at("hosts").next()
+	v := group(hostVars)
 	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
 		mentions = append(mentions, h.mentions[name]...)
 	}

@@ -48,14 +48,17 @@ func group(kids []*node) *node { return &node{kind: mapping, kids: kids} }
 // explain records why no field comes from a node. The first reason is kept.
 func (n *node) explain(o Outcome, reason string) {
 	if n != nil && n.reason == "" {
-		n.outcome, n.reason = o, reason
+		n.outcome = o
+		n.reason = reason
 	}
 }
 
 // refuse records why a node that maps to a field is not carried over. It overrides a reason from explain.
 func (n *node) refuse(format string, a ...any) {
 	if n != nil && !n.refused {
-		n.outcome, n.reason, n.refused = NotCarried, fmt.Sprintf(format, a...), true
+		n.outcome = NotCarried
+		n.reason = fmt.Sprintf(format, a...)
+		n.refused = true
 	}
 }
 
@@ -148,7 +151,8 @@ func (n *node) items() []*node {
 	if !strings.Contains(text, ",") {
 		return []*node{n}
 	}
-	n.kind, n.raw = list, ""
+	n.kind = list
+	n.raw = ""
 	for part := range strings.SplitSeq(text, ",") {
 		n.kids = append(n.kids, &node{place: n.place, name: n.name, raw: strings.TrimSpace(part)})
 	}

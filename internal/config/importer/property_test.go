@@ -59,7 +59,8 @@ func keysAt(r *Report, file, path string, line int) []Key {
 // file.
 func checkReport(t *testing.T, r *Report) {
 	t.Helper()
-	docs, has := documents([]byte(r.Content)), map[string]bool{}
+	docs := documents([]byte(r.Content))
+	has := map[string]bool{}
 	if len(docs) != 1 {
 		t.Fatalf("the cluster file is not one document:\n%s", r.Content)
 	}
@@ -149,7 +150,9 @@ func replaceBy(text string) func(*yaml.Node) bool {
 		if y.Kind != yaml.ScalarNode || y.Tag == "!!null" {
 			return false
 		}
-		y.Tag, y.Value, y.Style = "!!str", text, yaml.DoubleQuotedStyle
+		y.Tag = "!!str"
+		y.Value = text
+		y.Style = yaml.DoubleQuotedStyle
 		return true
 	}
 }

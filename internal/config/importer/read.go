@@ -95,7 +95,8 @@ var (
 // syntaxError returns an error with the line number and the likely cause. It quotes nothing from the source, because an
 // unknown anchor may be a password.
 func syntaxError(file, text string, err error) error {
-	at, cause := place{file: file, line: 1}, strings.TrimPrefix(err.Error(), "yaml: ")
+	at := place{file: file, line: 1}
+	cause := strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := yamlAnchor().FindStringSubmatch(cause); m != nil {
 		before, _, _ := strings.Cut(text, "*"+m[1])
 		at.line += strings.Count(before, "\n")
@@ -148,7 +149,8 @@ func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	case y.Kind == yaml.MappingNode:
 		return r.fillMapping(n, y, depth)
 	case y.ShortTag() != "!!null":
-		n.raw, n.quoted = y.Value, y.Style != 0
+		n.raw = y.Value
+		n.quoted = y.Style != 0
 	}
 	return nil
 }
@@ -178,7 +180,8 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 			}
 		default:
 			byName[k.name].overriddenBy(k) // as in Ansible and RKE, the last duplicate wins
-			byName[k.name], n.kids = k, append(n.kids, k)
+			byName[k.name] = k
+			n.kids = append(n.kids, k)
 		}
 	}
 	for _, k := range merged {

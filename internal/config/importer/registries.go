@@ -71,7 +71,8 @@ var upstreamImage = lazyRegexp(`^((docker\.io|quay\.io)/)?` +
 func imageSource(f *field, n *node) {
 	n.explain(NotCarried, fromBundle)
 	if upstreamImage().MatchString(n.peek()) {
-		n.outcome, n.reason = NotNeeded, "images come from the Kubewright bundle"
+		n.outcome = NotNeeded
+		n.reason = "images come from the Kubewright bundle"
 	}
 	for _, k := range n.children() {
 		if upstreamImage().MatchString(k.peek()) {

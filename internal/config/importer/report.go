@@ -72,7 +72,8 @@ func (c *conversion) report() (*Report, error) {
 	seen := map[string]bool{}
 	for _, note := range append(w.notes, c.notes...) {
 		if !seen[note] {
-			seen[note], r.Notes = true, append(r.Notes, printable(note))
+			seen[note] = true
+			r.Notes = append(r.Notes, printable(note))
 		}
 	}
 	aliased := map[place][]string{}
@@ -108,7 +109,8 @@ func explainDisabled(n *node, disabled bool) {
 	}
 	disabled = disabled || n.get("enabled").isFalse()
 	if disabled && n.outcome != NotNeeded {
-		n.outcome, n.reason = NotNeeded, isDisabled
+		n.outcome = NotNeeded
+		n.reason = isDisabled
 	}
 	for _, k := range n.kids {
 		explainDisabled(k, disabled)
@@ -139,10 +141,12 @@ func (r *Report) addKeys(n *node, path string, above *node, fields func(*node) [
 	case len(key.Fields) > 0 && !n.refused:
 		key.Outcome = Carried
 	case n.empty() && n != above && !n.refused:
-		key.Outcome, key.Reason = NotNeeded, "it is empty"
+		key.Outcome = NotNeeded
+		key.Reason = "it is empty"
 	case n.isZero() && !above.refused && above.outcome == NotCarried && r.Format != "kubespray":
 		// The other formats are written by Go programs. A kubespray variable may be true by default.
-		key.Outcome, key.Reason = NotNeeded, "it is zero or disabled"
+		key.Outcome = NotNeeded
+		key.Reason = "it is zero or disabled"
 	default:
 		key.Reason = printable(cmp.Or(above.reason, n.withheld(), "the importer has no mapping for this key"))
 	}
@@ -167,7 +171,8 @@ func groupKeys(keys []Key, path string, line int, reason string) {
 	}
 	for _, k := range shared {
 		if len(shared) > 1 {
-			k.section, k.sectionLine = path, line
+			k.section = path
+			k.sectionLine = line
 		}
 	}
 }
@@ -200,13 +205,15 @@ var index = lazyRegexp(`\[\d+\]`)
 func (r *Report) list(title string, o Outcome) string {
 	type row struct{ reason, file, key string }
 	var reasons []string
-	rows, lines := map[string][]row{}, map[row][]string{}
+	rows := map[string][]row{}
+	lines := map[row][]string{}
 	for _, k := range r.Keys {
 		if k.Outcome != o {
 			continue
 		}
 		if k.section != "" {
-			k.Key, k.Line = k.section, k.sectionLine
+			k.Key = k.section
+			k.Line = k.sectionLine
 		}
 		at := row{k.Reason, printable(k.File), index().ReplaceAllString(k.Key, "[]")}
 		if rows[k.Reason] == nil {

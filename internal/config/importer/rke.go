@@ -181,7 +181,8 @@ func rkeEtcd() []rule {
 func everyHours(interval string) string {
 	d, err := time.ParseDuration(interval)
 	if hours, notHours := strconv.ParseUint(interval, 10, 8); notHours == nil {
-		d, err = time.Duration(hours)*time.Hour, nil
+		d = time.Duration(hours) * time.Hour
+		err = nil
 	}
 	switch {
 	case err != nil || d < time.Hour || d%time.Hour != 0 || 24*time.Hour%d != 0:

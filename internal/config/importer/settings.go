@@ -94,7 +94,8 @@ var (
 // patch of the same minor version, if there is one.
 func (c *conversion) version(f *field, n *node) {
 	text, _ := n.text()
-	version, m := f.at("kubernetesVersion"), versionPattern().FindStringSubmatch(text)
+	version := f.at("kubernetesVersion")
+	m := versionPattern().FindStringSubmatch(text)
 	if strings.Contains(text, "k3s") {
 		c.note("The source installs K3s; Kubewright installs upstream Kubernetes.")
 	}

@@ -21,7 +21,8 @@ func newCA(t *testing.T) []byte {
 }
 
 func TestMergeKubeconfigAfterRotation(t *testing.T) {
-	old, next := newCA(t), newCA(t)
+	old := newCA(t)
+	next := newCA(t)
 	block, _ := pem.Decode(old)
 	former := []string{resource.DigestOf(block.Bytes)}
 	for name, c := range map[string]struct {

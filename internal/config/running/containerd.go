@@ -131,7 +131,8 @@ func migrateCRI(at []string) []string {
 	switch {
 	case oneOf(dotted(at),
 		"containerd.snapshotter containerd.disable_snapshot_annotations containerd.discard_unpacked_layers"):
-		plugin, at = imagesPlugin, at[len(at)-1:]
+		plugin = imagesPlugin
+		at = at[len(at)-1:]
 	case oneOf(at[0], "registry stats_collect_period "+downloads), strings.HasPrefix(at[0], "image_"):
 		plugin = imagesPlugin
 	case at[0] == "disable_tcp_service", strings.Contains(at[0], "stream"):

@@ -293,7 +293,9 @@ func (c *conversion) carry(r rendered) {
 	for _, e := range editsFor(c.lostInObjects(r), "") {
 		c.try("", e)
 	}
-	needs, demand, planes := make([][]edit, len(r.Hosts)), map[string]int{}, 0
+	needs := make([][]edit, len(r.Hosts))
+	demand := map[string]int{}
+	planes := 0
 	for i, h := range r.Hosts {
 		current, surveyed := c.hosts[h.Name]
 		if !surveyed {
@@ -312,7 +314,8 @@ func (c *conversion) carry(r rendered) {
 			demand[id]++
 		}
 	}
-	tried, pools := map[string]bool{}, map[string]string{}
+	tried := map[string]bool{}
+	pools := map[string]string{}
 	for i, edits := range needs {
 		needs[i] = nil
 		for _, e := range edits {

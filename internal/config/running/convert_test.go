@@ -161,7 +161,8 @@ func TestEndpointThatCannotBeEndpointNameKeepsWorking(t *testing.T) {
 func TestOneHostWithoutPodCIDRGetsTheRangeOfItsPods(t *testing.T) {
 	f := newFixture(t, "cp1")
 	f.cluster.Nodes[0].Taints = nil
-	f.cluster.FirstPod, f.cluster.LastPod = netip.MustParseAddr("172.20.9.1"), netip.MustParseAddr("172.21.0.7")
+	f.cluster.FirstPod = netip.MustParseAddr("172.20.9.1")
+	f.cluster.LastPod = netip.MustParseAddr("172.21.0.7")
 	f.replace("cp1", manifestPath(controllerManager), "    - --cluster-cidr=10.244.0.0/16\n", "")
 	f.editObject("clusterCIDR: 10.244.0.0/16", `clusterCIDR: ""`)
 	expect(t, f.importWithoutObstacles(), "- control-plane - worker", "podRanges: - 172.20.0.0/15", "replicas: 2",
@@ -172,7 +173,8 @@ func TestOneHostWithoutPodCIDRGetsTheRangeOfItsPods(t *testing.T) {
 }
 
 func TestSSHAddressesFollowTheOptions(t *testing.T) {
-	f, o := newFixture(t, "cp1 w1"), testOptions()
+	f := newFixture(t, "cp1 w1")
+	o := testOptions()
 	o.First.Address = "cp.example.com"
 	o.Logins = []v1alpha1.Host{{Name: "w1", Address: "192.0.2.21", SSH: v1alpha1.SSH{Port: 2222}}}
 	r, err := Import(t.Context(), f, o)

@@ -91,7 +91,8 @@ func put(document any, path []string, value any) any {
 		return reflect.DeepEqual(entry, identity)
 	})
 	if i < 0 {
-		i, list = len(list), append(list, identity)
+		i = len(list)
+		list = append(list, identity)
 	}
 	list[i] = put(list[i], path[1:], value)
 	return list
@@ -116,7 +117,8 @@ func (d draft) with(pool string, edits ...edit) draft {
 	for _, e := range edits {
 		if a, attached := e.value.(attachment); attached {
 			source := d.dir + "/" + strings.TrimPrefix(pool+"-"+a.Name, "-")
-			e.value, d.attachments[source] = source, a.Content
+			e.value = source
+			d.attachments[source] = a.Content
 		}
 		if pool != "" {
 			e.path = append([]string{"pools", entryWith("name", pool)}, e.path...)

@@ -92,7 +92,8 @@ func newFixture(t *testing.T, names string) *fixture {
 	f := &fixture{t: t, files: map[string]map[string]string{}, facts: map[string]facts.Host{},
 		objects: testdata(t, "kubeadm/objects.yaml"), defaults: testdata(t, "containerd/default.toml")}
 	for i, name := range strings.Fields(names) {
-		address, plane := fmt.Sprint("10.0.0.", 11+i), oneOf(name, allPlanes)
+		address := fmt.Sprint("10.0.0.", 11+i)
+		plane := oneOf(name, allPlanes)
 		f.files[name] = planeFiles(t)
 		for file, content := range f.files[name] {
 			if strings.HasPrefix(file, "/etc/kubernetes") && i > 0 {
@@ -119,7 +120,8 @@ func newFixture(t *testing.T, names string) *fixture {
 				h.Kubernetes.Manifests[program+".yaml"] = "mirror.example:5000/" + program + ":v1.34.3"
 			}
 		}
-		f.facts[name], f.cluster.Nodes = h, append(f.cluster.Nodes, n)
+		f.facts[name] = h
+		f.cluster.Nodes = append(f.cluster.Nodes, n)
 	}
 	return f
 }

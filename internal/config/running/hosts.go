@@ -32,8 +32,10 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 			h.Address = o.First.Address
 		}
 		login := lists.First(o.Logins, func(l v1alpha1.Host) bool { return l.Name == n.Name })
-		h.Address, h.SSH = cmp.Or(login.Address, h.Address), o.First.SSH
-		h.SSH.User, h.SSH.Port = cmp.Or(login.SSH.User, h.SSH.User), cmp.Or(login.SSH.Port, h.SSH.Port)
+		h.Address = cmp.Or(login.Address, h.Address)
+		h.SSH = o.First.SSH
+		h.SSH.User = cmp.Or(login.SSH.User, h.SSH.User)
+		h.SSH.Port = cmp.Or(login.SSH.Port, h.SSH.Port)
 		if isControlPlane(h) {
 			planes = append(planes, h)
 		} else {

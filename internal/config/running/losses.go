@@ -20,7 +20,8 @@ const unmanaged = " stays on the host, but is not in the cluster file, so new ho
 // files stay on the host.
 func (c *checker) checkSettings(h v1alpha1.Host) {
 	current := c.hosts[h.Name]
-	adopted, replacement := c.file.onto(current.files, h, current), c.file.onto(nil, h, current)
+	adopted := c.file.onto(current.files, h, current)
+	replacement := c.file.onto(nil, h, current)
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
 	}
@@ -122,7 +123,8 @@ func (c *checker) differsBetweenHosts(s setting) bool {
 // accepts reports whether a cluster file with the same networks would be valid after an edit.
 func (c *checker) accepts(e edit) bool {
 	if _, known := c.accepted[e.id()]; !known {
-		n, h := c.file.Network, c.file.Hosts[0]
+		n := c.file.Network
+		h := c.file.Hosts[0]
 		h = v1alpha1.Host{Name: h.Name, Address: h.Address, InternalAddresses: h.InternalAddresses,
 			Roles: []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker}}
 		c.accepted[e.id()] = newDraft(c.file.Name, ".").with("", hostsEdit([]v1alpha1.Host{h}, h.SSH),

@@ -41,7 +41,8 @@ const derivedFields = "serviceAccount clusterIPs ipFamilies kubeconfig.conf kube
 
 // objectSettings returns the settings of an API object, which may be nil.
 func objectSettings(ref kube.Ref, object map[string]any) settings {
-	all, area := settings{}, ref.String()
+	all := settings{}
+	area := ref.String()
 	all.flatten(area, map[string]any{"spec": object["spec"], "data": object["data"], "rules": object["rules"]})
 	all.remove(area, func(s setting) bool {
 		return oneOf(s.leaf()+"="+encode(s.value), serverDefaults) ||

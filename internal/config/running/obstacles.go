@@ -198,7 +198,8 @@ func (c *checker) checkEtcd(h v1alpha1.Host) {
 }
 
 func (c *checker) checkEncryption(h, first v1alpha1.Host) {
-	current, want := c.hosts[h.Name], c.file.Encryption
+	current := c.hosts[h.Name]
+	want := c.file.Encryption
 	digest := func(of host) string { return of.facts.Kubernetes.Shared[credential.EncryptionConfig] }
 	switch provider, resources := current.encryption(); {
 	case current.KMS:

@@ -126,7 +126,8 @@ func TestClaimedHostsAreNoObstacle(t *testing.T) {
 	f.certify("api.prod.internal")
 	f.write(allPlanes, credential.EncryptionConfig, f.files["cp1"]["/srv/enc/enc.yaml"])
 	for name, h := range f.facts {
-		h.Identity, h.Kubernetes.Formed = facts.Identity{Cluster: "id", ClusterName: "prod"}, true
+		h.Identity = facts.Identity{Cluster: "id", ClusterName: "prod"}
+		h.Kubernetes.Formed = true
 		if name != "w2" {
 			h.Kubernetes.Adoption = facts.AdoptionClaimed
 		}

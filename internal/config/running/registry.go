@@ -48,7 +48,8 @@ func (r *reader) registries() {
 
 // legacyRegistry converts a setting below registry.mirrors or registry.configs, if it has an equivalent.
 func (r *reader) legacyRegistry(s setting) {
-	name, text := serverName(s.path[4]), r.text(s.area, s.path...)
+	name := serverName(s.path[4])
+	text := r.text(s.area, s.path...)
 	switch s.path[3] + "." + dotted(s.path[5:]) {
 	case "mirrors.endpoint":
 		r.mirrors(name, stringsIn(s.value))
@@ -75,7 +76,8 @@ func (r *reader) legacyRegistry(s setting) {
 
 // hostsFile reads a hosts.toml.
 func (r *reader) hostsFile(file string) {
-	name, config := path.Base(path.Dir(file)), r.document(file, toml.Unmarshal)
+	name := path.Base(path.Dir(file))
+	config := r.document(file, toml.Unmarshal)
 	tables := objectAt(config, "host")
 	// containerd tries the tables in the order of the file, which decoding loses.
 	var addresses, mirrors []string
@@ -111,7 +113,8 @@ func (r *reader) mirrors(name string, addresses []string) {
 }
 
 func (r *reader) registryServer(file, address string, table map[string]any) {
-	name, own := serverName(address), settings{}
+	name := serverName(address)
+	own := settings{}
 	own.flatten(registry, table)
 	for _, s := range own {
 		switch field, values := strings.ToLower(s.field()), stringsIn(s.value); {

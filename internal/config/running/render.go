@@ -48,7 +48,8 @@ func (o *observed) render(d desired, version string) rendered {
 	in := component.Context{Cluster: d.Cluster, Bundle: bundle.NewSet(placeholderBundle(version)),
 		Hosts: map[string]facts.Host{}}
 	for name, h := range o.hosts {
-		h.facts.Kubernetes, h.facts.Identity = facts.Kubernetes{}, facts.Identity{}
+		h.facts.Kubernetes = facts.Kubernetes{}
+		h.facts.Identity = facts.Identity{}
 		in.Hosts[name] = h.facts
 	}
 	var steps []plan.Step

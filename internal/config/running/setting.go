@@ -109,7 +109,8 @@ func (all settings) flatten(area string, fields map[string]any, path ...string) 
 			all.flatten(area, nested, at...)
 		case mergeKeys[name] != "" && len(entries) > 0 && objectAt(entries[0]) != nil:
 			for _, e := range entries {
-				rest, key := maps.Clone(objectAt(e)), mergeKeys[name]
+				rest := maps.Clone(objectAt(e))
+				key := mergeKeys[name]
 				delete(rest, key)
 				all.flatten(area, rest, append(at, entryWith(key, objectAt(e)[key]))...)
 			}

@@ -67,7 +67,8 @@ func (f *fixture) putHostsInPodCIDR() {
 func (f *fixture) useCilium() {
 	f.editObject("kind: DaemonSet", "kind: Other")
 	f.replaceOnPlanes(controllerManager, "    - --cluster-cidr=10.244.0.0/16\n", "")
-	f.cluster.FirstPod, f.cluster.LastPod = netip.MustParseAddr("10.0.1.5"), netip.MustParseAddr("10.0.4.9")
+	f.cluster.FirstPod = netip.MustParseAddr("10.0.1.5")
+	f.cluster.LastPod = netip.MustParseAddr("10.0.4.9")
 }
 
 func hostSetups() []setup {

@@ -48,8 +48,13 @@ func (r *reader) staticPod(program string) {
 	for _, m := range c.VolumeMounts {
 		r.mount(program, m, lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }))
 	}
-	c.Image, c.ImagePullPolicy, c.Command, c.Args, c.Ports = "", "", nil, nil, nil
-	c.VolumeMounts, pod.Spec.Volumes = nil, nil
+	c.Image = ""
+	c.ImagePullPolicy = ""
+	c.Command = nil
+	c.Args = nil
+	c.Ports = nil
+	c.VolumeMounts = nil
+	pod.Spec.Volumes = nil
 	var rest map[string]any
 	_ = unmarshalYAML([]byte(encode(pod)), &rest) // a Pod is encoded as an object
 	r.flatten(program, rest)
@@ -142,7 +147,9 @@ func (r *reader) apiServerFiles() {
 // (ToAuthenticationConfig in pkg/kubeapiserver/options).
 func (r *reader) oidcAuthenticator(ca string) any {
 	flag := func(name string) string { return r.take(apiServer, "--oidc-"+name) }
-	url, claim, prefix := flag("issuer-url"), cmp.Or(flag("username-claim"), "sub"), flag("username-prefix")
+	url := flag("issuer-url")
+	claim := cmp.Or(flag("username-claim"), "sub")
+	prefix := flag("username-prefix")
 	if prefix == "" && claim != "email" {
 		prefix = url + "#"
 	} else if prefix == "-" {

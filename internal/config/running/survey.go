@@ -148,7 +148,8 @@ func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 // readHosts surveys the reachable hosts. It fails only if ctx is done.
 func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Host, reachable map[string]facts.Host,
 	missing map[string]string) error {
-	results, errs := make([]host, len(hosts)), make([]error, len(hosts))
+	results := make([]host, len(hosts))
+	errs := make([]error, len(hosts))
 	var group errgroup.Group
 	group.SetLimit(parallelHosts)
 	for i, h := range hosts {
@@ -177,7 +178,8 @@ func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Ho
 func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	h, fetched := host{facts: f, files: map[string]string{}}, map[string]bool{}
+	h := host{facts: f, files: map[string]string{}}
+	fetched := map[string]bool{}
 	detailed := false
 	for range maxQueries {
 		r := read(h.files, h.Details)
@@ -186,7 +188,8 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 			func(p string) bool { return fetched[p] })
 		if len(patterns) == 0 && detailed {
 			r.preparation(h.Swap, f.SELinux == "enforcing", f.Hostname != name)
-			h.settings, h.invalid = r.settings, r.invalid
+			h.settings = r.settings
+			h.invalid = r.invalid
 			return h, nil
 		}
 		if len(patterns) == 0 {

@@ -32,7 +32,8 @@ func TestFor(t *testing.T) {
 		if got.PodRange.String() != c.podRange {
 			t.Errorf("%d nodes: got Pod CIDR %s; want %s", c.nodes, got.PodRange, c.podRange)
 		}
-		c.want.Nodes, c.want.PodRange = c.nodes, got.PodRange
+		c.want.Nodes = c.nodes
+		c.want.PodRange = got.PodRange
 		if got != c.want {
 			t.Errorf("%d nodes: got %+v; want %+v", c.nodes, got, c.want)
 		}

@@ -15,7 +15,8 @@ import (
 func (c *Client) TakeBackup(ctx context.Context, said func(string)) (info backup.Info, uncopied string, err error) {
 	err = c.backup(ctx, protocol.BackupRequest{Take: true}, func(r protocol.BackupReply) {
 		if r.Info != nil {
-			info, uncopied = *r.Info, r.Uncopied
+			info = *r.Info
+			uncopied = r.Uncopied
 		} else {
 			said(r.Said)
 		}

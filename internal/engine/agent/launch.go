@@ -138,10 +138,12 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 	const cut = "{ echo; echo $t cut; exit 1; }"
 	// SSH protects the transfer, so this checksum only detects faulty disks and is skipped if sha256sum is missing.
 	// With gzip, its own checksum is enough.
-	unpack, broken := "",
-		fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest, cut)
+	unpack := ""
+	broken := fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest,
+		cut)
 	if host.gzip {
-		unpack, broken = "| gzip -dc ", ":"
+		unpack = "| gzip -dc "
+		broken = ":"
 	}
 	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
 	// pass on immediately, which dominates the upload time on a small host. This also makes it harmless if head reads

@@ -98,7 +98,8 @@ const cloudInitRefusal = 142
 // waits for the script to exit, because sshd may allow only a few sessions at a time. On error, it also returns the
 // lines so far.
 func (v *conversation) listen(ctx context.Context) (lines []string, agent *Stream, err error) {
-	complete, runs := false, false
+	complete := false
+	runs := false
 	for {
 		line, err := v.next(ctx)
 		switch {

@@ -243,7 +243,8 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 	const interval = time.Second
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	idle, sent := time.Duration(0), v.sent.Load()
+	idle := time.Duration(0)
+	sent := v.sent.Load()
 	for {
 		if line, rest, ok := bytes.Cut(v.buffer, []byte("\n")); ok {
 			v.buffer = rest
@@ -274,7 +275,8 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 		case <-tick.C:
 			idle += interval
 			if now := v.sent.Load(); now != sent {
-				idle, sent = 0, now
+				idle = 0
+				sent = now
 				if v.sending > 0 && now < v.sending {
 					v.o.Progress(fmt.Sprintf("uploading the agent: %s of %s", megabytes(now), megabytes(v.sending)))
 				}

@@ -148,7 +148,8 @@ func (h *host) session(n xssh.NewChannel) {
 		h.mu.Unlock()
 	}
 	cmd := exec.Command(h.shell, "-c", command)
-	cmd.Dir, cmd.Env = h.dir, []string{"PATH=" + h.dir, "HOME=" + h.dir}
+	cmd.Dir = h.dir
+	cmd.Env = []string{"PATH=" + h.dir, "HOME=" + h.dir}
 	cmd.Stdout, cmd.Stderr = ch, ch.Stderr()
 	stdin, err := cmd.StdinPipe()
 	if err == nil {

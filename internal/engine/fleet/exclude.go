@@ -18,7 +18,10 @@ func (f *Fleet) Exclude(name string, reason error) {
 	if m.client != nil {
 		m.client.Close()
 	}
-	m.client, m.everConnected, m.dead, m.err = nil, false, true, reason
+	m.client = nil
+	m.everConnected = false
+	m.dead = true
+	m.err = reason
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.clients, m)

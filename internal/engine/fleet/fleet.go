@@ -225,11 +225,14 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 		}
 		return err
 	}
-	m.client, m.facts = client, of
+	m.client = client
+	m.facts = of
 	f.mu.Lock()
 	f.clients[m] = client
 	f.mu.Unlock()
-	m.everConnected, m.dead, m.failureReported = true, false, false
+	m.everConnected = true
+	m.dead = false
+	m.failureReported = false
 	f.Event(event.Event{Kind: event.HostConnected, Host: m.host.Name, Elapsed: took})
 	return nil
 }
@@ -394,7 +397,8 @@ func (f *Fleet) Close() {
 // Facts returns the facts of the reachable hosts as they reported them, and the reason why each of the others is
 // unreachable.
 func (f *Fleet) Facts() (hosts map[string]facts.Host, missing map[string]string) {
-	hosts, missing = map[string]facts.Host{}, map[string]string{}
+	hosts = map[string]facts.Host{}
+	missing = map[string]string{}
 	for name, m := range f.members {
 		_ = m.acquire(context.Background()) // a pending connection attempt ends with its own context
 		if m.client != nil && m.err == nil {
@@ -428,7 +432,8 @@ func (f *Fleet) Add(ctx context.Context, hosts []v1alpha1.Host) error {
 	added := map[string]bool{}
 	for _, h := range hosts {
 		if f.members[h.Name] == nil {
-			f.members[h.Name], added[h.Name] = newMember(h), true
+			f.members[h.Name] = newMember(h)
+			added[h.Name] = true
 		}
 	}
 	if len(added) == 0 {

@@ -32,7 +32,8 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 		if m := f.members[h.Name]; m.client != nil {
 			k.Host = lockHost{f, m}
 		}
-		coreHosts, names = append(coreHosts, k), append(names, h.Name)
+		coreHosts = append(coreHosts, k)
+		names = append(names, h.Name)
 	}
 	f.mu.Lock()
 	f.coreHosts = names

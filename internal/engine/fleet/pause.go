@@ -62,12 +62,14 @@ func (f *Fleet) Offline() error { return f.pauseState().expired }
 
 // WatchPauses implements run.Network.
 func (f *Fleet) WatchPauses() run.Resumed {
-	seen, repeats := f.pauseState().ended, 0
+	seen := f.pauseState().ended
+	repeats := 0
 	return func(ctx context.Context) bool {
 		if f.awaitNetwork(ctx) != nil || f.pauseState().ended == seen {
 			return false
 		}
-		seen, repeats = f.pauseState().ended, repeats+1
+		seen = f.pauseState().ended
+		repeats++
 		return repeats <= maxRepeats
 	}
 }
@@ -87,7 +89,8 @@ func (f *Fleet) beforeReconnect(ctx context.Context, m *member) error {
 // from a host that reboots or locks it out.
 func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	f.mu.Lock()
-	before, clients := f.pauses, maps.Clone(f.clients)
+	before := f.pauses
+	clients := maps.Clone(f.clients)
 	f.mu.Unlock()
 	if before.command == nil || len(clients) < 2 || (!before.active() && before.command.Err() != nil) {
 		return nil

@@ -67,7 +67,8 @@ func (f *Fleet) Look(ctx context.Context, host string, limit time.Duration, repo
 func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
 	all map[string]resource.Found, lost map[string]string,
 ) {
-	all, lost = map[string]resource.Found{}, map[string]string{}
+	all = map[string]resource.Found{}
+	lost = map[string]string{}
 	var mu sync.Mutex
 	_ = f.Each(ctx, func(name string) { // the caller checks its context
 		if len(reports[name]) == 0 {

@@ -86,7 +86,8 @@ func recordedAddresses(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 // are reachable.
 func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
 	known := Merged(hosts)
-	have, had := map[netip.Addr]int{}, map[string]int{}
+	have := map[netip.Addr]int{}
+	had := map[string]int{}
 	for _, h := range c.Hosts {
 		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
 		for _, a := range slices.Compact(own) { // an address can be on two interfaces
@@ -117,7 +118,8 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 		families := map[bool]bool{}
 		for _, a := range candidates {
 			if !families[a.Is4()] {
-				families[a.Is4()], list = true, append(list, a.String())
+				families[a.Is4()] = true
+				list = append(list, a.String())
 			}
 		}
 		return list

@@ -40,7 +40,8 @@ func TestAddressesBehindNAT(t *testing.T) {
 			delete(hosts, "b")
 		}
 		whole := WithInternalAddresses(spec, hosts)
-		got, problems := strings.Join(whole.Hosts[0].InternalAddresses, " "), SharedAddresses(whole, hosts)
+		got := strings.Join(whole.Hosts[0].InternalAddresses, " ")
+		problems := SharedAddresses(whole, hosts)
 		if got != c.want || (len(problems) > 0) != c.blocked {
 			t.Errorf("%s: got address %s and findings %v; want %s", c.name, got, problems, c.want)
 		}

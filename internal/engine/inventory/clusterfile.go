@@ -31,7 +31,8 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 		{fileStep, files.ClusterFilePath, plan.RecordPhase}, {healthyStep, files.HealthyFilePath, plan.SuccessPhase},
 	} {
 		f := files.NewFile(remembered.path, string(content))
-		f.Mode, f.ShowMasked = 0o600, true
+		f.Mode = 0o600
+		f.ShowMasked = true
 		for _, h := range c.With(v1alpha1.ControlPlane) {
 			if _, ok := hosts[h.Name]; ok {
 				steps = append(steps, plan.Step{

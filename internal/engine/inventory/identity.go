@@ -21,7 +21,8 @@ const IdentityStep = "identity"
 // The last argument is the ID to use for a new cluster.
 func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
 	byID := map[string][]string{}
-	coreHosts, answered := c.CoreHosts(), 0
+	coreHosts := c.CoreHosts()
+	answered := 0
 	for _, h := range coreHosts {
 		f, ok := hosts[h.Name]
 		if !ok {

@@ -127,7 +127,8 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if _, ok := hosts[h.Name]; ok {
 			f := files.NewFile(protocol.InventoryFile, string(content)+"\n")
-			f.Mode, f.ShowMasked = 0o600, true
+			f.Mode = 0o600
+			f.ShowMasked = true
 			steps = append(steps, plan.Step{
 				StepID:    plan.StepID{Host: h.Name, Name: Step},
 				Phase:     plan.RecordPhase,

@@ -19,7 +19,8 @@ func names(i facts.Inventory) (all []string) {
 }
 
 func TestInventory(t *testing.T) {
-	c1, c2 := member("c1", "x"), member("c2", "x")
+	c1 := member("c1", "x")
+	c2 := member("c2", "x")
 	c1.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c3", Address: "10.9.9.9", Machine: "m3"},
 		{Name: "old1", Address: "10.0.0.9", Port: 2222, User: "admin"}}}
 	c2.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "old1", Machine: "mo1", Address: "10.0.0.9"},

@@ -20,7 +20,8 @@ func HostsToRemove(c *cluster.Cluster, hosts map[string]facts.Host, forget []str
 // NotInFile returns the hosts that are in the stored inventory but not in the cluster file, by name. It omits hosts
 // that the user asked to forget, and machines that are in the file under another name.
 func NotInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
-	known, staying := Merged(hosts), MachinesInFile(c, hosts)
+	known := Merged(hosts)
+	staying := MachinesInFile(c, hosts)
 	for _, h := range c.Hosts {
 		delete(known, h.Name)
 	}
@@ -35,7 +36,8 @@ func NotInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 func removalConditions(steps []plan.Step, host string) (done []plan.Prerequisite, known bool) {
 	for _, s := range steps {
 		if s.Leaves == host {
-			done, known = append(done, plan.After(s.StepID)), true
+			done = append(done, plan.After(s.StepID))
+			known = true
 		}
 	}
 	return done, known

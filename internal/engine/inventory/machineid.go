@@ -85,7 +85,8 @@ func (m MachineIDs) Conflicts(forget []string) []plan.Finding {
 
 // MachinesInFile returns the names of the hosts in the cluster file by machine ID.
 func MachinesInFile(c *cluster.Cluster, hosts map[string]facts.Host) map[string]string {
-	ids, names := NewMachineIDs(c, hosts), map[string]string{}
+	ids := NewMachineIDs(c, hosts)
+	names := map[string]string{}
 	for _, h := range c.Hosts {
 		if machine := ids.effectiveID(h); machine != "" {
 			names[machine] = h.Name

@@ -41,7 +41,8 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 	maps.DeleteFunc(known, func(name string, h facts.InventoryHost) bool {
 		return h.Left || slices.Contains(forget, name)
 	})
-	leaves, unreachable := map[string]bool{}, 0
+	leaves := map[string]bool{}
+	unreachable := 0
 	for _, l := range leavers {
 		_, does := removalConditions(steps, l.Name)
 		switch {

@@ -91,13 +91,15 @@ func TestMassRemovalIsReported(t *testing.T) {
 			}
 			hosts := map[string]facts.Host{spec.Hosts[0].Name: {Identity: facts.Identity{Machine: "machine of " +
 				spec.Hosts[0].Name}, Inventory: &known}}
-			model, forget := &cluster.Cluster{Cluster: spec}, strings.Fields(c.forget)
+			model := &cluster.Cluster{Cluster: spec}
+			forget := strings.Fields(c.forget)
 			var leavers []facts.Leaver
 			var steps []plan.Step
 			for name, h := range HostsToRemove(model, hosts, forget) {
 				l := facts.Leaver{InventoryHost: h, Unreachable: "no route to host"}
 				if !slices.Contains(strings.Fields(c.dead), name) {
-					l.Host, l.Unreachable = &facts.Host{}, ""
+					l.Host = &facts.Host{}
+					l.Unreachable = ""
 				}
 				leavers = append(leavers, l)
 				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name},

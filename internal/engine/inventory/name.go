@@ -33,7 +33,8 @@ func FindForeign(c *cluster.Cluster, hosts map[string]facts.Host, names []string
 	for _, name := range names {
 		i := hosts[name].Identity
 		if !ownIDs[i.Cluster] && i.ClusterName != c.Name && (len(f.Hosts) == 0 || f.Cluster == i.ClusterName) {
-			f.Hosts, f.Cluster = append(f.Hosts, name), i.ClusterName
+			f.Hosts = append(f.Hosts, name)
+			f.Cluster = i.ClusterName
 		}
 	}
 	return f

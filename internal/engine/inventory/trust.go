@@ -65,7 +65,8 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 	var pending []string
 	trust := func(name string) {
 		if name != "" && !trusted[name] {
-			trusted[name], pending = true, append(pending, name)
+			trusted[name] = true
+			pending = append(pending, name)
 		}
 	}
 	for _, h := range slices.Concat(c.CoreHosts(), c.EventsEtcd().Hosts) {
@@ -113,7 +114,8 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 	urls := strings.FieldsFunc(k.Settings[facts.EtcdServers]+","+k.Settings[facts.EtcdOverrides],
 		func(r rune) bool { return strings.ContainsRune(",;#", r) })
 	for _, m := range slices.Concat(k.Etcd.Members, k.Events.Members) {
-		names, urls = append(names, m.Name), append(urls, m.PeerURLs...)
+		names = append(names, m.Name)
+		urls = append(urls, m.PeerURLs...)
 	}
 	for _, s := range urls {
 		if u, err := url.Parse(s); err == nil {

@@ -168,7 +168,8 @@ func TestReportOfRounds(t *testing.T) {
 }
 
 func TestOutcomes(t *testing.T) {
-	done, interrupted := event.Event{Kind: event.RunDone}, event.Event{Kind: event.RunInterrupted}
+	done := event.Event{Kind: event.RunDone}
+	interrupted := event.Event{Kind: event.RunInterrupted}
 	for want, events := range map[string][]event.Event{
 		"unfinished": sampleRun[:3],
 		"done":       {sampleRun[0], at(1, done)},

@@ -251,7 +251,9 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 		return
 	}
 	delete(g.connecting, v.Host)
-	s.Elapsed, s.State, s.Error = at-s.Begin, Done, v.Error
+	s.Elapsed = at - s.Begin
+	s.State = Done
+	s.Error = v.Error
 	if v.Kind == event.HostFailed {
 		s.State = Failed
 		g.Failures = append(g.Failures, v)
@@ -293,7 +295,8 @@ func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
 	}
 	if at-could >= startLatency {
 		// The step was ready earlier, but a concurrency limit held it back until another step ended.
-		s.SlotWait, s.before = at-could, g.current.latest
+		s.SlotWait = at - could
+		s.before = g.current.latest
 	}
 	h := g.host(v.Host)
 	if since := max(h.since, g.current.begin); h.running == 0 && at-since >= startLatency {
@@ -306,22 +309,27 @@ func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
 
 // stepEnded records the outcome of a step.
 func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
-	h, s := g.host(v.Host), g.current.steps[v.Host+" "+v.Step]
+	h := g.host(v.Host)
+	s := g.current.steps[v.Host+" "+v.Step]
 	began := s != nil
 	if began {
-		h.running, h.since = h.running-1, at
+		h.running--
+		h.since = at
 	} else { // the step failed without starting
 		s = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
 		h.Steps = append(h.Steps, s)
 	}
 	s.endWait(at)
-	s.Elapsed, s.State = at-s.Begin, Done
+	s.Elapsed = at - s.Begin
+	s.State = Done
 	if v.Kind == event.StepFailed {
-		s.State, s.Error = Failed, v.Error
+		s.State = Failed
+		s.Error = v.Error
 		g.Failures = append(g.Failures, v)
 	}
 	if began && at >= g.current.end {
-		g.current.latest, g.current.end = s, at
+		g.current.latest = s
+		g.current.end = at
 	}
 }
 
@@ -339,7 +347,8 @@ func (g *timelineBuilder) endRound(at time.Duration) {
 // run, until the given time.
 func (g *timelineBuilder) phase(what string, at time.Duration) {
 	s := &Span{Spent: Spent{Step: what, Begin: g.current.end, Elapsed: at - g.current.end}, State: Done}
-	g.Phases, g.Critical = append(g.Phases, s), append(g.Critical, s)
+	g.Phases = append(g.Phases, s)
+	g.Critical = append(g.Critical, s)
 }
 
 // end records the final phase and closes all spans that are still open.
@@ -376,7 +385,8 @@ func (s *Span) wait(at time.Duration, why string) {
 		return
 	}
 	s.endWait(at)
-	s.Waits, s.waiting = append(s.Waits, Pause{Begin: at, Why: why}), true
+	s.Waits = append(s.Waits, Pause{Begin: at, Why: why})
+	s.waiting = true
 }
 
 func (s *Span) endWait(at time.Duration) {

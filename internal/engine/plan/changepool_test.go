@@ -14,7 +14,8 @@ func TestOnlyEqualChangesAreShared(t *testing.T) {
 		file := files.NewFile(path, "a\n")
 		return []ResourceChange{{Resource: file.ID(), Changes: pool.diff(file, resource.PresentIf(false))}}
 	}
-	first, same := pool.share("a", changes("/a")), pool.share("a", changes("/a"))
+	first := pool.share("a", changes("/a"))
+	same := pool.share("a", changes("/a"))
 	other := pool.share("a", changes("/b"))
 	if !reflect.DeepEqual(same, changes("/a")) || !reflect.DeepEqual(other, changes("/b")) {
 		t.Fatalf("sharing altered the changes: %+v, %+v", same, other)
@@ -25,14 +26,16 @@ func TestOnlyEqualChangesAreShared(t *testing.T) {
 }
 
 func TestDiffIsReusedOnlyForEqualInputs(t *testing.T) {
-	public, secret := files.NewFile("/a", "new\n"), files.NewFile("/a", "new\n")
+	public := files.NewFile("/a", "new\n")
+	secret := files.NewFile("/a", "new\n")
 	secret.Secret = true
 	absent := resource.Observed{State: resource.Absent}
 	old := resource.Observed{State: resource.Present, Text: "old\n", Values: map[string]string{"type": "file"}}
 	var pool changePool
 	for i, c := range []textDiff{{of: public, observed: absent}, {of: public, observed: absent},
 		{of: secret, observed: absent}, {of: public, observed: old}, {of: files.NewFile("/a", "x\n"), observed: old}} {
-		got, want := pool.diff(c.of, c.observed), c.of.Diff(c.observed)
+		got := pool.diff(c.of, c.observed)
+		want := c.of.Diff(c.observed)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("call %d: got %+v, want %+v", i, got, want)
 		}

@@ -44,7 +44,8 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 func groupAndProbes(host string, steps []Step) (group string, probes []resource.Probe) {
 	for _, s := range steps {
 		if s.Group != "" && s.TargetHost() == host {
-			group, probes = cmp.Or(group, s.Group), append(probes, s.Ensures...)
+			group = cmp.Or(group, s.Group)
+			probes = append(probes, s.Ensures...)
 		}
 	}
 	return group, probes
@@ -157,7 +158,8 @@ func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 			stops: slices.Contains(running, id), Changes: []resource.Change{
 				{What: resource.WhatPresent, Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
 	}
-	p.Steps, p.Graph = append(p.Steps, c), append(p.Graph, s)
+	p.Steps = append(p.Steps, c)
+	p.Graph = append(p.Graph, s)
 }
 
 // afterRemoval describes the restart that removing a resource causes in the next round, or returns "" if there is none.

@@ -37,8 +37,10 @@ func checkCleanUp(t *testing.T, onM3 plan.Action) {
 }
 
 func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
-	file, sysctl := resource.ID{Kind: "file", Name: "/etc/a"}, resource.ID{Kind: "sysctl", Name: "b"}
-	key, unit := resource.ID{Kind: "file", Name: "/etc/kubernetes/k"}, resource.ID{Kind: "unit", Name: "u"}
+	file := resource.ID{Kind: "file", Name: "/etc/a"}
+	sysctl := resource.ID{Kind: "sysctl", Name: "b"}
+	key := resource.ID{Kind: "file", Name: "/etc/kubernetes/k"}
+	unit := resource.ID{Kind: "unit", Name: "u"}
 	all := []plan.Step{{StepID: id("m1", "prepare"), Disruption: plan.Disruption{Rollout: "members"}},
 		{StepID: id("m1", "pod"), Resources: []resource.Resource{plantest.Config},
 			Disruption: plan.Disruption{Group: "members", Outages: []plan.Outage{{Service: "etcd"}}}}}

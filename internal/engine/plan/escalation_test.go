@@ -24,7 +24,8 @@ func TestRestartsMustBeAnnounced(t *testing.T) {
 			t.Errorf("the later plan has the escalations %v; want %d", later.Steps[0].Escalations, want)
 		}
 	}
-	a, b := staticpod.Inputs{Name: "a"}, staticpod.Inputs{Name: "b"}
+	a := staticpod.Inputs{Name: "a"}
+	b := staticpod.Inputs{Name: "b"}
 	s := plan.StepChange{Step: plan.Step{Resources: []resource.Resource{a, b, systemd.Unit{}}},
 		Changes: []plan.ResourceChange{{Resource: b.ID()}}}
 	if got := s.Planned().Resources; len(got) != 2 || got[0].ID() != b.ID() {

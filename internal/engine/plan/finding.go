@@ -102,7 +102,9 @@ func (f Finding) WithSeverity() Finding {
 	case f.Remedy != "":
 		f.Severity = SeverityWarning
 	}
-	f.Blocks, f.Warning, f.Loss = false, false, ""
+	f.Blocks = false
+	f.Warning = false
+	f.Loss = ""
 	return f
 }
 
@@ -110,7 +112,9 @@ func (f Finding) WithSeverity() Finding {
 // returns other findings unchanged.
 func (f Finding) Override() Finding {
 	if f.Blocks && f.Loss != "" {
-		f.Blocks, f.Warning, f.Remedy = false, true, ""
+		f.Blocks = false
+		f.Warning = true
+		f.Remedy = ""
 	}
 	return f
 }

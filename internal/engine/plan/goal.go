@@ -37,7 +37,8 @@ type Inherited struct {
 // A goal that no step provides counts as reached, because nothing is left to do for it. If an unreachable host must
 // keep a goal from being reached, a placeholder step provides the goal.
 func Wire(steps []Step) []Step {
-	by, index := map[Goal][]StepID{}, map[StepID]int{}
+	by := map[Goal][]StepID{}
+	index := map[StepID]int{}
 	for i, s := range steps {
 		for _, g := range s.Provides {
 			by[g] = append(by[g], s.StepID)
@@ -63,7 +64,11 @@ func Wire(steps []Step) []Step {
 				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
 			}
 		}
-		s.Needs, s.NeedsToInstall, s.Provides, s.Stops, s.Restarts = nil, nil, nil, nil, nil
+		s.Needs = nil
+		s.NeedsToInstall = nil
+		s.Provides = nil
+		s.Stops = nil
+		s.Restarts = nil
 		wired[i] = s
 	}
 	return wired

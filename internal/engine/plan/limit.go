@@ -28,7 +28,9 @@ func (s *StepChange) deletes() bool {
 // Restrict takes removals, cluster-wide steps and the steps of other hosts out of the plan, and lists them in Left. It
 // blocks the plan if a remaining step needs one of their changes.
 func (p *Plan) Restrict(l Limit) {
-	p.Limited, p.selected, p.Failed = true, l.Hosts, map[StepID]error{}
+	p.Limited = true
+	p.selected = l.Hosts
+	p.Failed = map[StepID]error{}
 	withheld := map[StepID]bool{}
 	kept := []StepChange{}
 	for _, s := range p.Steps {
@@ -54,7 +56,8 @@ func (p *Plan) Restrict(l Limit) {
 	p.Steps = kept
 	for i := range p.Graph {
 		if s := &p.Graph[i]; s.Leaves != "" || s.Resets() { // Removals would count the host
-			s.Leaves, s.Action = "", nil
+			s.Leaves = ""
+			s.Action = nil
 		}
 	}
 	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {

@@ -13,7 +13,8 @@ func (p *Plan) LoginWarnings(belongs func(host string) bool) []Finding {
 		s := &p.Steps[i]
 		_, reboots := s.Action.(Reboot)
 		if host := s.TargetHost(); !seen[host] && s.HasWork() && (reboots || (s.mayTakeTurn() && belongs(host))) {
-			seen[host], hosts = true, append(hosts, host)
+			seen[host] = true
+			hosts = append(hosts, host)
 		}
 	}
 	if len(hosts) == 0 {

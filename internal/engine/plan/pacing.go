@@ -67,7 +67,8 @@ func (p Pace) rules() (lines []string) {
 
 // PacingWarnings announces the commands and waits of the hosts that take turns in the plan.
 func (p *Plan) PacingWarnings() (warnings []Finding) {
-	hosts, seen := map[string][]string{}, map[string]bool{}
+	hosts := map[string][]string{}
+	seen := map[string]bool{}
 	var rules []string
 	for i := range p.Steps {
 		s := &p.Steps[i]

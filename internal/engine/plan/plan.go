@@ -166,7 +166,8 @@ func Make(in Input) (*Plan, error) {
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
 		Groups: in.Groups, Pacing: in.Pacing, Skipped: in.Skipped, Graph: slices.Clone(in.Steps)}
-	byHost, suspect := IndexByHost(in.Steps), in.suspectHosts()
+	byHost := IndexByHost(in.Steps)
+	suspect := in.suspectHosts()
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
 		for _, id := range s.Replaces {
@@ -300,7 +301,9 @@ func (p *Plan) Counts() Counts {
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		create, update, remove := s.Tally()
-		n.Create, n.Update, n.Remove = n.Create+create, n.Update+update, n.Remove+remove
+		n.Create += create
+		n.Update += update
+		n.Remove += remove
 		if s.HasWork() {
 			hosts[s.Host] = true
 		}
@@ -405,7 +408,8 @@ func displayed(changes []ResourceChange) []ResourceChange {
 // creates or deletes counts, and all its other changes count as one.
 func (s *StepChange) Tally() (create, update, remove int) {
 	for _, r := range s.Changes {
-		created, deleted := 0, 0
+		created := 0
+		deleted := 0
 		for _, c := range r.Changes {
 			switch c.Action {
 			case resource.Delete:
@@ -422,7 +426,8 @@ func (s *StepChange) Tally() (create, update, remove int) {
 		case created+deleted < max(len(r.Changes), 1):
 			update++
 		}
-		create, remove = create+created, remove+deleted
+		create += created
+		remove += deleted
 	}
 	return create, update, remove
 }

@@ -229,7 +229,8 @@ func TestOverride(t *testing.T) {
 }
 
 func TestCheckSeesMistakes(t *testing.T) {
-	a, b := id("m1", "a"), id("m1", "b")
+	a := id("m1", "a")
+	b := id("m1", "b")
 	for want, steps := range map[string][]plan.Step{
 		"duplicate step m1 a":         {{StepID: a}, {StepID: a}},
 		`refers to unknown group "x"`: {{StepID: a, Disruption: plan.Disruption{Group: "x"}}},
@@ -255,7 +256,9 @@ func TestCheckSeesMistakes(t *testing.T) {
 // If a step needs only one of two prerequisites, the second prerequisite may depend on that step without forming a
 // cycle.
 func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
-	a, b, c := id("m1", "a"), id("m2", "a"), id("m2", "c")
+	a := id("m1", "a")
+	b := id("m2", "a")
+	c := id("m2", "c")
 	steps := func(atLeast int) []plan.Step {
 		return []plan.Step{
 			{StepID: a},

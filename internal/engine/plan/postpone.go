@@ -15,7 +15,9 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 	later := NewGraph(p.Graph).WithBlocked(roots...)
 	isLater := func(id StepID) bool { return later[id] }
 	rest := *p
-	rest.Steps, rest.Graph, rest.Failed = nil, slices.Clone(p.Graph), map[StepID]error{}
+	rest.Steps = nil
+	rest.Graph = slices.Clone(p.Graph)
+	rest.Failed = map[StepID]error{}
 	maps.Copy(rest.Failed, p.Failed)
 	for _, s := range p.Steps {
 		if !later[s.StepID] {

@@ -22,7 +22,8 @@ func (s *StepChange) revertWarnings() (warnings []Finding) {
 					Remedy:  "To keep it, " + s.howToKeep(r.Resource, c.What)})
 			}
 			if len(c.Reverts) > 0 {
-				fields, managers = append(fields, c.What), lists.AppendNew(managers, c.Reverts...)
+				fields = append(fields, c.What)
+				managers = lists.AppendNew(managers, c.Reverts...)
 				remedies = lists.AppendNew(remedies, s.howToKeep(r.Resource, c.What))
 			}
 		}

@@ -31,7 +31,8 @@ func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
 		}
 		return p
 	}
-	manual, ordinary := planFor(`"kubectl-edit"`), planFor("")
+	manual := planFor(`"kubectl-edit"`)
+	ordinary := planFor("")
 	if len(manual.Warnings()) != 1 || len(ordinary.Warnings()) != 0 || manual.Digest() != ordinary.Digest() {
 		t.Errorf("got the warnings %v and %v, or different digests", manual.Warnings(), ordinary.Warnings())
 	}

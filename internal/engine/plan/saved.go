@@ -52,7 +52,11 @@ func (p *Plan) Save(s Saved) (Saved, error) {
 	case own.Blocked() || n.Blocked > 0:
 		return s, errors.New("cannot save a blocked plan")
 	}
-	s.Kind, s.Version, s.Digest, s.Counts, s.Skipped = savedKind, 1, p.Digest(), p.Counts(), p.Skipped
+	s.Kind = savedKind
+	s.Version = 1
+	s.Digest = p.Digest()
+	s.Counts = p.Counts()
+	s.Skipped = p.Skipped
 	return s, nil
 }
 

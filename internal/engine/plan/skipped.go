@@ -35,7 +35,8 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 		return nil
 	}
 	// If some host needs no such change, the others only repair a manual edit or catch up.
-	changed, spared := map[StepID]bool{}, map[resource.ID]bool{}
+	changed := map[StepID]bool{}
+	spared := map[resource.ID]bool{}
 	for i := range p.Steps {
 		changed[p.Steps[i].StepID] = p.Steps[i].changes(p.Steps[i].Disconnects)
 	}
@@ -98,14 +99,16 @@ func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
 
 // onlyUnits returns a step that waits for no other, and only starts systemd units.
 func (s *StepChange) onlyUnits() StepChange {
-	c, started := *s, map[resource.ID]bool{}
+	c := *s
+	started := map[resource.ID]bool{}
 	c.Resources = lists.Filter(c.Resources, func(r resource.Resource) bool {
 		unit, _ := r.(systemd.Unit)
 		started[r.ID()] = unit.Active
 		return unit.Active
 	})
 	c.Changes = lists.Filter(c.Changes, func(r ResourceChange) bool { return started[r.Resource] })
-	c.Requires, c.Restores = nil, nil
+	c.Requires = nil
+	c.Restores = nil
 	return c
 }
 

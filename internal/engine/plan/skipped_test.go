@@ -12,7 +12,8 @@ func TestJointChangeSkipsOnlyWorkersThatAreDown(t *testing.T) {
 	p := &Plan{Steps: []StepChange{{
 		Step:    Step{StepID: StepID{Host: "m1", Name: "network"}, Disruption: Disruption{Together: link}},
 		Changes: []ResourceChange{{Resource: link, Action: Update}}}}}
-	up, down := map[string]bool{"m2": false}, map[string]bool{"m2": true}
+	up := map[string]bool{"m2": false}
+	down := map[string]bool{"m2": true}
 	for _, c := range []struct {
 		reason   facts.SkipReason
 		notReady map[string]bool

@@ -44,7 +44,8 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	case "pod-restart", "pod-inputs":
 		what = "static Pod " + id.Name
 	case "static-pods-gone":
-		what, c.Action = "static Pod "+c.What, resource.Stop
+		what = "static Pod " + c.What
+		c.Action = resource.Stop
 	case "resolver-copies":
 		what = id.Name
 	case "unit-stopped", "unit-inputs", "kubelet-cgroups":
@@ -93,7 +94,8 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 	for _, g := range p.Groups {
 		groups[g.Name] = g
 	}
-	known, listed := map[string]*Risk{}, map[Warning]bool{}
+	known := map[string]*Risk{}
+	listed := map[Warning]bool{}
 	var all []*Risk
 	add := func(impact Impact, host, what string) {
 		risk := known[what]
@@ -103,7 +105,8 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 			all = append(all, risk)
 		}
 		if w := (Warning{host, what}); host != "" && !listed[w] {
-			listed[w], risk.Hosts = true, append(risk.Hosts, host)
+			listed[w] = true
+			risk.Hosts = append(risk.Hosts, host)
 		}
 	}
 	for _, q := range p.Problems {
@@ -131,7 +134,8 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 			case r.Action == Remove:
 				what := fmt.Sprintf("%s is removed", r.Resource)
 				if len(r.Changes) > 0 && r.Changes[0].Why != "" {
-					what, impact = what+" ("+r.Changes[0].Why+")", Disruptive
+					what = what + " (" + r.Changes[0].Why + ")"
+					impact = Disruptive
 				}
 				add(impact, s.Host, what)
 				continue

@@ -179,7 +179,8 @@ func (s *Store) Update(log history.Log, files ...[]byte) {
 	if !reflect.DeepEqual(log, s.log) {
 		// The time orders logs that have diverged, such as those of hosts that return after an etcd recovery.
 		log.Serial = max(log.Serial+1, time.Now().UnixMilli())
-		s.log, s.updated = log, true
+		s.log = log
+		s.updated = true
 	}
 }
 
@@ -206,7 +207,8 @@ func (s *Store) Save(ctx context.Context, host string, withFiles bool) error {
 		}
 	}
 	if err == nil {
-		c.Names, c.Files = wanted, map[string][]byte{protocol.HistoryLog: log}
+		c.Names = wanted
+		c.Files = map[string][]byte{protocol.HistoryLog: log}
 		s.setCopy(host, c)
 	}
 	return err

@@ -44,7 +44,8 @@ func blockedDrainGoesLast(_ *execution, n *task) string {
 // releasePostponed lets the postponed drains start, and reports whether there were any.
 func (e *execution) releasePostponed() (released bool) {
 	for _, n := range e.drains.steps {
-		released, n.eviction.postponed = released || n.eviction.postponed, false
+		released = released || n.eviction.postponed
+		n.eviction.postponed = false
 	}
 	return released
 }
@@ -66,7 +67,8 @@ func (e *execution) stepOrPark(ctx context.Context, n *task) error {
 }
 
 func (e *execution) park(p parkedDrain) {
-	p.done, p.step.eviction.parked = e.result.Done, true
+	p.done = e.result.Done
+	p.step.eviction.parked = true
 	e.drains.parked = append(e.drains.parked, p)
 	for _, g := range p.step.slotGroups() {
 		g.parked++

@@ -103,7 +103,8 @@ func (e *execution) removeCheck(c *check) {
 
 // beginChange records that a step starts. It returns the call that must precede the step's work.
 func (e *execution) beginChange(n *task) (storeBaseline func(context.Context)) {
-	host, c := n.TargetHost(), n.target.check
+	host := n.TargetHost()
+	c := n.target.check
 	pending := c != nil && slices.Contains(c.pendingSteps, n)
 	changes := n.holdsSlot() || (pending && len(n.change.Changes) > 0)
 	if e.o.Checker == nil || !changes || n.Leaves != "" || !e.o.Checker.Covers(host) {

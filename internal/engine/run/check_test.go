@@ -327,7 +327,8 @@ func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 		l, p := checkedLab(func(host string) bool { return host == "w1" })
 		p.pending["w1"] = run.Check{Steps: []plan.Key{"a", "b"}, Corrected: c.corrected, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
-		l.options.Rollback, l.missing = true, c.missing
+		l.options.Rollback = true
+		l.missing = c.missing
 		l.turn("w1", "a", c.own)
 		l.turn("c1", "a", disrupts)
 		if steps, _ := l.begun(t); slices.Contains(steps, "c1 a") != c.passes {

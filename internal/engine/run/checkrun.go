@@ -170,7 +170,8 @@ func (e *execution) failCheck(c *check, v Verdict) {
 	c.releaseSlots(false)
 	e.blocking = lists.AppendNew(e.blocking, c)
 
-	err, id := v.Err, c.StepID()
+	err := v.Err
+	id := c.StepID()
 	if c.host != nil && agent.IsLost(err) {
 		e.markUnreachable(c.Host)
 	}

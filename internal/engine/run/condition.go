@@ -120,7 +120,8 @@ func (e *execution) considerNoOp(n, because *task) {
 }
 
 func (e *execution) completeNoOp(n *task, upstreamFailure *becauseError, because *task) {
-	n.state, n.upstreamFailure = done, upstreamFailure
+	n.state = done
+	n.upstreamFailure = upstreamFailure
 	e.releaseHeldSlots(n, true)
 	for _, other := range n.blocks {
 		e.consider(other, because)
@@ -143,7 +144,8 @@ func (e *execution) considerWork(n, because *task) {
 			upstreamFailure = why
 		}
 	}
-	n.state, n.upstreamFailure = ready, upstreamFailure
+	n.state = ready
+	n.upstreamFailure = upstreamFailure
 	n.recordEarlyStart()
 	if because != nil {
 		n.after = because.StepID.String()

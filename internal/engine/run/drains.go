@@ -104,7 +104,8 @@ func (e *execution) examineDrain(n *task) bool {
 	n.examined = true
 	e.ready = slices.Insert(e.ready, 0, n)
 
-	draining, waiting := q.nodes((*task).isDraining), q.nodes((*task).awaitsDrain)
+	draining := q.nodes((*task).isDraining)
+	waiting := q.nodes((*task).awaitsDrain)
 	taints := !q.queued && len(waiting) > 0
 	q.queued = q.queued || taints
 	mayDelay := len(waiting) > 1 && n.mayBePostponed()

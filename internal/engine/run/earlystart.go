@@ -32,7 +32,8 @@ func (n *task) recordEarlyStart() {
 func (n *task) relyOn(steps ...*task) {
 	for _, other := range steps {
 		if other.state == running && !slices.Contains(n.reliesOn, other) {
-			n.reliesOn, other.blocks = append(n.reliesOn, other), append(other.blocks, n.blocks...)
+			n.reliesOn = append(n.reliesOn, other)
+			other.blocks = append(other.blocks, n.blocks...)
 		}
 	}
 }

@@ -30,7 +30,9 @@ func TestEarlyStartHidesNoFailure(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := lab{options: run.Options{HealthyWithin: 30 * time.Second}}
-				runtime, kubelet, labels := id("m1", "runtime"), id("m1", "kubelet"), id("m1", "labels")
+				runtime := id("m1", "runtime")
+				kubelet := id("m1", "kubelet")
+				labels := id("m1", "labels")
 				l.step(plan.Step{StepID: runtime, Health: plan.Health{HealthyFor: 12 * time.Second,
 					Ensures: []resource.Probe{systemd.UnitActive{Name: "containerd"}}}}, disrupts)
 				l.step(plan.Step{StepID: kubelet, Order: plan.Order{Requires: after(runtime)}}, disrupts)

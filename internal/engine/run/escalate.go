@@ -47,7 +47,8 @@ func (s *escalator) due(probes []resource.Probe, unhealthy condition.Set, now ti
 
 // tried records an attempt to fix a probe. A fix that changed nothing is due again after its delay.
 func (s *escalator) tried(p resource.Probe, fix resource.Resource, changed bool, now time.Time) {
-	s.failingSince[p.ID()], s.applied[fix.ID()] = now, changed
+	s.failingSince[p.ID()] = now
+	s.applied[fix.ID()] = changed
 }
 
 // escalate applies the fix for a failing probe, and reports whether the fix changed the host.

@@ -36,7 +36,8 @@ func TestEscalations(t *testing.T) {
 					change.Escalations = []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}
 				}
 				var mu sync.Mutex
-				restarted, start := map[string]int{}, time.Now()
+				restarted := map[string]int{}
+				start := time.Now()
 				l := lab{groups: []plan.Group{{Name: "g", Members: hosts, AtOnce: 1}}}
 				for _, h := range hosts {
 					l.step(plan.Step{StepID: id(h, "a"), Disruption: plan.Disruption{Group: "g"},

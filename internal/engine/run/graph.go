@@ -103,7 +103,8 @@ func (e *execution) addSteps(p *plan.Plan) {
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
 	}
-	blocked, unobserved := p.BlockedHosts(), p.Unobserved()
+	blocked := p.BlockedHosts()
+	unobserved := p.Unobserved()
 	for i := range p.Graph {
 		s := &p.Graph[i]
 		n := &task{Step: s, state: idle, target: e.host(s.TargetHost())}
@@ -113,21 +114,30 @@ func (e *execution) addSteps(p *plan.Plan) {
 		case p.Failed[s.StepID] != nil:
 			n.state, n.reportedByPlan, n.err = failed, true, p.Failed[s.StepID]
 		case missing:
-			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
+			n.state = failed
+			n.reportedByPlan = true
+			n.err = fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
-			n.state, n.reportedByPlan, n.err = failed, true, errors.New(blocked[""])
+			n.state = failed
+			n.reportedByPlan = true
+			n.err = errors.New(blocked[""])
 		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.HasWork():
-			n.state, n.reportedByPlan, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
+			n.state = failed
+			n.reportedByPlan = true
+			n.err = fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:
-			n.state, n.err = failed, fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
+			n.state = failed
+			n.err = fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
 			if c.BlockedForNow {
 				n.err = BlockedForNowError{n.err}
 			}
 		case len(c.Unknown) > 0:
-			n.state, n.err = failed, fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
+			n.state = failed
+			n.err = fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
 		case c.HasWork():
-			n.state, n.change = waiting, c
+			n.state = waiting
+			n.change = c
 		}
 		e.tasks[s.StepID] = n
 		e.order = append(e.order, n)
@@ -141,7 +151,8 @@ func (e *execution) linkSteps() {
 			c := need{Prerequisite: c}
 			for _, id := range c.Of {
 				other := e.tasks[id]
-				c.of, other.blocks = append(c.of, other), append(other.blocks, n)
+				c.of = append(c.of, other)
+				other.blocks = append(other.blocks, n)
 			}
 			n.needs = append(n.needs, c)
 		}

@@ -36,7 +36,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 	if len(probes) == 0 {
 		return nil
 	}
-	lasting, within := n.HealthyFor, cmp.Or(n.Timeout, e.o.HealthyWithin)
+	lasting := n.HealthyFor
+	within := cmp.Or(n.Timeout, e.o.HealthyWithin)
 	if n.disrupts {
 		lasting = max(lasting, e.o.HealthyFor)
 	}
@@ -45,8 +46,11 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 			within = max(within, slow.Takes())
 		}
 	}
-	deadline, escalations := time.Now().Add(within+lasting), newEscalator(n.change)
-	pause, lastReason, advice := shortestPause, "", ""
+	deadline := time.Now().Add(within + lasting)
+	escalations := newEscalator(n.change)
+	pause := shortestPause
+	lastReason := ""
+	advice := ""
 	began := time.Now()
 	var progress progressMeter
 	var since time.Time // time since which the probes have passed without interruption
@@ -72,7 +76,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 			return fmt.Errorf("%w%s", err, adviceFor(probes, unhealthy))
 		}
 		if why := describe(unhealthy); why != "" && why != lastReason {
-			lastReason, advice = why, adviceFor(probes, unhealthy)
+			lastReason = why
+			advice = adviceFor(probes, unhealthy)
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why,
 				Awaited: awaited(probes, unhealthy)})
 		}
@@ -80,7 +85,8 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 			deadline = time.Now().Add(within + lasting)
 		}
 		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
-			x, start := p.Escalation(unhealthy[p.ID().String()]), time.Now()
+			x := p.Escalation(unhealthy[p.ID().String()])
+			start := time.Now()
 			_, repeated := escalations.applied[x.Fix.ID()]
 			changed, err := e.escalate(ctx, h, n, p, x, repeated)
 			if err != nil {
@@ -129,7 +135,8 @@ func (m *progressMeter) advances(unhealthy condition.Set) bool {
 		sum += c.Progress
 	}
 	advanced := sum > m.last && !slices.Contains(m.seen, sum)
-	m.last, m.seen = sum, lists.AppendNew(m.seen, sum)
+	m.last = sum
+	m.seen = lists.AppendNew(m.seen, sum)
 	return advanced
 }
 

@@ -20,7 +20,8 @@ const tokenCheckEvery = time.Minute
 func (e *execution) renewJoinToken(ctx context.Context, n *task) {
 	issuer := n.tokenIssuer()
 	// The wall clock also counts the time for which the workstation was asleep.
-	last, now := e.tokenChecked.Load(), time.Now().UnixNano()
+	last := e.tokenChecked.Load()
+	now := time.Now().UnixNano()
 	if issuer == nil || time.Duration(now-last) < tokenCheckEvery || !e.tokenChecked.CompareAndSwap(last, now) {
 		return
 	}

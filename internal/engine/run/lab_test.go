@@ -82,7 +82,9 @@ func after(ids ...plan.StepID) []plan.Prerequisite { return []plan.Prerequisite{
 // run executes the plan. It must be called in a synctest bubble.
 func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	t.Helper()
-	l.start, l.busy, l.finish = time.Now(), map[string]bool{}, map[string]chan struct{}{}
+	l.start = time.Now()
+	l.busy = map[string]bool{}
+	l.finish = map[string]chan struct{}{}
 	hosts := map[string]bool{}
 	for _, s := range l.steps {
 		hosts[s.Host] = true

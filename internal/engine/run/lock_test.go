@@ -55,7 +55,8 @@ func (l *lockable) Unlock(context.Context) error {
 }
 
 func TestLock(t *testing.T) {
-	lost, broken := &agent.LostError{Host: "b", Err: errors.New("cut")}, errors.New("/run is read-only")
+	lost := &agent.LostError{Host: "b", Err: errors.New("cut")}
+	broken := errors.New("/run is read-only")
 	for _, c := range []struct {
 		name    string
 		holders []string // runs that initially hold the locks of hosts a, b and c; "gone" means unreachable

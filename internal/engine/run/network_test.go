@@ -57,7 +57,9 @@ func TestHealthWaitStartsAgainAfterAPause(t *testing.T) {
 func TestPauseRepeatsARebootOnlyIfItNeverBegan(t *testing.T) {
 	for _, lostRequests := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
-			n, booted, requests := &lostNetwork{}, reboot.Booted{}, 0
+			n := &lostNetwork{}
+			booted := reboot.Booted{}
+			requests := 0
 			l := lab{options: run.Options{Network: n}, connect: n.connect}
 			l.apply = func(context.Context, plan.StepID) error { requests++; return n.cut() }
 			l.check = func(plan.StepID) (map[string]string, error) {
@@ -79,7 +81,9 @@ func TestPauseRepeatsARebootOnlyIfItNeverBegan(t *testing.T) {
 
 func TestJoinTokenIsRenewedForALateKubelet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		token, images, kubelet := id("m1", "token"), id("m2", "images"), id("m2", "kubelet")
+		token := id("m1", "token")
+		images := id("m2", "images")
+		kubelet := id("m2", "kubelet")
 		var issued time.Time
 		l := lab{apply: func(_ context.Context, step plan.StepID) error {
 			switch {
@@ -111,7 +115,8 @@ type hookOverNetwork struct {
 func (k hookOverNetwork) RunHook(context.Context, string, plan.Hook) error { return k.network.cut() }
 
 func TestHookRunsAgainAfterAPause(t *testing.T) {
-	k, n := pacedLab(withHooks, "p1"), &lostNetwork{}
+	k := pacedLab(withHooks, "p1")
+	n := &lostNetwork{}
 	k.options.Network, k.options.Turns = n, hookOverNetwork{k, n}
 	if steps, r := k.begun(t); len(r.Failed) > 0 || r.Done != 1 {
 		t.Errorf("the steps were %q, and the failures %q", steps, failures(r.Failed))

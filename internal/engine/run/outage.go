@@ -64,7 +64,8 @@ type survey struct {
 // admit waits until every replicated service that a step interrupts has enough other healthy replicas.
 func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) error {
 	surveys := make([]survey, len(outages))
-	deadline, said := time.Now().Add(outagePatience), ""
+	deadline := time.Now().Add(outagePatience)
+	said := ""
 	for len(outages) > 0 {
 		generation, why, busy := e.gate.inspect(outages)
 		outdated := false
@@ -193,7 +194,8 @@ func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []s
 		s := g.service(o.Service)
 		s.steps[n] = o.Instance.Name
 		if holds[i] {
-			s.holder, s.stopped[o.Instance.Name] = o.Instance.Name, true
+			s.holder = o.Instance.Name
+			s.stopped[o.Instance.Name] = true
 			n.disrupts = true
 			g.generation++
 		}

@@ -99,7 +99,9 @@ func (e *execution) countTurns() {
 	if !p.active {
 		return
 	}
-	p.inTurn, p.withDrained, p.stopped = newOccupancy(), newOccupancy(), ""
+	p.inTurn = newOccupancy()
+	p.withDrained = newOccupancy()
+	p.stopped = ""
 	for _, h := range e.inTurn {
 		counts, stops := turnEffect(h)
 		p.stopped = max(p.stopped, stops)
@@ -143,7 +145,8 @@ func (e *execution) repairsDespiteStop(n *task, c need) bool {
 // hosts. It reports whether there was such a turn.
 func (e *execution) unblockTurns() (changed bool) {
 	for _, h := range e.inTurn {
-		changed, h.turn.awaitsSteps = changed || h.turn.awaitsSteps, false
+		changed = changed || h.turn.awaitsSteps
+		h.turn.awaitsSteps = false
 	}
 	return changed
 }

@@ -49,7 +49,8 @@ func (k *turnKeeper) RecordTurn(_ context.Context, host string, t *facts.OpenTur
 func pacedLab(pace plan.Pace, changed ...string) *turnKeeper {
 	l, _ := checkedLab(nowhere)
 	k := &turnKeeper{lab: l, open: map[string]facts.OpenTurn{}}
-	l.options.Turns, l.pacing = k, plan.Pacing{}
+	l.options.Turns = k
+	l.pacing = plan.Pacing{}
 	for _, pool := range []string{"p", "q"} {
 		g := plan.Group{Name: pool, AtOnce: 4, Canary: true, StopAfter: 2,
 			Members: []string{pool + "1", pool + "2", pool + "3", pool + "4"}}
@@ -147,7 +148,8 @@ func TestOpenTurnEndsBeforeOtherHostsChange(t *testing.T) {
 func TestUnreachableHostKeepsItsTurnButAllowsRepairs(t *testing.T) {
 	k := pacedLab(withHooks, "q1")
 	k.turn("q2", "a", repairs)
-	k.open["p1"], k.missing = facts.OpenTurn{}, map[string]string{"p1": "no route"}
+	k.open["p1"] = facts.OpenTurn{}
+	k.missing = map[string]string{"p1": "no route"}
 	steps, _ := k.begun(t)
 	checkLines(t, "steps", steps, "q2 a")
 }

@@ -48,7 +48,8 @@ func TestFailurePropagates(t *testing.T) {
 					Order: plan.Order{Requires: after(id("m1", "first"))}})
 				l.step(plan.Step{StepID: id("m2", "harmless"),
 					Order: plan.Order{Requires: after(id("m2", "no-op"))}}, adds)
-				c.step.StepID, c.step.Requires = id("m2", "last"), after(id("m2", "harmless"))
+				c.step.StepID = id("m2", "last")
+				c.step.Requires = after(id("m2", "harmless"))
 				l.step(c.step, c.change)
 				r, err := l.run(t, t.Context())
 				if err != nil || l.at("end m2 harmless") < 0 {
@@ -71,7 +72,8 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 			var l lab
 			var firsts, members []plan.StepID
 			for _, host := range []string{"m1", "m2", "m3"} {
-				firsts, members = append(firsts, id(host, "first")), append(members, id(host, "member"))
+				firsts = append(firsts, id(host, "first"))
+				members = append(members, id(host, "member"))
 				l.step(plan.Step{StepID: id(host, "first")}, adds)
 				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"),
 					Order: plan.Order{Requires: after(id(host, "first"))}})

@@ -31,11 +31,13 @@ func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot, 
 	}
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
-	unconfirmed, paused := err != nil, false
+	unconfirmed := err != nil
+	paused := false
 	for deadline, pause := time.Now().Add(r.Timeout), bootPause; e.pause(ctx, pause); {
 		h, why, err := e.checkBooted(n, r)
 		if resumed(e.connecting) {
-			deadline, paused = time.Now().Add(r.Timeout), true
+			deadline = time.Now().Add(r.Timeout)
+			paused = true
 			continue
 		}
 		// Another host's failure means that the run has lost its locks, for example with the workstation's network.

@@ -372,7 +372,8 @@ func TestCure(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begins, start := 0, time.Now()
+				begins := 0
+				start := time.Now()
 				l := lab{apply: func(context.Context, plan.StepID) error { begins++; return nil }}
 				l.step(plan.Step{StepID: id("m1", "a"),
 					Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}}}}, adds)

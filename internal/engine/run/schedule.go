@@ -113,7 +113,8 @@ func (e *execution) run(ctx context.Context) error {
 		}
 		if e.o.Waits != nil && changed && again == nil {
 			e.o.Waits(e.waits(active))
-			changed, again = false, time.After(waitsEvery)
+			changed = false
+			again = time.After(waitsEvery)
 		}
 		select {
 		case <-again:
@@ -336,7 +337,8 @@ func (e *execution) propagateFailure(n *task, err error) {
 }
 
 func (e *execution) skip(n *task, why error) {
-	n.state, n.err = skipped, why
+	n.state = skipped
+	n.err = why
 	e.releaseHeldSlots(n, false)
 	e.result.Skipped = append(e.result.Skipped, Failure{n.StepID, why})
 	e.event(event.Event{Kind: event.StepSkipped, Host: n.Host, Step: n.Name, Message: why.Error()})

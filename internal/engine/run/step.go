@@ -25,13 +25,16 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
 	start := time.Now()
-	pause, lost := shortestRetry, 0
+	pause := shortestRetry
+	lost := 0
 	var transient time.Time // time of the first of the current series of transient errors
 	for resumed := e.o.Network.WatchPauses(); ; {
 		err := e.attempt(ctx, n, resumed)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
 			// Agents observe each resource before they apply it, so nothing is done twice.
-			pause, lost, transient = shortestRetry, 0, time.Time{}
+			pause = shortestRetry
+			lost = 0
+			transient = time.Time{}
 			e.updates <- stepUpdate{task: n, unhealthy: true}
 			continue
 		}
@@ -49,7 +52,9 @@ func (e *execution) step(ctx context.Context, n *task) error {
 		if _, ok := errors.AsType[*agent.LostError](err); ok {
 			transient = time.Time{}
 			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
-				n.progressed, lost, pause = false, 0, shortestRetry
+				n.progressed = false
+				lost = 0
+				pause = shortestRetry
 			}
 			lost++
 			if lost == e.o.Attempts {
@@ -58,7 +63,8 @@ func (e *execution) step(ctx context.Context, n *task) error {
 			e.updates <- stepUpdate{task: n, lost: true}
 		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
 			if transient.IsZero() {
-				transient, pause = time.Now(), shortestRetry
+				transient = time.Now()
+				pause = shortestRetry
 			}
 			if time.Since(transient) >= e.retryTime(n) {
 				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
@@ -164,7 +170,8 @@ func (e *execution) progress(n *task) func(agent.Progress) {
 			if !p.Changed {
 				return // the resource was already up to date
 			}
-			v.Kind, v.Elapsed = event.ResourceDone, time.Since(begun[p.Resource])
+			v.Kind = event.ResourceDone
+			v.Elapsed = time.Since(begun[p.Resource])
 			n.progressed = n.progressed || !n.applied[p.Resource] // changing the same resource again is not progress
 			n.applied[p.Resource] = true
 		}

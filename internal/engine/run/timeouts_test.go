@@ -18,8 +18,8 @@ import (
 )
 
 func TestRetries(t *testing.T) {
-	lost, busy := &agent.LostError{Host: "m1", Err: errors.New("cut")},
-		resource.TransientError{Err: errors.New("dpkg is busy")}
+	lost := &agent.LostError{Host: "m1", Err: errors.New("cut")}
+	busy := resource.TransientError{Err: errors.New("dpkg is busy")}
 	for _, c := range []struct {
 		name    string
 		err     error
@@ -73,7 +73,8 @@ func TestRetries(t *testing.T) {
 func TestRequestsDoNotWaitForAFailedControlPlane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		plane, node := id("m1", "control plane"), plan.NodeStep("m1", "node", "m1")
+		plane := id("m1", "control plane")
+		node := plan.NodeStep("m1", "node", "m1")
 		unchanged := plan.Step{StepID: id("m1", "roles"), Order: plan.Order{Requires: after(plane)}}
 		l.steps, node.Requires = []plan.Step{unchanged}, after(unchanged.StepID)
 		l.step(plan.Step{StepID: plane}, adds)

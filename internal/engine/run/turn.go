@@ -107,7 +107,8 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 		return noHook
 	}
 	h := n.target
-	change, waits := groupChange{h.pace.Group, n.Key()}, h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
+	change := groupChange{h.pace.Group, n.Key()}
+	waits := h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
 	canary := waits && !e.pacer.tried[change]
 	if h.turn == nil {
 		var err error
@@ -119,7 +120,8 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 			err = e.beginTurn(h, t.recorded, canary)
 		})
 	}
-	h.turn.changes, h.turn.canary = append(h.turn.changes, change), h.turn.canary || canary
+	h.turn.changes = append(h.turn.changes, change)
+	h.turn.canary = h.turn.canary || canary
 	e.pacer.zone = cmp.Or(h.pace.Zone, e.pacer.zone)
 	return h.turn.begin
 }

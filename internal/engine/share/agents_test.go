@@ -84,7 +84,8 @@ func newWorkstation(t *testing.T, hosts int, ip string, window time.Duration) *w
 		defer func() { _ = l.Close() }() // only after all hosts have their ports
 		m := w.start(fmt.Sprint("m", i))
 		m.address = netip.MustParseAddrPort(l.Addr().String())
-		w.hosts, addresses[m.Name()] = append(w.hosts, m), m.address
+		w.hosts = append(w.hosts, m)
+		addresses[m.Name()] = m.address
 	}
 	w.SetAddresses(addresses)
 	return w

@@ -116,9 +116,11 @@ func (s *swarm) choose(b *spread, m *member) (action, *member) {
 
 // recordSuccess notes that a host has cached a blob.
 func (s *swarm) recordSuccess(b *spread, m, source *member) {
-	b.holders, b.cached[m] = append(b.holders, m), true
+	b.holders = append(b.holders, m)
+	b.cached[m] = true
 	if source != nil {
-		s.succeeded, m.failures = true, 0
+		s.succeeded = true
+		m.failures = 0
 		if m.listening {
 			m.problem = problem{}
 		}

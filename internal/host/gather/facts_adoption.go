@@ -37,13 +37,15 @@ func encryptionConfigPath(host resource.Files) string {
 	if inPod == "" || yaml.Unmarshal(manifest, &pod) != nil || pod.Annotations[resource.ManifestAnnotation] != "" {
 		return credential.EncryptionConfig
 	}
-	onHost, deepest := credential.EncryptionConfig, ""
+	onHost := credential.EncryptionConfig
+	deepest := ""
 	for _, m := range pod.Spec.Containers[0].VolumeMounts {
 		at := path.Clean(m.MountPath) + "/"
 		rest, within := strings.CutPrefix(path.Clean(inPod)+"/", at)
 		v := lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
 		if within && v.HostPath != nil && len(at) > len(deepest) {
-			onHost, deepest = path.Join(v.HostPath.Path, m.SubPath, rest), at
+			onHost = path.Join(v.HostPath.Path, m.SubPath, rest)
+			deepest = at
 		}
 	}
 	return onHost

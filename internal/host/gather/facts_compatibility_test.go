@@ -20,7 +20,8 @@ func TestOnlyASegmentationFaultIsACrashOfNft(t *testing.T) {
 		m.SetProgram(facts.ToolsDir+"/nft", func(context.Context, resource.Command) (resource.Output, error) {
 			return resource.Output{Code: code}, nil
 		})
-		g, f := gatherer{ctx: t.Context(), env: m.Env(nil)}, facts.Host{}
+		g := gatherer{ctx: t.Context(), env: m.Env(nil)}
+		f := facts.Host{}
 		if g.compatibility(&f); f.NftVersion != "v1.1.3" || f.NftCrashes != want || g.failed != nil {
 			t.Errorf("exit code %d: version %q, crashes: %t, errors: %v", code, f.NftVersion, f.NftCrashes, g.failed)
 		}
@@ -30,7 +31,8 @@ func TestOnlyASegmentationFaultIsACrashOfNft(t *testing.T) {
 func TestGlibcVersionIsGathered(t *testing.T) {
 	m := hosttest.New("m", nil)
 	m.SetProgram("getconf", hosttest.Prints("glibc 2.28\n"))
-	g, f := gatherer{ctx: t.Context(), env: m.Env(nil)}, facts.Host{}
+	g := gatherer{ctx: t.Context(), env: m.Env(nil)}
+	f := facts.Host{}
 	if g.compatibility(&f); f.Glibc != "2.28" {
 		t.Errorf("got %q, want 2.28", f.Glibc)
 	}

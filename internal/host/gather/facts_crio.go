@@ -20,6 +20,7 @@ func (g *gatherer) crio(unit resource.UnitState) facts.CRIO {
 	if err != nil {
 		c.Unreachable = err.Error()
 	}
-	c.External, c.Skopeo = true, g.hasProgram(crio.Skopeo)
+	c.External = true
+	c.Skopeo = g.hasProgram(crio.Skopeo)
 	return c
 }

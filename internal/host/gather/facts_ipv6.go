@@ -67,14 +67,17 @@ func (g *gatherer) ifupdownReset(link string) string {
 // resettingStanza returns the line of the inet6 stanza of interfaces(5) that sets accept_ra to 1 on an interface, or 0.
 // That value is the default of the dhcp method.
 func resettingStanza(text, link string) int {
-	stanza, resets := 0, false // stanza is 0 within the stanzas of other interfaces and families
+	// stanza is 0 within the stanzas of other interfaces and families
+	stanza := 0
+	resets := false
 	for i, line := range strings.Split(text, "\n") {
 		switch words := strings.Fields(line); {
 		case len(words) < 2:
 		case words[0] == "iface" && resets:
 			return stanza
 		case words[0] == "iface" && len(words) >= 4 && words[1] == link && words[2] == "inet6":
-			stanza, resets = i+1, words[3] == "dhcp"
+			stanza = i + 1
+			resets = words[3] == "dhcp"
 		case words[0] == "iface":
 			stanza = 0
 		case stanza > 0 && (words[0] == "accept_ra" || words[0] == "accept-ra"):

@@ -89,7 +89,8 @@ func TestIPv6Sources(t *testing.T) {
 	for level, want := range map[string]string{"1": "{[fd00::1 fd00::2] []}", "2": "{[fd00::1 fd00::2] [fd00::a]}"} {
 		m := hosttest.New("m", nil)
 		m.DeclareSysctl("net.ipv6.conf.eth0.use_tempaddr", level, "")
-		g, f := gatherer{ctx: t.Context(), env: m.Env(nil)}, facts.Host{Interfaces: []facts.Interface{{Name: "eth0"}}}
+		g := gatherer{ctx: t.Context(), env: m.Env(nil)}
+		f := facts.Host{Interfaces: []facts.Interface{{Name: "eth0"}}}
 		g.ipv6(&f, links, addresses, nil)
 		if got := fmt.Sprint(f.Interfaces[0].IPv6Sources); got != want {
 			t.Errorf("use_tempaddr=%s: got %s, want %s", level, got, want)

@@ -85,7 +85,8 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", manifests, err))
 	}
-	port, of := "", map[string]map[string]string{}
+	port := ""
+	of := map[string]map[string]string{}
 	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
 	address := "127.0.0.1"
 	for _, name := range names {
@@ -106,7 +107,8 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			if i, err := g.env.Files.Stat(manifests + "/" + name); err == nil {
 				k.Unchanged = max(0, g.env.Kernel.Now().Sub(i.ModTime))
 			}
-			port, address = flags["secure-port"], cmp.Or(flags["advertise-address"], address)
+			port = flags["secure-port"]
+			address = cmp.Or(flags["advertise-address"], address)
 		}
 	}
 	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
@@ -181,9 +183,11 @@ func (g *gatherer) kubeletVersion() string {
 func encrypted(settings map[string]string, content []byte) {
 	provider, resources, err := pki.Encryption(content)
 	if err != nil {
-		provider, resources = "", nil
+		provider = ""
+		resources = nil
 	}
-	settings[facts.EncryptionProvider], settings[facts.EncryptedResources] = provider, strings.Join(resources, ",")
+	settings[facts.EncryptionProvider] = provider
+	settings[facts.EncryptedResources] = strings.Join(resources, ",")
 }
 
 // etcd returns the state of the host's member of the named etcd cluster. The flags come from the member's manifest, and
@@ -209,7 +213,8 @@ func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 	}
 	// A log that cannot be read is no evidence of stale data, and must not keep the host from being repaired.
 	if owner, err := etcdmember.DataOwner(g.env, dataDir); err == nil {
-		e.DataMember, e.DataCluster = owner.Member, owner.Cluster
+		e.DataMember = owner.Member
+		e.DataCluster = owner.Cluster
 		e.RolledBack = !e.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
 	}
 	return e
@@ -344,7 +349,11 @@ func (g *gatherer) member(e *facts.Etcd, clients, client string) {
 	if err != nil {
 		s.Unhealthy = err.Error()
 	}
-	e.ID, e.Leader, e.Learner, e.Unhealthy, e.Alarms = s.ID, s.Leader, s.Learner, s.Unhealthy, s.Alarms
+	e.ID = s.ID
+	e.Leader = s.Leader
+	e.Learner = s.Learner
+	e.Unhealthy = s.Unhealthy
+	e.Alarms = s.Alarms
 	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
 	for _, m := range s.Members {
 		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,

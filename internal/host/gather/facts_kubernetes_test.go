@@ -127,7 +127,8 @@ func TestEtcd(t *testing.T) {
 			t.Errorf("%s: got %+v; want %+v", what, got, want)
 		}
 	}
-	cp1, cp2 := c.ID("cp1"), c.ID("cp2")
+	cp1 := c.ID("cp1")
+	cp2 := c.ID("cp2")
 	check("a member that is healthy", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp1, Members: members, Quorum: true})
 	check("no manifest", ask("cp2", manifests+"/etcd.yaml"), facts.Etcd{})
 	if got := ask("cp2", dir+"healthcheck-client.key"); got.ID != "" || got.Quorum ||
@@ -200,7 +201,8 @@ func TestSharedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	of := func(files map[string]string) facts.Kubernetes { return gather(t, files).Kubernetes }
-	key, both := resource.DigestOf(private), map[string]string{credential.ServiceAccountKey: resource.DigestOf(private),
+	key := resource.DigestOf(private)
+	both := map[string]string{credential.ServiceAccountKey: resource.DigestOf(private),
 		credential.ServiceAccountPublic: resource.DigestOf(public)}
 	for _, tt := range []struct {
 		name  string
@@ -235,7 +237,9 @@ func TestSharedFiles(t *testing.T) {
 // pair returns a certificate that is signed by ca and valid from now, and its key.
 func pair(t *testing.T, ca pki.KeyPair, r pki.Request, now time.Time) (certificate, key []byte) {
 	t.Helper()
-	r.CA, r.Algorithm, r.Validity = pki.Kubernetes, pki.ECDSAP256, time.Hour
+	r.CA = pki.Kubernetes
+	r.Algorithm = pki.ECDSAP256
+	r.Validity = time.Hour
 	key, err := pki.NewKey(r.Algorithm)
 	if err != nil {
 		t.Fatal(err)
@@ -285,7 +289,8 @@ func TestJoined(t *testing.T) {
 }
 
 func TestAPIIsReady(t *testing.T) {
-	ca, other := newCA(t), newCA(t)
+	ca := newCA(t)
+	other := newCA(t)
 	for _, tt := range []struct {
 		name    string
 		signs   pki.KeyPair

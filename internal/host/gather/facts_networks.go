@@ -99,7 +99,8 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 			continue
 		}
 		if len(r.MultiPath) > 0 {
-			r.Gw, r.LinkIndex = r.MultiPath[0].Gw, r.MultiPath[0].LinkIndex
+			r.Gw = r.MultiPath[0].Gw
+			r.LinkIndex = r.MultiPath[0].LinkIndex
 		}
 		gateway, _ := netip.AddrFromSlice(r.Gw)
 		add(facts.Network{Prefix: to, Route: true, Gateway: gateway.Unmap()}, r.LinkIndex)

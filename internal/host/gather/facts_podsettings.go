@@ -31,7 +31,8 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	if text := g.settings(config); text != "" && k.Runtime != "docker" {
 		n.Confines = new(strings.Contains(text, "selinux = true"))
 	}
-	pods, current := container.PodsByLink(g.env), firstClusterDNS.FindStringSubmatch(g.settings(kubelet))
+	pods := container.PodsByLink(g.env)
+	current := firstClusterDNS.FindStringSubmatch(g.settings(kubelet))
 	for _, l := range links {
 		pod, found := pods[l.Attrs().Name]
 		if !found || l.Type() != "veth" {
@@ -56,7 +57,8 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 				o.OldLabels == p.OldLabels
 		})
 		if i < 0 {
-			i, n.Pods = len(n.Pods), append(n.Pods, p)
+			i = len(n.Pods)
+			n.Pods = append(n.Pods, p)
 		}
 		n.Pods[i].Count++
 		if n.Pods[i].Count <= facts.MaxNamedPods {

@@ -65,7 +65,8 @@ func TestPodSettings(t *testing.T) {
 		g.env.Files = changedFiles{g.env.Files, c.changed}
 		var n facts.PodNetwork
 		g.podSettings(&n, k, []netlink.Link{&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "veth1", MTU: 1400}}})
-		c.want.Count, c.want.Names = 1, []string{"shop/web"}
+		c.want.Count = 1
+		c.want.Names = []string{"shop/web"}
 		if fmt.Sprint(n.Pods) != fmt.Sprintf("[%v]", c.want) || n.Limits != "LimitNOFILE=1:2" || !*n.Confines {
 			t.Errorf("%+v: got %+v", c, n)
 		}

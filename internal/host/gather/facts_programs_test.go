@@ -18,7 +18,8 @@ func TestOnlyNewHostsReportInstalledPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for cluster, want := range map[string][]string{"": {"bash", "xfsprogs"}, "x": nil} {
-		g, f := gatherer{ctx: t.Context(), env: m.Env}, facts.Host{Identity: facts.Identity{Cluster: cluster}}
+		g := gatherer{ctx: t.Context(), env: m.Env}
+		f := facts.Host{Identity: facts.Identity{Cluster: cluster}}
 		g.programs(&f)
 		if !slices.Equal(f.Installed, want) || g.failed != nil {
 			t.Errorf("in cluster %q: got %q and %v, want %q", cluster, f.Installed, g.failed, want)

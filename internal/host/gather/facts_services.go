@@ -55,7 +55,8 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 		if len(words) != 5 || words[1] != "perm=any" || words[3] != ":" {
 			continue
 		}
-		subject, object := words[2], words[4]
+		subject := words[2]
+		object := words[4]
 		if subject == "all" {
 			f.Objects = appendPrefixes(f.Objects, object)
 		}

@@ -160,7 +160,11 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 
 // remembered returns the part of an observation that is stored.
 func remembered(o resource.Observed) resource.Observed {
-	o.Text, o.Note, o.Warning, o.Remedy, o.Pending = "", "", "", "", nil
+	o.Text = ""
+	o.Note = ""
+	o.Warning = ""
+	o.Remedy = ""
+	o.Pending = nil
 	return o
 }
 
@@ -204,7 +208,8 @@ func (l *List) Adopt(found []Found) error {
 			return err
 		}
 		if i >= 0 { // Pod resources never show a difference, but the way to stop them changes with the runtime
-			l.entries[i].Resource, added = encoded, true
+			l.entries[i].Resource = encoded
+			added = true
 			continue
 		}
 		l.entries = append(l.entries, Entry{ID: r.ID(), Resource: encoded, Previous: remembered(r.Observed),
@@ -398,7 +403,8 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 		}
 		m := &l.marks[i]
 		if m.Boot != boot {
-			m.Boot, m.By = boot, nil
+			m.Boot = boot
+			m.By = nil
 			dirty = true
 		}
 		if !slices.Contains(m.By, changes) {

@@ -46,7 +46,9 @@ func transferred(entries []Entry, claims []resource.Claim) []Entry {
 			entries = slices.Delete(entries, i, i+1)
 		}
 		if c.Previous != nil && c.Resource != nil {
-			e.Resource, e.Previous, e.Found = *c.Resource, *c.Previous, false
+			e.Resource = *c.Resource
+			e.Previous = *c.Previous
+			e.Found = false
 		} else if i < 0 {
 			continue
 		}

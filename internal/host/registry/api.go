@@ -33,7 +33,10 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	w.Header().Set(versionHeader, "registry/2.0")
 	parts := make([]string, route.NumSubexp()+1)
 	copy(parts, route.FindStringSubmatch(r.URL.Path))
-	k, blob, upload, tags := key{parts[1], parts[2]}, parts[3] != "", parts[4] != "", parts[5] != ""
+	k := key{parts[1], parts[2]}
+	blob := parts[3] != ""
+	upload := parts[4] != ""
+	tags := parts[5] != ""
 	user, err := s.authorize(w, r, !isRead(r) || upload)
 	switch {
 	case err != nil:
@@ -138,7 +141,8 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 
 // list responds with the tags of a repository, or with all repositories if repository is empty.
 func (s *server) list(w http.ResponseWriter, r *http.Request, repository string) error {
-	known, names := s.mergedState(r.Context(), query{Repository: repository}), []string{}
+	known := s.mergedState(r.Context(), query{Repository: repository})
+	names := []string{}
 	for _, e := range known {
 		switch {
 		case e.Digest == "":

@@ -30,11 +30,13 @@ func TestHostsAgree(t *testing.T) {
 				to[e.key] = e
 			}
 		}
-		written, replaced := map[entry]bool{}, map[entry]bool{}
+		written := map[entry]bool{}
+		replaced := map[entry]bool{}
 		for range 40 {
 			at, peer, known := hosts[r.IntN(len(hosts))], hosts[r.IntN(len(hosts))], state{}
 			known.merge(slices.Concat(all(at), all(peer))...)
-			now, digest := time.Unix(r.Int64N(4), 0), fmt.Sprint("sha256:", r.IntN(4))
+			now := time.Unix(r.Int64N(4), 0)
+			digest := fmt.Sprint("sha256:", r.IntN(4))
 			k := key{fmt.Sprint("app", r.IntN(2)), []string{"a", "b", digest}[r.IntN(3)]}
 			var entries []entry
 			switch r.IntN(4) {
@@ -42,12 +44,14 @@ func TestHostsAgree(t *testing.T) {
 				copies(at, all(peer)[:r.IntN(len(peer)+1)])
 				continue
 			case 1:
-				entries, digest = known.remove(k, nil, now), ""
+				entries = known.remove(k, nil, now)
+				digest = ""
 			default:
 				entries = known.push(k, digest, now)
 			}
 			for _, e := range entries {
-				written[e], replaced[known[e.key]] = true, true
+				written[e] = true
+				replaced[known[e.key]] = true
 			}
 			copies(at, entries)
 			if known.merge(entries...); known[k].Digest != digest {
@@ -71,7 +75,8 @@ func TestHostsAgree(t *testing.T) {
 }
 
 func TestTokens(t *testing.T) {
-	users, now := Users{"a": {Hash: []byte("1")}, "b": {Hash: []byte("1")}}, time.Unix(100, 0)
+	users := Users{"a": {Hash: []byte("1")}, "b": {Hash: []byte("1")}}
+	now := time.Unix(100, 0)
 	for token, want := range map[string]string{
 		users.token("a", 100): "a", users.token("a", 99): "", users.token("", 100): "", users.token("c", 100): "",
 		"b" + users.token("a", 100)[1:]: "", Users{"a": {Hash: []byte("old")}}.token("a", 100): "", "a": "",
@@ -83,7 +88,8 @@ func TestTokens(t *testing.T) {
 }
 
 func TestDeleteOfDigestSparesTagThatMovedOn(t *testing.T) {
-	tag, here := key{"app", "latest"}, state{}
+	tag := key{"app", "latest"}
+	here := state{}
 	here.merge(here.push(tag, "sha256:old", time.Unix(1, 0))...)
 	unseen := here.push(tag, "sha256:new", time.Unix(2, 0))
 	if here.merge(here.remove(key{"app", "sha256:old"}, nil, time.Unix(3, 0))...); here[tag].Digest != "" {

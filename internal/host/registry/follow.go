@@ -105,7 +105,9 @@ func (f *follower) recordComparison(missing []entry, unreachable error) {
 		f.log.Printf("cannot reach %v", unreachable)
 	}
 	steady := f.compared && f.unreachable == nil && f.failed == nil
-	f.compared, f.unreachable, f.overdue = true, unreachable, nil
+	f.compared = true
+	f.unreachable = unreachable
+	f.overdue = nil
 	for _, e := range missing {
 		if !steady || time.Since(time.Unix(0, e.Time)) > shareTime {
 			f.overdue = append(f.overdue, e)

@@ -63,7 +63,8 @@ func (l *ledger) record(e entry) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state[e.key], l.version = e, rand.Text()
+	l.state[e.key] = e
+	l.version = rand.Text()
 	return nil
 }
 

@@ -39,7 +39,8 @@ const (
 // token returns a bearer token that is valid on all hosts until the given Unix time, or until the user's password
 // changes.
 func (u Users) token(name string, until int64) string {
-	text, mac := fmt.Sprintf("%s~%d", name, until), hmac.New(sha256.New, u[name].Hash)
+	text := fmt.Sprintf("%s~%d", name, until)
+	mac := hmac.New(sha256.New, u[name].Hash)
 	mac.Write([]byte(text))
 	return fmt.Sprintf("%s~%x", text, mac.Sum(nil))
 }
@@ -63,7 +64,8 @@ func (s *server) byPassword(r *http.Request) string {
 	if _, verified := s.logins.Load(login); verified || !given {
 		return name
 	}
-	client, verified := source.IP(r.RemoteAddr), false
+	client := source.IP(r.RemoteAddr)
+	verified := false
 	s.hashing.do(r.Context(), client, func() {
 		_, verified = s.logins.Load(login)
 		if verified { // verified by an earlier request in the queue

@@ -21,7 +21,8 @@ func (l *refusalLog) print(to *log.Logger, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.since) >= time.Minute {
-		l.since, l.count = time.Now(), 0
+		l.since = time.Now()
+		l.count = 0
 	}
 	l.count++
 	switch {

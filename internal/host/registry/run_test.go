@@ -66,7 +66,8 @@ func issue(ca pki.KeyPair, names ...string) (certificate, key []byte) {
 
 // newHosts returns three registries that are configured as peers but not started.
 func newHosts(t *testing.T) (a, b, c *host) {
-	ca, all := newCA(), map[string]string{}
+	ca := newCA()
+	all := map[string]string{}
 	for _, name := range []string{"a", "b", "c"} {
 		l := must(net.Listen("tcp", "127.0.0.1:0"))
 		defer func() { _ = l.Close() }()

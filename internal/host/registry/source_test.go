@@ -59,7 +59,8 @@ func (f front) listen(s *server) string {
 	web := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.serve(r.Context(), w, r)
 	}))
-	web.EnableHTTP2, web.TLS = true, &tls.Config{GetConfigForClient: s.keys.serving}
+	web.EnableHTTP2 = true
+	web.TLS = &tls.Config{GetConfigForClient: s.keys.serving}
 	web.StartTLS()
 	f.t.Cleanup(web.Close)
 	return web.Listener.Addr().String()
@@ -71,7 +72,8 @@ func refusedWith(err error) int {
 }
 
 func TestPeersWriteOnlyFromTheirAddresses(t *testing.T) {
-	f, ip := newFront(t), netip.MustParseAddr
+	f := newFront(t)
+	ip := netip.MustParseAddr
 	recorded := source.Addresses{"a": {ip("127.0.0.1")}, "b": {ip("127.0.0.2"), ip("127.0.0.3")}}
 	for _, c := range []struct {
 		sources source.Addresses

@@ -52,7 +52,9 @@ func (s Settings) distribution(ctx context.Context, out io.Writer, args ...strin
 	}
 	cmd := exec.CommandContext(ctx, s.Program, append(args, config)...)
 	out = &notFoundFilter{to: out}
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"OTEL_TRACES_EXPORTER=none"}, out, out
+	cmd.Env = []string{"OTEL_TRACES_EXPORTER=none"}
+	cmd.Stdout = out
+	cmd.Stderr = out
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s %s: %w", s.Program, args[0], err)
 	}

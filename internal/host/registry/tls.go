@@ -61,7 +61,8 @@ func (k *keys) config() (*tls.Config, error) {
 func (k *keys) serving(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	c, err := k.config()
 	if err == nil && hello.ServerName == PeerName {
-		c.ClientAuth, c.NextProtos = tls.RequireAnyClientCert, []string{"h2"}
+		c.ClientAuth = tls.RequireAnyClientCert
+		c.NextProtos = []string{"h2"}
 	}
 	return c, err
 }
@@ -89,7 +90,8 @@ func (s *server) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	c.ServerName, c.NextProtos = PeerName, []string{"h2"}
+	c.ServerName = PeerName
+	c.NextProtos = []string{"h2"}
 	if c.RootCAs, err = s.keys.roots(); err != nil {
 		return nil, err
 	}

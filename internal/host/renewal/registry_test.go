@@ -17,9 +17,12 @@ func TestRegistryRenewsOnlyItself(t *testing.T) {
 		shows, wants credential.Certificate
 		renewed      bool
 	}{{own, own, true}, {kubelet, own, false}, {own, member("server", "e1"), false}} {
-		plane, h := controlPlane(t), newHost(t, c.wants)
+		plane := controlPlane(t)
+		h := newHost(t, c.wants)
 		h.apply(c.shows)
-		h.Signers, h.Identities, h.AsRegistry = etcdHost(t, plane).Signers, []string{c.shows.Path}, true
+		h.Signers = etcdHost(t, plane).Signers
+		h.Identities = []string{c.shows.Path}
+		h.AsRegistry = true
 		plane.Grants["e1"][own.ID().String()] = own.Request
 		check(t, plane.runAt(250*day))
 		if err := h.runAt(250 * day); h.upToDate() != c.renewed {

@@ -122,7 +122,8 @@ func controlPlane(t *testing.T) *host {
 
 // etcdHost returns the etcd host e1, whose certificates are signed by plane.
 func etcdHost(t *testing.T, plane *host) *host {
-	server, peer := member("server", "e1"), member("peer", "e1")
+	server := member("server", "e1")
+	peer := member("peer", "e1")
 	plane.Grants = map[string]map[string]pki.Request{
 		"e1": {server.ID().String(): server.Request, peer.ID().String(): peer.Request},
 		"e2": {member("other", "e2").ID().String(): member("other", "e2").Request},
@@ -138,7 +139,8 @@ func etcdHost(t *testing.T, plane *host) *host {
 	})
 	t.Cleanup(func() { _ = l.Close(); serving.Wait() })
 	h := newHost(t, server, peer)
-	h.Signers, h.Identities = []string{"no port, so it fails", l.Addr().String()}, []string{server.Path, peer.Path}
+	h.Signers = []string{"no port, so it fails", l.Addr().String()}
+	h.Identities = []string{server.Path, peer.Path}
 	return h
 }
 
@@ -254,7 +256,8 @@ func TestCrashAnywhere(t *testing.T) {
 }
 
 func TestSignerRefuses(t *testing.T) {
-	ours, e1 := resourcetest.Ours(), member("server", "e1").Request
+	ours := resourcetest.Ours()
+	e1 := member("server", "e1").Request
 	for name, c := range map[string]struct {
 		ca      pki.KeyPair
 		shows   pki.Request

@@ -144,7 +144,8 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}
 	if forRegistry {
-		config.ClientAuth, config.ClientCAs = tls.RequireAnyClientCert, nil
+		config.ClientAuth = tls.RequireAnyClientCert
+		config.ClientCAs = nil
 		config.VerifyConnection = func(c tls.ConnectionState) error {
 			return registry.VerifyPeer(c.PeerCertificates, trust.RootCAs, env.Kernel.Now())
 		}

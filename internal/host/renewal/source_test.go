@@ -36,7 +36,8 @@ func TestSignerChecksTheSourceAddress(t *testing.T) {
 		plane := controlPlane(t)
 		plane.Sources = c.signer
 		h := etcdHost(t, plane)
-		h.Host, h.Sources = "e1", source.Addresses{"e1": c.own}
+		h.Host = "e1"
+		h.Sources = source.Addresses{"e1": c.own}
 		check(t, plane.runAt(250*day))
 		err := h.runAt(250 * day)
 		if renewed := c.refusedFrom == ""; h.upToDate() != renewed ||

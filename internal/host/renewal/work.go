@@ -68,7 +68,8 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 		return err
 	}
 	for _, c := range found.([]credential.CertificateFound) {
-		left, life := c.Until.Sub(env.Kernel.Now()), c.Until.Sub(c.From)
+		left := c.Until.Sub(env.Kernel.Now())
+		life := c.Until.Sub(c.From)
 		if c.Problem != "" || left >= life/3 {
 			continue
 		}
@@ -78,7 +79,8 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 				continue
 			}
 			if _, byKubelet := l.(credential.KubeletIdentity); !byKubelet || left < 0 {
-				w.due, w.urgent = append(w.due, l), w.urgent || left < life/6
+				w.due = append(w.due, l)
+				w.urgent = w.urgent || left < life/6
 			}
 		}
 	}
@@ -109,7 +111,8 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 		if t, ok := r.(resource.Triggered); ok && len(by) > 0 {
 			env.ReportProgress("restarting " + r.ID().Name)
 			if err = t.Fire(ctx, env, by); err == nil {
-				restarted, err = true, w.restarts.Done(r.ID())
+				restarted = true
+				err = w.restarts.Done(r.ID())
 			}
 		}
 		if err != nil {

@@ -148,7 +148,8 @@ func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended fun
 	}
 	_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.Begin})
 	return func() {
-		env.Progress, env.Warn = nil, nil
+		env.Progress = nil
+		env.Warn = nil
 		close(messages)
 		<-forwarded
 	}

@@ -35,7 +35,8 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 	if len(r.Command) != 1 {
 		args = append(args, `"$@"`, "sh")
 	}
-	stdout, stderr := newHashedTail(r.Keep), newHashedTail(r.Keep)
+	stdout := newHashedTail(r.Keep)
+	stderr := newHashedTail(r.Keep)
 	o, err := env.Exec.Run(ctx,
 		resource.Command{Name: "/bin/sh", Args: append(args, r.Command...), Stdout: stdout, Stderr: stderr})
 	timedOut := errors.Is(err, context.DeadlineExceeded)

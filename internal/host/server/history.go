@@ -18,7 +18,8 @@ import (
 
 // ReadHistory reads the host's copy of the history. A damaged disk is no error, because it must not prevent repairs.
 func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) (*protocol.ReadHistoryReply, error) {
-	env, reply := a.env(), &protocol.ReadHistoryReply{Files: map[string][]byte{}}
+	env := a.env()
+	reply := &protocol.ReadHistoryReply{Files: map[string][]byte{}}
 	found := func(err error) bool {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			reply.Unreadable = append(reply.Unreadable, err.Error())
@@ -30,7 +31,8 @@ func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) 
 	}
 	applied, err := resource.ReadUpTo(env, files.ClusterFilePath, int64(limited.Settings))
 	if info, statErr := env.Files.Stat(files.ClusterFilePath); found(err) && found(statErr) && len(applied) > 0 {
-		reply.Applied, reply.AppliedAt = history.FileName(applied), info.ModTime
+		reply.Applied = history.FileName(applied)
+		reply.AppliedAt = info.ModTime
 	}
 	for _, name := range r.Names {
 		if name == reply.Applied {
@@ -52,7 +54,8 @@ func (a *server) WriteHistory(_ context.Context, r *protocol.WriteHistoryRequest
 		return nil, err
 	}
 	defer done()
-	disk, file := a.env().Files, path.Join(protocol.HistoryDir, r.Name)
+	disk := a.env().Files
+	file := path.Join(protocol.HistoryDir, r.Name)
 	switch {
 	case path.Dir(file) != protocol.HistoryDir:
 		err = fmt.Errorf("%q is not the name of a file in %s", r.Name, protocol.HistoryDir)

@@ -11,7 +11,8 @@ import (
 
 // The steps of one observation share their reads, and the next observation reads again.
 func TestReadsAreSharedWithinOneObservation(t *testing.T) {
-	h, a := newHost(t), kubetest.New()
+	h := newHost(t)
+	a := kubetest.New()
 	t.Cleanup(a.Close)
 	h.write(t, "/etc/kubernetes/admin.conf", string(a.Kubeconfig))
 	api, c := kubeapi.API{Servers: []string{a.Address}}, h.session(t)

@@ -24,7 +24,8 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 	h.DeclareSysctl("a.b", "0", "")
 	h.DeclareModule("mod", resource.ModuleAvailable)
 	h.SetSwaps(resource.SwapArea{Path: "/swap", Size: 1 << 30, Priority: -2})
-	config, unit := h.file("/etc/a/a.conf", "one\n"), h.file("/etc/systemd/system/a.service", unitText)
+	config := h.file("/etc/a/a.conf", "one\n")
+	unit := h.file("/etc/systemd/system/a.service", unitText)
 	return []resource.Resource{
 		h.file("/etc/found", "as it shall be\n"),
 		files.Directory{Path: "/var/lib/a", Purge: true},

@@ -62,12 +62,14 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	decompressors := &resource.Decompressors{}
 	a.env = func() *resource.Env {
 		env := a.options.Env
-		env.Kube, env.Decompressors = api, decompressors
+		env.Kube = api
+		env.Decompressors = decompressors
 		if skipped := a.skipped.Load(); skipped != nil {
 			env.Skipped = *skipped
 		}
 		env.Interrupted = a.begins.Done()
-		env.Kept, env.Ownership = a.owned.Kept, a.owned
+		env.Kept = a.owned.Kept
+		env.Ownership = a.owned
 		env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
 			return a.blob(ctx, digest, env.ReportProgress)
 		}

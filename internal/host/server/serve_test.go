@@ -83,7 +83,8 @@ func (l *memoryLock) TryLock(h protocol.Holder) (func(), *protocol.Holder, error
 	if l.held {
 		return nil, new(l.holder), nil
 	}
-	l.held, l.holder = true, h
+	l.held = true
+	l.holder = h
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -264,7 +265,8 @@ const unitText = "[Service]\nExecStart=/x\n"
 
 // service returns a step with a unit and the files that it reads.
 func (h *host) service(config string) plan.Step {
-	c, u := h.file("/etc/a/a.conf", config), h.file("/etc/systemd/system/a.service", unitText)
+	c := h.file("/etc/a/a.conf", config)
+	u := h.file("/etc/systemd/system/a.service", unitText)
 	return step(c, u, systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{c.ID(),
 		u.ID()}})
 }
@@ -283,7 +285,8 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 		})
 		return systemd.Answers{Name: name, Command: []string{name}}
 	}
-	first, second := step(h.file("/a", "a")), step(h.file("/b", "b"))
+	first := step(h.file("/a", "a"))
+	second := step(h.file("/b", "b"))
 	first.Ensures = []resource.Probe{ask("one"), ask("two")}
 	second.Ensures = []resource.Probe{ask("three"), ask("four")}
 	o := observe(t, h.session(t), first, second)
@@ -360,7 +363,9 @@ func TestResetRestoresOriginalContent(t *testing.T) {
 func TestOrphanedFilesAreRemovedOrRestored(t *testing.T) {
 	h := newHost(t)
 	h.write(t, "/etc/b", "as it was\n")
-	a, b, keep := h.file("/etc/a", "a\n"), h.file("/etc/b", "b\n"), h.file("/etc/keep", "k\n")
+	a := h.file("/etc/a", "a\n")
+	b := h.file("/etc/b", "b\n")
+	keep := h.file("/etc/keep", "k\n")
 	c := h.session(t)
 	mustApply(t, c, step(a, b, keep))
 	removals := observe(t, c, step(keep)).Removals
@@ -409,7 +414,8 @@ func TestWhatReadsAFileThatGoesIsRestarted(t *testing.T) {
 // TestDirectoriesGoWithTheLast checks that a directory shared by several files is removed with the last of them.
 func TestDirectoriesGoWithTheLast(t *testing.T) {
 	h := newHost(t)
-	a, b := h.file("/opt/own/below/a", "a\n"), h.file("/opt/own/below/b", "b\n")
+	a := h.file("/opt/own/below/a", "a\n")
+	b := h.file("/opt/own/below/b", "b\n")
 	c := h.session(t)
 	mustApply(t, c, step(a, b))
 	if err := c.Remove(t.Context(), observe(t, c, step(b)).Removals, func(protocol.Progress) {}); err != nil {
@@ -471,7 +477,8 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 		t.Errorf("removal order = %q, want %q", order, want)
 	}
 	// After an interrupted reset, the Pods are still on record, in case they run again.
-	h.Before, order = nil, nil
+	h.Before = nil
+	order = nil
 	h.SetLinks("lo", "cni0")
 	if err := c.Reset(t.Context(), began); err != nil {
 		t.Fatal(err)
@@ -491,7 +498,8 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 // TestLostList checks that a host that lost its record removes nothing, because the files might not be Kubewright's.
 func TestLostList(t *testing.T) {
 	h := newHost(t)
-	a, b := h.file("/etc/a", "a\n"), h.file("/etc/b", "b\n")
+	a := h.file("/etc/a", "a\n")
+	b := h.file("/etc/b", "b\n")
 	mustApply(t, h.session(t), step(a, b))
 	if err := h.env.Files.RemoveAll(resource.Dir); err != nil {
 		t.Fatal(err)
@@ -597,7 +605,8 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 		return nil
 	}
 	steps := func(conf string) plan.Step {
-		f, m := h.file("/etc/kubernetes/x.conf", conf), h.file("/etc/kubernetes/manifests/x.yaml", "the manifest\n")
+		f := h.file("/etc/kubernetes/x.conf", conf)
+		m := h.file("/etc/kubernetes/manifests/x.yaml", "the manifest\n")
 		return step(f, staticpod.Restart{Name: "x", Manifest: m.Path,
 			RestartOn: []resource.ID{f.ID()}}, m)
 	}

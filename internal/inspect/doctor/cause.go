@@ -50,7 +50,8 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 
 func (d *Diagnosis) addUnknown(host, name, why string) {
 	c := notChecked(why)[0]
-	c.Name, c.Host = name, host
+	c.Name = name
+	c.Host = host
 	d.Unknown = append(d.Unknown, c)
 }
 
@@ -92,27 +93,33 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 // findings that the evidence explains, and the set of findings that it explains or repeats.
 func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained []plan.Finding,
 	reported map[plan.Finding]bool) {
-	linked, reported = make([]bool, len(evidence)), map[plan.Finding]bool{}
+	linked = make([]bool, len(evidence))
+	reported = map[plan.Finding]bool{}
 	var all []int
 	byHost := map[string][]int{} // avoids comparing every pair in a large cluster
 	for i, e := range evidence {
-		all, byHost[e.Host] = append(all, i), append(byHost[e.Host], i)
+		all = append(all, i)
+		byHost[e.Host] = append(byHost[e.Host], i)
 	}
 	for _, f := range findings {
 		candidates := all
 		if f.Host != "" && !isPodTraffic(f) {
 			candidates = slices.Concat(byHost[f.Host], byHost[""])
 		}
-		repeats, explains := false, false
+		repeats := false
+		explains := false
 		for _, i := range candidates {
 			switch e := evidence[i]; {
 			case e == f, e.Severity == "" && e.Host == f.Host && e.Reason == f.Reason && sameSubject(e, f):
 				repeats = true
 				if f.Severity == plan.SeverityError {
-					linked[i], reported[f] = true, true
+					linked[i] = true
+					reported[f] = true
 				}
 			case r.explains != nil && r.explains(e, f):
-				linked[i], reported[f], explains = true, true, true
+				linked[i] = true
+				reported[f] = true
+				explains = true
 			}
 		}
 		if explains && !repeats {

@@ -95,7 +95,9 @@ func TestDiagnosis(t *testing.T) {
 			m := newMeasured(t)
 			c.breaks(m)
 			d := m.survey().diagnosis(recordedStatus(t, c.status))
-			d.Status, d.Checks = status.Status{}, Checks{} // the status and the checks have their own tests
+			// the status and the checks have their own tests
+			d.Status = status.Status{}
+			d.Checks = Checks{}
 			inspecttest.Golden(t, "diagnosis-"+c.name+".json", d)
 		})
 	}

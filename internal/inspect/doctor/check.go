@@ -135,7 +135,8 @@ func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPl
 	extra func(v1alpha1.Host) []resource.Report) (surveyResult, error) {
 	v := surveyResult{now: time.Now(), noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
-	v.cluster, v.all = inventory.WithInternalAddresses(s.Cluster(), v.hosts), all.Declared()
+	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
+	v.all = all.Declared()
 	s.Fleet().Event(event.Event{Kind: event.Note,
 		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
 	reports := map[string][]resource.Report{}

@@ -50,10 +50,16 @@ func newMeasured(t *testing.T) *measured {
 	}
 	for _, h := range m.cluster.Hosts {
 		f := m.hosts[h.Name]
-		f.OS, f.Kernel, f.Arch, f.Systemd, f.Cgroup = facts.OS{Name: "Debian GNU/Linux 12 (bookworm)"},
-			"6.1.0-18-amd64", "amd64", 252, 2
-		f.CPUs, f.Memory, f.NameServers, f.ClockOffset, f.ClockError = 4, 16e9, []string{"10.0.0.53"},
-			3*time.Millisecond, 2*time.Millisecond
+		f.OS = facts.OS{Name: "Debian GNU/Linux 12 (bookworm)"}
+		f.Kernel = "6.1.0-18-amd64"
+		f.Arch = "amd64"
+		f.Systemd = 252
+		f.Cgroup = 2
+		f.CPUs = 4
+		f.Memory = 16e9
+		f.NameServers = []string{"10.0.0.53"}
+		f.ClockOffset = 3 * time.Millisecond
+		f.ClockError = 2 * time.Millisecond
 		m.hosts[h.Name] = f
 		m.syncs[h.Name] = measure.Syncs{Dir: "/var/lib/etcd", Count: 3000, P50: time.Millisecond,
 			P99: 2500 * time.Microsecond, Most: 8 * time.Millisecond}
@@ -130,7 +136,8 @@ func TestChecks(t *testing.T) {
 		{"well", func(*measured) {}, true},
 		{"warnings", func(m *measured) {
 			f := m.hosts["cp1"]
-			f.CPUs, f.Memory = 1, 2e9
+			f.CPUs = 1
+			f.Memory = 2e9
 			m.hosts["cp1"] = f
 			f = m.hosts["w1"]
 			f.NameServers = nil
@@ -274,11 +281,13 @@ func TestSizes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMeasured(t)
-			m.cluster, m.nodes = inspecttest.Cluster(t, c.file), c.nodes
+			m.cluster = inspecttest.Cluster(t, c.file)
+			m.nodes = c.nodes
 			f := facts.Host{CPUs: 32, Memory: c.memory}
 			m.hosts[c.host] = f
 			m.syncs[c.host] = measure.Syncs{Dir: "/var/lib", Size: c.disk, Count: 300}
-			v, h := m.survey(), *m.cluster.Host(c.host)
+			v := m.survey()
+			h := *m.cluster.Host(c.host)
 			var got []string
 			for _, k := range slices.Concat(v.processors(h, f), v.memory(h, f), v.diskSize(h, f)) {
 				if k.Outcome != Pass {
@@ -318,7 +327,9 @@ func TestClocks(t *testing.T) {
 			m := newMeasured(t)
 			m.cluster = inspecttest.Cluster(t, c.file)
 			for name, f := range m.hosts {
-				f.SetClock, f.Clocks, f.ClockOffset = true, []string{"chrony.service"}, c.others
+				f.SetClock = true
+				f.Clocks = []string{"chrony.service"}
+				f.ClockOffset = c.others
 				if name == "w1" {
 					f.ClockOffset = c.offset
 					if !c.kept {
@@ -330,7 +341,8 @@ func TestClocks(t *testing.T) {
 			m.plan.Problems = timesync.Problems(timesync.Input{Context: component.Context{Cluster: m.cluster,
 				Hosts: m.hosts}})
 			if c.noPlan != "" {
-				m.plan, m.noPlan = nil, c.noPlan
+				m.plan = nil
+				m.noPlan = c.noPlan
 			}
 			d := m.survey().diagnosis(recordedStatus(t, "well"))
 			got := Pass

@@ -26,12 +26,15 @@ func (v *surveyResult) planChecks() []Check {
 		c[0].Name = checkPlan
 		return append(problemChecks(problems), c...)
 	}
-	list, applicable := problemChecks(v.plan.Problems), !v.plan.Blocked()
+	list := problemChecks(v.plan.Problems)
+	applicable := !v.plan.Blocked()
 	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, general condition.Reason, what string) {
 		for i := range v.plan.Steps {
 			s := &v.plan.Steps[i]
 			for _, r := range of(s) {
-				outcome, reason, drift := o, general, driftReason(r.Resource)
+				outcome := o
+				reason := general
+				drift := driftReason(r.Resource)
 				if o == Fail && (drift == condition.KernelDrifted || drift == condition.BridgeBypassed) {
 					reason = condition.NotSupported
 				}
@@ -82,7 +85,8 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkOverride
 		}
 		if p.Application != "" { // the cluster itself is not affected
-			c.Name, c.Outcome = checkPossible, Warn
+			c.Name = checkPossible
+			c.Outcome = Warn
 		}
 		c.Severity = "" // a check has an outcome instead of a severity
 		list = append(list, c)

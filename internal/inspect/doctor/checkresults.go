@@ -56,7 +56,8 @@ func (v *surveyResult) checks() Checks {
 				continue
 			}
 			for _, c := range of(h, f) {
-				c.Name, c.Host = name, h.Name
+				c.Name = name
+				c.Host = h.Name
 				add(c)
 			}
 		}
@@ -127,7 +128,8 @@ func (v *surveyResult) recommendedSize(h v1alpha1.Host) (m sizing.EtcdHost, know
 	if err != nil {
 		return m, false
 	}
-	plane, member := slices.Contains(h.Roles, v1alpha1.ControlPlane), v.cluster.HasAnyMember(h)
+	plane := slices.Contains(h.Roles, v1alpha1.ControlPlane)
+	member := v.cluster.HasAnyMember(h)
 	switch {
 	case plane && member:
 		return sizing.EtcdHost{Machine: s.ControlPlane, Disk: s.Etcd.Disk}, true
@@ -232,7 +234,8 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 			list = append(list, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail",
 				preflight.FreeSpace(r.Dir))...)
 		case fullest.Value == "" || -free > fullest.Worse:
-			fullest.Value, fullest.Worse = value, -free
+			fullest.Value = value
+			fullest.Worse = -free
 		}
 	}
 	if len(list) > 0 {
@@ -367,7 +370,8 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	}
 	var unanswered, short, unknown, lost []string
 	var worst measure.Path
-	shortest, sends := 0, 0
+	shortest := 0
+	sends := 0
 	var slowest time.Duration
 	for _, p := range list {
 		to := cmp.Or(v.hostAt(p.To), p.To.String())
@@ -379,7 +383,8 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
 			unanswered = append(unanswered, to)
 		default:
-			slowest, sends = max(slowest, p.Took), max(sends, p.Sends)
+			slowest = max(slowest, p.Took)
+			sends = max(sends, p.Sends)
 			if shortest == 0 || p.Carries < shortest {
 				shortest = p.Carries
 			}

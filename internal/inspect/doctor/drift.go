@@ -42,10 +42,12 @@ func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift 
 	d := Drift{Reason: driftReason(r.Resource), Host: step.Host, Step: step.Name, Resource: r.Resource.String(),
 		Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)], subject: r.Resource.Name}
 	if c.Action == resource.Load {
-		d.Reason, d.subject = condition.ImageMissing, c.What
+		d.Reason = condition.ImageMissing
+		d.subject = c.What
 	}
 	if r.Action == plan.Create {
-		d.Change, d.Lines = "missing", nil
+		d.Change = "missing"
+		d.Lines = nil
 		switch d.Reason {
 		case condition.Drifted:
 			d.Reason = condition.NotFound

@@ -47,7 +47,8 @@ func (r rule) evidence(measured, findings []plan.Finding) (list []plan.Finding) 
 	seen := map[plan.Finding]bool{}
 	add := func(f plan.Finding, selected bool) {
 		if selected && !seen[f] && (r.only == nil || r.only(f)) {
-			seen[f], list = true, append(list, f)
+			seen[f] = true
+			list = append(list, f)
 		}
 	}
 	for _, f := range measured {

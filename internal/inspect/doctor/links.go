@@ -105,7 +105,8 @@ func changedInput(e, f plan.Finding) bool {
 	if !path.IsAbs(e.Subject) {
 		return e.Is(condition.NotFound) && workloadNamespace(f) != "" && sameSubject(e, f)
 	}
-	name, parts := programOf(f), strings.FieldsFunc(e.Subject, func(r rune) bool { return r == '/' || r == '.' })
+	name := programOf(f)
+	parts := strings.FieldsFunc(e.Subject, func(r rune) bool { return r == '/' || r == '.' })
 	return e.Host == f.Host && (strings.Contains(f.Message, e.Subject) || slices.Contains(parts, name) ||
 		slices.Contains(parts, strings.TrimPrefix(name, "kube-")))
 }

@@ -34,7 +34,8 @@ func failure(reason condition.Reason, host, subject, message string) plan.Findin
 }
 
 func causedBy(cause condition.Reason, peer string, f plan.Finding) plan.Finding {
-	f.Cause, f.Peer = cause, peer
+	f.Cause = cause
+	f.Peer = peer
 	return f
 }
 

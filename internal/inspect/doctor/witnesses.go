@@ -112,7 +112,8 @@ func countSlowSyncs(log []string, since time.Time) (n int, longest time.Duration
 		at, err := time.Parse("2006-01-02T15:04:05.999999Z0700", entry.TS)
 		if err == nil && entry.Msg == "slow fdatasync" && at.After(since) {
 			took, _ := time.ParseDuration(entry.Took) // an unknown duration counts as 0
-			n, longest = n+1, max(longest, took)
+			n++
+			longest = max(longest, took)
 		}
 	}
 	return n, longest

@@ -58,8 +58,10 @@ type scope struct {
 func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, in scope) outcome {
 	pending := *stored // attempts may drop checks from this copy
 	pending.Passed = in.checks
-	start, announced := in.began, false
-	o, resumed := outcome{result: Result{}}, p.tester.fleet.WatchPauses()
+	start := in.began
+	announced := false
+	o := outcome{result: Result{}}
+	resumed := p.tester.fleet.WatchPauses()
 
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
 		o = p.attempt(ctx, s, &pending, o.result)
@@ -100,9 +102,11 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 // watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
 // the canary a shortage of resources, only at their next periodic check.
 func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
-	began, ended := s.changed, testBegan
+	began := s.changed
+	ended := testBegan
 	if began.IsZero() { // an earlier command made the change
-		began, ended = p.started, p.started
+		began = p.started
+		ended = p.started
 	}
 	until := ended.Add(min(probeTime, 3*timing.Hold))
 	if held := began.Add(timing.Hold); canary && held.After(until) {
@@ -154,7 +158,8 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	}
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, r, s.name, *pending)
-		e.shrunk, o.probeTime = state.MaxPods < pending.MaxPods, state.ProbeTime
+		e.shrunk = state.MaxPods < pending.MaxPods
+		o.probeTime = state.ProbeTime
 		r[facts.CheckReadyPods] = condition.Condition{}
 		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
 			p.tester.testPod(ctx, r, s.name)
@@ -175,7 +180,8 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 			o.unready = nil
 		}
 	}
-	o.Verdict, o.result = judge(r, e), r
+	o.Verdict = judge(r, e)
+	o.result = r
 	return o
 }
 

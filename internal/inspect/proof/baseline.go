@@ -64,7 +64,8 @@ func union(a, b []string, limit int) []string {
 // renewWatch updates the watched Pods before a host with a pending check changes again. It drops those that have
 // terminated, because not even undoing the earlier change brings them back.
 func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
-	r, request := Result{}, watching(host, *pending)
+	r := Result{}
+	request := watching(host, *pending)
 	request.Baseline = true
 	state := p.tester.readNode(ctx, r, request)
 	if r[facts.CheckNode].Reason == condition.NotChecked {

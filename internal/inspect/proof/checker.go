@@ -85,7 +85,8 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 	allow condition.Allowed) *Checker {
 	c = inventory.WithInternalAddresses(c, hosts)
 	// A renamed machine leaves under its old name, and joins as a new host.
-	renamed, hosts := inventory.RenamedHosts(c, hosts, nil), maps.Clone(hosts)
+	renamed := inventory.RenamedHosts(c, hosts, nil)
+	hosts = maps.Clone(hosts)
 	for name := range renamed {
 		hosts[name] = facts.Host{}
 	}

@@ -187,9 +187,11 @@ hosts:
 	}
 	c := &cluster.Cluster{Cluster: spec}
 	h := facts.Host{Identity: facts.Identity{Cluster: "id", ClusterName: "demo"}}
-	h.Kubernetes.Formed, h.Kubernetes.API = true, true
+	h.Kubernetes.Formed = true
+	h.Kubernetes.API = true
 	h.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "omitted"}, {Name: "left", Left: true}}}
-	h.Kubernetes.Joined, h.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "digest"}
+	h.Kubernetes.Joined = true
+	h.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "digest"}
 	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +203,8 @@ hosts:
 	worker.Kubernetes.Manifests = nil
 	hosts := map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": worker}
 	if f.swapsRoles {
-		hosts["c3"], hosts["w1"] = worker, h
+		hosts["c3"] = worker
+		hosts["w1"] = h
 	}
 	return NewChecker(f, c, hosts, func(v event.Event) {
 		if v.Kind == event.Warning {
@@ -235,7 +238,8 @@ func newFleet(before faults) *fakeFleet {
 
 func TestOnlyARegressionFails(t *testing.T) {
 	down := errors.New("connection refused")
-	stuck, denied := faults{start: condition.Starting}, faults{start: condition.Denied}
+	stuck := faults{start: condition.Starting}
+	denied := faults{start: condition.Denied}
 	noDNS := faults{deadPorts: []uint16{53}}
 	for name, c := range map[string]struct {
 		host             string

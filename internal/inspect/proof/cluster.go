@@ -115,7 +115,8 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	defer cancel()
 	var best Verdict
 	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
-		r, first := c.tester.testService(limited, s), !best.Failed() || best.Inconclusive
+		r := c.tester.testService(limited, s)
+		first := !best.Failed() || best.Inconclusive
 		if n := len(r.Passed()); n > len(passed) || (first && n == len(passed)) {
 			passed, best = r.Passed(), r.Verdict()
 		}
@@ -161,7 +162,8 @@ func (p *Checker) checkCluster(ctx context.Context) error {
 		return nil
 	}
 
-	pending, start := *stored, time.Now()
+	pending := *stored
+	start := time.Now()
 	v := p.cluster.tester.awaitService(ctx, pending.Passed, p.clusterPatience(pending), func(v Verdict) {
 		p.events(event.Event{Kind: event.Note,
 			Message: "waiting for the cluster to work as before the change: " + v.Message})

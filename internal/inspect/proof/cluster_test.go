@@ -68,7 +68,8 @@ func (f *fakeFleet) expect(t *testing.T, name string, err error, failure, warnin
 func TestOnlyARegressionFailsTheCluster(t *testing.T) {
 	noProxy := faults{connected: testpod.Connected{Service: "no response"}}
 	noDNS := faults{connected: testpod.Connected{Lookup: "no address"}}
-	isolated, policy := testpod.Connected{Service: "no response", Direct: "no response"}, []string{"kube-system/deny"}
+	isolated := testpod.Connected{Service: "no response", Direct: "no response"}
+	policy := []string{"kube-system/deny"}
 	for name, c := range map[string]struct {
 		before, after    faults
 		failure, warning string
@@ -105,7 +106,8 @@ func TestOtherChangesDoNotTestTheCluster(t *testing.T) {
 }
 
 func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
-	broken, full := faults{deploy: condition.NotProcessed}, faults{deploy: condition.NodeFull}
+	broken := faults{deploy: condition.NotProcessed}
+	full := faults{deploy: condition.NodeFull}
 	for name, c := range map[string]struct {
 		then                              faults
 		accept, lastHealthy, drains, ends bool
@@ -129,7 +131,8 @@ func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 			if err := p.runGuard(t, run.ClusterCheck, nil); (err == nil) != c.drains {
 				t.Errorf("%s: before a drain: %v", name, err)
 			}
-			err, next := p.settle(t), f.command(t, false).tester
+			err := p.settle(t)
+			next := f.command(t, false).tester
 			if found := Findings(next.cluster, next.hosts); (err == nil) != c.ends || (len(found) == 0) != c.ends {
 				t.Errorf("%s: got the error %v and the findings %v", name, err, found)
 			}
@@ -159,7 +162,8 @@ func TestCorefileFailsOnlyIfTheCurrentOneWorks(t *testing.T) {
 		"denied": {faults: faults{start: condition.Denied}, warning: "Denied"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, start := newFleet(c.faults), time.Now()
+			f := newFleet(c.faults)
+			start := time.Now()
 			f.apiBackAt = start.Add(c.outage)
 			p := f.beginRound(t, false, false)
 			p.cluster.changesCorefile = changesCorefile(*step)

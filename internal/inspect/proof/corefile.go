@@ -30,7 +30,8 @@ func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error 
 	if changed == nil {
 		return nil
 	}
-	current, t := *changed, p.cluster.tester
+	current := *changed
+	t := p.cluster.tester
 	current.Data = nil
 	defer t.awaitDeletions(ctx)
 	patience := timing.Recovery

@@ -136,7 +136,8 @@ func (p *Checker) accepts(host, workload string) bool {
 // patienceFor returns how long a missing workload is awaited. The full time is spent only where it decides the verdict.
 func (p *Checker) patienceFor(host string, stored facts.Evictions, m missingWorkload, lenient bool) time.Duration {
 	deadline := cmp.Or(stored.Timeout, drain.DefaultTimeout)
-	accepted, known := p.accepts(host, m.before.Workload), stored.Failure != ""
+	accepted := p.accepts(host, m.before.Workload)
+	known := stored.Failure != ""
 	switch {
 	case m.stranded, known && accepted, lenient && m.State != replicas.Starting:
 		return 0
@@ -152,8 +153,10 @@ func (p *Checker) patienceFor(host string, stored facts.Evictions, m missingWork
 // drained, because they may need that node.
 func (p *Checker) awaitWorkloads(ctx context.Context, host string, stored facts.Evictions,
 	patience func(missingWorkload) time.Duration) (missing []missingWorkload, drained bool, err error) {
-	awaited, announced := stored.Workloads, map[replicas.State]bool{}
-	start, answered := time.Now(), time.Now()
+	awaited := stored.Workloads
+	announced := map[replicas.State]bool{}
+	start := time.Now()
+	answered := time.Now()
 	for pause := time.Second; ; pause = min(pause+pause/4, recoveryPause) {
 		missing, drained, err = p.readMissing(ctx, host, awaited)
 		apiLost := err != nil && (p.apiLost.Load() || time.Since(answered) >= timing.Recovery)

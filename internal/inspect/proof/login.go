@@ -34,7 +34,8 @@ func (p *Checker) login(ctx context.Context, host string) (failure condition.Con
 	}
 	failure = condition.Newf(condition.LoginFailed, "", "a new SSH login fails: %v", err)
 	if ssh.FailedBeforeHost(err) {
-		failure.Reason, err = condition.NotChecked, fmt.Errorf("%w: %w", errNotTheHost, err)
+		failure.Reason = condition.NotChecked
+		err = fmt.Errorf("%w: %w", errNotTheHost, err)
 	}
 	if agent.IsLost(err) {
 		lost = err

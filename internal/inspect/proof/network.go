@@ -23,14 +23,16 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
-	verdicts, start := make([]Verdict, len(nodes)), time.Now()
+	verdicts := make([]Verdict, len(nodes))
+	start := time.Now()
 	var tests sync.WaitGroup
 	for i, node := range nodes {
 		tests.Go(func() {
 			for {
 				v := judge(t.Test(ctx, node), e)
 				if v.Failed() && slices.Contains(traffic, v.Check) && restrictsTestPods(peers) {
-					v.Inconclusive, v.Message = true, v.Message+"; a NetworkPolicy in kube-system may forbid that"
+					v.Inconclusive = true
+					v.Message += "; a NetworkPolicy in kube-system may forbid that"
 				}
 				verdicts[i] = v
 				if !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||

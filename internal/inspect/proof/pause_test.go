@@ -62,7 +62,8 @@ func TestPauseAtAnyRequestChangesNoVerdict(t *testing.T) {
 				p.Begin(t.Context(), "w1", run.Change{Step: "kubelet", Canary: true})
 				f.faults = after
 				v := p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: "w1"})
-				proven, err := v.PodRan, v.Err
+				proven := v.PodRan
+				err := v.Err
 				if err == nil {
 					err = p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
 				}

@@ -18,7 +18,8 @@ func TestRollbackTestsBrokenPodsOnlyAtTheEnd(t *testing.T) {
 			if f.change(t, "w1", faults{unready: true}) == nil {
 				t.Fatal("the bad change passed")
 			}
-			p, start := f.command(t, false), time.Now()
+			p := f.command(t, false)
+			start := time.Now()
 			p.ForRollback()
 			p.Begin(t.Context(), "w1", run.Change{Step: "kubelet"})
 			if err := p.runChecks(t, "w1"); err != nil || len(p.Pending()) > 0 ||
@@ -40,7 +41,8 @@ func lostWorkload(failure string) facts.Evictions {
 func TestEarlierEvictionsDoNotHoldARollback(t *testing.T) {
 	for _, failure := range []string{"web is down", ""} {
 		synctest.Test(t, func(t *testing.T) {
-			f, start := newFleet(faults{}), time.Now()
+			f := newFleet(faults{})
+			start := time.Now()
 			f.command(t, false).storeEvictions(t.Context(), "w1", lostWorkload(failure))
 
 			p := f.command(t, false)
@@ -77,7 +79,8 @@ func TestOnlyARollbackCorrectsAStep(t *testing.T) {
 
 func TestEvictionsOutlastAnAPIOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, start := newFleet(faults{apiBackAt: time.Now().Add(time.Hour)}), time.Now()
+		f := newFleet(faults{apiBackAt: time.Now().Add(time.Hour)})
+		start := time.Now()
 		p := f.command(t, false)
 		for _, host := range []string{"c3", "w1"} {
 			p.storeEvictions(t.Context(), host, lostWorkload(""))

@@ -40,7 +40,8 @@ func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Ver
 	v := inconclusive(condition.New(condition.NotChecked, "", "no node is reachable"))
 	names := t.siteNames()
 	for i := 0; i < len(names) && v.Inconclusive && ctx.Err() == nil; i++ {
-		s, r := site{node: names[(attempt+i)%len(names)]}, Result{}
+		s := site{node: names[(attempt+i)%len(names)]}
+		r := Result{}
 		s.maxPods = t.testNode(ctx, r, s.node, facts.PendingProof{}).MaxPods
 		if unfit := r.Verdict(); unfit.Inconclusive {
 			return unfit // the API is down
@@ -135,7 +136,8 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 			return condition.Condition{}
 		}
 		if filtered {
-			reason, why = condition.Denied, why+"; a network policy may forbid that"
+			reason = condition.Denied
+			why += "; a network policy may forbid that"
 		}
 		return condition.Newf(reason, "", "a Pod on %s cannot %s a new Service: %s", s.node, action, why)
 	}

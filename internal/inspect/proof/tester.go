@@ -106,7 +106,8 @@ func (t *Tester) readNode(ctx context.Context, r Result, request testpod.Node) (
 		r[facts.CheckNode] = notChecked(err)
 		return state
 	}
-	r[facts.CheckNode], r[facts.CheckPressure] = state.NotReady, state.Pressure
+	r[facts.CheckNode] = state.NotReady
+	r[facts.CheckPressure] = state.Pressure
 	return state
 }
 

@@ -18,7 +18,8 @@ import (
 // checkWorkloads runs a run.WorkloadsCheck: it waits for the evicted workloads, and then for the host's own Pods, which
 // may depend on them. Only the final check of a rollback judges earlier damage.
 func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) run.Verdict {
-	began, lenient := time.Now(), p.rollsBack() && !final
+	began := time.Now()
+	lenient := p.rollsBack() && !final
 	evicted := p.checkEvicted(ctx, c.Host, lenient && p.damageRemains())
 	if ctx.Err() != nil {
 		return run.Verdict{Err: ctx.Err()}

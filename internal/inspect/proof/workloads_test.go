@@ -46,7 +46,8 @@ func TestOutcomeDecidesAfterTheUncordon(t *testing.T) {
 			took: testDrainTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, start := newFleet(faults{replicas: 3}), time.Now()
+			f := newFleet(faults{replicas: 3})
+			start := time.Now()
 			p := f.command(t, false)
 			p.drain(t, "w1")
 			f.faults = c.after

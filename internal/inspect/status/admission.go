@@ -57,7 +57,8 @@ type admissionOutage struct {
 func addOutage(outages []admissionOutage, o admissionOutage, namespace string) []admissionOutage {
 	i := slices.IndexFunc(outages, func(known admissionOutage) bool { return known.cause == o.cause })
 	if i < 0 {
-		i, outages = len(outages), append(outages, o)
+		i = len(outages)
+		outages = append(outages, o)
 	}
 	if !slices.Contains(outages[i].namespaces, namespace) {
 		outages[i].namespaces = append(outages[i].namespaces, namespace)

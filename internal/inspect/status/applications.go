@@ -42,7 +42,8 @@ func (a ApplicationStatus) Text() string {
 
 // applications returns the state of each manifest and chart, in the order of the cluster file.
 func (v *statusData) applications() (list []ApplicationStatus) {
-	reported, unlisted := map[string]application.State{}, application.State{Phase: application.NotApplied}
+	reported := map[string]application.State{}
+	unlisted := application.State{Phase: application.NotApplied}
 	for _, r := range v.all.Applications(v.cluster, kubeapi.API{}) {
 		var states []application.State
 		if why := v.entries.Get(r.ID(), &states); why != "" {
@@ -83,15 +84,21 @@ func (c *checker) addApplicationFindings() {
 		case application.Ready:
 			continue
 		case application.NotApplied:
-			w.Reason, w.Message, w.Remedy = condition.NotApplied, "is not applied yet", "Run \"kubewright apply\""
+			w.Reason = condition.NotApplied
+			w.Message = "is not applied yet"
+			w.Remedy = "Run \"kubewright apply\""
 		case application.NotReady:
-			w.Reason, w.Message = condition.NotReady, "is not ready"
+			w.Reason = condition.NotReady
+			w.Message = "is not ready"
 			w.Remedy = "Inspect its Pods with kubectl. \"kubewright plan\" shows whether its objects were changed"
 		case application.Failed:
-			w.Reason, w.Message = condition.ApplyFailed, "failed"
+			w.Reason = condition.ApplyFailed
+			w.Message = "failed"
 			w.Remedy = "Correct the cause, then run \"kubewright apply\""
 		default:
-			w.Reason, w.Message, w.Remedy = condition.NotChecked, "could not be checked", "Run the command again"
+			w.Reason = condition.NotChecked
+			w.Message = "could not be checked"
+			w.Remedy = "Run the command again"
 		}
 		w.Remedy = resource.WorkloadAdvice(w.Condition(), w.Remedy)
 		w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message)

@@ -24,7 +24,8 @@ func TestApplicationsOnlyWarn(t *testing.T) {
 	}
 	w.findsOnly(t, true, "manifest slow is not ready: 0 of 1 Pods are available",
 		"manifest bad failed: web.yaml:3: invalid", "manifest new is not applied yet", "chart db is not applied yet")
-	w.cluster.Manifests, w.cluster.Charts = w.cluster.Manifests[:1], nil
+	w.cluster.Manifests = w.cluster.Manifests[:1]
+	w.cluster.Charts = nil
 	w.entries.Add(reports[0].ID(), nil, errors.New("timeout"))
 	w.findsOnly(t, true, "manifest good could not be checked: timeout")
 	w.stopAPI()

@@ -80,10 +80,12 @@ func (c *checker) addBackupFindings() {
 		return
 	}
 	said := c.backupsFound()
-	every, told := time.Duration(0), time.Time{}
+	every := time.Duration(0)
+	told := time.Time{}
 	for _, host := range slices.Sorted(maps.Keys(said)) {
 		b := said[host]
-		every, told = b.Every, later(told, b.Told)
+		every = b.Every
+		told = later(told, b.Told)
 		if b.Taken.Failed != "" {
 			c.warn(condition.BackupFailed, host, "the last backup failed: "+b.Taken.Failed,
 				"Run \"kubewright backup now\" to try again")

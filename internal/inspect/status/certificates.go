@@ -122,7 +122,8 @@ func (v *statusData) certificateList(host string) CertificateList {
 			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
 		}
 		if why != "" {
-			list.Unknown[h.Name], list.Healthy = why, false
+			list.Unknown[h.Name] = why
+			list.Healthy = false
 		}
 		for _, c := range v.certificates(h.Name) {
 			list.Certificates = append(list.Certificates, ListedCertificate{c, certificateUser(c.Path), renewerOf(c)})

@@ -19,7 +19,8 @@ func TestCertificateList(t *testing.T) {
 		if all := w.certificateList(""); all.Healthy || (all.Unknown["w1"] != "") != (name == "unreachable") {
 			t.Errorf("%s: %+v", name, all)
 		}
-		one, got := w.certificateList("cp1"), ""
+		one := w.certificateList("cp1")
+		got := ""
 		for _, c := range one.Certificates {
 			got += c.UsedBy + ": " + c.RenewedBy + "; "
 		}

@@ -201,7 +201,8 @@ type reasonGroup struct {
 func (groups *reasonGroups) add(reason, name string) {
 	i := slices.IndexFunc(*groups, func(g reasonGroup) bool { return g.reason == reason })
 	if i < 0 {
-		i, *groups = len(*groups), append(*groups, reasonGroup{reason: reason})
+		i = len(*groups)
+		*groups = append(*groups, reasonGroup{reason: reason})
 	}
 	(*groups)[i].names = append((*groups)[i].names, name)
 }

@@ -61,7 +61,8 @@ func TestCheckFindings(t *testing.T) {
 	}
 	stale := func(w *world, i int) *kubehealth.Lease {
 		l := &w.checked.leases[i]
-		l.Fresh, l.Age = false, 74*time.Second
+		l.Fresh = false
+		l.Age = 74 * time.Second
 		return l
 	}
 	reject := func(w *world, namespace, workload string, cause condition.Reason, message string) {
@@ -148,7 +149,8 @@ func TestCheckFindings(t *testing.T) {
 		}, false, []string{"new Pods in namespaces default, kube-system are rejected by " + named}},
 		{"webhook that hangs", func(w *world) {
 			hook := dead(w, kubehealth.CreatePods)
-			hook.Problem, hook.LongTimeout = "", true
+			hook.Problem = ""
+			hook.LongTimeout = true
 			reject(w, "default", "", condition.NoResponse, "no response")
 		}, false, []string{remove}},
 		{"slow API", func(w *world) {

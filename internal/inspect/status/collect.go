@@ -103,7 +103,8 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 		found, unhealthy, err := queryHost(ctx, s, name, reports, probes)
 		mu.Lock()
 		defer mu.Unlock()
-		v.found[name], v.unhealthy[name] = found, unhealthy
+		v.found[name] = found
+		v.unhealthy[name] = unhealthy
 		if err != nil {
 			v.lost[name] = err.Error()
 		}

@@ -18,7 +18,8 @@ const vipEndpoint = "{kind: keepalived, address: 10.0.0.10}"
 
 func TestStatusOfAnExternalEndpoint(t *testing.T) {
 	const way = "http-answers 10.0.0.10:6443"
-	well, lost := Result{State: Healthy}, condition.Condition{Message: "no route to host"}
+	well := Result{State: Healthy}
+	lost := condition.Condition{Message: "no route to host"}
 	for _, c := range []struct {
 		name, endpoint string
 		unhealthy      map[string]condition.Set

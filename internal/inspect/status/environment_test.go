@@ -75,7 +75,8 @@ func TestSilentNameServersAreNamed(t *testing.T) {
 	} {
 		w := newWorld(t)
 		f := w.hosts["w1"]
-		f.DNS.Servers, w.cluster.Addons.CoreDNS.Upstream = c.ofHost, c.upstream
+		f.DNS.Servers = c.ofHost
+		w.cluster.Addons.CoreDNS.Upstream = c.upstream
 		w.hosts["w1"] = f
 		w.setEnvironment(kubenode.Paths{}, dead)
 		w.findsOnly(t, c.healthy, c.want...)

@@ -224,7 +224,11 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 		}
 		if said.ID != "" {
 			m.Result = Result{State: Healthy}
-			m.ID, m.Version, m.Learner, m.Size, m.Quota = said.ID, said.Version, said.Learner, said.Size, said.Quota
+			m.ID = said.ID
+			m.Version = said.Version
+			m.Learner = said.Learner
+			m.Size = said.Size
+			m.Quota = said.Quota
 			m.Leader = said.Leader == said.ID
 			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, said.Alarms...))))
 			switch {
@@ -261,7 +265,9 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 func (v *statusData) externalEtcd() EtcdStatus {
 	endpoints := v.cluster.Etcd.External.Endpoints
 	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(endpoints)}
-	said, unhealthy, queryError := map[string]etcd.Server{}, map[string][]string{}, ""
+	said := map[string]etcd.Server{}
+	unhealthy := map[string][]string{}
+	queryError := ""
 	clients := map[string][]string{} // by endpoint, the hosts that find it unhealthy
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		var servers []etcd.Server

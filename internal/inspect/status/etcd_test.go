@@ -20,8 +20,8 @@ func TestEtcdText(t *testing.T) {
 		{func(w *world) { w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"} },
 			"2 of 3 members are healthy; none of them may fail"},
 		{func(w *world) {
-			w.members["cp2"], w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"},
-				etcd.Status{Unhealthy: "connection refused"}
+			w.members["cp2"] = etcd.Status{Unhealthy: "connection refused"}
+			w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
 			m := w.members["cp1"]
 			m.Leader = ""
 			w.members["cp1"] = m
@@ -46,10 +46,11 @@ func TestEtcdText(t *testing.T) {
 			}
 		}, "2 of 2 members are healthy; none of them may fail"},
 		{func(w *world) {
-			w.members["cp1"], w.members["cp2"] = etcd.Status{Unhealthy: "connection refused"},
-				etcd.Status{Unhealthy: "connection refused"}
+			w.members["cp1"] = etcd.Status{Unhealthy: "connection refused"}
+			w.members["cp2"] = etcd.Status{Unhealthy: "connection refused"}
 			m := w.members["cp3"]
-			m.Learner, m.Members = true, nil
+			m.Learner = true
+			m.Members = nil
 			w.members["cp3"] = m
 		}, "no quorum: 0 of 3 members are healthy; a quorum needs 2"},
 	} {

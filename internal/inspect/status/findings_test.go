@@ -35,7 +35,8 @@ func TestFindingsForDoctor(t *testing.T) {
 		},
 		"no-cluster": func(w *world) {
 			for name, f := range w.hosts {
-				f.Identity.Cluster, f.Kubernetes = "", facts.Kubernetes{}
+				f.Identity.Cluster = ""
+				f.Kubernetes = facts.Kubernetes{}
 				w.hosts[name] = f
 			}
 			w.stopAPI()

@@ -17,7 +17,8 @@ import (
 func (w *world) editProbe(t *testing.T, node string, edit func(*podnetwork.PodReachFound)) {
 	t.Helper()
 	var found podnetwork.PodReachFound
-	id, f := podnetwork.PodReachReport{}.ID(), w.probes.found[node]
+	id := podnetwork.PodReachReport{}.ID()
+	f := w.probes.found[node]
 	if why := f.Get(id, &found); why != "" {
 		t.Fatal(why)
 	}
@@ -123,7 +124,8 @@ func TestDualStackProbe(t *testing.T) {
 	}
 	w.editProbe(t, "w1", func(found *podnetwork.PodReachFound) {
 		last := &found.Reached[len(found.Reached)-1]
-		last.Obstacle, last.Why = measure.NoAnswer, "no response"
+		last.Obstacle = measure.NoAnswer
+		last.Why = "no response"
 	})
 	w.findsOnly(t, false, "[fd00:10::a]:53): no response. DNS works in the other IP family")
 }
@@ -135,7 +137,8 @@ func TestLostDirectRoutes(t *testing.T) {
 		h.Kubernetes.Flannel = true
 		var found resource.Found
 		found.Add(podnetwork.FlannelRoutesReport{}.ID(), podnetwork.RouteCounts{{Direct: direct}}, nil)
-		w.hosts[name], w.found[name] = h, found
+		w.hosts[name] = h
+		w.found[name] = found
 	}
 	f := checker{statusData: &w.statusData}
 	f.addNodeStateFindings()

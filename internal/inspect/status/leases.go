@@ -51,9 +51,11 @@ func (v *statusData) leasesReport(api kubeapi.API) resource.Report {
 
 func (v *statusData) election(component string, flags map[string]string, effect string) election {
 	e := election{component: component, effect: effect, Election: kubehealth.ElectionOf(component, flags)}
-	e.Duration, e.Wait = defaultLeaseDuration, kubehealth.RenewalWait
+	e.Duration = defaultLeaseDuration
+	e.Wait = kubehealth.RenewalWait
 	if flags["config"] != "" {
-		e.Duration, e.guessed = 0, flags["leader-elect-resource-name"] == ""
+		e.Duration = 0
+		e.guessed = flags["leader-elect-resource-name"] == ""
 	}
 	if d, err := time.ParseDuration(flags["leader-elect-lease-duration"]); err == nil {
 		e.Duration = d
@@ -87,7 +89,8 @@ func (v *statusData) leaseStatuses() []LeaseStatus {
 	for i, e := range v.elections() {
 		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}
 		if i < len(leases) {
-			s.Holder, s.State = leases[i].Holder, Unhealthy
+			s.Holder = leases[i].Holder
+			s.State = Unhealthy
 			if leases[i].Fresh {
 				s.State = Healthy
 			}

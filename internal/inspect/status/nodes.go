@@ -89,7 +89,8 @@ func (v *statusData) nodes() []NodeStatus {
 		why = v.api.Get(kubenode.NodesReport{}.ID(), &known)
 	}
 	list := []NodeStatus{}
-	of, index := map[string]bool{}, map[string]int{}
+	of := map[string]bool{}
+	index := map[string]int{}
 	for i, n := range known {
 		index[n.Name] = i
 	}
@@ -133,7 +134,9 @@ func (s *NodeStatus) read(n kubenode.NodeFound) {
 	} else if n.Uninitialized {
 		s.Result = unhealthyResult(condition.NodeUninitialized, "the cloud controller manager has not initialized it")
 	}
-	s.Version, s.Runtime, s.Cordoned = n.Kubelet, n.Runtime, n.Cordoned
+	s.Version = n.Kubelet
+	s.Runtime = n.Runtime
+	s.Cordoned = n.Cordoned
 }
 
 func roleNames(h v1alpha1.Host) []string {

@@ -164,7 +164,8 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 	tell func(host, message string),
 ) error {
 	missed := map[string][]plan.Finding{}
-	told, limit := false, settleTime
+	told := false
+	limit := settleTime
 	for start := time.Now(); ; {
 		v.now = time.Now()
 		if err := try(first); err != nil {

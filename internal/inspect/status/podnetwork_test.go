@@ -34,16 +34,19 @@ func coreDNS() []kubeapi.PodTarget {
 // probeFrom sets the Pod network probe results. Each given node has a Pod that reaches all targets except those of the
 // listed kinds.
 func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
-	w.probes.nodes, w.probes.found = nil, map[string]resource.Found{}
+	w.probes.nodes = nil
+	w.probes.found = map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
 		w.probes.nodes = append(w.probes.nodes, h.Name)
 		var found podnetwork.PodReachFound
 		if missed, has := pods[h.Name]; has {
-			found.Namespace, found.Pod = namespace, "pod-on-"+h.Name
+			found.Namespace = namespace
+			found.Pod = "pod-on-" + h.Name
 			for _, t := range w.podTargets(h.Name) {
 				r := measure.Reached{Target: t.Target}
 				if slices.Contains(missed, t.kind) {
-					r.Obstacle, r.Why = measure.NoAnswer, "no answer"
+					r.Obstacle = measure.NoAnswer
+					r.Why = "no answer"
 				}
 				found.Reached = append(found.Reached, r)
 			}
@@ -228,7 +231,8 @@ func TestAwaitPods(t *testing.T) {
 					w.cluster.Hosts = append(w.cluster.Hosts, v1alpha1.Host{Name: names[i],
 						Roles: []v1alpha1.Role{v1alpha1.Worker}})
 				}
-				start, attempts := time.Now(), 0
+				start := time.Now()
+				attempts := 0
 				try := func(first map[string]bool) error {
 					attempts++
 					pods := map[string][]TargetKind{}

@@ -194,11 +194,14 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 		}
 		if n.Why == "" {
 			s.Asked++
-			n.State, n.Pod, n.system = Healthy, found.Namespace+"/"+found.Pod, found.Namespace == "kube-system"
+			n.State = Healthy
+			n.Pod = found.Namespace + "/" + found.Pod
+			n.system = found.Namespace == "kube-system"
 			v.countReached(&s, &n, found.Reached)
 		}
 		for _, r := range found.Reached {
-			ipv4, ipv6 = ipv4 || r.At.Addr().Is4(), ipv6 || r.At.Addr().Is6()
+			ipv4 = ipv4 || r.At.Addr().Is4()
+			ipv6 = ipv6 || r.At.Addr().Is6()
 		}
 		v.countHostReached(&s, &n, found.HostReached)
 		s.From = append(s.From, n)
@@ -219,11 +222,13 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
 	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
 		DNSCacheTarget: {}}
-	kinds, missed := map[TargetKind]bool{}, map[TargetKind]bool{}
+	kinds := map[TargetKind]bool{}
+	missed := map[TargetKind]bool{}
 	for i, t := range v.podTargets(n.Node) {
 		kinds[t.kind] = true
 		if i < len(found) && found[i].Obstacle != "" {
-			n.State, missed[t.kind] = Unhealthy, true
+			n.State = Unhealthy
+			missed[t.kind] = true
 			n.Missed = append(n.Missed, MissedTarget{t.kind, t.name, t.node, t.At, found[i].Obstacle, found[i].Why})
 		}
 	}

@@ -50,7 +50,8 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	}
 	hooks := c.webhooksNamedIn(s.Message)
 	if len(hooks) > 0 {
-		message, remedy = message+"; it is blocked by "+c.blame(hooks), webhookRemedy(hooks)
+		message = message + "; it is blocked by " + c.blame(hooks)
+		remedy = webhookRemedy(hooks)
 	}
 	c.failWith("", blockedBy(hooks, condition.NotProcessed, scheduler, message), remedy)
 }
@@ -58,7 +59,8 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 	runtimeLog := "\"journalctl -u " + facts.RuntimeNamed(c.hosts[f.Node].Kubernetes.Runtime).Unit +
 		"\" on the host shows the runtime's log"
-	reason, pods := condition.PodStartFailed, stuckText(f.StuckPods)
+	reason := condition.PodStartFailed
+	pods := stuckText(f.StuckPods)
 	var message, remedy string
 	switch {
 	case f.Stage == kubehealth.NoStatus:
@@ -74,7 +76,8 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		remedy = fmt.Sprintf(`"kubectl -n %s describe pod %s" shows what it waits for; "kubewright status --probe" `+
 			"tests whether the node can start other Pods", f.Namespace, f.Name)
 	case f.Stage == kubehealth.Image:
-		reason, message = condition.NodeLacksImage, "the image of "+pods+" is not available on this node: "+f.Message
+		reason = condition.NodeLacksImage
+		message = "the image of " + pods + " is not available on this node: " + f.Message
 		remedy = "Check this node's access to the registry, or load the image on it; " + runtimeLog
 	default:
 		message = "the containers of " + pods + " cannot be created: " + f.Message

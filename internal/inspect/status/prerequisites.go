@@ -21,7 +21,8 @@ func (c *checker) addPrerequisiteFindings() {
 		c.fail(condition.NotInstalled, "", one.Message,
 			one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
-	c.parts.Nodes, c.parts.Addons = slices.Clone(c.parts.Nodes), slices.Clone(c.parts.Addons)
+	c.parts.Nodes = slices.Clone(c.parts.Nodes)
+	c.parts.Addons = slices.Clone(c.parts.Addons)
 	for i, n := range c.parts.Nodes {
 		if (missing.Plugin && (kubenode.NodeFound{Why: n.Why}).LacksPlugin()) ||
 			(missing.CloudController && n.Reason == condition.NodeUninitialized) {

@@ -9,7 +9,8 @@ import (
 
 func TestStatusWithoutPlugin(t *testing.T) {
 	w := newWorld(t)
-	w.cluster.Network.Plugin, w.cluster.Network.MTU = v1alpha1.NoPlugin, 1400
+	w.cluster.Network.Plugin = v1alpha1.NoPlugin
+	w.cluster.Network.MTU = 1400
 	for i := range w.nodes {
 		w.nodes[i].Ready, w.nodes[i].Why = false, "reason:NetworkPluginNotReady"
 	}
@@ -27,7 +28,8 @@ func TestStatusWithoutPlugin(t *testing.T) {
 
 func TestStatusWithoutCloudController(t *testing.T) {
 	w := newWorld(t)
-	w.cluster.CloudProvider, w.nodes[3].Uninitialized = "external", true
+	w.cluster.CloudProvider = "external"
+	w.nodes[3].Uninitialized = true
 	w.findsOnly(t, false, "w1: no Pods are scheduled on the node")
 	for i := range w.nodes {
 		w.nodes[i].Uninitialized = true

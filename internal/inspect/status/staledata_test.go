@@ -18,7 +18,10 @@ func (w *world) withStaleData(member string) {
 		f := w.hosts[m.Name]
 		f.Kubernetes.Etcd = facts.Etcd{Data: true, Log: true, DataMember: member}
 		if e := &f.Kubernetes.Etcd; m.Name != "cp3" {
-			e.DataMember, e.ID, e.Quorum, e.Members = m.ID, m.ID, true, listed
+			e.DataMember = m.ID
+			e.ID = m.ID
+			e.Quorum = true
+			e.Members = listed
 		}
 		w.hosts[m.Name] = f
 	}

@@ -48,7 +48,8 @@ func unknownResult(why string) Result {
 
 // about returns the result's fault as that of a subject, with an introduction before its message.
 func (r Result) about(subject, introduction string) condition.Condition {
-	r.fault.Subject, r.fault.Message = subject, introduction+r.Why
+	r.fault.Subject = subject
+	r.fault.Message = introduction + r.Why
 	return r.fault
 }
 

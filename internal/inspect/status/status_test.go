@@ -63,7 +63,8 @@ func TestStatus(t *testing.T) {
 		{"quorum-lost", func(w *world) {
 			w.makeUnreachable("cp3")
 			m := w.members["cp1"]
-			m.Leader, m.Unhealthy = "", "the health of etcd is not known"
+			m.Leader = ""
+			m.Unhealthy = "the health of etcd is not known"
 			w.members["cp1"] = m
 			w.members["cp2"] = etcd.Status{Unhealthy: "dial tcp 127.0.0.1:2379: connect: connection refused"}
 			w.pods["cp2"][3].Unhealthy = condition.New(condition.Crashed, "etcd",

@@ -33,7 +33,8 @@ func (c *checker) addVersionFindings() {
 	}
 	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
 		"Run \"kubewright plan\" to see the remaining changes")
-	oldest, newest := "", ""
+	oldest := ""
+	newest := ""
 	for _, cp := range c.parts.ControlPlanes {
 		if version := cp.APIServer.Version; semver.IsValid(version) {
 			if oldest == "" || semver.Compare(version, oldest) < 0 {

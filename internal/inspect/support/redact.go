@@ -58,7 +58,8 @@ func redact(text []byte, passwords ...string) ([]byte, int) {
 	spans := append(patternSpans(text), passwordSpans(text, passwords)...)
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
 	var out []byte
-	n, end := 0, 0
+	n := 0
+	end := 0
 	for _, s := range spans {
 		if s.from >= end {
 			out = append(append(out, text[end:s.from]...), removed...)

@@ -31,7 +31,8 @@ func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	// A reset undoes only what the host has on record, which includes none of the cluster's data yet.
 	steps := workersFirst(v, plan.Step{StepID: plan.StepID{Name: abortStep}, Action: plan.Reset{WithData: true}})
-	w, host := applyRound{Snapshot: v, Round: engine.Round{Steps: steps}}, BackupHost(v.Cluster)
+	w := applyRound{Snapshot: v, Round: engine.Round{Steps: steps}}
+	host := BackupHost(v.Cluster)
 	if v.Hosts[host].Kubernetes.Adoption != "" {
 		marker := newStep(host, "backup marker", takeover.MarkerDeleted{API: w.api(host)})
 		require(w.step(host, abortStep), marker)

@@ -105,15 +105,18 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 	case claim:
 		r.Steps = w.claimSteps()
 	case backUp:
-		r.Steps, r.Then = append(w.trialSteps(), w.backupSteps()...), nil
+		r.Steps = append(w.trialSteps(), w.backupSteps()...)
+		r.Then = nil
 	case certify:
 		r.Steps = w.certificateSteps()
 	case commit:
-		r.Steps, r.Minor = advanceAll(v, facts.AdoptionCommitted), true
+		r.Steps = advanceAll(v, facts.AdoptionCommitted)
+		r.Minor = true
 	case prepare:
 		r.Steps = w.preparationSteps()
 	case enqueue:
-		r.Steps, r.Minor = advanceAll(v, facts.AdoptionWaiting), true
+		r.Steps = advanceAll(v, facts.AdoptionWaiting)
+		r.Minor = true
 	case choose:
 		return s.adoption.choose(v)
 	case changeHost:
@@ -139,7 +142,8 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 	case len(hostsBefore(v, facts.AdoptionWaiting)) > 0:
 		r.Then = a.at(certify)
 	case len(left) == 0:
-		r.Steps, r.Then = advanceAll(v, facts.AdoptionFinishing), a.at(applyRest)
+		r.Steps = advanceAll(v, facts.AdoptionFinishing)
+		r.Then = a.at(applyRest)
 	default:
 		name := left[0].Name
 		k := v.Hosts[name].Kubernetes
@@ -147,7 +151,8 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 			return r, fmt.Errorf("%s was not taken over, because its kubelet or container runtime does not respond; "+
 				"see \"systemctl status kubelet %s\" on the host", name, facts.RuntimeNamed(k.ForeignRuntime).Unit)
 		}
-		r.Steps, r.Then = []plan.Step{advance(name, facts.AdoptionChanging)}, Stage{a, changeHost, name}
+		r.Steps = []plan.Step{advance(name, facts.AdoptionChanging)}
+		r.Then = Stage{a, changeHost, name}
 	}
 	return r, nil
 }
@@ -181,7 +186,9 @@ func (s Stage) asClaimed(v engine.Snapshot) engine.Snapshot {
 	v.Hosts = maps.Clone(v.Hosts)
 	for name, f := range v.Hosts {
 		if f.Identity.Cluster == "" {
-			f.Identity.Cluster, f.Identity.ClusterName, f.Listeners = v.ID, v.Cluster.Name, nil
+			f.Identity.Cluster = v.ID
+			f.Identity.ClusterName = v.Cluster.Name
+			f.Listeners = nil
 			f.Kubernetes.Formed = f.Kubernetes.Etcd.Data || component.HasAPIServer(f)
 		}
 		if s.stage == preview {

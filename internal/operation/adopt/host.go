@@ -30,12 +30,14 @@ import (
 // healthy, even while the API is down, and the host's record advances only after its test.
 func (w *applyRound) hostRound(h v1alpha1.Host) engine.Round {
 	w.Steps = append(w.Steps, w.adapt(h)...)
-	executor, selected := w.executor(), w.serviceSteps(h)
+	executor := w.executor()
+	selected := w.serviceSteps(h)
 	selected[w.nodeStep(h).StepID] = true
 	if s := plan.Find(w.Steps, h.Name, plan.DrainKey); s != nil {
 		selected[s.StepID] = true
 	}
-	steps, done := subset(w.Steps, selected), advance(h.Name, facts.AdoptionChanged)
+	steps := subset(w.Steps, selected)
+	done := advance(h.Name, facts.AdoptionChanged)
 	done.Phase = plan.SuccessPhase
 	require(&done, steps...)
 	steps = append(steps, done)

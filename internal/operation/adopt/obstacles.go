@@ -34,7 +34,8 @@ func (o *obstacles) addIf(applies bool, host, message, remedy string) {
 
 // Obstacles returns the reasons why no stage can run with this cluster file and these hosts.
 func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
-	c, list := v.Cluster, obstacles(unreachable(v))
+	c := v.Cluster
+	list := obstacles(unreachable(v))
 	if len(list) == 0 {
 		list = slices.Clone(v.Conflicts)
 	}
@@ -46,7 +47,8 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
 	list.addIf(component.Provided(c).Any(), "", "adopt cannot install a network plugin or cloud controller",
 		"Add the manifests and charts that have \"provides\" after the adoption")
-	later, committed := postponeRemedy(v), Committed(v)
+	later := postponeRemedy(v)
+	committed := Committed(v)
 	for _, l := range v.Leaving {
 		list.addIf(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
 	}
@@ -61,13 +63,15 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 // mismatches returns the differences between the cluster file and the remaining hosts. The survey before an adoption
 // reports them too, but it cannot run after the first restart, and the file may be edited until the last.
 func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
-	c, later := v.Cluster, postponeRemedy(v)
+	c := v.Cluster
+	later := postponeRemedy(v)
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
 		if !reachable {
 			continue
 		}
-		k, version := f.Kubernetes, component.APIVersion(f)
+		k := f.Kubernetes
+		version := component.APIVersion(f)
 		list.addIf(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
 			"the host's roles differ from those in the cluster file", later)
 		runtime := cmp.Or(k.Runtime, k.ForeignRuntime, v1alpha1.Containerd)

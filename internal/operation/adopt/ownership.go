@@ -43,7 +43,8 @@ func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
 				if err != nil {
 					return nil, err
 				}
-				c.Resource, c.Previous = &encoded, previous
+				c.Resource = &encoded
+				c.Previous = previous
 			}
 			claims = append(claims, c)
 		}

@@ -35,7 +35,8 @@ func TestRemovalAfterTheTransferLeavesNoKeysDataOrServices(t *testing.T) {
 	m := hosttest.New("cp1", nil)
 	env := m.Env(nil)
 	list := owned.NewList(env.Files)
-	env.Ownership, env.Kept = list, list.Kept
+	env.Ownership = list
+	env.Kept = list.Kept
 	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
 	stays := map[string]bool{manifest: false, "/etc/kubernetes/pki/ca.key": false, "/etc/kubernetes/tmp/old.key": false,
 		"/var/lib/etcd/member/wal/0.wal": false, "/var/lib/kubelet/pki/kubelet.key": false,

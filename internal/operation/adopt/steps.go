@@ -102,7 +102,8 @@ func subset(steps []plan.Step, selected map[plan.StepID]bool) []plan.Step {
 		for _, c := range steps[i].Requires {
 			kept := lists.Filter(c.Of, func(id plan.StepID) bool { return selected[id] })
 			if needed := c.Needed() - (len(c.Of) - len(kept)); needed > 0 {
-				c.Of, c.AtLeast = kept, needed
+				c.Of = kept
+				c.AtLeast = needed
 				conditions = append(conditions, c)
 			}
 		}

@@ -21,7 +21,10 @@ func (w *applyRound) trialSteps() (steps []plan.Step) {
 			continue
 		}
 		// The binary is placed next to its final path, because /var may be mounted with noexec.
-		p.Name, p.From, p.Path, p.Commands = p.Name+"-trial", p.Path, p.Path+"-trial", nil
+		p.Name += "-trial"
+		p.From = p.Path
+		p.Path += "-trial"
+		p.Commands = nil
 		trial := takeover.ContainerdTrial{Program: p, Dir: takeover.Dir, DropIns: map[string]string{},
 			DropInDir: path.Dir(container.ConfigPath) + "/conf.d"}
 		for _, f := range resourcesOf[files.File](s) {

@@ -35,13 +35,17 @@ func TestTrialWithRealContainerd(t *testing.T) {
 		"no CRI":     {cri, "disabled_plugins = ['cri']", "turns off CRI"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, dir, trial := resourcetest.NewRootMachine(t), t.TempDir(), plannedTrial(t, c.imported)
+			m := resourcetest.NewRootMachine(t)
+			dir := t.TempDir()
+			trial := plannedTrial(t, c.imported)
 			// The link gives the directory the same path inside and outside the machine's root.
 			must(t, os.MkdirAll(path.Dir(m.Files.At(dir)), 0o700))
 			must(t, m.Files.Link(dir, dir))
 			m.Env.Exec = local.Exec{}
-			trial.Dir, trial.DropInDir = dir, dir+"/conf.d"
-			trial.Program.Path, trial.Program.Blob = dir+"/containerd-trial", m.Blobs.Add(blob)
+			trial.Dir = dir
+			trial.DropInDir = dir + "/conf.d"
+			trial.Program.Path = dir + "/containerd-trial"
+			trial.Program.Blob = m.Blobs.Add(blob)
 			if c.onHost != "" {
 				m.Write(t, trial.DropInDir+"/99-nvidia.toml", c.onHost, 0o600)
 			}

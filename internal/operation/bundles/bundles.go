@@ -98,7 +98,8 @@ func Missing(ctx context.Context, store *bundle.Store, c *cluster.Cluster, platf
 	if !is {
 		return err
 	}
-	missing.Request.With, missing.Request.Versions = c.OptionalComponents(), c.Versions.ByComponent()
+	missing.Request.With = c.OptionalComponents()
+	missing.Request.Versions = c.Versions.ByComponent()
 	if missing.Request.Platform == "" { // no host has been contacted yet
 		return fmt.Errorf("%w\nTo choose the hosts' architecture, add --platform linux/amd64 or linux/arm64", missing)
 	}

@@ -15,8 +15,8 @@ func TestChooseReference(t *testing.T) {
 	plane := []v1alpha1.Role{v1alpha1.ControlPlane}
 	c := &cluster.Cluster{Cluster: &v1alpha1.Cluster{Hosts: []v1alpha1.Host{
 		{Name: "w1", Roles: []v1alpha1.Role{v1alpha1.Worker}}, {Name: "c1", Roles: plane}, {Name: "c2", Roles: plane}}}}
-	arm, amd := &bundle.Bundle{Kubernetes: "v1.37.3", Platform: "linux/arm64"},
-		&bundle.Bundle{Kubernetes: "v1.37.1", Platform: "linux/amd64"}
+	arm := &bundle.Bundle{Kubernetes: "v1.37.3", Platform: "linux/arm64"}
+	amd := &bundle.Bundle{Kubernetes: "v1.37.1", Platform: "linux/amd64"}
 	member := facts.Host{Arch: "arm64", Identity: facts.Identity{Cluster: "x"}}
 	for name, test := range map[string]struct {
 		hosts map[string]facts.Host

@@ -85,7 +85,8 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 // keyInFile returns a key's rotation settings from the cluster file. It uses the Authority type even for keys that are
 // not CAs, because that type has all the fields.
 func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
-	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
+	cas := spec.Certificates.Authorities
+	accounts := spec.Certificates.ServiceAccounts
 	return map[rotation.Name]v1alpha1.Authority{
 		rotation.Kubernetes: cas.Kubernetes, rotation.Etcd: cas.Etcd, rotation.FrontProxy: cas.FrontProxy,
 		rotation.Kubelet: cas.Kubelet, rotation.Encryption: {Generation: spec.Encryption.Generation},

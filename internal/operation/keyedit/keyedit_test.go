@@ -25,7 +25,9 @@ func TestKeyEdits(t *testing.T) {
 	const head = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n" +
 		"hosts: [{name: m1, address: 10.0.0.11, roles: [control-plane]}]\n"
 	rotate := func(distrust, all bool) Edit { return Edit{Action: Rotate, All: all, DistrustOld: distrust} }
-	plain, distrust, forget := rotate(false, false), Edit{Action: Distrust}, Edit{Action: Forget}
+	plain := rotate(false, false)
+	distrust := Edit{Action: Distrust}
+	forget := Edit{Action: Forget}
 	const ahead = "certificates: {authorities: {kubernetes: {generation: 9, distrust: 7}}}"
 	for _, c := range []struct {
 		edit Edit
@@ -52,7 +54,8 @@ func TestKeyEdits(t *testing.T) {
 		file := []byte(head + c.file)
 		for range 2 { // Run the edit twice, to check that the second run changes nothing.
 			content, notes, err := c.edit.Apply("cluster.yaml", file, []rotation.Name{c.name}, someKeys())
-			got, says := "", strings.Join(notes, "\n")
+			got := ""
+			says := strings.Join(notes, "\n")
 			if err != nil {
 				says = err.Error()
 			} else if spec, err := v1alpha1.Parse("cluster.yaml", content); err == nil {

@@ -136,7 +136,8 @@ func outcomeOf(r protocol.ExecReply) Outcome {
 	o.OmittedBytes = r.Stdout.Size + r.Stderr.Size - int64(len(o.Stdout)+len(o.Stderr))
 	switch {
 	case r.TimedOut:
-		o.Status, o.ExitCode = TimedOut, noExitCode
+		o.Status = TimedOut
+		o.ExitCode = noExitCode
 	case r.Code != 0:
 		o.Status = Failed
 	}
@@ -150,7 +151,8 @@ func group(hosts []v1alpha1.Host, outcomes []Outcome) Result {
 		at, found := index[o]
 		if !found {
 			at = len(groups)
-			index[o], groups = at, append(groups, Group{Outcome: o})
+			index[o] = at
+			groups = append(groups, Group{Outcome: o})
 		}
 		groups[at].Hosts = append(groups[at].Hosts, hosts[i].Name)
 	}

@@ -72,7 +72,8 @@ func TestExecKeepsAShareOfTheOutputButComparesAll(t *testing.T) {
 func TestExecLimitsConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		e, connect := execOn(strings.Repeat("silent ", 10), "true"), inMemory(t)
+		e := execOn(strings.Repeat("silent ", 10), "true")
+		connect := inMemory(t)
 		e.Parallel = 3
 		var attempts atomic.Int32
 		go func() {

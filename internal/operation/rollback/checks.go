@@ -158,7 +158,8 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 			"the keys or their generations": []any{c.Certificates.Authorities, c.Certificates.ServiceAccounts,
 				c.Encryption}}
 	}
-	before, after := parts(r.Spec), parts(current)
+	before := parts(r.Spec)
+	after := parts(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if !reflect.DeepEqual(before[name], after[name]) {
 			reasons = append(reasons, name+" differ")

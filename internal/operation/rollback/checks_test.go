@@ -50,7 +50,8 @@ func TestRollbackRefusesFiles(t *testing.T) {
 }
 
 func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
-	bundled, containerd := facts.Docker{Bundled: true}, []string{"containerd.service"}
+	bundled := facts.Docker{Bundled: true}
+	containerd := []string{"containerd.service"}
 	for name, c := range map[string]struct {
 		target, runtime string
 		docker          facts.Docker
@@ -179,7 +180,8 @@ func TestRollbackRefusesVersions(t *testing.T) {
 	} {
 		r := &Target{Spec: parse(t, ""), Inputs: &history.Inputs{Kubernetes: old}}
 		var h facts.Host
-		h.Kubernetes.Formed, h.Kubernetes.API = true, true
+		h.Kubernetes.Formed = true
+		h.Kubernetes.API = true
 		h.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "kube-apiserver:" + c.running}
 		a := Change{Bundle: &bundle.Bundle{Kubernetes: c.wanted}, State: upgrade.State{
 			Cluster: &cluster.Cluster{Cluster: r.Spec}, Hosts: map[string]facts.Host{"c1": h},
@@ -196,7 +198,8 @@ func TestRollbackRefusesVersions(t *testing.T) {
 }
 
 func TestSecretsAreNamedButNotHashed(t *testing.T) {
-	dir, spec := t.TempDir(), parse(t, "")
+	dir := t.TempDir()
+	spec := parse(t, "")
 	spec.Certificates.Authorities.Etcd = v1alpha1.Authority{Certificate: "ca.pem", Key: "ca.pem"}
 	c := &cluster.Cluster{Cluster: spec}
 	read := func(public, secret string) *history.Inputs {

@@ -39,7 +39,8 @@ func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
 	h := t.Cluster.Host(host)
 	output := limited.Tail{Keep: maxOutputBytes}
 	cmd := cluster.Command(ctx, hook.Command, t.Dir)
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	cmd.Env = append(cmd.Environ(), "KUBEWRIGHT_CLUSTER="+t.Cluster.Name, "KUBEWRIGHT_HOST="+host,
 		"KUBEWRIGHT_POOL="+h.Pool, "KUBEWRIGHT_ZONE="+h.Labels[v1alpha1.ZoneLabel])
 	// In a session of its own, a command that prompts on the terminal fails instead of hanging.

@@ -21,7 +21,8 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	for _, name := range hosts {
 		selected[name] = true
 	}
-	r.Complete.Limit, r.Complete.Applications = &plan.Limit{Hosts: selected}, false
+	r.Complete.Limit = &plan.Limit{Hosts: selected}
+	r.Complete.Applications = false
 	members := inventory.Merged(v.Hosts)
 	joins := slices.ContainsFunc(hosts, func(name string) bool {
 		f, reachable := v.Hosts[name]

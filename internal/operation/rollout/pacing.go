@@ -19,8 +19,10 @@ const defaultCommandTimeout = 30 * time.Minute
 // Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open. The round ends
 // those turns, except on the hosts for which keepsTurn reports true.
 func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) {
-	c, stored := v.Cluster, proof.Stored(v.Cluster, v.Hosts)
-	workers, workersOf := CountWorkers(r.Groups), map[string]int{}
+	c := v.Cluster
+	stored := proof.Stored(v.Cluster, v.Hosts)
+	workers := CountWorkers(r.Groups)
+	workersOf := map[string]int{}
 	for _, h := range c.Hosts {
 		if cluster.RoleGroupOf(h) == cluster.Workers {
 			workersOf[h.Pool]++
@@ -32,7 +34,8 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 		slices.ContainsFunc(c.Pools, func(p v1alpha1.Pool) bool { return hasHook(p.Rollout) })
 	r.Pacing = plan.Pacing{}
 	for _, h := range c.Hosts {
-		p, settings := paceOf(c, h), c.RolloutOf(h)
+		p := paceOf(c, h)
+		settings := c.RolloutOf(h)
 		atOnce := settings.AtOnce(workersOf[h.Pool])
 		if hasHook(settings) {
 			p.MaxInPool = atOnce

@@ -36,7 +36,9 @@ func MaxSkipped(c *cluster.Cluster) int {
 
 // Skippable returns the pure workers that no rollout has left unfinished. The others may be down because of it.
 func Skippable(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool {
-	stored, members, skippable := proof.Stored(c, hosts), inventory.Merged(hosts), map[string]bool{}
+	stored := proof.Stored(c, hosts)
+	members := inventory.Merged(hosts)
+	skippable := map[string]bool{}
 	for _, h := range c.Hosts {
 		_, untested := stored.Pending[h.Name]
 		_, inTurn := stored.Turns[h.Name]
@@ -48,11 +50,13 @@ func Skippable(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool 
 
 // FindSick returns the sick workers that are not skipped yet. It finds only the unreachable ones without v.Nodes.
 func FindSick(v engine.Snapshot) (sick engine.Sick) {
-	c, nodes := v.Cluster, map[string]kubenode.NodeFound{}
+	c := v.Cluster
+	nodes := map[string]kubenode.NodeFound{}
 	for _, n := range v.Nodes {
 		nodes[n.Name] = n
 	}
-	skippable, reboot := Skippable(c, v.Hosts), preflight.PendingReboot(c, v.Hosts)
+	skippable := Skippable(c, v.Hosts)
+	reboot := preflight.PendingReboot(c, v.Hosts)
 	members := inventory.Merged(v.Hosts)
 	canBeReady := !component.Prerequisites(c).Missing(v.Nodes).Plugin
 	for _, h := range c.Hosts {
@@ -142,7 +146,8 @@ func runningSkipped(v engine.Snapshot) []string {
 
 // SickInPlan returns the skippable workers that a plan found unreachable or NotReady.
 func SickInPlan(c *cluster.Cluster, hosts map[string]facts.Host, p *plan.Plan) []string {
-	skippable, notReady := Skippable(c, hosts), map[string]bool{}
+	skippable := Skippable(c, hosts)
+	notReady := map[string]bool{}
 	for i := range p.Steps {
 		if s := &p.Steps[i]; s.Scope() == plan.NodeScope && len(s.Unhealthy) > 0 {
 			notReady[s.TargetHost()] = s.Unhealthy[0].Reason == condition.NotReady

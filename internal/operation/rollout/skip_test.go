@@ -64,7 +64,8 @@ func TestRunningWorkerIsNotLeftWithoutImages(t *testing.T) {
 	}
 	const same, patch, minor = "v1.36.8", "v1.36.9", "v1.37.1"
 	const configMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}}"
-	old, updated := daemonSet("{name: x, image: i:12}"), daemonSet("{name: x, image: i:1}")
+	old := daemonSet("{name: x, image: i:12}")
+	updated := daemonSet("{name: x, image: i:1}")
 	ready := []kubenode.NodeFound{{Name: "cp1", Ready: true}, {Name: "w1", Ready: true}}
 	notReady := []kubenode.NodeFound{ready[0], {Name: "w1"}}
 	for name, c := range map[string]struct {

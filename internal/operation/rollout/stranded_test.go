@@ -86,7 +86,9 @@ func (r *replacement) apply(t *testing.T, next run) (refused bool) {
 }
 
 func TestSkippedWorkerKeepsAnAPIServer(t *testing.T) {
-	first, all, others := []int{1}, []int{1, 2, 3}, []int{2, 4, 5}
+	first := []int{1}
+	all := []int{1, 2, 3}
+	others := []int{2, 4, 5}
 	for name, c := range map[string]struct {
 		settings  string
 		oldRecord bool

@@ -63,7 +63,8 @@ func TestClaimFindsOtherInstallationsOnlyAtFirst(t *testing.T) {
 			"spec: {template: {spec: {containers: [{image: traefik}]}}}}"
 	}
 	const conflict = "{apiVersion: v1, kind: Namespace, metadata: {name: conflict}}"
-	own, shared := class("name: own, "+ours, "c"), class("name: edge", "c")
+	own := class("name: own, "+ours, "c")
+	shared := class("name: edge", "c")
 	for _, c := range []struct {
 		name, blocked string
 		live          []string
@@ -156,7 +157,8 @@ func TestRandomSecretIsKept(t *testing.T) {
 		v, _, _ := unstructured.NestedString(a.Object(r).Object, "data", "k")
 		return v
 	}
-	first, second := value(), value()
+	first := value()
+	second := value()
 	a.Remove(r)
 	if third := value(); first == "" || second != first || third == first {
 		t.Errorf("got %q, then %q, and %q after a deletion", first, second, third)
@@ -198,7 +200,8 @@ func TestRemovalReleasesDefinitions(t *testing.T) {
 		}
 	}
 	definition := addon.Definition{Object: objects[0]}
-	on, off := objectset.Component{Name: "x", Declared: []kube.Ref{r}}, objectset.Component{Name: "x"}
+	on := objectset.Component{Name: "x", Declared: []kube.Ref{r}}
+	off := objectset.Component{Name: "x"}
 	for _, each := range append(on.Around(api, definition), off.Around(api)...) {
 		resourcetest.Settled(t, each, env)
 	}

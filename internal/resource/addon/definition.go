@@ -68,7 +68,8 @@ func isReleased(definition *unstructured.Unstructured) bool {
 // superseded reports whether the live definition is from a later release or another channel of Gateway API. Applying
 // a release over Kubewright's definition keeps Kubewright's labels.
 func superseded(want, live *unstructured.Unstructured) bool {
-	wanted, installed := want.GetAnnotations(), live.GetAnnotations()
+	wanted := want.GetAnnotations()
+	installed := live.GetAnnotations()
 	if channel := installed[channelAnnotation]; channel != "" && channel != wanted[channelAnnotation] {
 		return true
 	}

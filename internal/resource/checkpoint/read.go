@@ -53,7 +53,8 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	if err != nil {
 		return is, fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
 	}
-	is.Started, is.Down = unit.Since, unit.Active != "active"
+	is.Started = unit.Since
+	is.Down = unit.Active != "active"
 	if !is.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
 		service, err := env.Systemd.Service(ctx, systemd.KubeletUnit)
 		if err != nil {
@@ -63,7 +64,8 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	}
 	if is.Down {
 		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
-		is.Refused, is.Damaged = refusal(lines), strings.Join(damagedFiles(env, root, lines), ", ")
+		is.Refused = refusal(lines)
+		is.Damaged = strings.Join(damagedFiles(env, root, lines), ", ")
 	}
 	return is, nil
 }

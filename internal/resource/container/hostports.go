@@ -51,8 +51,10 @@ func (a attachment) portmap() []byte {
 	}
 	for _, p := range list.Plugins {
 		if p["type"] == "portmap" {
-			p["name"], p["cniVersion"] = a.Network, result.CNIVersion
-			p["prevResult"], p["runtimeConfig"] = a.Result, a.Capabilities
+			p["name"] = a.Network
+			p["cniVersion"] = result.CNIVersion
+			p["prevResult"] = a.Result
+			p["runtimeConfig"] = a.Capabilities
 			config, _ := json.Marshal(p) // cannot fail: all values were decoded from JSON
 			return config
 		}

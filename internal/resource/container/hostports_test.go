@@ -41,7 +41,8 @@ func TestHostPorts(t *testing.T) {
 				config+`", "ifName": "eth0", "networkName": "cbr0", "result": {"cniVersion": "1.1.0"},
 				"capabilityArgs": {"portMappings": [`+c.ports+`]}}`)(t, m, env)
 			m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{{Id: "5a4db0c5", State: c.state}}})
-			rules, got := c.rules, ""
+			rules := c.rules
+			got := ""
 			m.SetProgram("iptables-save", func(context.Context, resource.Command) (resource.Output, error) {
 				return resource.Output{Stdout: rules}, nil
 			})

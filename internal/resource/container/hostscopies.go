@@ -127,7 +127,8 @@ func (h HostsCopies) diffCopy(copied string) string {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.Addresses)) {
-		want, has := h.Addresses[name], managedAddresses(copied, name)
+		want := h.Addresses[name]
+		has := managedAddresses(copied, name)
 		switch {
 		case want == "" && len(has) > 0, want != "" && len(has) > 0 && !slices.Contains(has, want):
 			return "it resolves " + name + " to " + strings.Join(has, " ")

@@ -21,9 +21,11 @@ func LeaseHolder(env *resource.Env, lease string) (string, error) {
 // freeLeases deletes the leases of attachments whose network namespaces no longer exist. It does not need the plugin's
 // lock, because the plugin changes an existing lease only when it is called for the holder.
 func freeLeases(env *resource.Env, gone []attachment) error {
-	sandboxes, dirs := map[string]bool{}, map[string]bool{}
+	sandboxes := map[string]bool{}
+	dirs := map[string]bool{}
 	for _, a := range gone {
-		sandboxes[a.Sandbox], dirs[LeaseDir(a.Network)] = true, true
+		sandboxes[a.Sandbox] = true
+		dirs[LeaseDir(a.Network)] = true
 	}
 	for dir := range dirs {
 		names, err := resource.ListIfExists(env, dir)

@@ -152,7 +152,8 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 	if r.After == "" {
 		lines = lines[max(0, len(lines)-max(r.Lines, 1)):]
 	}
-	f.Lines, f.Cursor = lines, fmt.Sprintf("%s %d", c.GetId(), end)
+	f.Lines = lines
+	f.Cursor = fmt.Sprintf("%s %d", c.GetId(), end)
 	return f, nil
 }
 
@@ -229,7 +230,8 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	}
 	cut := false
 	if i.Size-start > most {
-		start, cut = i.Size-most, true
+		start = i.Size - most
+		cut = true
 	}
 	if s, ok := f.(io.Seeker); ok {
 		_, err = s.Seek(start, io.SeekStart)

@@ -30,7 +30,8 @@ func RootIn(config []byte) (root string, own bool) {
 func findRoot(config []byte) (quoted, root string) {
 	for line := range strings.Lines(string(config)) {
 		key, value, _ := strings.Cut(line, "=")
-		key, value = strings.Trim(key, " \t\r\n\"'"), strings.TrimSpace(value)
+		key = strings.Trim(key, " \t\r\n\"'")
+		value = strings.TrimSpace(value)
 		if strings.HasPrefix(key, "[") && key != "[crio]" { // plugin sections have their own root keys
 			break
 		}

@@ -84,7 +84,8 @@ func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
 	e := systemd.Restart(runtime.Unit)
 	if p.OwnDocker {
 		units := []string{facts.DockerContainerdUnit, facts.DockerUnit, runtime.Unit}
-		e.Action, e.Fix = "restart "+strings.Join(units, ", "), RuntimeRestarted{Units: units}
+		e.Action = "restart " + strings.Join(units, ", ")
+		e.Fix = RuntimeRestarted{Units: units}
 	} else if len(runtime.Below) > 0 {
 		e.Advice = `if "docker ps" hangs too, restart Docker yourself`
 	}

@@ -48,7 +48,8 @@ func (r RuntimeSwitch) Diff(o resource.Observed) []resource.Change {
 
 // Apply removes the Pods and reconfigures the kubelet to start them with the new runtime.
 func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	from, to := facts.RuntimeNamed(r.From).Endpoint(), facts.RuntimeNamed(r.To).Endpoint()
+	from := facts.RuntimeNamed(r.From).Endpoint()
+	to := facts.RuntimeNamed(r.To).Endpoint()
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	if _, err := env.CRI.Version(limited, to); err != nil {

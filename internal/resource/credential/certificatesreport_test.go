@@ -49,7 +49,8 @@ func TestCertificatesReport(t *testing.T) {
 
 func TestCertificatesReportDuringRotation(t *testing.T) {
 	env := hosttest.New("m", nil).Env(nil)
-	old, next := resourcetest.Ours(), resourcetest.NewCA()
+	old := resourcetest.Ours()
+	next := resourcetest.NewCA()
 	leaf, _ := resourcetest.Pair(next, pki.Request{CommonName: "kube-apiserver", Server: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))

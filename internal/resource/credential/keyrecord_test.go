@@ -18,7 +18,8 @@ func TestKeyRecordWaitsForTokenReload(t *testing.T) {
 	for name, interrupt := range map[string]bool{"completed": false, "interrupted": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				env, interrupted := hosttest.New("m", nil).Env(nil), make(chan struct{})
+				env := hosttest.New("m", nil).Env(nil)
+				interrupted := make(chan struct{})
 				env.Interrupted = interrupted
 				env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte("{}"), nil }
 				written := func() bool {

@@ -58,7 +58,8 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		o.Values["problem"] = err.Error()
 		return o, nil
 	}
-	certificate, key := found.user.ClientCertificateData, found.user.ClientKeyData
+	certificate := found.user.ClientCertificateData
+	key := found.user.ClientKeyData
 	o.Values["problem"], err = certificateProblem(env, certificate, key, k.Request)
 	if err != nil || o.Values["problem"] != "" {
 		return o, err

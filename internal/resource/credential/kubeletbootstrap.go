@@ -115,11 +115,15 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	c := resource.Change{What: "kubelet credentials", New: "by bootstrap token"}
 	switch {
 	case o.Value("certificate") != problemAbsent:
-		c.Old, c.Why = "invalid", o.Value("certificate")
+		c.Old = "invalid"
+		c.Why = o.Value("certificate")
 	case o.Value("conf") == noPair:
-		c.Old, c.Why = "invalid", o.Value("conf")
+		c.Old = "invalid"
+		c.Why = o.Value("conf")
 	case o.Value("token") != problemAbsent:
-		c.Old, c.New, c.Why = "by bootstrap token", "by a new bootstrap token", o.Value("token")
+		c.Old = "by bootstrap token"
+		c.New = "by a new bootstrap token"
+		c.Why = o.Value("token")
 	}
 	return []resource.Change{c}
 }

@@ -71,7 +71,8 @@ func newKubeletPair(ctx context.Context, env *resource.Env, of resource.ID, use 
 	if err != nil {
 		return err
 	}
-	pair, content := kubeletPair(use, env.Kernel.Now().Format(pairTime)), slices.Concat(certificate, key)
+	pair := kubeletPair(use, env.Kernel.Now().Format(pairTime))
+	content := slices.Concat(certificate, key)
 	if err := env.Files.Write(pair, resource.Attributes{Mode: 0o600}, bytes.NewReader(content)); err != nil {
 		return err
 	}

@@ -210,8 +210,10 @@ func KubeletAccess(env *resource.Env, node string) ([]byte, error) {
 		}
 	}
 	credentials := conf.user
-	credentials.ClientCertificate, credentials.ClientKey = "", ""
+	credentials.ClientCertificate = ""
+	credentials.ClientKey = ""
 	// The kubelet stores the certificate and the key in one file.
-	credentials.ClientCertificateData, credentials.ClientKeyData = pair, pair
+	credentials.ClientCertificateData = pair
+	credentials.ClientKeyData = pair
 	return writeKubeconfig("cluster", conf.server, nodeUser(node), authority, credentials)
 }

@@ -72,7 +72,8 @@ func (p part) changes(o resource.Observed) []resource.Change {
 // file.
 func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed, content []byte) error {
 	f := files.NewFile(p.path, string(content))
-	f.Mode, f.Secret = p.mode, true
+	f.Mode = p.mode
+	f.Secret = true
 	if len(f.Diff(p.observed(o))) == 0 {
 		return nil
 	}

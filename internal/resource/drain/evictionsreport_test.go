@@ -71,8 +71,11 @@ func TestDrainKeepsIrreplaceableSystemPods(t *testing.T) {
 	if got := fmt.Sprint(drain.Diff(o)); err != nil || !strings.Contains(got, "rejected by webhook dead.example.com") {
 		t.Errorf("the plan is %s, %v", got, err)
 	}
-	waiting, interrupted := *env, make(chan struct{}) // interrupt as soon as Apply waits
-	waiting.Interrupted, waiting.Progress = interrupted, func(string) { close(interrupted) }
+	// interrupt as soon as Apply waits
+	waiting := *env
+	interrupted := make(chan struct{})
+	waiting.Interrupted = interrupted
+	waiting.Progress = func(string) { close(interrupted) }
 	err = resource.Ensure(t.Context(), &waiting, drain)
 	if err == nil || !strings.Contains(err.Error(), "dns-1 must stay") || a.Object(pod) == nil ||
 		a.Object(kube.NodeRef("m1")).Object["spec"] != nil {

@@ -54,7 +54,8 @@ func (d Drain) cluster(ctx context.Context, memo *resource.Memo, c *kube.Client)
 func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
 	defer cancel()
-	all, pods := capacity.NewCluster(), 0
+	all := capacity.NewCluster()
+	pods := 0
 	if err := c.EachNode(ctx, "", all.AddNode); err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
@@ -84,7 +85,9 @@ const noForecast = "cannot check whether other nodes can run the evicted Pods: "
 
 // outageWarnings returns a warning for each workload that has an outage when the nodes are drained one at a time.
 func (r Report) outageWarnings(ctx context.Context, c *kube.Client) (warnings []string) {
-	memo, nodes, reasons := &resource.Memo{}, map[string][]string{}, map[string]string{}
+	memo := &resource.Memo{}
+	nodes := map[string][]string{}
+	reasons := map[string]string{}
 	for _, node := range r.Nodes {
 		outages, err := Drain{Node: node, Returns: true, Unreachable: r.Unreachable}.forecast(ctx, memo, c)
 		if err != nil {
@@ -92,7 +95,8 @@ func (r Report) outageWarnings(ctx context.Context, c *kube.Client) (warnings []
 		}
 		for _, o := range outages {
 			name := o.String()
-			nodes[name], reasons[name] = append(nodes[name], node), cmp.Or(reasons[name], o.Why)
+			nodes[name] = append(nodes[name], node)
+			reasons[name] = cmp.Or(reasons[name], o.Why)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {

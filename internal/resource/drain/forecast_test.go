@@ -39,7 +39,8 @@ func TestPlanAnnouncesPodsThatHaveNowhereToGo(t *testing.T) {
 	outage := func(why string) string {
 		return "outage of Deployment default/web: 1 Pod → Pending (other nodes: 1 " + why + ")"
 	}
-	m2, peer := nodeWithOneCPU("m2", ""), webPod("b", "m2", "")
+	m2 := nodeWithOneCPU("m2", "")
+	peer := webPod("b", "m2", "")
 	for name, c := range map[string]struct {
 		spec    string
 		objects []string
@@ -79,7 +80,8 @@ func TestPlanAnnouncesPodsThatHaveNowhereToGo(t *testing.T) {
 			a.Put(o)
 		}
 		env.ShareReads()
-		c.drain.API, c.drain.Node = api, "m1"
+		c.drain.API = api
+		c.drain.Node = "m1"
 		o, err := c.drain.Observe(t.Context(), env)
 		if got := resourcetest.FormatChanges(c.drain.Diff(o)); err != nil || got != c.want {
 			t.Errorf("%s: error %v, got\n%s\nwant\n%s", name, err, got, c.want)

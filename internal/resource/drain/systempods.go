@@ -62,7 +62,8 @@ func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) erro
 // waitUntilReplaceable waits until all system Pods that must leave the node could be replaced. It runs before the
 // cordon, because whatever rejects system Pods probably rejects the other Pods too.
 func (d Drain) waitUntilReplaceable(ctx context.Context, env *resource.Env) error {
-	limit, remedy := min(d.Limit(), admissionTime), ""
+	limit := min(d.Limit(), admissionTime)
+	remedy := ""
 	why, err := resource.Poll(ctx, env, drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		c, err := d.API.Open(ctx, env)
 		if err != nil {

@@ -36,7 +36,8 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		return nil, err
 	}
 
-	d, now := r.Drain, env.Kernel.Now()
+	d := r.Drain
+	now := env.Kernel.Now()
 	residents, err := d.survey(ctx, c, d.podsToEvict(pods), now)
 	replicas.ExplainDegraded(ctx, c, residents, now)
 	if err != nil || !d.Reboot {

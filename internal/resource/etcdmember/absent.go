@@ -73,7 +73,8 @@ func (e Absent) Diff(o resource.Observed) []resource.Change {
 	}
 	c := resource.Change{What: "listed", Old: "yes", New: "no", Action: resource.Delete}
 	if o.Value("leader") == resource.YesNo(true) {
-		c.Disturbs, c.Why = true, "it is the leader: leadership is transferred first"
+		c.Disturbs = true
+		c.Why = "it is the leader: leadership is transferred first"
 	}
 	return []resource.Change{c}
 }
@@ -136,11 +137,13 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 	[]healthyMember, error,
 ) {
 	left := lists.Filter(a.members, func(m etcd.Member) bool { return m.ID != leaves.ID && !m.Learner })
-	found, unhealthy := make([]healthyMember, len(left)), make([]string, len(left))
+	found := make([]healthyMember, len(left))
+	unhealthy := make([]string, len(left))
 	var asking errgroup.Group
 	for i, m := range left {
 		asking.Go(func() error {
-			found[i].Member, unhealthy[i] = m, "it has never started"
+			found[i].Member = m
+			unhealthy[i] = "it has never started"
 			for _, u := range m.ClientURLs {
 				unhealthy[i] = etcd.Unhealthy(ctx, config, u)
 				if unhealthy[i] == "" {

@@ -58,7 +58,9 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	case err != nil || failed != nil:
 		return nil, errors.New("cannot read the host's backup settings") // the cause may quote a secret
 	default:
-		found.Told, found.Every, found.Signing = i.ModTime, told.Every, told.Signing
+		found.Told = i.ModTime
+		found.Every = told.Every
+		found.Signing = told.Signing
 	}
 	content, err = resource.ReadFile(env, backup.ClusterKeyPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -73,7 +73,8 @@ func TestFullEtcdStaysFull(t *testing.T) {
 		cluster, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 		interrupted := make(chan struct{})
 		close(interrupted) // do not wait for an unhealthy member
-		env.Files, env.Interrupted = disk{env.Files, c.free}, interrupted
+		env.Files = disk{env.Files, c.free}
+		env.Interrupted = interrupted
 		if cluster.Fill(c.live); c.breaks != nil {
 			c.breaks(cluster)
 		}

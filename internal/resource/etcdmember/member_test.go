@@ -188,7 +188,8 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 		said, want) {
 		t.Errorf("got %q; want %q", said, want)
 	}
-	m.Name, m.PeerURL = "cp5", peer5
+	m.Name = "cp5"
+	m.PeerURL = peer5
 	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "the unstarted member at "+peer4+
 		" has not been promoted yet: cp5 must wait")
 	refuse(c, "add", "etcdserver: request timed out")

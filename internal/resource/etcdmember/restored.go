@@ -67,7 +67,8 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err := env.Files.RemoveAll(staging); err != nil {
 		return err
 	}
-	snapshot, data := staging+"/snapshot", staging+"/data"
+	snapshot := staging + "/snapshot"
+	data := staging + "/data"
 	env.ReportProgress("decrypting " + r.Backup.Name)
 	from, to := io.Pipe()
 	go func() { to.CloseWithError(r.Backup.read(ctx, env, r.ID(), to)) }()

@@ -43,7 +43,8 @@ func TestRetired(t *testing.T) {
 				defer cancel()
 			}
 			r := tt.retired
-			r.DataDir, r.Servers = "/var/lib/etcd", servers
+			r.DataDir = "/var/lib/etcd"
+			r.Servers = servers
 			resourcetest.WriteFile(t, env, "/var/lib/etcd/member/snap/db", "data")
 			err := resource.Ensure(ctx, env, r)
 			if (err == nil) != (tt.says == "") || (err != nil && !strings.Contains(err.Error(), tt.says)) {

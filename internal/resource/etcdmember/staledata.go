@@ -82,7 +82,8 @@ func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 }
 
 func (s StaleData) parkManifest(env *resource.Env) error {
-	manifest, parked := path.Join(s.ManifestDir, s.Pod+".yaml"), ParkedManifest(s.ManifestDir, s.Pod)
+	manifest := path.Join(s.ManifestDir, s.Pod+".yaml")
+	parked := ParkedManifest(s.ManifestDir, s.Pod)
 	if _, err := env.Files.Stat(manifest); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

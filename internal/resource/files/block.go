@@ -78,7 +78,8 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 		return text, "", "", b.damaged(b.begin(), b.end())
 	}
 	stop := min(start+length+len(b.end()), len(text)) // the file may lack a final newline
-	before, block = text[:start], text[start:stop]
+	before = text[:start]
+	block = text[start:stop]
 	rest, _, more, err := b.cut(text[stop:])
 	return before, block, rest + more, err
 }
@@ -111,7 +112,9 @@ func (b Block) insertInto(text string) (string, error) {
 		return "", err
 	}
 	if b.Last {
-		before, block, after = before+after, "", ""
+		before += after
+		block = ""
+		after = ""
 	}
 	if block == "" && before != "" && !strings.HasSuffix(before, "\n") {
 		before += "\n"

@@ -62,9 +62,12 @@ func NewFile(path, content string) File {
 // AsSecret returns the file as one that only root can read. If the secrets in it were not available, its content is
 // wrong, and is withheld.
 func (f File) AsSecret(available bool) File {
-	f.Mode, f.Secret = 0o600, true
+	f.Mode = 0o600
+	f.Secret = true
 	if !available {
-		f.Withheld, f.Digest, f.Content = true, "", nil
+		f.Withheld = true
+		f.Digest = ""
+		f.Content = nil
 	}
 	return f
 }
@@ -184,7 +187,8 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 	case f.Secret:
 		c.Why = "secret content is not shown"
 	case f.Content == nil || !ok || (o.Text == "" && o.Value("digest") != resource.DigestOf(nil)):
-		c.Old, c.New = resource.ShortDigest(o.Value("digest")), resource.ShortDigest(f.Digest)
+		c.Old = resource.ShortDigest(o.Value("digest"))
+		c.New = resource.ShortDigest(f.Digest)
 	default:
 		c.Lines, c.Why = f.lines(o.Text, text)
 		if f.ShowMasked && strings.Contains(o.Text+text, resource.Hidden) {

@@ -85,7 +85,8 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 		if target == nil || target.children != nil {
 			return fmt.Errorf("%q is a hard link to %q, which is not a file of the image", e.Name, e.Linkname)
 		}
-		n.header, n.content = target.header, target.content
+		n.header = target.header
+		n.content = target.content
 	default:
 		return fmt.Errorf("%q is not a regular file, directory or link", e.Name)
 	}
@@ -106,7 +107,8 @@ resolve:
 		if !fs.ValidPath(name) || name == "." {
 			return nil, "", errors.New("the path leaves the image")
 		}
-		dir, parts := t.root, strings.Split(name, "/")
+		dir := t.root
+		parts := strings.Split(name, "/")
 		for i, part := range parts[:len(parts)-1] {
 			if dir.children[part] == nil {
 				dir.children[part] = implicitDirectory()

@@ -68,7 +68,8 @@ func TestHostImageWithUpstreamLayers(t *testing.T) {
 			"lib>usr/lib var/run>/run usr/lib/a=1 run/b=2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, h := resourcetest.NewRootMachine(t), HostImage{Name: "x"}
+			m := resourcetest.NewRootMachine(t)
+			h := HostImage{Name: "x"}
 			for layer := range strings.SplitSeq(c.layers, "|") {
 				h.Layers = append(h.Layers, m.Blobs.Add(gzipLayer(t, layer)))
 			}

@@ -101,7 +101,9 @@ func (l Local) Stat(name string) (resource.Info, error) {
 	if !ok {
 		return resource.Info{}, fmt.Errorf("cannot determine the owner of %s", name)
 	}
-	i.ModTime, i.Changed, i.Inode = fi.ModTime(), time.Unix(st.Ctim.Unix()), st.Ino
+	i.ModTime = fi.ModTime()
+	i.Changed = time.Unix(st.Ctim.Unix())
+	i.Inode = st.Ino
 	if i.Owner, err = l.ownerName("/etc/passwd", st.Uid); err != nil {
 		return resource.Info{}, err
 	}

@@ -72,7 +72,8 @@ func (p OwnProgram) isCurrent(env *resource.Env) bool {
 
 // sameContent reports whether two readers deliver the same bytes without an error.
 func sameContent(a, b io.Reader) bool {
-	chunkA, chunkB := make([]byte, programChunk), make([]byte, programChunk)
+	chunkA := make([]byte, programChunk)
+	chunkB := make([]byte, programChunk)
 	for {
 		n, errA := io.ReadFull(a, chunkA)
 		m, errB := io.ReadFull(b, chunkB)

@@ -28,7 +28,8 @@ func TestOwnProgramDrift(t *testing.T) {
 		{"owner", agent, 0o755, "u", "owner: u:root → root:root"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			env, p := hosttest.New("m", nil).Env(nil), files.OwnProgram{Path: "/usr/local/bin/own"}
+			env := hosttest.New("m", nil).Env(nil)
+			p := files.OwnProgram{Path: "/usr/local/bin/own"}
 			env.Program = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(agent)), nil }
 			err := env.Files.Write(p.Path, resource.Attributes{Mode: c.mode, Owner: c.owner},
 				strings.NewReader(c.content))

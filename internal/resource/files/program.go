@@ -220,9 +220,11 @@ func linkName(o resource.Observed, command string) string {
 // Apply installs whatever differs. A running process keeps using the file that it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for _, place := range append([]string{""}, p.Commands...) {
-		name, t := p.Path, o.Value("type")
+		name := p.Path
+		t := o.Value("type")
 		if place != "" {
-			name, t = p.link(place), o.Value(place+" type")
+			name = p.link(place)
+			t = o.Value(place + " type")
 		}
 		if t == "directory" || t == "special file" {
 			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name, t)}
@@ -373,7 +375,8 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 		before := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 		for _, name := range []string{"type", "target", "mode", "owner", "digest"} {
 			if v, ok := previous.Values[c+" "+name]; ok {
-				before.State, before.Values[name] = resource.Present, v
+				before.State = resource.Present
+				before.Values[name] = v
 			}
 		}
 		errs = append(errs, PutBack(env, p.link(c), before))

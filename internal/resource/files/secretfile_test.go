@@ -132,7 +132,9 @@ func TestManifestIsShownMasked(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := files.NewFile("/etc/kubernetes/manifests/kube-apiserver.yaml", c.now)
-			f.Mode, f.ShowMasked, f.Disturbs = 0o600, true, true
+			f.Mode = 0o600
+			f.ShowMasked = true
+			f.Disturbs = true
 			env := hosttest.New("m", nil).Env(nil)
 			if err := env.Files.Write(f.Path, resource.Attributes{Mode: 0o600}, strings.NewReader(c.was)); err != nil {
 				t.Fatal(err)
@@ -145,7 +147,8 @@ func TestManifestIsShownMasked(t *testing.T) {
 			if all := fmt.Sprint(o, got); strings.Contains(all, "tiger") || strings.Contains(all, "leopard") {
 				t.Errorf("a secret is shown: %s", all)
 			}
-			c.want.What, c.want.Disturbs = "content", true
+			c.want.What = "content"
+			c.want.Disturbs = true
 			if !reflect.DeepEqual(got, []resource.Change{c.want}) {
 				t.Errorf("got diff %+v\nwant %+v", got, c.want)
 			}

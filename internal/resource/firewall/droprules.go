@@ -76,10 +76,13 @@ func (r DropRulesReport) blockingRules(table string) []string {
 		name, opens := strings.CutPrefix(line, "chain ")
 		switch drop := dropRule.FindStringSubmatch(line); {
 		case opens:
-			chain, blocksRest, dropPolicy = strings.TrimSuffix(name, " {"), false, false
+			chain = strings.TrimSuffix(name, " {")
+			blocksRest = false
+			dropPolicy = false
 		case chain == "" || clusterRules.MatchString(chain):
 		case strings.HasPrefix(line, "type "):
-			blocksRest, dropPolicy = strings.Contains(line, " hook forward "), strings.Contains(line, "policy drop")
+			blocksRest = strings.Contains(line, " hook forward ")
+			dropPolicy = strings.Contains(line, "policy drop")
 		case line == "}":
 			if blocksRest && dropPolicy {
 				list = append(list, "chain "+chain+": policy drop")

@@ -50,7 +50,8 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{}, err
 	}
 	o.Values["zone"] = zone
-	f, zone = f.forZone(zone), cmp.Or(zone, in.Zone)
+	f = f.forZone(zone)
+	zone = cmp.Or(zone, in.Zone)
 	if len(f.rules())+len(in.Was) == 0 {
 		return o, nil
 	}

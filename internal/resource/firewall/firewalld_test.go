@@ -24,7 +24,8 @@ type stoppableFirewalld struct {
 
 func newStoppedFirewalld(t *testing.T) (*stoppableFirewalld, *hosttest.Machine) {
 	t.Helper()
-	f, m := &stoppableFirewalld{permanent: map[string]bool{"public port 22/tcp": true}}, hosttest.New("m", nil)
+	f := &stoppableFirewalld{permanent: map[string]bool{"public port 22/tcp": true}}
+	m := hosttest.New("m", nil)
 	if err := m.Env(nil).Files.Mkdir(resource.Dir, resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +87,8 @@ func wantRules(t *testing.T, rules map[string]bool, want ...string) {
 func TestStoppedFirewalldGetsRulesForTheNextBoot(t *testing.T) {
 	for _, runsAtReset := range []bool{true, false} {
 		f, m := newStoppedFirewalld(t)
-		env, r := m.Env(nil), ports("firewalld")
+		env := m.Env(nil)
+		r := ports("firewalld")
 		resourcetest.Settled(t, r, env)
 		f.start()
 		wantRules(t, f.runtime, "public port 22/tcp", "public port 2379-2380/tcp", "public port 6443/tcp",
@@ -105,7 +107,8 @@ func TestStoppedFirewalldKeepsTheZoneOfAnInterface(t *testing.T) {
 	f.zone = "internal"
 	f.start()
 	resourcetest.Settled(t, r, m.Env(nil))
-	f.running, r.Ports = false, []string{"2379/tcp", "6443/tcp"}
+	f.running = false
+	r.Ports = []string{"2379/tcp", "6443/tcp"}
 	resourcetest.Settled(t, r, m.Env(nil))
 	wantRules(t, f.permanent, "internal port 2379/tcp", "internal port 6443/tcp", "public port 22/tcp")
 }

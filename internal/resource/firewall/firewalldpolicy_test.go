@@ -32,7 +32,8 @@ func (d *policyDaemon) run(_ context.Context, c resource.Command) (resource.Outp
 	case d.stopped:
 		return resource.Output{Code: 252, Stderr: "FirewallD is not running\n"}, nil
 	case option == "--reload":
-		d.loaded, d.rules = true, []string{richRule6, richRule4}
+		d.loaded = true
+		d.rules = []string{richRule6, richRule4}
 		d.reloads++
 	case !d.loaded:
 		return resource.Output{Code: 140, Stderr: "Error: INVALID_POLICY: kubewright-pods\n"}, nil
@@ -53,7 +54,8 @@ func TestFirewalldPolicy(t *testing.T) {
 		t.Errorf("the policy lacks %s:\n%s", line, text)
 	}
 	policy := list[1].(firewall.FirewalldPolicy)
-	m, d := hosttest.New("m", nil), &policyDaemon{stopped: true}
+	m := hosttest.New("m", nil)
+	d := &policyDaemon{stopped: true}
 	m.SetProgram("firewall-cmd", d.run)
 	env := m.Env(nil)
 	if o := resourcetest.Settled(t, policy, env); !strings.Contains(o.Warning, "before 0.9") {

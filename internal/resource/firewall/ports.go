@@ -50,7 +50,9 @@ func (f Ports) name() string {
 // forZone returns the rules that are wanted, given the observed zone.
 func (f Ports) forZone(zone string) Ports {
 	if f.Interface != "" && zone == "" {
-		f.Ports, f.Protocols, f.Sources = nil, nil, nil
+		f.Ports = nil
+		f.Protocols = nil
+		f.Sources = nil
 	}
 	return f
 }
@@ -254,9 +256,11 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
 		return err
 	}
-	path, chain := "/etc/ufw/before.rules", "ufw-before-input"
+	path := "/etc/ufw/before.rules"
+	chain := "ufw-before-input"
 	if ipv6 {
-		path, chain = "/etc/ufw/before6.rules", "ufw6-before-input"
+		path = "/etc/ufw/before6.rules"
+		chain = "ufw6-before-input"
 	}
 	before, err := files.ReadText(env, path)
 	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {

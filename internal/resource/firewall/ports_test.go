@@ -150,8 +150,8 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := m.State()
-		first, then := firewall.Ports{Tool: c.tool, Ports: c.first}, firewall.Ports{Tool: c.tool,
-			Ports: c.then}
+		first := firewall.Ports{Tool: c.tool, Ports: c.first}
+		then := firewall.Ports{Tool: c.tool, Ports: c.then}
 		previous, err := first.Observe(t.Context(), env)
 		if err != nil {
 			t.Fatal(err)
@@ -169,9 +169,11 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 			t.Errorf("from %q to %q: the diff is %q", c.first, c.then, changes)
 		}
 		resourcetest.Settled(t, then, env)
-		program, args := "ufw", []string{"show", "added"}
+		program := "ufw"
+		args := []string{"show", "added"}
 		if c.tool == "firewalld" {
-			program, args = "firewall-cmd", []string{"--permanent", "--list-ports"}
+			program = "firewall-cmd"
+			args = []string{"--permanent", "--list-ports"}
 		}
 		out, err := env.Exec.Run(t.Context(), resource.Command{Name: program, Args: args})
 		if _, list, _ := strings.Cut("\n"+out.Stdout, ":\n"); err != nil ||
@@ -219,7 +221,8 @@ func TestUFWWithoutVRRP(t *testing.T) {
 		}
 		return resource.Output{}, nil
 	})
-	env, f := m.Env(nil), firewall.Ports{Tool: "ufw", Protocols: []string{"vrrp"}}
+	env := m.Env(nil)
+	f := firewall.Ports{Tool: "ufw", Protocols: []string{"vrrp"}}
 	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, rule) {
 		t.Errorf("got %+v, %v", o, err)
 	}

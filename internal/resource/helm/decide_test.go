@@ -19,7 +19,9 @@ func historyOf(text string) (h history) {
 		labels := map[string]string{"owner": "helm", "name": "web", "version": n,
 			"status": strings.TrimRight(word, "!?")}
 		if !strings.HasSuffix(word, "?") {
-			labels[ChartLabel], labels[digestLabel], labels[revisionLabel] = "web", "same", n
+			labels[ChartLabel] = "web"
+			labels[digestLabel] = "same"
+			labels[revisionLabel] = n
 		}
 		if strings.HasSuffix(word, "!") {
 			labels[revisionLabel] = strconv.Itoa(i)
@@ -73,7 +75,9 @@ func TestUpgradeBase(t *testing.T) {
 }
 
 func TestBusyUntil(t *testing.T) {
-	here, elsewhere, deadline := Runner{Host: "cp1"}, Runner{Host: "cp2"}, time.Unix(1000, 0)
+	here := Runner{Host: "cp1"}
+	elsewhere := Runner{Host: "cp2"}
+	deadline := time.Unix(1000, 0)
 	for _, c := range []struct {
 		status string
 		by     Runner

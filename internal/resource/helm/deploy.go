@@ -95,7 +95,8 @@ func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, store
 		}
 		if r.Name == base.Name && manifest != stored.Manifest {
 			// Without its digest, the incomplete manifest is never used for a repair.
-			e.manifest, e.labels = &manifest, map[string]string{digestLabel: ""}
+			e.manifest = &manifest
+			e.labels = map[string]string{digestLabel: ""}
 		}
 		if e.failure == "" && e.manifest == nil {
 			continue

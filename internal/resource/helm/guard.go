@@ -39,7 +39,8 @@ type guard struct {
 // wrap returns a handler that passes all other requests to the API server.
 func (g *guard) wrap(forward http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		secrets, selector := strings.HasSuffix(r.URL.Path, "/secrets"), r.URL.Query().Get("labelSelector")
+		secrets := strings.HasSuffix(r.URL.Path, "/secrets")
+		selector := r.URL.Query().Get("labelSelector")
 		switch {
 		case secrets && r.Method == http.MethodGet && strings.Contains(selector, helmSelector):
 			g.try(w, func() error { return g.list(r.Context(), w, selector) })

@@ -42,7 +42,8 @@ func (s server) follow(t *testing.T, output any, phrase string) {
 }
 
 func (s server) clonedNamespace(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["templates/claim.yaml"] = claim("data, namespace: cloned", "{}")
 	r.Archive = helm.Pack(t, files)
 	s.apply(t, r)
@@ -106,7 +107,8 @@ func (s server) retainedVolumes(t *testing.T) {
  accessModes: [ReadWriteOnce], csi: {driver: example.com, volumeHandle: %[1]s}, persistentVolumeReclaimPolicy: Delete,
  claimRef: {namespace: volumes, name: %[1]s}}}`, name))
 	}
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["templates/set.yaml"] = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {replicas: 1,
  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, volumeClaimTemplates: [` + claim("d", "{}") + `],
  selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}}}`
@@ -139,7 +141,8 @@ func (s server) retainedVolumes(t *testing.T) {
 }
 
 func (s server) unplannedDeletion(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["templates/namespace.yaml"] = "{{ if not .Values.drop }}\n" +
 		"{apiVersion: v1, kind: Namespace, metadata: {name: tenant}}\n{{ end }}"
 	r.Archive = helm.Pack(t, files)
@@ -157,7 +160,8 @@ func (s server) unplannedDeletion(t *testing.T) {
 }
 
 func (s server) deleteHook(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["templates/claim.yaml"] = claim("kept", "{helm.sh/resource-policy: keep}")
 	files["templates/cleanup.yaml"] = `{apiVersion: v1, kind: ConfigMap,
  metadata: {name: cleanup, annotations: {helm.sh/hook: post-delete}}}`

@@ -79,7 +79,8 @@ func parseObjects(text, source, manager string) (all []object, invalid error) {
 				all[i] = o
 				continue
 			}
-			index[o.ref()], all = len(all), append(all, o)
+			index[o.ref()] = len(all)
+			all = append(all, o)
 		}
 	}
 	return all, invalid

@@ -53,7 +53,8 @@ func (r Release) preview(ctx context.Context, env *resource.Env, c *kube.Client,
 
 func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Client, cmd command,
 	stored storedRelease) preview {
-	p, hide := preview{release: r.Name}, cmd.redactor
+	p := preview{release: r.Name}
+	hide := cmd.redactor
 	var next storedRelease
 	if next, p.err = r.render(ctx, env, c, cmd); p.err != nil {
 		return p
@@ -73,13 +74,15 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 		p.changes = append(p.changes, resource.Change{What: kube.OneLine(ref.String()), Old: "present", New: "absent",
 			Why: "no longer in the chart", Action: resource.Delete, Removes: removedCRDs(ref)})
 	}
-	p.deleted, p.err = deleted.all, err
+	p.deleted = deleted.all
+	p.err = err
 	return p
 }
 
 // render returns the revision that a helm command would create.
 func (r Release) render(ctx context.Context, env *resource.Env, c *kube.Client, cmd command) (storedRelease, error) {
-	cmd.flags, cmd.limit = append(slices.Clip(cmd.flags), "--dry-run=server", "--output=json"), renderTime
+	cmd.flags = append(slices.Clip(cmd.flags), "--dry-run=server", "--output=json")
+	cmd.limit = renderTime
 	var rendered storedRelease
 	out, err := r.run(ctx, env, c, cmd)
 	if err == nil && json.Unmarshal([]byte(out), &rendered) != nil {

@@ -65,7 +65,8 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 	for _, o := range objects {
 		hide = hide.sparing(o.name())
 	}
-	ready.Why.Message, ready.Why.Peer = hide.text(ready.Why.Message), hide.text(ready.Why.Peer)
+	ready.Why.Message = hide.text(ready.Why.Message)
+	ready.Why.Peer = hide.text(ready.Why.Peer)
 	return readiness{application.NotReady, ready}, err
 }
 
@@ -141,7 +142,8 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 		g.Go(func() error {
 			found, err := e.check(ctx, env, c, workload.Scope{})
 			if err != nil {
-				found.phase, found.Why.Message = application.Unknown, kube.OneLine(err.Error())
+				found.phase = application.Unknown
+				found.Why.Message = kube.OneLine(err.Error())
 			}
 			states[i] = application.State{Name: e.Name, Phase: found.phase, Why: found.Why.Message}
 			return nil

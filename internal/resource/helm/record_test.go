@@ -110,7 +110,8 @@ func TestCopiesAndUnreadableSecretsAreLeftAlone(t *testing.T) {
 		"unreadable revision":  func(s *corev1.Secret) { s.Name, s.Labels["version"], s.Data = s.Name+"0", "10", nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, copied := startCluster(t, ""), secretOf(t, historyOf("deployed")[0], "")
+			f := startCluster(t, "")
+			copied := secretOf(t, historyOf("deployed")[0], "")
 			copied.UID = "copy"
 			change(copied)
 			f.put(copied)
@@ -119,7 +120,8 @@ func TestCopiesAndUnreadableSecretsAreLeftAlone(t *testing.T) {
 			if d := decide(f.state(t), "same"); d.action != repair {
 				t.Errorf("the original is affected: %v", d)
 			}
-			f.removed.Keep, f.removed.Inherited = nil, []Entry{{Name: "web", Namespace: "copy"}}
+			f.removed.Keep = nil
+			f.removed.Inherited = []Entry{{Name: "web", Namespace: "copy"}}
 			if f.remove(t, 1); fmt.Sprint(f.ran) != "[uninstall web --namespace=shop]" {
 				t.Errorf("ran %q", f.ran)
 			}
@@ -247,13 +249,15 @@ func TestGuardRejectsRevisionsWrittenAfterTheCheck(t *testing.T) {
 
 func TestGuardRecordsAPreparedRevisionBeforeItIsStored(t *testing.T) {
 	for _, failure := range []error{nil, errors.New("a volume is not retained")} {
-		f, stored := startCluster(t, ""), false
+		f := startCluster(t, "")
+		stored := false
 		g := &guard{client: f.client, release: f.state(t),
 			prepare: func(context.Context, storedRelease) error { return failure }}
 		next := secretOf(t, historyOf("deployed pending-upgrade")[1], "")
 		next.UID = ""
 		g.wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-			next.UID, stored = "assigned", true
+			next.UID = "assigned"
+			stored = true
 			f.put(next)
 			if d := decide(f.state(t), "same"); d.action != upgrade {
 				t.Errorf("a run that is killed now cannot be resumed: %v", d)

@@ -168,7 +168,8 @@ func (r redactor) message(s string) string {
 // change hides the values in the old and new content of a field.
 func (r redactor) change(c resource.Change) resource.Change {
 	differed := c.Old != c.New
-	c.Old, c.New = r.text(c.Old), r.text(c.New)
+	c.Old = r.text(c.Old)
+	c.New = r.text(c.New)
 	if differed && c.Old == c.New {
 		c.New = hiddenChanged
 	}

@@ -102,7 +102,8 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	d, state := decide(s, want.digest), resource.Absent
+	d := decide(s, want.digest)
+	state := resource.Absent
 	if d.action == refuse {
 		return resource.Observed{State: resource.Present, Blocked: d.why}, nil
 	}
@@ -149,7 +150,8 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 		return err
 	}
 	const advice = "To keep an object that leaves the chart, annotate it with " + policyAnnotation + "=keep"
-	subject, latest := "the "+cmd.verb+" of chart "+r.Name, cmd.release.history.latest()
+	subject := "the " + cmd.verb + " of chart " + r.Name
+	latest := cmd.release.history.latest()
 	if !latest.status().unfinished() && r.installed(env) { // Helm refuses a dry run while a revision is unfinished
 		p := r.preview(ctx, env, c, cmd, stored)
 		if o.addPreview(p); p.err == nil {
@@ -239,7 +241,8 @@ func (o *observation) addDifferences(differences []difference, hide redactor) er
 // releaseChanges describes an installation or an upgrade without rendering the chart. The argument stored is the
 // result of readBase.
 func releaseChanges(h history, d decision, want desired, stored storedRelease) []resource.Change {
-	changes, latest := inputChanges(want, stored), h.latest()
+	changes := inputChanges(want, stored)
+	latest := h.latest()
 	switch {
 	case d.why != "" && latest.status() != deployed:
 		return slices.Insert(changes, 0, resource.Change{What: "status", Old: kube.OneLine(string(latest.status())),

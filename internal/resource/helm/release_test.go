@@ -115,7 +115,8 @@ func (s server) interrupt(t *testing.T, r resource.Resource, namespace string) (
 
 // waitsFor applies a release, and returns the reason for which it waits.
 func (s server) waitsFor(t *testing.T, r helm.Release) error {
-	env, interrupted := *s.env, make(chan struct{})
+	env := *s.env
+	interrupted := make(chan struct{})
 	env.Interrupted = interrupted
 	close(interrupted)
 	return r.Apply(t.Context(), &env, resource.Observed{})
@@ -193,7 +194,8 @@ func (s server) lifecycle(t *testing.T) {
 }
 
 func (s server) crds(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["crds/thing.yaml"] = crd("a.example.com", "first")
 	files["templates/thing.yaml"] = "{apiVersion: a.example.com/v1, kind: Thing, metadata: {name: a}}"
 	r.Archive = helm.Pack(t, files)
@@ -274,7 +276,8 @@ func (s server) adoption(t *testing.T) {
 
 // The uninstall is killed after it has deleted the objects. One of their kinds then disappears.
 func (s server) uninstall(t *testing.T) {
-	r, files := s.release(t, `{"hook": "post-delete"}`), chartFiles()
+	r := s.release(t, `{"hook": "post-delete"}`)
+	files := chartFiles()
 	files["crds/thing.yaml"] = crd("b.example.com", "first")
 	files["templates/thing.yaml"] = "{apiVersion: b.example.com/v1, kind: Thing, metadata: {name: a}}"
 	r.Archive = helm.Pack(t, files)
@@ -301,7 +304,8 @@ func (s server) uninstall(t *testing.T) {
 
 // Helm stores the manifest of a revision before the API server rejects it.
 func (s server) invalidSecret(t *testing.T) {
-	r, files := s.release(t, `{"pin": 246810}`), chartFiles()
+	r := s.release(t, `{"pin": 246810}`)
+	files := chartFiles()
 	files["templates/pin.yaml"] = `{apiVersion: v1, kind: Secret, metadata: {name: pin},
  stringData: {pin: {{ .Values.pin }} }}`
 	files["templates/claim.yaml"] = claim("data", "{}")
@@ -330,7 +334,8 @@ func (s server) failedValues(t *testing.T) {
 }
 
 func (s server) deletions(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["templates/claims.yaml"] = claim("saved", "{}") + "\n---\n" + claim("lost", "{helm.sh/resource-policy: keep}")
 	files["templates/set.yaml"] = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {
  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}, selector: {matchLabels: {app: db}},
@@ -343,7 +348,8 @@ func (s server) deletions(t *testing.T) {
 
 	// Helm can preview neither a new kind nor a release that is pending.
 	const risk = "if they have left the chart: " + ofSet + "PersistentVolumeClaim deletions/saved"
-	next, nextFiles := s.release(t, ""), chartFiles()
+	next := s.release(t, "")
+	nextFiles := chartFiles()
 	nextFiles["crds/thing.yaml"] = crd("c.example.com", "first")
 	nextFiles["templates/thing.yaml"] = "{apiVersion: c.example.com/v1, kind: Thing, metadata: {name: a}}"
 	next.Archive = helm.Pack(t, nextFiles)
@@ -367,7 +373,8 @@ func (s server) deletions(t *testing.T) {
 
 // The definition of one of the release's objects is deleted, for example with another chart.
 func (s server) removedKind(t *testing.T) {
-	r, files := s.release(t, ""), chartFiles()
+	r := s.release(t, "")
+	files := chartFiles()
 	files["crds/thing.yaml"] = crd("d.example.com", "first")
 	files["templates/thing.yaml"] = "{apiVersion: d.example.com/v1, kind: Thing, metadata: {name: a}}"
 	r.Archive = helm.Pack(t, files)

@@ -26,7 +26,8 @@ func putRelease(t *testing.T, a *kubetest.API, revisions, manifest string) {
 		a.Put(string(asJSON(secret)))
 		r, _, _ = shopWeb.parseRevision(secret)
 		if r.managed() {
-			rec.Revisions, rec.Latest = append(rec.Revisions, r.fingerprint()), r.number()
+			rec.Revisions = append(rec.Revisions, r.fingerprint())
+			rec.Latest = r.number()
 			a.Put(fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, data: {record.json: %q}, metadata: {namespace: kube-system,
  name: kubewright-release-shop.web, labels: {kubewright.dev/release-record: shop.web}}}`, asJSON(rec)))
 		}

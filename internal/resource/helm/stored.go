@@ -147,7 +147,9 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 	}
 	labels := with(nil, e.labels)
 	if e.failure != "" {
-		labels["status"], info["status"], info["description"] = string(failed), asJSON(failed), asJSON(e.failure)
+		labels["status"] = string(failed)
+		info["status"] = asJSON(failed)
+		info["description"] = asJSON(e.failure)
 		content["info"] = asJSON(info)
 	}
 	if e.manifest != nil {

@@ -41,7 +41,8 @@ func valueChanges(path string, old, updated map[string]any) []resource.Change {
 		case !inNew:
 			c.Old = resource.Hidden
 		default:
-			c.Old, c.New = resource.Hidden, hiddenChanged
+			c.Old = resource.Hidden
+			c.New = hiddenChanged
 		}
 		changes = append(changes, c)
 	}

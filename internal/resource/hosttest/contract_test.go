@@ -39,7 +39,8 @@ type action func(ctx context.Context, h host, path string) error
 // compareHosts gives each pair of a state and an operation a path of its own.
 func compareHosts(t *testing.T, pathFormat string, states map[string][]action, operations map[string]action,
 	describe func(context.Context, host, string, error) string) {
-	fake, real := fakeHost(), realHost(t)
+	fake := fakeHost()
+	real := realHost(t)
 	count := 0
 	for _, state := range slices.Sorted(maps.Keys(states)) {
 		for _, operation := range slices.Sorted(maps.Keys(operations)) {

@@ -142,7 +142,8 @@ func (f files) Stat(name string) (resource.Info, error) {
 	case directory:
 		i.Type = fs.ModeDir
 	case link:
-		i.Type, i.Link = fs.ModeSymlink, n.link
+		i.Type = fs.ModeSymlink
+		i.Link = n.link
 	default:
 		i.Size = int64(len(n.content))
 	}

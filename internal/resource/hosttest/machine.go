@@ -188,7 +188,9 @@ func (m *Machine) Reboot() {
 		m.hostname = strings.TrimSpace(string(n.content))
 	}
 	for name, u := range m.units {
-		u.active, u.sub, u.read = "inactive", "dead", nil
+		u.active = "inactive"
+		u.sub = "dead"
+		u.read = nil
 		if m.unitFile(name, u) == "enabled" {
 			m.started(name, u)
 		}

@@ -66,11 +66,14 @@ func (m *Machine) unitFile(name string, u *unit) string {
 
 // started marks a unit as running.
 func (m *Machine) started(name string, u *unit) {
-	u.active, u.sub, u.result = "active", "running", "success"
+	u.active = "active"
+	u.sub = "running"
+	u.result = "success"
 	if u.read == nil {
 		u.read = m.nodes[path.Join(unitDir, name)]
 	}
-	u.since, u.service = m.now(), resource.ServiceState{}
+	u.since = m.now()
+	u.service = resource.ServiceState{}
 }
 
 // DeclareUnit creates a unit that exists without a file, as if a package had installed it.
@@ -78,7 +81,8 @@ func (m *Machine) DeclareUnit(name string, active, enabled bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	u := m.unit(name)
-	u.declared, u.enabled = true, enabled
+	u.declared = true
+	u.enabled = enabled
 	if active {
 		m.started(name, u)
 	}
@@ -90,14 +94,16 @@ func (m *Machine) SetUnit(name, active string, log ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	u := m.unit(name)
-	u.active, u.log = active, append(u.log, log...)
+	u.active = active
+	u.log = append(u.log, log...)
 	u.sub = map[string]string{"active": "running", "failed": "failed", "activating": "auto-restart"}[active]
 	u.result = "success"
 	if active == "failed" {
 		u.result = "exit-code"
 	}
 	if active == "inactive" || active == "failed" {
-		u.sub, u.read = "dead", nil
+		u.sub = "dead"
+		u.read = nil
 	}
 }
 
@@ -239,7 +245,9 @@ func (s systemd) Start(_ context.Context, name string) error {
 
 func (s systemd) Stop(_ context.Context, name string) error {
 	return s.change("stop", name, false, func(u *unit) {
-		u.active, u.sub, u.read = "inactive", "dead", nil
+		u.active = "inactive"
+		u.sub = "dead"
+		u.read = nil
 		s.m.swapUnitStopped(name)
 	})
 }

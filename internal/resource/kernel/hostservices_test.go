@@ -30,7 +30,8 @@ func TestMissingModuleOnAHostWithDNF(t *testing.T) {
 
 func TestNetworkManagerIsReloadedOnlyIfItRuns(t *testing.T) {
 	for _, running := range []bool{false, true} {
-		m, called := hosttest.New("m", nil), false
+		m := hosttest.New("m", nil)
+		called := false
 		m.DeclareUnit("NetworkManager.service", running, true)
 		m.SetProgram("busctl", func(context.Context, resource.Command) (resource.Output, error) {
 			called = true

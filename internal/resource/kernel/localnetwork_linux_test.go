@@ -38,7 +38,8 @@ func localAddresses4And6() error {
 	if err := errors.Join(netlink.LinkAdd(bridge), netlink.LinkSetUp(bridge)); err != nil {
 		return err
 	}
-	old, stays := netip.MustParsePrefix("10.244.1.1/24"), netip.MustParsePrefix("fd00:1::1/64")
+	old := netip.MustParsePrefix("10.244.1.1/24")
+	stays := netip.MustParsePrefix("fd00:1::1/64")
 	for _, a := range []netip.Prefix{old, stays} {
 		parsed, err := netlink.ParseAddr(a.String())
 		if err == nil {

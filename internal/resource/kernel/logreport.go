@@ -88,7 +88,8 @@ func kernelComplaints(log string) []Complaint {
 			}
 			i := slices.IndexFunc(list, func(k Complaint) bool { return k.Kind == c.kind })
 			if i < 0 {
-				i, list = len(list), append(list, Complaint{Kind: c.kind})
+				i = len(list)
+				list = append(list, Complaint{Kind: c.kind})
 			}
 			list[i].Times++
 			list[i].Last = line

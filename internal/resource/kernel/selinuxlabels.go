@@ -36,7 +36,8 @@ func (s SELinuxLabels) Observe(ctx context.Context, env *resource.Env) (resource
 	for line := range strings.Lines(out) {
 		// Would relabel PATH from LABEL to LABEL
 		if f := strings.Fields(line); len(f) == 7 && f[1] == "relabel" {
-			o.Values[f[2]], o.Values[f[2]+policySuffix] = f[4], f[6]
+			o.Values[f[2]] = f[4]
+			o.Values[f[2]+policySuffix] = f[6]
 		}
 	}
 	return o, nil

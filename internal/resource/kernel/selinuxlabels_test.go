@@ -20,7 +20,8 @@ func TestSELinuxLabels(t *testing.T) {
 		return resource.Output{Stdout: "/data not reset as customized by admin to " + old + "\n" +
 			"Would relabel /bin/kubelet from " + old + " to " + defined + "\n"}, nil
 	})
-	env, labels := m.Env(nil), kernel.SELinuxLabels{Paths: []string{"/data", "/bin/kubelet"}}
+	env := m.Env(nil)
+	labels := kernel.SELinuxLabels{Paths: []string{"/data", "/bin/kubelet"}}
 	o, err := labels.Observe(t.Context(), env)
 	changes := labels.Diff(o)
 	if err != nil || len(changes) != 1 || changes[0].What != "/bin/kubelet" || changes[0].Old != old ||

@@ -126,7 +126,8 @@ func (s Sysctl) sideEffects(env *resource.Env) ([]string, error) {
 }
 
 func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
-	why, remedy := "this kernel has no parameter "+s.Name, "boot a kernel that has it"
+	why := "this kernel has no parameter " + s.Name
+	remedy := "boot a kernel that has it"
 	if s.Module != "" {
 		state, err := env.Kernel.Module(s.Module)
 		if err != nil {

@@ -63,12 +63,14 @@ func (r CredentialsReport) ID() resource.ID {
 
 // Look returns the uses, sorted by user, program and credential.
 func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	uses, index := []CredentialUse{}, map[[2]string]int{}
+	uses := []CredentialUse{}
+	index := map[[2]string]int{}
 	add := func(u CredentialUse) {
 		key := [2]string{u.Credential, u.Program}
 		switch i, known := index[key]; {
 		case !known:
-			index[key], uses = len(uses), append(uses, u)
+			index[key] = len(uses)
+			uses = append(uses, u)
 		case u.First.Before(uses[i].First):
 			uses[i].First = u.First
 		case u.Last.After(uses[i].Last):
@@ -79,7 +81,8 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 	if err := r.read(ctx, env, r.AuditLog, add); err != nil {
 		return nil, fmt.Errorf("reading the audit log %s: %w", r.AuditLog, err)
 	}
-	dir, base := path.Dir(r.AuditLog), path.Base(r.AuditLog)
+	dir := path.Dir(r.AuditLog)
+	base := path.Base(r.AuditLog)
 	names, err := env.Files.List(dir)
 	if err != nil {
 		return nil, err

@@ -91,7 +91,8 @@ func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 
 // rewriteAll rewrites the objects. It returns the errors of those that failed, by etcd key.
 func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []storedObject) (map[string]error, error) {
-	failed, refusals := map[string]error{}, map[schema.GroupVersionResource]int{}
+	failed := map[string]error{}
+	refusals := map[schema.GroupVersionResource]int{}
 	versions := map[schema.GroupVersionResource]string{}
 	pace := time.NewTicker(rewritePause)
 	defer pace.Stop()
@@ -175,12 +176,15 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 		return nil
 	}
 	var names, reasons []string
-	explained, mayPass := map[schema.GroupVersionResource]bool{}, true
+	explained := map[schema.GroupVersionResource]bool{}
+	mayPass := true
 	for _, o := range stale {
 		if err := failed[o.key]; err != nil {
-			names, mayPass = append(names, o.String()), mayPass && kube.IsTransient(err)
+			names = append(names, o.String())
+			mayPass = mayPass && kube.IsTransient(err)
 			if !explained[o.of] {
-				explained[o.of], reasons = true, append(reasons, fmt.Sprintf("%s: %v", o, err))
+				explained[o.of] = true
+				reasons = append(reasons, fmt.Sprintf("%s: %v", o, err))
 			}
 		}
 	}

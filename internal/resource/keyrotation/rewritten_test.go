@@ -31,7 +31,8 @@ const storedObjects = `
 // resources, and back to unencrypted.
 func TestRewritten(t *testing.T) {
 	server := apiservertest.New(t)
-	dir, env := server.Dir, server.Env
+	dir := server.Dir
+	env := server.Env
 	kubectl := func(line, objects string) {
 		t.Helper()
 		if why, err := resource.Poll(t.Context(), env, time.Second, time.Minute,
@@ -92,7 +93,8 @@ func TestRewritten(t *testing.T) {
 	elsewhere := r
 	elsewhere.Prefix = "/other"
 	refused(elsewhere, "--etcd-prefix")
-	r.Marker, r.Resources = "k8s:enc:secretbox:v1:a:", []string{"secrets"}
+	r.Marker = "k8s:enc:secretbox:v1:a:"
+	r.Resources = []string{"secrets"}
 	refused(r, "secrets default/fixed", "same encryption configuration")
 
 	serve("*.* a -")

@@ -69,7 +69,8 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 	var reasons []string
 	for _, member := range members {
 		var stopped error
-		stale, read = nil, 0
+		stale = nil
+		read = 0
 		err := etcd.Values(ctx, s.tls, member, prefix, func(key string, value []byte) bool {
 			if o := storedAt(s.prefix, key, s.builtIn); o.stale(value, s.want.Marker, s.want.Resources) {
 				stale = append(stale, o)

@@ -53,9 +53,12 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 	case first == "services" && second == "specs":
 		rest = afterSecond
 	case first == "services" && second == "endpoints":
-		first, rest = second, afterSecond
+		first = second
+		rest = afterSecond
 	case strings.Contains(first, "."): // custom resources, their definitions, APIServices
-		group, first, rest = first, second, afterSecond
+		group = first
+		first = second
+		rest = afterSecond
 	}
 	o.of = schema.GroupVersionResource{Group: group, Resource: first}
 	if served, ok := builtIn[first]; ok && (group == unknownGroup || group == served.Group) {
@@ -63,7 +66,8 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 	}
 	o.name = rest
 	if namespace, name, ok := strings.Cut(rest, "/"); ok {
-		o.namespace, o.name = namespace, name
+		o.namespace = namespace
+		o.name = name
 	}
 	return o
 }

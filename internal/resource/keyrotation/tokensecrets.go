@@ -75,7 +75,8 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		case kube.IsTransient(err):
 			return kubeapi.MarkTransient(fmt.Errorf("replacing the token of %s: %w", ref, secretRefusal{err}))
 		default:
-			refused, first = append(refused, ref.String()), cmp.Or(first, err)
+			refused = append(refused, ref.String())
+			first = cmp.Or(first, err)
 		}
 	}
 	if first != nil {

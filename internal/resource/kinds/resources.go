@@ -169,7 +169,8 @@ func register(groups ...group) (kinds[resource.Resource], map[string]resource.Tr
 			if !g.traits.Valid() {
 				panic(fmt.Sprintf("%T is registered with incomplete traits: %+v", r, g.traits))
 			}
-			all, traits[r.ID().Kind] = append(all, r), g.traits
+			all = append(all, r)
+			traits[r.ID().Kind] = g.traits
 		}
 	}
 	return kindsOf(all...), traits

@@ -127,7 +127,9 @@ func FieldChanges(before, after *unstructured.Unstructured) []resource.Change {
 	var changes []resource.Change
 	for _, f := range objectChanges(before, after) {
 		c := f.change()
-		c.What, c.Old, c.New = printable(c.What), printable(c.Old), printable(c.New)
+		c.What = printable(c.What)
+		c.Old = printable(c.Old)
+		c.New = printable(c.New)
 		if more := len(c.Lines) - maxDiffLines; more > 0 {
 			c.Lines = append(c.Lines[:maxDiffLines], fmt.Sprintf("@@ %d more lines @@", more))
 		}

@@ -92,7 +92,8 @@ func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured
 	if !valid || len(wanted) == 0 { // the API server reports an invalid object
 		return nil, nil
 	}
-	own, holders := labels.SelectorFromSet(d.Spec.Template.Labels), map[string]string{}
+	own := labels.SelectorFromSet(d.Spec.Template.Labels)
+	holders := map[string]string{}
 	err := c.EachPod(ctx, "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
 		if pod.DeletionTimestamp != nil || (pod.Namespace == d.Namespace && own.Matches(labels.Set(pod.Labels))) {
 			return

@@ -110,8 +110,9 @@ func deprecatedAPIClients(log io.Reader) (map[string][]string, error) {
 		}
 		if strings.Contains(line, `"k8s.io/removed-release"`) && json.Unmarshal([]byte(line), &e) == nil {
 			program, _, _ := strings.Cut(e.UserAgent, " ")
-			name, who := apiName(e.ObjectRef.APIGroup, e.ObjectRef.APIVersion, e.ObjectRef.Resource), e.User.Username+
-				" ("+program+")"
+			name := apiName(e.ObjectRef.APIGroup, e.ObjectRef.APIVersion, e.ObjectRef.Resource)
+			who := e.User.Username +
+				" (" + program + ")"
 			if i, known := slices.BinarySearch(by[name], who); !known {
 				by[name] = slices.Insert(by[name], i, who)
 			}

@@ -74,7 +74,8 @@ func keepLiveValue(want, live any, pointer string) {
 
 // itemNames returns the names of a list's items, or their indexes unless every item has a unique name.
 func itemNames(list []any) []string {
-	names, named := make([]string, len(list)), namedItems(list) != nil
+	names := make([]string, len(list))
+	named := namedItems(list) != nil
 	for i, item := range list {
 		names[i] = strconv.Itoa(i)
 		if fields, _ := item.(map[string]any); named {

@@ -76,7 +76,8 @@ func label(object map[string]any, component string) {
 		labels = map[string]any{}
 		metadata["labels"] = labels
 	}
-	labels[ManagedByLabel], labels[ComponentLabel] = ManagedBy, component
+	labels[ManagedByLabel] = ManagedBy
+	labels[ComponentLabel] = component
 }
 
 // withoutNulls removes null fields from a value, recursively and in place.

@@ -116,7 +116,8 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 	remedy := c.Remedy(ctx, r, live.GetNamespace())
 	why := "the change would remove Pods, and their replacements would be rejected by " + r.String() + ". " + remedy
 	if removes && ready > 0 {
-		o.Blocked, o.Temporary = why, r.Unreachable
+		o.Blocked = why
+		o.Temporary = r.Unreachable
 		return o, nil
 	}
 	if removes {
@@ -124,7 +125,8 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 		// still repair the Pods that exist, so only this change waits.
 		o.Values = map[string]string{postponedValue: why}
 	}
-	o.Warning, o.Remedy = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), r), remedy
+	o.Warning = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), r)
+	o.Remedy = remedy
 	return o, nil
 }
 

@@ -67,7 +67,8 @@ func TestBlockedObjects(t *testing.T) {
 		deadAPI = "{apiVersion: apiregistration.k8s.io/v1, kind: APIService, metadata: {name: v1.x.io}, status: " +
 			"{conditions: [{type: Available, status: 'False'}]}}"
 	)
-	dns, node := service("dns", "clusterIP: 10.96.0.10"), kubeapitest.Node
+	dns := service("dns", "clusterIP: 10.96.0.10")
+	node := kubeapitest.Node
 	for _, c := range []struct {
 		name, want string
 		live       []string

@@ -34,7 +34,8 @@ var serverMetadata = []string{"managedFields", "resourceVersion", "generation", 
 
 // objectChanges returns the fields that differ between two versions of an object, sorted by path.
 func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
-	is, becomes := userFields(live), userFields(trial)
+	is := userFields(live)
+	becomes := userFields(trial)
 	d := fieldDiffs{secrets: secrets(live.GetKind())}
 	d.compare("", is, becomes, true, true)
 	changed := d.found
@@ -108,7 +109,8 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 
 // add records a value that differs as a whole.
 func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
-	a, b := d.secrets.masked(path, is), d.secrets.masked(path, becomes)
+	a := d.secrets.masked(path, is)
+	b := d.secrets.masked(path, becomes)
 	f := fieldDiff{Path: path, InOld: inIs, InNew: inBecomes}
 	if inIs {
 		f.Old = formatValue(a)
@@ -125,7 +127,8 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 
 // compareLists compares two lists item by item, and reports whether their items could be matched by name or by index.
 func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
-	isItems, becomesItems := namedItems(is), namedItems(becomes)
+	isItems := namedItems(is)
+	becomesItems := namedItems(becomes)
 	if isItems != nil && becomesItems != nil {
 		before := len(d.found)
 		for _, name := range keysOfBoth(isItems, becomesItems) {
@@ -286,10 +289,12 @@ func (f fieldDiff) change() resource.Change {
 	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
 		c.Lines = resource.DiffLines(f.Old, f.New)
 		if f.InOld != f.InNew {
-			c.Old, c.New = resource.Presence("", f.InOld), resource.Presence("", f.InNew)
+			c.Old = resource.Presence("", f.InOld)
+			c.New = resource.Presence("", f.InNew)
 		}
 	default:
-		c.Old, c.New = quoteEmpty(f.Old, f.InOld), quoteEmpty(f.New, f.InNew)
+		c.Old = quoteEmpty(f.Old, f.InOld)
+		c.New = quoteEmpty(f.New, f.InNew)
 	}
 	return c
 }

@@ -43,12 +43,14 @@ func TestPodTargetsReport(t *testing.T) {
 	}
 	// A policy in kube-system can be assumed to allow only DNS, without which no Pod could resolve names.
 	policy("kube-system", "Ingress")
-	want.Pods, want.Policies = want.Pods[:1], []string{"bank/p", "kube-system/p", "shop/p"}
+	want.Pods = want.Pods[:1]
+	want.Policies = []string{"bank/p", "kube-system/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("with a policy in kube-system: got %+v, %v; want %+v", got, err, want)
 	}
-	want.Restricted, want.Policies = nil, []string{"kube-system/p"}
+	want.Restricted = nil
+	want.Policies = []string{"kube-system/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api, SystemOnly: true}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("only kube-system: got %+v, %v; want %+v", got, err, want)

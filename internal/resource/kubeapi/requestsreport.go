@@ -48,7 +48,8 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, err
 	}
-	found, pending := []RequestFound{}, 0
+	found := []RequestFound{}
+	pending := 0
 	requests := kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}
 	if err := c.Each(ctx, requests, func(u *unstructured.Unstructured) {
 		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) > 0 {

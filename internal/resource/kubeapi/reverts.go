@@ -17,7 +17,9 @@ type ownedField struct{ manager, path string }
 // A manager that changes a value becomes its only owner, and loses it in the dry run that changes it back. A value that
 // an installer still owns was therefore not edited. Kubernetes keeps no record of a field that was deleted.
 func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
-	before, after, installed := ownedFields(live), ownedFields(trial), map[string]bool{}
+	before := ownedFields(live)
+	after := ownedFields(trial)
+	installed := map[string]bool{}
 	for f := range before {
 		installed[f.path] = installed[f.path] || isInstaller(f.manager)
 	}

@@ -43,16 +43,19 @@ func (APIServicesReport) ID() resource.ID { return resource.ID{Kind: "api-servic
 // Look skips the APIs that the API server implements itself.
 func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]APIService, error) {
-		list, now := []APIService{}, env.Kernel.Now()
+		list := []APIService{}
+		now := env.Kernel.Now()
 		var services []Service
 		ref := kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}
 		if err := kube.Visit(ctx, c, ref, kube.Query{}, func(o *apiServiceObject) {
 			if o.Spec.Service == nil || meta.IsStatusConditionTrue(o.Status.Conditions, "Available") {
 				return
 			}
-			why, since := "it has no Available condition", o.Metadata.CreationTimestamp
+			why := "it has no Available condition"
+			since := o.Metadata.CreationTimestamp
 			if is := meta.FindStatusCondition(o.Status.Conditions, "Available"); is != nil {
-				why, since = kube.OneLine(resource.WithReason(is.Reason, is.Message)), is.LastTransitionTime
+				why = kube.OneLine(resource.WithReason(is.Reason, is.Message))
+				since = is.LastTransitionTime
 			}
 			list = append(list, APIService{kube.OneLine(o.Metadata.Name), *o.Spec.Service, why, now.Sub(since.Time)})
 			services = append(services, *o.Spec.Service)

@@ -52,9 +52,11 @@ func (LoadBalancersReport) ID() resource.ID {
 func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (LoadBalancers, error) {
 		var found LoadBalancers
-		now, selected := env.Kernel.Now(), kube.Query{Fields: "spec.type=LoadBalancer"}
+		now := env.Kernel.Now()
+		selected := kube.Query{Fields: "spec.type=LoadBalancer"}
 		if err := kube.Visit(ctx, c, coreRef("Service", "", ""), selected, func(s *corev1.Service) {
-			name, addresses := Service{s.Namespace, s.Name}, s.Status.LoadBalancer.Ingress
+			name := Service{s.Namespace, s.Name}
+			addresses := s.Status.LoadBalancer.Ingress
 			switch {
 			case name == r.Ingress:
 				for _, a := range addresses {

@@ -71,7 +71,8 @@ func stuckNamespace(n *corev1.Namespace, now time.Time) (s StuckNamespace, stuck
 		s.Conditions = append(s.Conditions, kube.OneLine(resource.WithReason(string(c.Type), c.Message)))
 		switch c.Type {
 		case corev1.NamespaceDeletionDiscoveryFailure:
-			s.DiscoveryFails, limit = true, stuckOnDiscovery
+			s.DiscoveryFails = true
+			limit = stuckOnDiscovery
 		case corev1.NamespaceContentRemaining:
 		default:
 			limit = min(limit, stuckOnFinalizers)

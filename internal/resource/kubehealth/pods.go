@@ -44,7 +44,9 @@ type StuckPods struct {
 func (s *StuckPods) add(p *corev1.Pod, message string) {
 	s.Count++
 	if s.Count == 1 || (s.Message == "" && message != "") {
-		s.Namespace, s.Name, s.Message = p.Namespace, p.Name, kube.OneLine(message)
+		s.Namespace = p.Namespace
+		s.Name = p.Name
+		s.Message = kube.OneLine(message)
 	}
 }
 
@@ -118,7 +120,9 @@ func (s *podSurvey) add(p *corev1.Pod) {
 		s.skipped++
 	default:
 		// Drop the largest fields, to save memory.
-		p.ManagedFields, p.Spec.Containers, p.Spec.InitContainers = nil, nil, nil
+		p.ManagedFields = nil
+		p.Spec.Containers = nil
+		p.Spec.InitContainers = nil
 		if p.Status.Phase != corev1.PodPending {
 			p.Spec.Volumes = nil
 		}

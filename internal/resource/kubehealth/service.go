@@ -45,7 +45,8 @@ type endpointSlice struct {
 
 // backends reads the state of the Services, each once.
 func backends(ctx context.Context, c *kube.Client, services []Service) (map[Service]backend, error) {
-	result, started := map[Service]backend{}, map[Service]bool{}
+	result := map[Service]backend{}
+	started := map[Service]bool{}
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(maxRequests)
@@ -85,7 +86,8 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 		}
 		for _, endpoint := range e.Endpoints {
 			if ready := endpoint.Conditions.Ready; ready == nil || *ready {
-				b.problem, b.readyPods = "", lists.AppendNew(b.readyPods, endpoint.TargetRef.Name)
+				b.problem = ""
+				b.readyPods = lists.AppendNew(b.readyPods, endpoint.TargetRef.Name)
 			}
 		}
 	})

@@ -69,9 +69,11 @@ func newStartAnalysis(now time.Time) startAnalysis {
 
 // add records what a Pod shows about its node and its images.
 func (a startAnalysis) add(p *corev1.Pod) {
-	times, kind := a.lastSandbox, corev1.PodReadyToStartContainers
+	times := a.lastSandbox
+	kind := corev1.PodReadyToStartContainers
 	if p.Spec.HostNetwork {
-		times, kind = a.lastHostPod, corev1.PodReady
+		times = a.lastHostPod
+		kind = corev1.PodReady
 	}
 	if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
 		times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
@@ -114,7 +116,8 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 		}
 		group := StartFailure{Node: p.Spec.NodeName, Stage: v.stage, NodeAtFault: v.nodeAtFault}
 		if _, known := index[group]; !known {
-			index[group], list = len(list), append(list, group)
+			index[group] = len(list)
+			list = append(list, group)
 		}
 		list[index[group]].add(p, v.message)
 	}

@@ -89,7 +89,8 @@ func admissionWebhooks(ctx context.Context, c *kube.Client) ([]admissionWebhook,
 		ref := kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}
 		if err := kube.Visit(ctx, c, ref, kube.Query{}, func(o *configuration) {
 			for _, h := range o.Webhooks {
-				h.kind, h.configuration = kind, o.Metadata.Name
+				h.kind = kind
+				h.configuration = o.Metadata.Name
 				hooks = append(hooks, h)
 			}
 		}); err != nil {

@@ -83,7 +83,8 @@ func (WorkloadsReport) ID() resource.ID {
 // Look reads events only if a DaemonSet or StatefulSet lacks Pods, because those kinds have no failure condition.
 func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
-		list, now := []BlockedWorkload{}, env.Kernel.Now()
+		list := []BlockedWorkload{}
+		now := env.Kernel.Now()
 		var short []types.UID
 		unready := 0
 		refs := map[types.UID]kube.Ref{}
@@ -94,14 +95,16 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 				ref := kube.Ref{APIVersion: all.APIVersion, Kind: kind, Namespace: m.Namespace, Name: m.Name}
 				ignored := w.Status.ObservedGeneration == 0 && now.Sub(m.CreationTimestamp.Time) > reactionTime
 				if w.isUnready(now) && unready < maxUnready {
-					list, unready = append(list, BlockedWorkload{Ref: ref, Unready: true}), unready+1
+					list = append(list, BlockedWorkload{Ref: ref, Unready: true})
+					unready++
 				}
 				switch failure := w.failure(); {
 				case m.DeletionTimestamp != nil:
 				case failure != "":
 					list = append(list, BlockedWorkload{Ref: ref, Failure: failure})
 				case kind != "Deployment" && w.lacksPods():
-					short, refs[m.UID] = append(short, m.UID), ref
+					short = append(short, m.UID)
+					refs[m.UID] = ref
 				case kind == "Deployment" && ignored:
 					list = append(list, BlockedWorkload{Ref: ref})
 				}

@@ -81,10 +81,13 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 
 // nodes returns the workers that accept Pods, in the order of Workers.
 func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
-	byName, workers := map[string]*corev1.Node{}, sets.New(r.Workers...)
+	byName := map[string]*corev1.Node{}
+	workers := sets.New(r.Workers...)
 	err := c.EachNode(ctx, "spec.unschedulable!=true", func(n *corev1.Node) {
 		if workers.Has(n.Name) && capacity.Schedulable(n) {
-			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
+			// these make up most of a Node's size
+			n.ManagedFields = nil
+			n.Status.Images = nil
 			byName[n.Name] = n
 		}
 	})

@@ -328,7 +328,8 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	}
 	spec := map[string]any{"taints": taints}
 	if IsLeaving(live) {
-		annotations[LeavingAnnotation], spec["unschedulable"] = nil, nil
+		annotations[LeavingAnnotation] = nil
+		spec["unschedulable"] = nil
 	}
 	return map[string]any{
 		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "labels": labels,

@@ -81,7 +81,8 @@ func TestNode(t *testing.T) {
 	check("node-role.kubernetes.io/control-plane= theirs=x zone=a", "node.kubernetes.io/not-ready:NoExecute since",
 		"theirs:NoSchedule", "node-role.kubernetes.io/control-plane:NoSchedule")
 	// Labels and taints that are no longer wanted are removed. Those set by others stay.
-	n.Labels, n.Taints = map[string]string{"rack": "1"}, nil
+	n.Labels = map[string]string{"rack": "1"}
+	n.Taints = nil
 	o, err = n.Observe(t.Context(), env)
 	want = "label node-role.kubernetes.io/control-plane: present → absent\nlabel rack: absent → 1\n" +
 		"label zone: a → absent\ntaint node-role.kubernetes.io/control-plane:NoSchedule: present → absent"

@@ -22,7 +22,9 @@ func (p Prerequisites) Any() bool { return p.Plugin || p.CloudController }
 func (p Prerequisites) Missing(nodes []NodeFound) Prerequisites {
 	var ready, noPlugin, initialized bool
 	for _, n := range nodes {
-		ready, noPlugin, initialized = ready || n.Ready, noPlugin || n.LacksPlugin(), initialized || !n.Uninitialized
+		ready = ready || n.Ready
+		noPlugin = noPlugin || n.LacksPlugin()
+		initialized = initialized || !n.Uninitialized
 	}
 	return Prerequisites{
 		Plugin:          p.Plugin && noPlugin && !ready,

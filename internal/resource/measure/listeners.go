@@ -51,7 +51,8 @@ func (Local) Listeners() ([]Listener, error) {
 	var list []Listener
 	for _, s := range sockets {
 		if o, ok := owners[s.inode]; ok {
-			s.Process, s.PID = o.name, o.pid
+			s.Process = o.name
+			s.PID = o.pid
 		}
 		list = append(list, s.Listener)
 	}

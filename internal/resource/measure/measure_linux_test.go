@@ -110,7 +110,9 @@ func TestNameServers(t *testing.T) {
 				if m.Unpack(b[:n]) != nil {
 					continue
 				}
-				m.Response, m.RCode, m.Additionals = true, code, nil
+				m.Response = true
+				m.RCode = code
+				m.Additionals = nil
 				out, err := m.Pack()
 				if err != nil {
 					t.Error(err)
@@ -154,7 +156,8 @@ func TestPaths(t *testing.T) {
 }
 
 func TestConflict(t *testing.T) {
-	own, other := net.HardwareAddr{2, 0, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 2}
+	own := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	other := net.HardwareAddr{2, 0, 0, 0, 0, 2}
 	a := netip.MustParseAddr("192.0.2.7")
 	if got := hex.EncodeToString(arpProbe(own, a)); got != "0001"+"0800"+"06"+"04"+"0001"+"020000000001"+"00000000"+
 		"000000000000"+"c0000207" {

@@ -45,7 +45,8 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	// NXDOMAIN and a refusal both count as a response.
 	if failed, ok := errors.AsType[*net.DNSError](err); (ok && !failed.IsNotFound &&
 		(failed.IsTimeout || (failed.IsTemporary && failed.Err != "server misbehaving"))) || (err != nil && !ok) {
-		n.Took, n.Why = 0, err.Error()
+		n.Took = 0
+		n.Why = err.Error()
 		if ok {
 			n.Why = failed.Err
 		}

@@ -121,9 +121,11 @@ func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.D
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}
-		level, option := unix.IPPROTO_IP, unix.IP_MTU
+		level := unix.IPPROTO_IP
+		option := unix.IP_MTU
 		if to.Is6() {
-			level, option = unix.IPPROTO_IPV6, unix.IPV6_MTU
+			level = unix.IPPROTO_IPV6
+			option = unix.IPV6_MTU
 		}
 		var now int
 		if failed := errors.Join(raw.Control(func(fd uintptr) {
@@ -167,9 +169,11 @@ func routeMTU(to netip.Addr) (int, error) {
 
 // listen opens an ICMP socket that forbids fragmentation and ignores cached path MTUs.
 func listen(ctx context.Context, to netip.Addr) (net.PacketConn, error) {
-	network, all := "ip4:icmp", "0.0.0.0"
+	network := "ip4:icmp"
+	all := "0.0.0.0"
 	if to.Is6() {
-		network, all = "ip6:ipv6-icmp", "::"
+		network = "ip6:ipv6-icmp"
+		all = "::"
 	}
 	lc := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
 		var err error
@@ -199,9 +203,11 @@ func (e *echo) try(ctx context.Context, length int, wait time.Duration) (time.Du
 }
 
 func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.Duration, bool, error) {
-	header, asks := ipv4.HeaderLen, icmp.Type(ipv4.ICMPTypeEcho)
+	header := ipv4.HeaderLen
+	asks := icmp.Type(ipv4.ICMPTypeEcho)
 	if e.to.Is6() {
-		header, asks = ipv6.HeaderLen, ipv6.ICMPTypeEchoRequest
+		header = ipv6.HeaderLen
+		asks = ipv6.ICMPTypeEchoRequest
 	}
 	const icmpHeader = 8
 	e.seq++

@@ -26,7 +26,8 @@ func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]R
 		}
 		defer func() { _ = f.Close() }()
 	}
-	list, failed := make([]Reached, len(targets)), make([]error, len(targets))
+	list := make([]Reached, len(targets))
+	failed := make([]error, len(targets))
 	var all sync.WaitGroup
 	for i, t := range targets {
 		all.Go(func() { list[i], failed[i] = t.reach(ctx, f) })
@@ -48,7 +49,8 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		case !ok:
 			return r, err
 		}
-		r.Obstacle, r.Why = met.obstacle, met.why
+		r.Obstacle = met.obstacle
+		r.Why = met.why
 	}
 	// Try TCP too, to detect a filter that blocks only UDP.
 	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
@@ -89,13 +91,18 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 
 // connect starts connecting a new socket, in the calling thread's network namespace.
 func (t Target) connect() (int, error) {
-	kind, domain, level, option := unix.SOCK_STREAM, unix.AF_INET, unix.SOL_IP, unix.IP_RECVERR
+	kind := unix.SOCK_STREAM
+	domain := unix.AF_INET
+	level := unix.SOL_IP
+	option := unix.IP_RECVERR
 	var to unix.Sockaddr
 	if t.Name != "" {
 		kind = unix.SOCK_DGRAM
 	}
 	if a := t.At.Addr(); a.Is6() {
-		domain, level, option = unix.AF_INET6, unix.SOL_IPV6, unix.IPV6_RECVERR
+		domain = unix.AF_INET6
+		level = unix.SOL_IPV6
+		option = unix.IPV6_RECVERR
 		to = &unix.SockaddrInet6{Port: int(t.At.Port()), Addr: a.As16()}
 	} else {
 		to = &unix.SockaddrInet4{Port: int(t.At.Port()), Addr: a.As4()}

@@ -124,7 +124,8 @@ func TestReach(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() })
 	}
 	const name = "kubernetes.default.svc.cluster.local."
-	ipv4, ipv6 := &dnsmessage.AResource{A: [4]byte{10, 96, 0, 1}}, &dnsmessage.AAAAResource{AAAA: [16]byte{0xfd, 15: 1}}
+	ipv4 := &dnsmessage.AResource{A: [4]byte{10, 96, 0, 1}}
+	ipv6 := &dnsmessage.AAAAResource{AAAA: [16]byte{0xfd, 15: 1}}
 	go dnsServer(known, name, ipv4)
 	go dnsServer(known6, name, ipv6)
 	go dnsServer(by6, name, ipv4)

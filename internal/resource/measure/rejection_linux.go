@@ -30,7 +30,8 @@ func rejection(s *os.File) (e icmpError) {
 		return e
 	}
 	_ = raw.Control(func(fd uintptr) {
-		packet, about := make([]byte, 64), make([]byte, 512)
+		packet := make([]byte, 64)
+		about := make([]byte, 512)
 		_, n, _, _, err := unix.Recvmsg(int(fd), packet, about, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT)
 		if err != nil {
 			return

@@ -83,6 +83,8 @@ func withPercentiles(s Syncs, took []time.Duration) Syncs {
 		return s
 	}
 	slices.Sort(took)
-	s.P50, s.P99, s.Most = took[(s.Count-1)/2], took[(s.Count-1)*99/100], took[s.Count-1]
+	s.P50 = took[(s.Count-1)/2]
+	s.P99 = took[(s.Count-1)*99/100]
+	s.Most = took[s.Count-1]
 	return s
 }

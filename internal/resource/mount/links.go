@@ -17,7 +17,8 @@ func (h host) follow(name string) []string {
 		if !isLink {
 			break
 		}
-		name, targets = next, append(targets, next)
+		name = next
+		targets = append(targets, next)
 	}
 	return targets
 }

@@ -94,7 +94,8 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 	delete(byPoint, "/")
 	var list []facts.DeclaredMount
 	for _, point := range slices.Sorted(maps.Keys(byPoint)) {
-		m, name := byPoint[point], unit.UnitNamePathEscape(point)
+		m := byPoint[point]
+		name := unit.UnitNamePathEscape(point)
 		m.Unit, m.Mounted = name+".mount", h.mounted(m)
 		if h.hasAutomount(point) {
 			m.Unit = name + ".automount"
@@ -132,7 +133,10 @@ func parseFstab(text string) []facts.DeclaredMount {
 	var list []facts.DeclaredMount
 	for line := range strings.Lines(text) {
 		fields := append(strings.Fields(line), "", "", "", "") // type and options are optional
-		source, point, kind, options := fields[0], fields[1], fields[2], strings.Split(fields[3], ",")
+		source := fields[0]
+		point := fields[1]
+		kind := fields[2]
+		options := strings.Split(fields[3], ",")
 		if strings.HasPrefix(source, "#") || !path.IsAbs(point) || kind == "swap" {
 			continue
 		}

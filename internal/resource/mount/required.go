@@ -44,9 +44,11 @@ func Problem(m facts.DeclaredMount, data string) string {
 
 // Remedy returns the command that mounts a missing mount, and what to do if its disk is lost.
 func Remedy(m facts.DeclaredMount) string {
-	command, remove := "mount "+shellWord(m.Point), "its line from "+m.File
+	command := "mount " + shellWord(m.Point)
+	remove := "its line from " + m.File
 	if m.File != facts.Fstab {
-		command, remove = "systemctl start "+shellWord(m.Unit), m.File
+		command = "systemctl start " + shellWord(m.Unit)
+		remove = m.File
 	}
 	return fmt.Sprintf("Run \"%s\" on the host, and try again. If the disk is lost or no longer used, remove %s",
 		command, remove)

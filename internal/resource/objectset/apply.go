@@ -46,7 +46,9 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	}
 	unfinished := func(why string) record {
 		r := e.finalRecord(stored, a.members)
-		r.Applied, r.Error, r.FinishedJobs = false, kube.OneLineOf(why, maxError), stored.FinishedJobs
+		r.Applied = false
+		r.Error = kube.OneLineOf(why, maxError)
+		r.FinishedJobs = stored.FinishedJobs
 		return r
 	}
 	if !e.handedOver(stored) {

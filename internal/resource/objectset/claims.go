@@ -37,7 +37,8 @@ func findClaims(ctx context.Context, c *kube.Client, deleted []kube.Ref) (affect
 		case claim.Uncertain || live.GetDeletionTimestamp() != nil || isEphemeral(live):
 			a.others = append(a.others, claim)
 		default:
-			a.kept, a.live = append(a.kept, claim), append(a.live, live)
+			a.kept = append(a.kept, claim)
+			a.live = append(a.live, live)
 		}
 	}
 	return a, err

@@ -43,7 +43,8 @@ func (f *fixture) resources(names ...string) []resource.Resource {
 		if err != nil {
 			f.Fatal(err)
 		}
-		k.Declared, appliers = append(k.Declared, account(name)), append(appliers, objects[0])
+		k.Declared = append(k.Declared, account(name))
+		appliers = append(appliers, objects[0])
 	}
 	return k.Around(f.api, appliers...)
 }
@@ -90,7 +91,8 @@ func (f *fixture) reject(matches func(*http.Request) bool) {
 
 func TestNoInterruptionLosesTrackOfObjects(t *testing.T) {
 	for limit, finished := 0, false; !finished; limit++ {
-		f, requests := newFixture(t), 0
+		f := newFixture(t)
+		requests := 0
 		f.reject(func(*http.Request) bool { requests++; return requests > limit })
 		finished = errors.Join(f.try("a", "b"), f.try("b", "c"), f.try()) == nil
 		f.server.SetFailure(nil)
@@ -162,7 +164,8 @@ func TestRequestsOfAComponent(t *testing.T) {
 	if r := f.server.Requests(); len(r) != 4*3+4 {
 		t.Errorf("requests at creation = %q; want three for each object, and four for the record", r)
 	}
-	f.api.New, f.env.Memo = false, &resource.Memo{}
+	f.api.New = false
+	f.env.Memo = &resource.Memo{}
 	f.apply("a", "b", "c", "d")
 	if r := f.server.Requests(); len(r) != 2 {
 		t.Errorf("requests of an empty plan = %q; want one list of records and one of accounts", r)

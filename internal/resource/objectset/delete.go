@@ -75,7 +75,8 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 	remaining []leftover, why string, err error,
 ) {
 	var webhooks deadWebhooks
-	gone, rejections := make([]bool, len(objects)), make([]string, len(objects))
+	gone := make([]bool, len(objects))
+	rejections := make([]string, len(objects))
 	attempt := func(i int) (err error) {
 		gone[i], rejections[i], err = deleteOne(ctx, c, objects[i], &webhooks)
 		return err

@@ -106,7 +106,8 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{}, err
 	}
 	if len(claims) > 0 {
-		o.Warning, o.Remedy = "scaling down deletes "+claims.String(), claims.Remedy()
+		o.Warning = "scaling down deletes " + claims.String()
+		o.Remedy = claims.Remedy()
 	}
 	switch final := e.finalRecord(stored, e.members(stored, d)); {
 	case !final.fits():

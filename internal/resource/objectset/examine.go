@@ -83,7 +83,8 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 // conclude combines the verdicts of all objects.
 func (x *examination) conclude(verdicts []verdict, recorded []member) (d difference, blocked string) {
 	var problems []string
-	refs, lines := refsOf(x.Objects), 0
+	refs := refsOf(x.Objects)
+	lines := 0
 	d.UIDs = map[int]types.UID{}
 	for i, v := range verdicts {
 		if v.uid != recorded[i].UID {
@@ -94,7 +95,8 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 		if len(v.changes) == 0 {
 			continue
 		}
-		d.Pending, d.ScaledDown = append(d.Pending, i), append(d.ScaledDown, v.scaledDown...)
+		d.Pending = append(d.Pending, i)
+		d.ScaledDown = append(d.ScaledDown, v.scaledDown...)
 		if x.redefined[groupKind(o.Ref)] {
 			d.Redefined = append(d.Redefined, i)
 		}
@@ -106,7 +108,8 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 		for _, c := range v.changes {
 			lines += len(c.Lines)
 			if lines > maxLines && len(c.Lines) > 0 {
-				c.Lines, c.Why = nil, "the difference is not shown, because too much changes"
+				c.Lines = nil
+				c.Why = "the difference is not shown, because too much changes"
 			}
 			d.Changes = append(d.Changes, c)
 		}
@@ -226,7 +229,8 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 	trial := t.want
 	if !exists {
 		// A dry run in another namespace finds the same mistakes. This one always exists, and rarely has limits.
-		v.lacksNamespace, trial = true, t.want.DeepCopy()
+		v.lacksNamespace = true
+		trial = t.want.DeepCopy()
 		trial.SetNamespace(metav1.NamespacePublic)
 	}
 	err = x.webhooks.try(kube.RefOf(trial), func() error {
@@ -284,9 +288,13 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 			continue
 		}
 		if t.Encrypted {
-			c.Old, c.New, c.Lines = resource.Hidden, "(changed, not shown)", nil
+			c.Old = resource.Hidden
+			c.New = "(changed, not shown)"
+			c.Lines = nil
 		}
-		c.What, c.Disturbs = name+": "+c.What, false // replacing a user's Pods disrupts no cluster service
+		// replacing a user's Pods disrupts no cluster service
+		c.What = name + ": " + c.What
+		c.Disturbs = false
 		v.changes = append(v.changes, c)
 	}
 	return v, err

@@ -53,7 +53,8 @@ func (l Leftovers) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	s := set{removed: l.Entry == "", own: l.Own.contains(), handedOver: l.HandedOver.contains(),
 		others: l.Others.contains()}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
-		s.owner, s.why = manifestOwner(name), "manifest "+name+" no longer lists it"
+		s.owner = manifestOwner(name)
+		s.why = "manifest " + name + " no longer lists it"
 		if s.removed {
 			s.why = "manifest " + name + " is no longer in the cluster file"
 		}

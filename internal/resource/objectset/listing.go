@@ -27,7 +27,8 @@ func listingOf(refs []kube.Ref) Listing {
 }
 
 func hashOf(r kube.Ref) string {
-	name, namespace := sha256.Sum256([]byte(kindName(r)+"/"+r.Name)), sha256.Sum256([]byte(r.Namespace))
+	name := sha256.Sum256([]byte(kindName(r) + "/" + r.Name))
+	namespace := sha256.Sum256([]byte(r.Namespace))
 	return base64.RawStdEncoding.EncodeToString(append(name[:nameHashSize*3/4], namespace[:6]...))
 }
 
@@ -36,7 +37,8 @@ func hashOf(r kube.Ref) string {
 func (l Listing) contains() func(kube.Ref) bool {
 	set := map[string]bool{}
 	for _, hash := range l {
-		set[hash], set[hash[:min(len(hash), nameHashSize)]] = true, true
+		set[hash] = true
+		set[hash[:min(len(hash), nameHashSize)]] = true
 	}
 	return func(r kube.Ref) bool {
 		if r.Namespace == "" {

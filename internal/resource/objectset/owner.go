@@ -84,7 +84,8 @@ func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructure
 		return "Kubewright's component " + kube.OneLine(component), nil
 	}
 	annotations := live.GetAnnotations()
-	release, namespace := annotations["meta.helm.sh/release-name"], annotations["meta.helm.sh/release-namespace"]
+	release := annotations["meta.helm.sh/release-name"]
+	namespace := annotations["meta.helm.sh/release-namespace"]
 	if release == "" || len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0 {
 		return "", nil
 	}
@@ -129,7 +130,8 @@ func holdsData(r kube.Ref) bool {
 
 // keepReason returns the reason why an object that is no longer declared must not be deleted, or "".
 func keepReason(live *unstructured.Unstructured) string {
-	r, controller := kube.RefOf(live), metav1.GetControllerOfNoCopy(live)
+	r := kube.RefOf(live)
+	controller := metav1.GetControllerOfNoCopy(live)
 	switch kind := kindName(r); {
 	case holdsData(r):
 		return r.Kind + "s are never deleted"

@@ -113,7 +113,8 @@ func (o owner) readError(r kube.Ref, err error) error {
 // add adds the work for a set, given the decision for each of its current members. It reports whether the
 // record changes although no object does.
 func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
-	final, shown := s.current, len(w.Changes)
+	final := s.current
+	shown := len(w.Changes)
 	final.Members = nil
 	for i, d := range decisions {
 		if d.fate == retained {
@@ -134,12 +135,15 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 	}
 	change := s.owner.recordChange()
 	if s.removed && len(final.Members) == 0 {
-		final, change.Old, change.New = record{}, "present", "absent"
+		final = record{}
+		change.Old = "present"
+		change.New = "absent"
 	}
 	if final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members) {
 		return false
 	}
-	w.Write, onlyRecord = append(w.Write, ownedRecord{s.owner, final}), len(w.Changes) == shown
+	w.Write = append(w.Write, ownedRecord{s.owner, final})
+	onlyRecord = len(w.Changes) == shown
 	if onlyRecord {
 		w.Changes = append(w.Changes, change)
 	}
@@ -152,7 +156,9 @@ func (s set) deletion(r kube.Ref) resource.Change {
 		Action: resource.Delete}
 	subject := resource.Subject{Kind: resource.SubjectManifest, Name: s.owner.Name}
 	if s.owner.isComponent() {
-		c.New, c.Disturbs, subject.Kind = "absent", false, resource.SubjectAddon
+		c.New = "absent"
+		c.Disturbs = false
+		subject.Kind = resource.SubjectAddon
 	}
 	if s.removed {
 		c.Removes = []resource.Subject{subject}

@@ -92,8 +92,10 @@ func (r record) lookUp(refs []kube.Ref) []member {
 
 // with returns a copy of the record in which the given members are replaced or appended.
 func (r record) with(members []member) record {
-	all, index := slices.Concat(r.Members, members), map[identity]int{}
-	r.Version, r.Members = recordVersion, nil
+	all := slices.Concat(r.Members, members)
+	index := map[identity]int{}
+	r.Version = recordVersion
+	r.Members = nil
 	for _, m := range all {
 		if i, known := index[identityOf(m.Ref)]; known {
 			r.Members[i] = m

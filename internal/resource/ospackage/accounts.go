@@ -56,7 +56,8 @@ func (j *job) removeAccounts(ctx context.Context) error {
 			j.env.ReportProgress(fmt.Sprintf("cannot remove account %s: %v", name, err))
 		}
 	}
-	j.record.Users, j.record.Groups = nil, nil
+	j.record.Users = nil
+	j.record.Groups = nil
 	return ctx.Err()
 }
 

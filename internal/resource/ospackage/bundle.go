@@ -46,7 +46,8 @@ func (j *job) unpackRepository(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("reading the package repository: %w", err)
 		}
-		name, a := path.Join("/", h.Name), resource.Attributes{Mode: fs.FileMode(h.Mode & 0o777)}
+		name := path.Join("/", h.Name)
+		a := resource.Attributes{Mode: fs.FileMode(h.Mode & 0o777)}
 		switch below := strings.HasPrefix(name, path.Clean(j.Dir)+"/"); {
 		case below && h.Typeflag == tar.TypeReg:
 			err = j.env.Files.Write(name, a, t)

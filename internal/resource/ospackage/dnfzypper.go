@@ -52,7 +52,8 @@ func (j *job) writeRepo(ctx context.Context) error {
 	now, err := j.db.list(ctx)
 	for name := range now {
 		if isKey(name) && !j.states[name].present() {
-			j.record.Brought[name], j.states[name] = false, now[name]
+			j.record.Brought[name] = false
+			j.states[name] = now[name]
 		}
 	}
 	return errors.Join(failed, err, j.save())

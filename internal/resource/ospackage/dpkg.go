@@ -27,13 +27,16 @@ func (d dpkg) list(ctx context.Context) (map[string]packageState, error) {
 func parseDpkgStatus(list string) map[string]packageState {
 	all := map[string]packageState{}
 	for stanza := range strings.SplitSeq(list, "\n\n") {
-		name, status := field(stanza, "Package"), strings.Fields(field(stanza, "Status")) // "install ok installed"
+		// "install ok installed"
+		name := field(stanza, "Package")
+		status := strings.Fields(field(stanza, "Status"))
 		if len(status) != 3 || status[2] == "not-installed" {
 			continue
 		}
 		s, second := all[name]
 		if !s.installed() {
-			s.version, s.status = field(stanza, "Version"), status[2]
+			s.version = field(stanza, "Version")
+			s.status = status[2]
 		}
 		s.pinned = second || status[0] == "hold"
 		all[name] = s
@@ -68,7 +71,8 @@ func (d dpkg) refuses(ctx context.Context, names []string) ([]string, error) {
 	var refused []string
 	for name := range strings.FieldsSeq(list) {
 		if slices.Contains(names, withoutArch(name)) {
-			refused, err = append(refused, withoutArch(name)), nil
+			refused = append(refused, withoutArch(name))
+			err = nil
 		}
 	}
 	return refused, err

@@ -20,7 +20,9 @@ func realDpkg(t *testing.T, packages ...string) (*resourcetest.RootMachine, *int
 	if _, err := exec.LookPath("dpkg"); err != nil {
 		t.Skip("this computer has no dpkg")
 	}
-	m, runs, status := resourcetest.NewRootMachine(t), 0, ""
+	m := resourcetest.NewRootMachine(t)
+	runs := 0
+	status := ""
 	for _, p := range packages {
 		if !strings.Contains(p, "Status:") {
 			p += "\nStatus: install ok installed"

@@ -74,7 +74,8 @@ func (j *job) converge(ctx context.Context) error {
 		j.env.Files.RemoveAll(j.sourceFile(""))); err != nil {
 		return err
 	}
-	j.record.Names, j.record.Unfinished = j.Names, false
+	j.record.Names = j.Names
+	j.record.Unfinished = false
 	return j.save()
 }
 

@@ -68,7 +68,8 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, name := range p.Names {
 		if is := j.states[name]; is.installed() {
-			o.State, o.Values[name] = resource.Present, is.version
+			o.State = resource.Present
+			o.Values[name] = is.version
 			continue
 		}
 		for _, other := range p.Replace[name] {

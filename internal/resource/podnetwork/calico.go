@@ -58,7 +58,8 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
 		o.Remedy = "Add a default route to the host's network configuration, or a route to 169.254.1.1 through any interface"
 		if o.State == resource.Absent { // never block other repairs on a node that already runs Calico
-			o.Blocked, o.Warning = o.Warning+". "+o.Remedy, ""
+			o.Blocked = o.Warning + ". " + o.Remedy
+			o.Warning = ""
 		}
 	}
 	return o, err

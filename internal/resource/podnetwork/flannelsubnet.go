@@ -128,7 +128,8 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	}
 	var is, wanted string
 	if len(d.Ranges) > 0 && !slices.Equal(d.Subnets, d.Ranges) {
-		is, wanted = strings.Join(d.Subnets, ", "), strings.Join(d.Ranges, ", ")
+		is = strings.Join(d.Subnets, ", ")
+		wanted = strings.Join(d.Ranges, ", ")
 	}
 	return []resource.Change{{
 		What: "Pod CIDR that flannel announces", Old: is, New: wanted,

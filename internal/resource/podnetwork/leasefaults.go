@@ -113,7 +113,8 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 	for _, r := range ranges {
 		switch free := assignable(r) - countAssignable(r, leased); {
 		case free <= 0 && countAssignable(r, unused) > 0:
-			f.Leaked, f.Exhausted = unused, r
+			f.Leaked = unused
+			f.Exhausted = r
 			return f
 		case free < countAssignable(r, old), len(old) > toleratedLeaks:
 			f.Leaked = old

@@ -79,7 +79,8 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 	defer cancel()
 	before, unanswered := env.CRI.Pods(ctx, nil)
 	s := leaseSurvey{now: env.Kernel.Now(), known: map[string]bool{}}
-	addresses, failures := map[string][]netip.Addr{}, map[string]error{}
+	addresses := map[string][]netip.Addr{}
+	failures := map[string]error{}
 	for _, pod := range before {
 		id := pod.GetId()
 		s.known[id] = true

@@ -28,7 +28,8 @@ func runtimeWith(pods ...string) *hosttest.Runtime {
 		name, address, _ := strings.Cut(pod, "=")
 		s := resourcetest.Sandbox(name, "default", name)
 		s.CreatedAt = int64(n)
-		r.Pods, r.Addresses[name] = append([]*cri.PodSandbox{s}, r.Pods...), []netip.Addr{netip.MustParseAddr(address)}
+		r.Pods = append([]*cri.PodSandbox{s}, r.Pods...)
+		r.Addresses[name] = []netip.Addr{netip.MustParseAddr(address)}
 	}
 	return r
 }
@@ -79,7 +80,8 @@ func TestLeakedLeases(t *testing.T) {
 			if c.want == "" {
 				return
 			}
-			waited, locked := false, false
+			waited := false
+			locked := false
 			env.Progress = func(string) { waited = true; m.SetClock(time.Hour) }
 			m.Before = func(op string) error {
 				if strings.HasSuffix(op, "lock "+leaseDir+"lock") {

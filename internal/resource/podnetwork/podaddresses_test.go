@@ -43,7 +43,8 @@ func TestPodAddresses(t *testing.T) {
 		t.Helper()
 		s := resourcetest.Sandbox(name, "default", name)
 		s.Labels["io.kubernetes.pod.uid"] = "u-" + name
-		pods, containers = append(pods, s), append(containers, resourcetest.RunningContainer("c-"+name, name))
+		pods = append(pods, s)
+		containers = append(containers, resourcetest.RunningContainer("c-"+name, name))
 		write(address, name+"\r\neth0")
 		if rest != "" {
 			a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: ` + name + `, uid: u-` + name +

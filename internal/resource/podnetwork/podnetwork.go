@@ -42,7 +42,8 @@ func (n Leftovers) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, l := range n.Links {
 		if slices.Contains(links, l) {
-			o.State, o.Values[l] = resource.Present, "yes"
+			o.State = resource.Present
+			o.Values[l] = "yes"
 		}
 	}
 	if routesLocalnet(env) {

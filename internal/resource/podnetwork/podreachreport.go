@@ -85,7 +85,8 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 	})
 	var best PodReachFound
 	var failed []error
-	fewest, tried := len(r.Targets)+1, 0
+	fewest := len(r.Targets) + 1
+	tried := 0
 	for _, p := range pods {
 		network, err := env.CRI.Network(ctx, p.GetId())
 		var reached []measure.Reached
@@ -104,7 +105,8 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
 		if missed < fewest {
 			of := p.GetMetadata()
-			fewest, best = missed, PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
+			fewest = missed
+			best = PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
 		}
 		tried++
 		if fewest == 0 || tried == maxReachPods {

@@ -148,7 +148,8 @@ func (c Command) start(ctx context.Context, env *resource.Env) error {
 // wait reports the command's output until its unit has stopped. It sends at most one message per pause, because the
 // agent drops messages that follow each other too closely.
 func (c Command) wait(ctx context.Context, env *resource.Env, out *output) error {
-	tick, limit := time.NewTicker(commandPause), time.NewTimer(c.Timeout)
+	tick := time.NewTicker(commandPause)
+	limit := time.NewTimer(c.Timeout)
 	defer tick.Stop()
 	defer limit.Stop()
 	for {

@@ -45,7 +45,8 @@ func rebootingMachine(t *testing.T, code int) (*hosttest.Machine, *resource.Env,
 
 func TestRebootsOnce(t *testing.T) {
 	m, env, ops := rebootingMachine(t, 0)
-	r, booted := Reboot{BootID: "first", VirtualIP: true, StaticPods: true}, Booted{BootID: "first"}
+	r := Reboot{BootID: "first", VirtualIP: true, StaticPods: true}
+	booted := Booted{BootID: "first"}
 	if _, err := booted.Check(t.Context(), env); err == nil {
 		t.Error("the probe waits although no reboot has started")
 	}
@@ -86,7 +87,8 @@ func TestRefusedRebootRestartsServices(t *testing.T) {
 func TestCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, env := bootedMachine(t)
-		starts, shown := 0, ""
+		starts := 0
+		shown := ""
 		env.Progress = func(message string) { shown += message }
 		m.SetProgram("systemd-run", func(context.Context, resource.Command) (resource.Output, error) {
 			starts++

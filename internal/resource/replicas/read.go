@@ -124,7 +124,8 @@ func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.
 	}
 	q := kube.Query{Labels: selector.String()}
 	if o.Status.ReadyReplicas > maxListed {
-		w.Unlisted, q.Fields = o.Status.ReadyReplicas, "status.phase=Pending"
+		w.Unlisted = o.Status.ReadyReplicas
+		q.Fields = "status.phase=Pending"
 	}
 	err = kube.Visit(ctx, c, kube.PodRef(e.Namespace, ""), q, func(p *corev1.Pod) { w.Pods = append(w.Pods, p) })
 	return w, err

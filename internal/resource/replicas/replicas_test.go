@@ -22,8 +22,12 @@ func web(desired int, pods string) Workload {
 	w := Workload{Desired: desired, Total: desired}
 	for text := range strings.FieldsSeq(pods) {
 		name, traits, _ := strings.Cut(text, ":")
-		p, hash := &corev1.Pod{}, "1"
-		p.Namespace, p.Name, p.UID, p.Spec.RestartPolicy = "shop", name, types.UID(name), corev1.RestartPolicyAlways
+		p := &corev1.Pod{}
+		hash := "1"
+		p.Namespace = "shop"
+		p.Name = name
+		p.UID = types.UID(name)
+		p.Spec.RestartPolicy = corev1.RestartPolicyAlways
 		for trait := range strings.SplitSeq(traits, ",") {
 			switch trait {
 			case "here", "draining":
@@ -106,7 +110,9 @@ func surveyed(t *testing.T, w Workload) []facts.Evicted {
 // final decision.
 func decisions(k *Keeper, now Workload) (got string) {
 	last := "evict"
-	k.Node, k.Timeout, k.Warn = "here", timeout, func(string) { last = "warn" }
+	k.Node = "here"
+	k.Timeout = timeout
+	k.Warn = func(string) { last = "warn" }
 	for _, minutes := range []time.Duration{0, 3, 10} {
 		d, err := k.Decide(now.leaving(), testCluster{now}, noon().Add(minutes*time.Minute))
 		if _, stuck := errors.AsType[*StuckError](err); stuck {
@@ -267,7 +273,8 @@ func TestRecovery(t *testing.T) {
 		{"wholly unschedulable", web(2, "c:pending d:pending"), lost},
 		{"a custom controller creates none", Workload{Desired: 2, Custom: true}, lost},
 	} {
-		r, got := c.now.recovery(surveyed(t, web(2, pair))[0], noon()), fewer
+		r := c.now.recovery(surveyed(t, web(2, pair))[0], noon())
+		got := fewer
 		if r.Back() {
 			got = back
 		} else if r.Lost() {

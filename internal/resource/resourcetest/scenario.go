@@ -68,7 +68,8 @@ func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 	env := m.Env(func(context.Context, string) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader(s.blob)), nil
 	})
-	env.Sign, env.Secret = Signer(s.Resource), secrets
+	env.Sign = Signer(s.Resource)
+	env.Secret = secrets
 	if err := env.Files.Mkdir("/var/lib/kubewright", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,8 @@ func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *c
 		if err != nil {
 			return nil, nil
 		}
-		all, sandboxes = append(all, list...), append(sandboxes, pod.GetId())
+		all = append(all, list...)
+		sandboxes = append(sandboxes, pod.GetId())
 	}
 	alive := func(c *cri.Container) bool { return c.GetState() != cri.ContainerState_CONTAINER_EXITED }
 	if len(all) == 0 || slices.ContainsFunc(all, alive) {

@@ -41,7 +41,8 @@ type Inputs struct {
 // InputsOf returns the mounts and the audit log of a static Pod. It omits etcd's data directory, because a restart
 // would discard data that only the running member still has.
 func InputsOf(pod corev1.Pod) Inputs {
-	r, c := Inputs{Name: pod.Name}, pod.Spec.Containers[0]
+	r := Inputs{Name: pod.Name}
+	c := pod.Spec.Containers[0]
 	data := ""
 	for _, arg := range c.Command {
 		switch flag, value, _ := strings.Cut(arg, "="); flag {

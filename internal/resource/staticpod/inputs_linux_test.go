@@ -133,7 +133,8 @@ func TestLostAuditLog(t *testing.T) {
 }
 
 func TestStalePodInputs(t *testing.T) {
-	host, root := t.TempDir(), t.TempDir()
+	host := t.TempDir()
+	root := t.TempDir()
 	for name, inside := range map[string]string{"/same": "a", "/replaced": "old", "/dir/file": "a"} {
 		writeAll(t, host+name, "a")
 		writeAll(t, root+host+name, inside)
@@ -151,7 +152,8 @@ func TestStalePodInputs(t *testing.T) {
 		{old, staticpod.Inputs{HostFiles: []string{host + "/same"}}, "/same changed after it started"},
 		{young, staticpod.Inputs{HostFiles: []string{host + "/same"}}, ""},
 	} {
-		c.r.Name, c.r.Digest = "server", "d"
+		c.r.Name = "server"
+		c.r.Digest = "d"
 		if got := strings.TrimPrefix(restartReason(t, c.r, c.env), host); got != c.want {
 			t.Errorf("%+v: the reason is %q; want %q", c.r, got, c.want)
 		}

@@ -43,6 +43,8 @@ func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, erro
 		return failed(err)
 	}
 	f := files.NewFile(path.Join(Dir, pod.Name+".yaml"), string(b))
-	f.Mode, f.ShowMasked, f.Disturbs = 0o600, true, true
+	f.Mode = 0o600
+	f.ShowMasked = true
+	f.Disturbs = true
 	return f, Runs{Name: pod.Name, Digest: digest, Manifest: f.Path}, nil
 }

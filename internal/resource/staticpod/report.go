@@ -54,11 +54,13 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 		p := Found{Name: strings.TrimSuffix(name, ".yaml"), File: name}
 		pod := readStaticPod(env, path.Join(Dir, name))
 		if pod == nil {
-			p.Unhealthy, p.None = condition.New(condition.NotStarted, p.Name, name+" is not a Pod manifest"), true
+			p.Unhealthy = condition.New(condition.NotStarted, p.Name, name+" is not a Pod manifest")
+			p.None = true
 			found = append(found, p)
 			continue
 		}
-		p.Name, p.Image = pod.Name, pod.Spec.Containers[0].Image
+		p.Name = pod.Name
+		p.Image = pod.Spec.Containers[0].Image
 		own := pod.Name + ".yaml"
 		if name != own && slices.Contains(names, own) {
 			first := readStaticPod(env, path.Join(Dir, own))

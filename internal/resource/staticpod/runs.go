@@ -109,7 +109,8 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 	}
 	// Sort by name, with the newest attempt first.
 	slices.SortFunc(list, func(a, b *cri.Container) int {
-		x, y := a.GetMetadata(), b.GetMetadata()
+		x := a.GetMetadata()
+		y := b.GetMetadata()
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(y.GetAttempt(), x.GetAttempt()))
 	})
 	if len(list) == 0 {

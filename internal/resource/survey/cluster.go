@@ -77,7 +77,8 @@ func (c *Cluster) addNode(n *corev1.Node) {
 	for _, entry := range n.Status.Addresses {
 		a, err := netip.ParseAddr(entry.Address)
 		if err == nil && entry.Type == corev1.NodeInternalIP && !families[a.BitLen()] {
-			node.Addresses, families[a.BitLen()] = append(node.Addresses, a), true
+			node.Addresses = append(node.Addresses, a)
+			families[a.BitLen()] = true
 		}
 	}
 	c.Nodes = append(c.Nodes, node)

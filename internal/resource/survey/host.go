@@ -32,7 +32,8 @@ func (FilesReport) ID() resource.ID { return resource.ID{Kind: "survey-files", N
 
 // Look returns the contents by path. A file that exists but cannot be read is an error.
 func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
-	contents, total := map[string]string{}, 0
+	contents := map[string]string{}
+	total := 0
 	for _, pattern := range r.Patterns {
 		names, err := expand(env, path.Join("/", pattern))
 		if err != nil {
@@ -48,7 +49,8 @@ func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
 			} else if err != nil {
 				return nil, err
 			}
-			contents[name], total = string(content), total+len(content)
+			contents[name] = string(content)
+			total += len(content)
 			if len(contents) > maxFiles || total > maxBytes {
 				return nil, fmt.Errorf("reading %s: the configuration exceeds %d files or %d bytes", pattern, maxFiles,
 					maxBytes)

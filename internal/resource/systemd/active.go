@@ -80,7 +80,8 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 		reason = condition.Crashed
 	}
 	c, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
-	c.Reason, c.Message = cmp.Or(c.Reason, reason), resource.WithReason(why, c.Message)
+	c.Reason = cmp.Or(c.Reason, reason)
+	c.Message = resource.WithReason(why, c.Message)
 	if certain {
 		return c, errors.New(c.Message)
 	}

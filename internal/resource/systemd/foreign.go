@@ -22,13 +22,15 @@ type foreignFile struct {
 // foreignFiles returns the foreign files that contribute settings to a unit. It skips files that it cannot read.
 func foreignFiles(env *resource.Env, unit string) []foreignFile {
 	main := "/etc/systemd/system/" + unit
-	paths, overridden := []string{main}, map[string]bool{}
+	paths := []string{main}
+	overridden := map[string]bool{}
 	for _, dir := range []string{"/etc", "/run", "/usr/lib"} { // by precedence
 		dir += "/systemd/system/" + unit + ".d"
 		names, _ := env.Files.List(dir)
 		for _, name := range names {
 			if path.Ext(name) == ".conf" && !overridden[name] {
-				overridden[name], paths = true, append(paths, dir+"/"+name)
+				overridden[name] = true
+				paths = append(paths, dir+"/"+name)
 			}
 		}
 	}
@@ -77,7 +79,8 @@ func blame(files []foreignFile, log []string) (c condition.Condition, certain bo
 		for _, flag := range flagPattern.FindAllString(line, -1) {
 			for _, f := range files {
 				if slices.Contains(flagPattern.FindAllString(strings.Join(f.settings, " "), -1), flag) {
-					c.Reason, c.Message = condition.WrongFlag, flag+" is set in "+f.path
+					c.Reason = condition.WrongFlag
+					c.Message = flag + " is set in " + f.path
 					return c.WithPeers(flag, f.path), strings.Contains(line, "unknown flag: "+flag)
 				}
 			}
@@ -95,7 +98,8 @@ func blame(files []foreignFile, log []string) (c condition.Condition, certain bo
 func explainFailure(env *resource.Env, unit string, log []string) (c condition.Condition, certain bool) {
 	c, certain = blame(foreignFiles(env, unit), log)
 	lines := strings.Join(log, " | ")
-	c.Subject, c.Cause = unit, condition.CauseOf(lines)
+	c.Subject = unit
+	c.Cause = condition.CauseOf(lines)
 	if lines != "" && c.Message != "" {
 		lines += "; "
 	}

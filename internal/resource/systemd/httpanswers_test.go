@@ -14,7 +14,8 @@ import (
 )
 
 func TestHTTPAnswers(t *testing.T) {
-	status, said := 200, "ok"
+	status := 200
+	said := "ok"
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, said)
@@ -38,7 +39,8 @@ func TestHTTPAnswers(t *testing.T) {
 	check("cannot check etcd yet: ")
 	put("/pki/ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	check("")
-	status, said = 503, "[+]ping ok\n[-]serializable_read failed: no leader\n"
+	status = 503
+	said = "[+]ping ok\n[-]serializable_read failed: no leader\n"
 	check("etcd: serializable_read failed: no leader")
 	said = ""
 	check("etcd: 503 Service Unavailable")
@@ -47,7 +49,8 @@ func TestHTTPAnswers(t *testing.T) {
 	check("")
 	p.ServerName = "etcd.example.org"
 	check("certificate is valid for")
-	p.ServerName, p.Certificate = "", "/pki/client"
+	p.ServerName = ""
+	p.Certificate = "/pki/client"
 	check("cannot check etcd yet: ")
 	put("/pki/client.crt", "x")
 	put("/pki/client.key", "tiger")

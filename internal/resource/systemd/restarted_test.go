@@ -84,7 +84,8 @@ func TestInputsRestartOnce(t *testing.T) {
 	for _, file := range []string{config, "/etc/bundle.crt", "/etc/containerd/conf.d/mine.toml",
 		"/etc/systemd/system/containerd.service.d/mine.conf"} {
 		m := hosttest.New("m1", nil)
-		env, r := m.Env(nil), systemd.InputsOf(service, "/etc/bundle.crt", "/missing")
+		env := m.Env(nil)
+		r := systemd.InputsOf(service, "/etc/bundle.crt", "/missing")
 		resourcetest.WriteFile(t, env, file, "a=1")
 		m.SetClock(time.Minute)
 		m.DeclareUnit(unit, true, true)

@@ -74,7 +74,8 @@ func enabledMatches(found string, want bool) bool {
 func (u Unit) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	on := u.Active || u.Enabled
-	active, enabled := o.Value("active"), o.Value("enabled")
+	active := o.Value("active")
+	enabled := o.Value("enabled")
 	if o.Value("reload") != "" && (on || running(o)) {
 		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}

@@ -50,8 +50,8 @@ func TestUnitRestarts(t *testing.T) {
 func TestUnitReloads(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
-	config, file := resource.ID{Kind: "file", Name: "/etc/a.toml"},
-		resource.ID{Kind: "file", Name: "/etc/systemd/system/a.service"}
+	config := resource.ID{Kind: "file", Name: "/etc/a.toml"}
+	file := resource.ID{Kind: "file", Name: "/etc/systemd/system/a.service"}
 	u := systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{file},
 		ReloadOn: []resource.ID{config}}
 	if by := u.TriggeredBy(); !slices.Equal(by, []resource.ID{file, config}) {
@@ -94,7 +94,8 @@ func TestUnitReloads(t *testing.T) {
 }
 
 func TestUnitTrigger(t *testing.T) {
-	a, b := resource.ID{Kind: "file", Name: "/a"}, resource.ID{Kind: "file", Name: "/b"}
+	a := resource.ID{Kind: "file", Name: "/a"}
+	b := resource.ID{Kind: "file", Name: "/b"}
 	u := systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{a, b}}
 	active := map[string]string{"active": "active"}
 	for _, c := range []struct {
@@ -278,7 +279,8 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 		"":                   "stop a.service, stop container api, stop container etcd, start a.service",
 		"stop container api": "stop a.service, stop container api, start a.service",
 	} {
-		m, runtime := hosttest.New("m", nil), &hosttest.Runtime{}
+		m := hosttest.New("m", nil)
+		runtime := &hosttest.Runtime{}
 		env := m.Env(nil)
 		u := systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{{Kind: "file", Name: "/a"}}}
 		for _, name := range []string{"api", "etcd"} {
@@ -344,7 +346,8 @@ func TestUnitPausesAnother(t *testing.T) {
 func TestUndoWithoutAFile(t *testing.T) {
 	const file = "/etc/systemd/system/a.service"
 	m := hosttest.New("m", nil)
-	env, u := m.Env(nil), systemd.Unit{Name: "a.service", Active: true, Enabled: true}
+	env := m.Env(nil)
+	u := systemd.Unit{Name: "a.service", Active: true, Enabled: true}
 	resourcetest.Write(file, resourcetest.UnitText)(t, m, env)
 	if err := resource.Ensure(t.Context(), env, u); err != nil {
 		t.Fatal(err)

@@ -83,10 +83,12 @@ func addEntry(env *resource.Env, w *tar.Writer, name string) (children []string,
 		h.Typeflag = tar.TypeDir
 		children, err = env.Files.List(name)
 	case i.Type&fs.ModeSymlink != 0:
-		h.Typeflag, h.Linkname = tar.TypeSymlink, i.Link
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname = i.Link
 	case i.Type.IsRegular() && i.Size <= int64(maxArchivedFile):
 		content, err = resource.ReadUpTo(env, name, int64(maxArchivedFile))
-		h.Typeflag, h.Size = tar.TypeReg, int64(len(content))
+		h.Typeflag = tar.TypeReg
+		h.Size = int64(len(content))
 	default:
 		return nil, nil
 	}

@@ -129,7 +129,8 @@ func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns
 
 // stage writes the new drop-ins to temporary files, and returns a configuration that imports all drop-ins in order.
 func (t ContainerdTrial) stage(env *resource.Env, hostDropIns map[string]string) (map[string]any, error) {
-	all, imports := maps.Clone(hostDropIns), []string{}
+	all := maps.Clone(hostDropIns)
+	imports := []string{}
 	maps.Copy(all, t.DropIns)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		file := path.Join(t.DropInDir, name)

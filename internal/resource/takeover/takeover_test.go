@@ -72,7 +72,8 @@ func TestArchiveKeepsTheFirstStateUntilTheEnd(t *testing.T) {
 }
 
 func TestOnlyInstalledPackagesAreHeld(t *testing.T) {
-	m, got := hosttest.New("m", nil), ""
+	m := hosttest.New("m", nil)
+	got := ""
 	m.SetProgram("dpkg-query", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Code: 1, Stdout: "containerd install ok installed\nkubeadm hold ok installed\n" +
 			"containerd.io unknown ok not-installed\nkubelet install ok installed\n"}, nil

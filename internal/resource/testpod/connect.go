@@ -54,7 +54,8 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	pod, service := netip.AddrPortFrom(c.Server.Address, port), netip.AddrPortFrom(c.Server.Service, port)
+	pod := netip.AddrPortFrom(c.Server.Address, port)
+	service := netip.AddrPortFrom(c.Server.Service, port)
 	listener, err := env.Measure.ListenTCP(server, pod)
 	if err != nil {
 		return nil, err

@@ -86,7 +86,8 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if err != nil {
 			return "", err
 		}
-		started, subject = now, ref
+		started = now
+		subject = ref
 		started.NodePort.Proxy = proxy
 		if now.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
 			return now.Failure.Message, nil
@@ -148,7 +149,8 @@ func readProxySettings(ctx context.Context, c *kube.Client) (ProxySettings, erro
 func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1.ServiceType) error {
 	type fields = map[string]any
 	s := Start{Name: d.Name, Node: d.Node, Image: d.Image}
-	spec, labels := s.podSpec(), fields{Label: "true", instanceLabel: d.Name}
+	spec := s.podSpec()
+	labels := fields{Label: "true", instanceLabel: d.Name}
 	delete(spec, "nodeName")
 	delete(spec, "restartPolicy")
 	onNode := fields{"matchFields": []any{fields{"key": "metadata.name", "operator": "In", "values": []any{d.Node}}}}

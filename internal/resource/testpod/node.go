@@ -82,7 +82,8 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 
-	state, now := nodeState(node), env.Kernel.Now()
+	state := nodeState(node)
+	now := env.Kernel.Now()
 	for _, pod := range pods {
 		switch uid := string(pod.UID); {
 		case pod.DeletionTimestamp != nil:
@@ -168,9 +169,11 @@ func probeTime(pod *corev1.Pod) (longest time.Duration) {
 
 func unreadyPod(pod *corev1.Pod) UnreadyPod {
 	terminated := hasTerminated(pod)
-	reason, message := condition.NotReady, fmt.Sprintf("Pod %s is no longer ready", kube.NameOf(pod))
+	reason := condition.NotReady
+	message := fmt.Sprintf("Pod %s is no longer ready", kube.NameOf(pod))
 	if waiting := kube.FirstWaiting(pod); terminated {
-		reason, message = condition.Crashed, message+": "+resource.WithReason(pod.Status.Reason, pod.Status.Message)
+		reason = condition.Crashed
+		message = message + ": " + resource.WithReason(pod.Status.Reason, pod.Status.Message)
 	} else if waiting.Failed() {
 		message += ": " + waiting.Message
 	}

@@ -59,7 +59,8 @@ func samplesOf(registry string, images []string) (samples []string) {
 			host = "docker.io"
 		}
 		if host == registry && !sampled[repository] && len(samples) < maxRepositories {
-			sampled[repository], samples = true, append(samples, image)
+			sampled[repository] = true
+			samples = append(samples, image)
 		}
 	}
 	return samples

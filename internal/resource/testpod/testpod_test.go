@@ -62,7 +62,9 @@ func TestOnlyASuccessorInheritsAWatch(t *testing.T) {
 		return parsePod(t, fmt.Sprintf(
 			"{metadata: {uid: %s, ownerReferences: [{uid: web, controller: true}]}, status: {phase: %s}}", uid, phase))
 	}
-	broken, other, evicted := pod("a", "Running"), pod("b", "Running"), pod("c", "Failed")
+	broken := pod("a", "Running")
+	other := pod("b", "Running")
+	evicted := pod("c", "Failed")
 	n := Node{Watched: []string{"a"}}
 	if got := n.controllerToWatch(broken, []*corev1.Pod{broken, other}); got != "" {
 		t.Errorf("%s is watched, although another of its Pods was unready before", got)

@@ -44,9 +44,14 @@ func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructure
 // trialSpec returns the spec of a Pod that, like the default one, fits on a busy node and displaces no other Pod.
 func (s Start) trialSpec() *corev1.PodSpec {
 	spec := s.Trial.Spec.DeepCopy()
-	spec.NodeName, spec.NodeSelector, spec.Affinity, spec.TopologySpreadConstraints = s.Node, nil, nil, nil
-	spec.PriorityClassName, spec.Tolerations = "", []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
-	spec.RestartPolicy, spec.TerminationGracePeriodSeconds = corev1.RestartPolicyNever, new(int64(1))
+	spec.NodeName = s.Node
+	spec.NodeSelector = nil
+	spec.Affinity = nil
+	spec.TopologySpreadConstraints = nil
+	spec.PriorityClassName = ""
+	spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	spec.RestartPolicy = corev1.RestartPolicyNever
+	spec.TerminationGracePeriodSeconds = new(int64(1))
 	for i := range spec.Containers {
 		c := &spec.Containers[i]
 		c.Resources = corev1.ResourceRequirements{}

@@ -94,7 +94,8 @@ type search struct {
 func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) {
 	var all []*corev1.PersistentVolumeClaim
 	err := kube.Visit(ctx, s.client, claimRef(namespace, ""), kube.Query{}, func(c *corev1.PersistentVolumeClaim) {
-		c.ManagedFields, c.Annotations = nil, nil
+		c.ManagedFields = nil
+		c.Annotations = nil
 		all = append(all, c)
 	})
 	if err != nil || len(all) == 0 {

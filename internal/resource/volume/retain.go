@@ -53,7 +53,8 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 		return fmt.Errorf("reading %s: %w", volumeRef(name), err)
 	}
 	if to := v.Spec.ClaimRef; c.volumeDeleted || (to != nil && claimRef(to.Namespace, to.Name) == c.Ref()) {
-		c.Volume, c.provisioned = name, v.Annotations["pv.kubernetes.io/provisioned-by"] != ""
+		c.Volume = name
+		c.provisioned = v.Annotations["pv.kubernetes.io/provisioned-by"] != ""
 	}
 	return nil
 }

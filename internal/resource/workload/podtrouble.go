@@ -34,7 +34,8 @@ func podTrouble(pods []*corev1.Pod) (trouble condition.Condition, of crash) {
 		if telling <= best {
 			continue
 		}
-		best, of = telling, crash{p.Name, crashed, false}
+		best = telling
+		of = crash{p.Name, crashed, false}
 		trouble = condition.New(podFault(p), p.Name, podOn(p)+": "+why).WithPeers(p.Spec.NodeName)
 	}
 	return trouble, of
@@ -61,7 +62,8 @@ func podOn(p *corev1.Pod) string {
 func restartedPod(pods []*corev1.Pod, now time.Time) (trouble condition.Condition, of crash) {
 	for _, p := range pods {
 		for _, c := range p.Status.ContainerStatuses {
-			running, last := c.State.Running, c.LastTerminationState.Terminated
+			running := c.State.Running
+			last := c.LastTerminationState.Terminated
 			recent := running != nil && now.Sub(running.StartedAt.Time) <= systemd.CrashPause
 			crashed := last != nil && last.Reason != "" && last.Reason != "Unknown"
 			if !recent || !crashed || p.DeletionTimestamp != nil {

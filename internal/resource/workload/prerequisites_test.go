@@ -16,7 +16,8 @@ func TestRolloutAfterPrerequisites(t *testing.T) {
 		noPlugin = `status: {conditions: [{type: Ready, status: "False", message: "reason:NetworkPluginNotReady"}]}`
 		tainted  = `spec: {taints: [{key: node.cloudprovider.kubernetes.io/uninitialized}]}, ` + ready
 	)
-	plugin, cloud := kubenode.Prerequisites{Plugin: true}, kubenode.Prerequisites{CloudController: true}
+	plugin := kubenode.Prerequisites{Plugin: true}
+	cloud := kubenode.Prerequisites{CloudController: true}
 	for name, c := range map[string]struct {
 		after   kubenode.Prerequisites
 		nodes   []string

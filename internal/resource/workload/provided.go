@@ -65,7 +65,8 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 		if len(pending) == 0 || pending[0].live == nil {
 			return condition.New(condition.NotReady, "", message), nil
 		}
-		ref, live := pending[0].ref, pending[0].live
+		ref := pending[0].ref
+		live := pending[0].live
 		pods, _ := workloadPods(ctx, c, kube.Cached, live)
 		return Rollout{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}.withCauses(ctx, c,
 			message+"; "+ref.String()+": "+rolloutProgress(live, 0), live, pods, env.Kernel.Now()), nil

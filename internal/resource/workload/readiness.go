@@ -142,7 +142,8 @@ func hasCondition(u *unstructured.Unstructured, name string) bool {
 
 // explain returns the reason why the object is not ready, or no fault if it lacks only the Pods of dead nodes.
 func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.Client) (condition.Condition, error) {
-	rollout, now := Rollout{Kind: p.ref.Kind, Namespace: p.ref.Namespace, Name: p.ref.Name}, env.Kernel.Now()
+	rollout := Rollout{Kind: p.ref.Kind, Namespace: p.ref.Namespace, Name: p.ref.Name}
+	now := env.Kernel.Now()
 	switch {
 	case p.live == nil:
 		return condition.New(condition.NotFound, p.ref.String(), p.ref.String()+" does not exist"), nil
@@ -156,7 +157,8 @@ func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.C
 		}
 		return rollout.status(ctx, env, c, kube.Current)
 	}
-	why, subjects := p.ref.String()+" is not complete", []kube.Ref{p.ref}
+	why := p.ref.String() + " is not complete"
+	subjects := []kube.Ref{p.ref}
 	if p.failed {
 		why = p.ref.String() + " has failed"
 	}

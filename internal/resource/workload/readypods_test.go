@@ -20,7 +20,8 @@ func readyPod(name string) string { return podWithReadiness(name, "m1", "True") 
 func TestOutdatedCounts(t *testing.T) {
 	const lostNode = "{apiVersion: v1, kind: Node, metadata: {name: m2}, " +
 		"status: {conditions: [{type: Ready, status: Unknown}]}}"
-	ready, unready := readyPod("p1"), podWithReadiness("p2", "m2", "False")
+	ready := readyPod("p1")
+	unready := podWithReadiness("p2", "m2", "False")
 	for _, kind := range []string{"Deployment", "StatefulSet", "DaemonSet"} {
 		status := "replicas: %[2]d, updatedReplicas: %[2]d, availableReplicas: %[2]d"
 		if kind == "DaemonSet" {

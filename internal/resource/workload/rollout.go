@@ -205,7 +205,8 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
 		want = n
 	}
-	updated, available := updatedPods(u), availablePods(u)
+	updated := updatedPods(u)
+	available := availablePods(u)
 	if u.GetKind() == "DaemonSet" {
 		want = number("status", "desiredNumberScheduled")
 	}

@@ -53,7 +53,8 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 		defer cancel()
 		if r, _ := c.ReplacementRefusal(limited, u); r != nil {
 			why += "; new Pods are rejected by " + r.String()
-			reason, peers = condition.PodsRejected, []string{r.Name}
+			reason = condition.PodsRejected
+			peers = []string{r.Name}
 		}
 	}
 	var objects []kube.Ref

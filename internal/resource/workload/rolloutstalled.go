@@ -111,7 +111,8 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod, now time.Time) (
 	due []*corev1.Pod, steady bool,
 ) {
-	alive, atOnce := map[string]bool{}, (len(nodes)+9)/10
+	alive := map[string]bool{}
+	atOnce := (len(nodes) + 9) / 10
 	for _, node := range nodes {
 		if kube.IsNodeReady(node) {
 			alive[node.Name] = true

@@ -35,7 +35,8 @@ func TestRolloutNotStalled(t *testing.T) {
 		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.
 			Escalation(condition.Condition{}).Fix
 		interrupted := make(chan struct{}) // interrupt as soon as Apply waits
-		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
+		env.Interrupted = interrupted
+		env.Progress = func(string) { close(interrupted) }
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {
 			t.Fatal(c.name, err)
 		}

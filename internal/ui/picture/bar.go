@@ -44,11 +44,13 @@ const (
 func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
 		Tell: tooltip(s)}
-	text, least := stepname.Display(s.Step), float64(leastLabel)
+	text := stepname.Display(s.Step)
+	least := float64(leastLabel)
 	switch {
 	case s.Critical > 0:
 		b.Class = "critical"
-		text, least = fmt.Sprintf("%d · %s", s.Critical, text), leastNumber
+		text = fmt.Sprintf("%d · %s", s.Critical, text)
+		least = leastNumber
 	case s.Host == "", s.Step == connecting:
 		b.Class = "phase"
 	}

@@ -82,7 +82,8 @@ func draw(t *journal.Timeline) chart {
 	if len(rest) > 0 {
 		c.Thin, y = drawThin(rest, total, y, middle)
 	}
-	c.Height, c.NameWidth = y, int(nameMargin+7.2*float64(longest))
+	c.Height = y
+	c.NameWidth = int(nameMargin + 7.2*float64(longest))
 	c.Links = links(t.Critical, total, middle)
 	return c
 }
@@ -148,7 +149,8 @@ func links(critical []*journal.Span, total time.Duration, middle map[*journal.Sp
 			continue
 		}
 		if last != nil {
-			from, to := percent(share(last.End(), total)), percent(share(s.Begin, total))
+			from := percent(share(last.End(), total))
+			to := percent(share(s.Begin, total))
 			if from != to {
 				all = append(all, link{from, to, middle[last], middle[last]})
 			}

@@ -45,7 +45,8 @@ func textWidth(text string) float64 { return 6.2*float64(len([]rune(text))) + 10
 // and the free space after it, as fractions of the chart. "least" is the number of label pixels that must be visible
 // inside the bar, and "taken" is the number of pixels that another label uses to the right.
 func place(text string, least, within, right, taken float64) label {
-	in, out := requiredWidth(textWidth(text), within), requiredWidth(textWidth(text)+taken, right)
+	in := requiredWidth(textWidth(text), within)
+	out := requiredWidth(textWidth(text)+taken, right)
 	if out < in {
 		return label{text, true, widthClass(out)}
 	}

@@ -17,7 +17,8 @@ func cut(text string, most int) string {
 	first, _, more := strings.Cut(text, "\n")
 	r := []rune(first)
 	if len(r) > most {
-		r, more = r[:most-1], true
+		r = r[:most-1]
+		more = true
 	}
 	if more {
 		return string(r) + "…"

@@ -129,7 +129,8 @@ func describe(id string, t *journal.Timeline) pageData {
 	}
 	d.Failures = failures(r)
 	if more := len(d.Failures) - maxFailures; more > 0 {
-		d.Failures, d.MoreFailures = d.Failures[:maxFailures], more
+		d.Failures = d.Failures[:maxFailures]
+		d.MoreFailures = more
 	}
 	d.Skipped = skipped(t)
 	d.Critical, d.Longest = path(t)

@@ -165,7 +165,9 @@ func kinds(elements map[string]int) map[string]bool {
 func parse(t *testing.T, page string) (elements map[string]int, text string) {
 	t.Helper()
 	d := xml.NewDecoder(strings.NewReader(strings.TrimPrefix(page, "<!doctype html>")))
-	d.Strict, d.AutoClose, d.Entity = false, xml.HTMLAutoClose, xml.HTMLEntity
+	d.Strict = false
+	d.AutoClose = xml.HTMLAutoClose
+	d.Entity = xml.HTMLEntity
 	elements = map[string]int{}
 	var all strings.Builder
 	var open []string
@@ -210,9 +212,11 @@ func fleet(hosts int) []event.Event {
 	}
 	add(3, event.Event{Kind: event.RoundStarted, Total: 10 * hosts})
 	for i := range hosts {
-		host, begin := fmt.Sprintf("worker%d", i), 3+float64(i)/1000
+		host := fmt.Sprintf("worker%d", i)
+		begin := 3 + float64(i)/1000
 		for n := range 10 {
-			step, took := fmt.Sprintf("step %d", n), 1+float64((i*7+n*3)%11)/10
+			step := fmt.Sprintf("step %d", n)
+			took := 1 + float64((i*7+n*3)%11)/10
 			if i == hosts/2 && n == 3 {
 				took += 7
 			}

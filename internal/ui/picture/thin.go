@@ -108,7 +108,8 @@ func union(times []journal.Pause, total time.Duration) [][2]float64 {
 	slices.SortStableFunc(times, func(a, b journal.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
 	var all [][2]float64
 	for _, w := range times {
-		from, to := share(w.Begin, total), share(w.Begin+w.Elapsed, total)
+		from := share(w.Begin, total)
+		to := share(w.Begin+w.Elapsed, total)
 		if n := len(all); n > 0 && from-all[n-1][1] < smallest {
 			all[n-1][1] = max(all[n-1][1], to)
 			continue

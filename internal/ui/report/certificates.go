@@ -60,7 +60,8 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 		}
 		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
 		if c.CA {
-			key[2], key[4] = "ca", c.Name+c.KeyID
+			key[2] = "ca"
+			key[4] = c.Name + c.KeyID
 		}
 		row, known := rows[key]
 		if !known {

@@ -32,7 +32,8 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 		}
 		add := func(file, signer, user, renewer string, days int) *status.ListedCertificate {
 			c := status.ListedCertificate{UsedBy: user, RenewedBy: renewer}
-			c.Host, c.State = host, status.Healthy
+			c.Host = host
+			c.State = status.Healthy
 			c.CertificateFound = credential.CertificateFound{Path: file, Issuer: "kubernetes", IssuerKeyID: signer,
 				KeyID: signer, CA: renewer == "rotation", Until: time.Date(2027, 1, days, 0, 0, 0, 0, time.UTC)}
 			list.Certificates = append(list.Certificates, c)
@@ -45,7 +46,8 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 			100-i%100).Near = i%100 > 70
 		if i < 2 {
 			c := add("/etc/kubernetes/controller-manager.conf", signers[1], "controllers", "timer", -9)
-			c.State, c.Problem = status.Unhealthy, []string{"", "it holds no certificate"}[i]
+			c.State = status.Unhealthy
+			c.Problem = []string{"", "it holds no certificate"}[i]
 		}
 	}
 	text := keyTable(list) + certificateTable(list) + certificateProblems(list)

@@ -58,7 +58,8 @@ func condense(findings []plan.Finding) []plan.Finding {
 	for _, severity := range []plan.Severity{plan.SeverityError, plan.SeverityWarning} {
 		list, counts := examples(slices.DeleteFunc(slices.Clone(findings),
 			func(f plan.Finding) bool { return f.Severity != severity }))
-		shown, omitted := min(len(list), maxFindings), 0
+		shown := min(len(list), maxFindings)
+		omitted := 0
 		all = append(all, list[:shown]...)
 		for _, n := range counts[shown:] {
 			omitted += n
@@ -75,7 +76,8 @@ func condense(findings []plan.Finding) []plan.Finding {
 func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 	// Findings are similar if they differ only in the host and in words with digits, such as addresses and Pod names.
 	variable := regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
-	keys, hosts := make([]string, len(findings)), map[string][]string{}
+	keys := make([]string, len(findings))
+	hosts := map[string][]string{}
 	for i, f := range findings {
 		if f.Host != "" {
 			keys[i] = "host: " + variable.ReplaceAllString(strings.ReplaceAll(f.Message, f.Host, "0"), "")
@@ -87,12 +89,14 @@ func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 		seen[keys[i]]++
 		switch similar := hosts[keys[i]]; {
 		case len(similar) <= maxSimilar || seen[keys[i]] < similarExamples:
-			list, counts = append(list, f), append(counts, 1)
+			list = append(list, f)
+			counts = append(counts, 1)
 		case seen[keys[i]] == similarExamples:
 			others := similar[similarExamples:]
 			f.Remedy = strings.TrimPrefix(fmt.Sprintf("%s\n%d more like this, on %s; %s", f.Remedy, len(others),
 				words.Join(slices.Compact(slices.Clone(others)), similarExamples), seeJSON), "\n")
-			list, counts = append(list, f), append(counts, 1+len(others))
+			list = append(list, f)
+			counts = append(counts, 1+len(others))
 		}
 	}
 	return list, counts

@@ -19,7 +19,8 @@ func Exec(out io.Writer, r remote.Result) error {
 			fmt.Fprintln(w, prefix+strings.TrimRight(line, "\r\n"))
 		}
 	}
-	total, succeeded := 0, 0
+	total := 0
+	succeeded := 0
 	for _, g := range r.Groups {
 		total += len(g.Hosts)
 		status := string(g.Status)

@@ -36,13 +36,15 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
 	o := planOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
-		o.Lines, o.Notes = 0, true
+		o.Lines = 0
+		o.Notes = true
 	}
 	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		o.Color = os.Getenv("NO_COLOR") == ""
 		// A serial console reports no size.
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
-			o.Columns, o.Rows = width, height
+			o.Columns = width
+			o.Rows = height
 		}
 	}
 	return writePlan(out, p, o)

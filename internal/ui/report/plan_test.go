@@ -15,7 +15,8 @@ import (
 
 // "plan --output json" keeps its released format: the same fields, values and omissions.
 func TestPlanJSON(t *testing.T) {
-	unit, file := resource.ID{Kind: "unit", Name: "a.service"}, resource.ID{Kind: "file", Name: "/etc/a"}
+	unit := resource.ID{Kind: "unit", Name: "a.service"}
+	file := resource.ID{Kind: "file", Name: "/etc/a"}
 	id := plan.StepID{Host: "m1", Name: "a"}
 	lost := plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Correct the file", Blocks: true, Loss: "all on them"}
 	p := &plan.Plan{

@@ -23,7 +23,8 @@ func (t *planWriter) visible(p *plan.Plan) (steps []*plan.StepChange, hidden int
 			steps = append(steps, s)
 		case !s.HasWork():
 		case !t.o.Notes && stepname.IsBookkeeping(s.Name):
-			records, hidden = append(records, s), hidden+len(s.Changes)
+			records = append(records, s)
+			hidden += len(s.Changes)
 		default:
 			steps = append(steps, s)
 		}
@@ -52,7 +53,8 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 	steps, _ := t.visible(p)
 	texts := map[string]string{} // thousands of hosts share one copy of a file's text
 	for _, s := range steps {
-		name, host := stepname.Display(string(s.Key())), s.Subject()
+		name := stepname.Display(string(s.Key()))
+		host := s.Subject()
 		add := func(write func(*planWriter)) {
 			var b strings.Builder
 			if write(&planWriter{w: &b, o: planOptions{Lines: t.o.Lines, Notes: t.o.Notes}}); b.Len() > 0 {

@@ -19,7 +19,8 @@ func changeOf(s plan.Step, kind, name string, c resource.Change) plan.StepChange
 func TestPlanOfAFleetListsEachChangeOnce(t *testing.T) {
 	p := &plan.Plan{Hosts: []string{"m1"}}
 	for i := 4; i <= 50; i++ {
-		host, mode := fmt.Sprint("m", i), "0600"
+		host := fmt.Sprint("m", i)
+		mode := "0600"
 		if i == 7 {
 			mode = "0777"
 		}
@@ -35,8 +36,10 @@ func TestPlanOfAFleetListsEachChangeOnce(t *testing.T) {
 
 func TestPlanHidesBookkeeping(t *testing.T) {
 	record := changeOf(plan.Step{StepID: id("m1", "reboot record")}, "file", "/a", resource.Change{What: "mode"})
-	other, blocked := record, record
-	other.Name, blocked.Blocked = "kubelet", []plan.Remark{{Text: "read-only"}}
+	other := record
+	blocked := record
+	other.Name = "kubelet"
+	blocked.Blocked = []plan.Remark{{Text: "read-only"}}
 	for name, c := range map[string]struct {
 		steps       []plan.StepChange
 		full, shown bool

@@ -72,7 +72,8 @@ func TestMarkdownCutsDetailsButNoWarnings(t *testing.T) {
 		want := []string{"settings is removed", "the disk is read-only", "host old1", "from the file", "Omitted to fit"}
 		for i := range warnings {
 			message := fmt.Sprintf("all data in the volume number %d will be lost", i)
-			p.Problems, want = append(p.Problems, plan.Finding{Warning: true, Message: message}), append(want, message)
+			p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: message})
+			want = append(want, message)
 		}
 		text, _ := markdownOf(t, p, plan.Warning{Message: "from the file"})
 		if (len(text) <= MaxComment) != fits || strings.Contains(text, "</details>") != fits {

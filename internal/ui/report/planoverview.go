@@ -28,7 +28,8 @@ func (t *planWriter) stepRows(p *plan.Plan) {
 	rows := byStep(steps)
 	var names, hosts int // column widths
 	for _, r := range rows {
-		names, hosts = max(names, utf8.RuneCountInString(r.name)), max(hosts, utf8.RuneCountInString(r.hostsText(p)))
+		names = max(names, utf8.RuneCountInString(r.name))
+		hosts = max(hosts, utf8.RuneCountInString(r.hostsText(p)))
 	}
 	for _, r := range rows {
 		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.hostsText(p), r.changesText())
@@ -98,7 +99,9 @@ func byStep(steps []*plan.StepChange) []*stepRow {
 		}
 		r.hosts = append(r.hosts, cmp.Or(s.Subject(), wholeCluster))
 		create, update, remove := s.Tally()
-		r.create, r.update, r.remove = r.create+create, r.update+update, r.remove+remove
+		r.create += create
+		r.update += update
+		r.remove += remove
 		if len(s.Changes) == 0 {
 			r.unhealthy++
 		}

@@ -118,9 +118,11 @@ func (t *planWriter) problems(p *plan.Plan) {
 		hosts[q] = append(hosts[q], host)
 	}
 	for _, q := range order {
-		color, word := yellow, "Note"
+		color := yellow
+		word := "Note"
 		if q.Blocks {
-			color, word = red, "Problem"
+			color = red
+			word = "Problem"
 		}
 		who := hostList(hosts[q])
 		if who != "" {
@@ -299,7 +301,8 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 	} else {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
-	shown, hidden := 0, 0
+	shown := 0
+	hidden := 0
 	for _, c := range r.Changes {
 		color := ""
 		switch {

@@ -302,7 +302,8 @@ func TestRemovalsRollUnlessTheyAreBookkeeping(t *testing.T) {
 		files.File{Path: resource.Dir + "/record"}.ID():        false,
 		files.OwnProgram{Path: "/usr/local/bin/a"}.ID():        false,
 	} {
-		p, parallel := planOf("workers", orphan), planOf("", orphan)
+		p := planOf("workers", orphan)
+		parallel := planOf("", orphan)
 		if got := planText(t, p, planOptions{}); strings.Contains(got, says) != rolls {
 			t.Errorf("%s rolls: want %t, got\n%s", orphan, rolls, got)
 		}

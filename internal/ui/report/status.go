@@ -129,7 +129,8 @@ func endpointText(e status.EndpointStatus) string {
 		if len(part.list) == 0 {
 			continue
 		}
-		healthy, unknown := 0, 0
+		healthy := 0
+		unknown := 0
 		for _, b := range part.list {
 			switch b.State {
 			case status.Healthy:

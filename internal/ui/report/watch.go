@@ -44,7 +44,9 @@ func DrawStatuses(live ui.Live, every time.Duration) (begin func(), show func(st
 		}
 	}
 	show = func(s status.Status) error {
-		v.status, v.updatedAt, v.refreshingSince = s, time.Now(), time.Time{}
+		v.status = s
+		v.updatedAt = time.Now()
+		v.refreshingSince = time.Time{}
 		live.Show(v.rows)
 		return nil
 	}
@@ -62,7 +64,8 @@ type watchState struct {
 // rows renders the display to fit within the terminal. It shows the age of the status, the summary, the problems, and
 // then as much of the tables as fits, unhealthy rows first.
 func (v watchState) rows(now time.Time, width, height int) []ui.Row {
-	width, room := max(1, width-1), max(1, height-1)
+	width = max(1, width-1)
+	room := max(1, height-1)
 	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.updatedAt.Format(time.TimeOnly),
 		ui.Elapsed(now.Sub(v.updatedAt)))
 	if v.refreshingSince.IsZero() {
@@ -78,7 +81,8 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	// Drop the summary if that makes all problems fit. If they would not all fit anyway, keep the summary as long as
 	// this many rows remain for problems.
 	const few = 6
-	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1
+	n := max(1, len(v.status.Findings))
+	beside := room - len(rows) - len(sums) - 1
 	if n <= beside || (n > room-len(rows) && beside >= few) {
 		for _, line := range sums {
 			rows = append(rows, ui.Row{Text: line})
@@ -96,7 +100,9 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 
 // nodesText returns a line with the number of healthy nodes and control plane nodes.
 func nodesText(s status.Status) string {
-	nodes, cordoned, planes := 0, 0, 0
+	nodes := 0
+	cordoned := 0
+	planes := 0
 	for _, n := range s.Nodes {
 		if n.State == status.Healthy {
 			nodes++
@@ -126,7 +132,8 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 	}
 	var withFixes, whole, short []ui.Row
 	for _, f := range s.Findings {
-		text, red := findingLine(s.Cluster, f), f.Severity == plan.SeverityError
+		text := findingLine(s.Cluster, f)
+		red := f.Severity == plan.SeverityError
 		if !red {
 			text = "Warning: " + text
 		}
@@ -135,8 +142,8 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 			if i > 0 {
 				line = "  " + line
 			}
-			whole, withFixes = append(whole, ui.Row{Text: line, Red: red}),
-				append(withFixes, ui.Row{Text: line, Red: red})
+			whole = append(whole, ui.Row{Text: line, Red: red})
+			withFixes = append(withFixes, ui.Row{Text: line, Red: red})
 		}
 		fix, _, commands := strings.Cut(f.Remedy, "\n")
 		// Omit the commands of a suggested fix: they take too many rows, and are hard to copy from a changing screen.
@@ -174,7 +181,8 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		}
 		return 3 + shown // A truncated table also needs an "and N more" row.
 	}
-	shown, unhealthy := make([][]statusRow, len(tables)), make([]int, len(tables))
+	shown := make([][]statusRow, len(tables))
+	unhealthy := make([]int, len(tables))
 	for i, t := range tables {
 		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == status.Healthy })
 		unhealthy[i] = len(bad)
@@ -183,7 +191,9 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 	}
 	for i, t := range tables {
 		if left := room + taken(len(shown[i]), len(t.rows)) - taken(len(t.rows), len(t.rows)); left >= 0 {
-			shown[i], unhealthy[i], room = t.rows, len(t.rows), left
+			shown[i] = t.rows
+			unhealthy[i] = len(t.rows)
+			room = left
 		}
 	}
 	var rows []ui.Row

@@ -39,7 +39,8 @@ func largeStatus(t *testing.T, down int) status.Status {
 	}
 	for i := 100; i < 100+down; i++ {
 		n := &s.Nodes[i]
-		n.State, n.Why = status.Unhealthy, "NodeStatusUnknown: Kubelet stopped posting node status."
+		n.State = status.Unhealthy
+		n.Why = "NodeStatusUnknown: Kubelet stopped posting node status."
 		s.Findings = append(s.Findings, plan.Finding{
 			Severity: plan.SeverityError, Host: n.Name, Remedy: "Look at it, or take it out of the cluster file",
 			Message: "the host is unreachable: dialling 10.0.0.1:22: no route to host",

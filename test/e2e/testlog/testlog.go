@@ -38,7 +38,8 @@ func FirstFailure(output []byte) string {
 		line := strings.TrimRight(string(raw), "\n")
 		if failure == nil {
 			if m := failureStart.FindStringSubmatch(line); m != nil {
-				failure, indent = []string{line}, m[1]
+				failure = []string{line}
+				indent = m[1]
 			}
 			continue
 		}

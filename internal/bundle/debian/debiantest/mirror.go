@@ -36,7 +36,8 @@ func Handler(t testing.TB) http.Handler {
 	if err := errors.Join(cacheErr, err); err != nil {
 		t.Fatal(err)
 	}
-	cache, temp := filepath.Join(cache, "kubewright", "debiantest"), t.TempDir()
+	cache = filepath.Join(cache, "kubewright", "debiantest")
+	temp := t.TempDir()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m := served.FindStringSubmatch(r.URL.Path)
 		if m == nil || !fs.ValidPath(m[2]) {

@@ -77,7 +77,8 @@ type Key struct{ entity *openpgp.Entity }
 // NewKey returns a key that was created two days ago and is valid for lifetime from then, or forever if that is 0.
 func NewKey(lifetime time.Duration) Key {
 	config := before(48 * time.Hour)
-	config.Algorithm, config.KeyLifetimeSecs = packet.PubKeyAlgoEdDSA, uint32(lifetime.Seconds())
+	config.Algorithm = packet.PubKeyAlgoEdDSA
+	config.KeyLifetimeSecs = uint32(lifetime.Seconds())
 	return Key{must(openpgp.NewEntity("Test archive", "", "archive@example.com", config))}
 }
 
@@ -114,7 +115,8 @@ func (r Repository) Files() map[string][]byte {
 				if p.Suite != suite {
 					continue
 				}
-				name, deb := fmt.Sprintf("pool/%s_%s_%s.deb", p.Name, p.Version, arch), p.Deb(arch)
+				name := fmt.Sprintf("pool/%s_%s_%s.deb", p.Name, p.Version, arch)
+				deb := p.Deb(arch)
 				files[root+name] = deb
 				index = fmt.Appendf(index, "%sFilename: %s\nSize: %d\nSHA256: %x\n\n", p.control(arch), name, len(deb),
 					sha256.Sum256(deb))
@@ -125,7 +127,8 @@ func (r Repository) Files() map[string][]byte {
 
 			index = compress(index)
 			sum := sha256.Sum256(index)
-			files[dist+dir+"/Packages.gz"], files[fmt.Sprintf("%s%s/by-hash/SHA256/%x", dist, dir, sum)] = index, index
+			files[dist+dir+"/Packages.gz"] = index
+			files[fmt.Sprintf("%s%s/by-hash/SHA256/%x", dist, dir, sum)] = index
 			release += fmt.Sprintf(" %x %d %s/Packages.gz\n", sum, len(index), dir)
 		}
 		if r.Release != nil {

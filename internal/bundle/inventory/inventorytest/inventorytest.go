@@ -39,7 +39,8 @@ func ELF(data []byte) string {
 // GoBinary returns an executable of Go 1.26.8 that holds only build information. The lines are those of
 // "go version -m" without checksums, such as "dep example.com/m v1.0.0".
 func GoBinary(lines ...string) string {
-	padding, modules := strings.Repeat("\x00", 16), ""
+	padding := strings.Repeat("\x00", 16)
+	modules := ""
 	for _, line := range lines {
 		modules += strings.ReplaceAll(line, " ", "\t") + "\t\n"
 	}
@@ -76,7 +77,8 @@ func Store(t *testing.T, images ...Image) (*bundle.Store, *bundle.Bundle) {
 		bundle.PlatformAnnotation: "linux/amd64", bundle.ToolchainAnnotation: "go1.26.8"}}
 	for _, i := range images {
 		layer := put(i.layer(t), nil)
-		layer.MediaType, layer.Annotations = cmp.Or(i.MediaType, types.OCILayerZStd), i.Annotations
+		layer.MediaType = cmp.Or(i.MediaType, types.OCILayerZStd)
+		layer.Annotations = i.Annotations
 		part := put(json.Marshal(v1.Manifest{Config: put([]byte("{}"), nil), Layers: []v1.Descriptor{layer}}))
 		part.Platform = &v1.Platform{OS: "linux", Architecture: "amd64"}
 		part.Annotations = map[string]string{bundle.RefNameAnnotation: "example.com/" + i.Component + ":" + i.Version,

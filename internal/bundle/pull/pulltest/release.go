@@ -70,7 +70,8 @@ func (u *Upstream) addReleases(releases []Release) []byte {
 
 // addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh.
 func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
-	arch, c := r.Arch, u.content
+	arch := r.Arch
+	c := u.content
 	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
 		f := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
 		c[f] = r.Binary(name)
@@ -114,7 +115,8 @@ func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 	w := must(clearsign.Encode(&sums, key.PrivateKey, nil))
 	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(f))
 	check(w.Close())
-	c[f+".asc"], c[path.Dir(f)+"/runc.sha256sum"] = signature.Bytes(), sums.Bytes()
+	c[f+".asc"] = signature.Bytes()
+	c[path.Dir(f)+"/runc.sha256sum"] = sums.Bytes()
 
 	v = r.Versions["helm"]
 	if v != "" {
@@ -122,7 +124,8 @@ func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 		c[f] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
 		var signature bytes.Buffer
 		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
-		c[f+".sha256sum"], c[assets("helm/helm", v)+path.Base(f)+".asc"] = sum(f), signature.Bytes()
+		c[f+".sha256sum"] = sum(f)
+		c[assets("helm/helm", v)+path.Base(f)+".asc"] = signature.Bytes()
 	}
 }
 
@@ -172,7 +175,8 @@ func (r repository) put(kind string, t types.MediaType, content []byte, tags ...
 }
 
 func (r repository) manifest(t types.MediaType, m object, tags ...string) object {
-	m["schemaVersion"], m["mediaType"] = 2, t
+	m["schemaVersion"] = 2
+	m["mediaType"] = t
 	return r.put("manifests", t, canonicalJSON(m), tags...)
 }
 
@@ -188,7 +192,8 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 	config, archives := release.Image(r.name)
 	var layers, ids []any
 	for _, a := range archives {
-		layers, ids = append(layers, r.put("blobs", t[0], gzipped(a))), append(ids, "sha256:"+hexSum(a))
+		layers = append(layers, r.put("blobs", t[0], gzipped(a)))
+		ids = append(ids, "sha256:"+hexSum(a))
 	}
 	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], canonicalJSON(object{"os": "linux",
 		"architecture": release.Arch, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
@@ -200,7 +205,8 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 	index := object{"manifests": []object{other("windows", release.Arch), other("linux", "s390x"), ours,
 		other("unknown", "unknown")}}
 	subject := r.manifest(t[3], index, tag)
-	sum, empty := hexSum(canonicalJSON(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))
+	sum := hexSum(canonicalJSON(index))
+	empty := r.put("blobs", types.OCIConfigJSON, []byte("{}"))
 	signedBy := func(identities ...string) {
 		var signatures []object
 		for _, by := range identities {

@@ -46,7 +46,8 @@ type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
 
 // New serves releases until the test ends.
 func New(t testing.TB, releases ...Release) *Upstream {
-	key, dir := newKey(), t.TempDir()
+	key := newKey()
+	dir := t.TempDir()
 	cert := selfSigned(key).Raw
 	write := func(name string, content []byte) string {
 		check(os.WriteFile(filepath.Join(dir, name), content, 0o600))
@@ -110,7 +111,8 @@ func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 
 func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 	u.mu.Lock()
-	content, change := u.content[strings.TrimPrefix(r.URL.Path, CentralRegion)], u.change
+	content := u.content[strings.TrimPrefix(r.URL.Path, CentralRegion)]
+	change := u.change
 	u.mu.Unlock()
 	var m struct{ MediaType string }
 	if strings.Contains(r.URL.Path, "/manifests/") && json.Unmarshal(content, &m) == nil {

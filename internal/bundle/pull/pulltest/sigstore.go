@@ -106,7 +106,8 @@ func (s Sigstore) Root() []byte {
 // sign signs content with a new key. The identity is an email address, issued by Google, or a workflow URL, issued by
 // GitHub.
 func (s Sigstore) sign(identity string, content []byte) (signature, certificate []byte) {
-	key, issuer := newKey(), Google
+	key := newKey()
+	issuer := Google
 	c := &x509.Certificate{NotBefore: s.at, NotAfter: s.at.Add(10 * time.Minute), EmailAddresses: []string{identity},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
 	if strings.HasPrefix(identity, "https://") {
@@ -198,7 +199,8 @@ func (s Sigstore) entryV2(signed, signature, certificate []byte) object {
 
 // proof returns the inclusion proof for a Merkle tree whose only leaf is body.
 func (s Sigstore) proof(origin string, body []byte) object {
-	root, encode := sha256.Sum256(append([]byte{0}, body...)), base64.StdEncoding.EncodeToString
+	root := sha256.Sum256(append([]byte{0}, body...))
+	encode := base64.StdEncoding.EncodeToString
 	note := origin + "\n1\n" + encode(root[:]) + "\n"
 	signature := encode(append(s.logID()[:4], sign(s.Log, []byte(note))...))
 	return object{"logIndex": "0", "treeSize": "1", "rootHash": root[:],
@@ -207,7 +209,8 @@ func (s Sigstore) proof(origin string, body []byte) object {
 
 // timestamp returns an RFC 3161 timestamp for a signature.
 func (s Sigstore) timestamp(signature []byte) []byte {
-	key, sum := newKey(), sha256.Sum256(signature)
+	key := newKey()
+	sum := sha256.Sum256(signature)
 	onlyTimestamping := pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 37}, Critical: true,
 		Value: must(asn1.Marshal([]asn1.ObjectIdentifier{{1, 3, 6, 1, 5, 5, 7, 3, 8}}))}
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: "timestamps"}, NotBefore: s.ca.NotBefore,

@@ -35,7 +35,8 @@ func Stub(r build.Release, arch string, outdated ...string) Release {
 	}
 	image := func(name string) (any, [][]byte) {
 		const bin = "usr/local/bin/"
-		base, program := []string{bin + "sh"}, bin+path.Base(name)
+		base := []string{bin + "sh"}
+		program := bin + path.Base(name)
 		switch path.Base(name) {
 		case "etcd":
 			base = []string{bin + "etcdctl", bin + "etcdutl"}

@@ -74,7 +74,8 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 		return fmt.Errorf("invalid signature payload: %w", err)
 	}
 	// Kubernetes has signed images under their names in regional registries, so compare only the last path element.
-	of, at := claim.Critical.Identity["docker-reference"], claim.Critical.Image["docker-manifest-digest"]
+	of := claim.Critical.Identity["docker-reference"]
+	at := claim.Critical.Image["docker-manifest-digest"]
 	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(of), "@", ":"), ":")
 	if at != digest.String() || repository != path.Base(name) {
 		return fmt.Errorf("the signature is for a different image, %q", of+"@"+at)

@@ -83,8 +83,10 @@ func TestProvenance(t *testing.T) {
 			check(s.Provenance(by.Identity+".1", content), "signed by someone else")
 			check(s.Attestation(by.Identity, "https://spdx.dev/Document", content), "not SLSA build provenance")
 			check(without(t, good, "tlogEntries"), "its transparency log entry")
-			late, otherLog := s, s
-			late.Delay, otherLog.Log = time.Hour, pulltest.NewSigstore().Log
+			late := s
+			otherLog := s
+			late.Delay = time.Hour
+			otherLog.Log = pulltest.NewSigstore().Log
 			check(otherLog.Provenance(by.Identity, content), "its transparency log entry")
 			if v2 {
 				check(late.Provenance(by.Identity, content), "its certificate")
@@ -115,7 +117,8 @@ func FuzzProvenance(f *testing.F) {
 }
 
 func TestCosign(t *testing.T) {
-	s, by := pulltest.NewSigstore(), Signer{pulltest.Promoter, pulltest.Google}
+	s := pulltest.NewSigstore()
+	by := Signer{pulltest.Promoter, pulltest.Google}
 	root, err := ParseRoot(string(s.Root()))
 	checkError(t, err, "")
 	digest, _, _ := v1.SHA256(strings.NewReader("a"))
@@ -127,7 +130,9 @@ func TestCosign(t *testing.T) {
 	checkError(t, root.Blob(digest, signature, cert, Signer{pulltest.Staging, by.Issuer}), "is signed by")
 	checkError(t, root.Blob(digest, signature, cert, Signer{by.Identity, pulltest.GitHub}), "is signed by")
 
-	late, otherCA, otherLog := s, pulltest.NewSigstore(), s
+	late := s
+	otherCA := pulltest.NewSigstore()
+	otherLog := s
 	late.Delay, otherCA.Log, otherLog.Log = time.Hour, s.Log, otherCA.Log
 	for want, s := range map[string]pulltest.Sigstore{"": s, "outside certificate validity": late,
 		"its certificate": otherCA, "log entry": otherLog} {
@@ -175,7 +180,8 @@ func TestOpenPGP(t *testing.T) {
 	checkError(t, verify(ring, "a"), "") // the key has expired since
 	checkError(t, verify(ring, "b"), "invalid signature")
 	checkError(t, verify(runc, "a"), "unknown entity")
-	made, key.PrimaryIdentity().SelfSignature.KeyLifetimeSecs = made.Add(2*time.Hour), nil
+	made = made.Add(2 * time.Hour)
+	key.PrimaryIdentity().SelfSignature.KeyLifetimeSecs = nil
 	checkError(t, verify(ring, "a"), fmt.Sprintf("--recv-keys %X", key.PrimaryKey.Fingerprint))
 
 	// The advice works: the same key with a later expiry date verifies the signature.

@@ -77,7 +77,8 @@ func (c *Cluster) credentials() {
 		panic(err) // unreachable, here and below: the inputs are constants
 	}
 	sign := func(r pki.Request) (certificate, key []byte) {
-		r.Algorithm, r.Validity = pki.ECDSAP256, time.Hour
+		r.Algorithm = pki.ECDSAP256
+		r.Validity = time.Hour
 		if key, err = pki.NewKey(r.Algorithm); err != nil {
 			panic(err)
 		}
@@ -143,7 +144,8 @@ func (c *Cluster) Start(name, peerURL string) error {
 }
 
 func (c *Cluster) start(m *member, name string) {
-	m.name, m.down = name, false
+	m.name = name
+	m.down = false
 	if m.server != nil {
 		return
 	}
@@ -151,7 +153,8 @@ func (c *Cluster) start(m *member, name string) {
 	if err != nil {
 		panic(err)
 	}
-	m.server, m.url = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server))), "https://"+listener.Addr().String()
+	m.server = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server)))
+	m.url = "https://" + listener.Addr().String()
 	a := handler{c: c, m: m}
 	pb.RegisterClusterServer(m.server, a)
 	pb.RegisterKVServer(m.server, a)

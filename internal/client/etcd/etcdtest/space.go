@@ -16,9 +16,11 @@ const Quota = 8 << 30
 func (c *Cluster) Fill(live int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.live, c.inUse = live, Quota
+	c.live = live
+	c.inUse = Quota
 	for _, m := range c.members {
-		m.size, c.alarms = Quota, append(c.alarms, &pb.AlarmMember{MemberID: m.id, Alarm: pb.AlarmType_NOSPACE})
+		m.size = Quota
+		c.alarms = append(c.alarms, &pb.AlarmMember{MemberID: m.id, Alarm: pb.AlarmType_NOSPACE})
 	}
 }
 

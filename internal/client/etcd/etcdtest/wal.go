@@ -29,7 +29,8 @@ func Segment(member, cluster string, indexes ...uint64) string {
 		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), data)
 		record := number(number(nil, 1, kind), 2, uint64(sum))
 		record = protowire.AppendBytes(protowire.AppendTag(record, 3, protowire.BytesType), data)
-		frame, padding := uint64(len(record)), -len(record)&7
+		frame := uint64(len(record))
+		padding := -len(record) & 7
 		if padding > 0 {
 			frame |= uint64(0x80|padding) << 56
 		}

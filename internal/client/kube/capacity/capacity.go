@@ -64,7 +64,8 @@ func NewPod(pod *corev1.Pod) Pod {
 	p.requests[corev1.ResourcePods] = 1
 	_, p.static = pod.Annotations[corev1.MirrorPodAnnotationKey]
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
-		p.owner, p.daemon = string(owner.UID), owner.Kind == "DaemonSet"
+		p.owner = string(owner.UID)
+		p.daemon = owner.Kind == "DaemonSet"
 	}
 	p.readRules(pod.Spec)
 	return p

@@ -147,7 +147,8 @@ func TestFindIdle(t *testing.T) {
 }
 
 func TestSample(t *testing.T) {
-	nodes, used := []*corev1.Node{worker(t, "gpu", 4, "", gpu).Node}, map[string]int64{"gpu": 1000}
+	nodes := []*corev1.Node{worker(t, "gpu", 4, "", gpu).Node}
+	used := map[string]int64{"gpu": 1000}
 	for i := range 200 {
 		nodes = append(nodes, worker(t, fmt.Sprint("w", i), 4, "", "").Node)
 		used[fmt.Sprint("w", i)] = int64(i)
@@ -164,11 +165,13 @@ func TestSample(t *testing.T) {
 
 // BenchmarkLargest uses 5,000 workers, each of a different kind, and 10,000 pending Pods.
 func BenchmarkLargest(b *testing.B) {
-	w, p := worker(b, "w", 4, "", ""), pod(b, "web", "ReplicaSet", "cpu: 5", "")
+	w := worker(b, "w", 4, "", "")
+	p := pod(b, "web", "ReplicaSet", "cpu: 5", "")
 	var nodes []*corev1.Node
 	for i := range 5000 {
 		n := w.Node.DeepCopy()
-		n.Name, n.Labels["rack"] = fmt.Sprint("w", i), fmt.Sprint(i)
+		n.Name = fmt.Sprint("w", i)
+		n.Labels["rack"] = fmt.Sprint(i)
 		nodes = append(nodes, n)
 	}
 	starved := make([]Pod, 10000)

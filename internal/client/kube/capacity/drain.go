@@ -56,14 +56,18 @@ func NewCluster() *Cluster {
 
 // AddNode adds a node, and takes ownership of it.
 func (c *Cluster) AddNode(node *corev1.Node) {
-	node.ManagedFields, node.Status.Images = nil, nil // these make up most of a Node's size
+	// these make up most of a Node's size
+	node.ManagedFields = nil
+	node.Status.Images = nil
 	h := &host{bin: newBin(node, nil)}
-	c.nodes, c.byName[node.Name] = append(c.nodes, h), h
+	c.nodes = append(c.nodes, h)
+	c.byName[node.Name] = h
 }
 
 // AddVolume records the nodes on which a volume is available.
 func (c *Cluster) AddVolume(pv *corev1.PersistentVolume) {
-	claim, affinity := pv.Spec.ClaimRef, pv.Spec.NodeAffinity
+	claim := pv.Spec.ClaimRef
+	affinity := pv.Spec.NodeAffinity
 	if claim != nil && affinity != nil && affinity.Required != nil && pv.Status.Phase != corev1.VolumeReleased {
 		c.volumes[claim.Namespace+"/"+claim.Name] = affinity.Required
 	}
@@ -140,7 +144,8 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 	for _, name := range unreachable {
 		s.excluded[c.byName[name]] = isUnreachable
 	}
-	outages, down := map[string][]Outage{}, map[string]int{}
+	outages := map[string][]Outage{}
+	down := map[string]int{}
 	for _, p := range s.evict(nodes) {
 		why := s.place(p)
 		if why == "" {
@@ -150,7 +155,8 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 		list := outages[p.on.node.Name]
 		i := slices.IndexFunc(list, func(o Outage) bool { return o.Workload == p.workload })
 		if i < 0 {
-			i, list = len(list), append(list, Outage{Workload: p.workload, Why: why})
+			i = len(list)
+			list = append(list, Outage{Workload: p.workload, Why: why})
 		}
 		list[i].Pods = append(list[i].Pods, p.name)
 		outages[p.on.node.Name] = list
@@ -213,7 +219,8 @@ func (s simulation) evict(nodes []string) (replaced []*resident) {
 
 // place moves a Pod to the first node that takes it. It returns why there is no such node, or "".
 func (s simulation) place(p *resident) string {
-	counts, welcome := map[obstacle]int{}, s.neighborFilter(p)
+	counts := map[obstacle]int{}
+	welcome := s.neighborFilter(p)
 	for _, h := range s.nodes {
 		if h == p.on {
 			continue

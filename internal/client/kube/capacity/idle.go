@@ -52,13 +52,15 @@ func FindIdle(workers []Worker) []Idle {
 		for _, name := range to {
 			received[name] = true
 		}
-		staying, idle = others, append(idle, Idle{w.Node.Name, len(to), w.percent()})
+		staying = others
+		idle = append(idle, Idle{w.Node.Name, len(to), w.percent()})
 	}
 	return idle
 }
 
 func (w Worker) percent() int {
-	has, most := amountsOf(w.Node.Status.Allocatable), int64(0)
+	has := amountsOf(w.Node.Status.Allocatable)
+	most := int64(0)
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
 		sum := int64(0)
 		for _, p := range w.Pods {

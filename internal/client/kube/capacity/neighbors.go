@@ -140,7 +140,8 @@ func (s simulation) neighborFilter(p *resident) filter {
 func (s simulation) spreadFilter(p *resident, c corev1.TopologySpreadConstraint) filter {
 	const honor, ignore = corev1.NodeInclusionPolicyHonor, corev1.NodeInclusionPolicyIgnore
 	t := p.terms(corev1.PodAffinityTerm{TopologyKey: c.TopologyKey, LabelSelector: c.LabelSelector})[0]
-	counts, eligible := s.count(t), map[string]int{}
+	counts := s.count(t)
+	eligible := map[string]int{}
 	for _, h := range s.nodes {
 		selected := ptr.Deref(c.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
 		tolerated := ptr.Deref(c.NodeTaintsPolicy, ignore) == ignore ||

@@ -65,7 +65,8 @@ func Place(starved []Pod, workers []Worker) Pending {
 	var empty []bin
 	var best map[string]bool
 	for _, w := range workers {
-		b, taken := w.emptyCopy(), map[string]bool{}
+		b := w.emptyCopy()
+		taken := map[string]bool{}
 		empty = append(empty, b.clone())
 		for _, p := range starved {
 			if b.fits(p) {
@@ -74,7 +75,8 @@ func Place(starved []Pod, workers []Worker) Pending {
 			}
 		}
 		if len(taken) > len(best) {
-			best, result.Like = taken, w.Node.Name
+			best = taken
+			result.Like = w.Node.Name
 		}
 	}
 	for _, p := range starved {

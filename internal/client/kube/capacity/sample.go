@@ -41,7 +41,8 @@ func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.N
 		seen := map[string]bool{}
 		for _, n := range by {
 			if kind := kindOf(n); !seen[kind] && len(seen) < MaxSample {
-				seen[kind], chosen[n.Name] = true, true
+				seen[kind] = true
+				chosen[n.Name] = true
 			}
 		}
 	}

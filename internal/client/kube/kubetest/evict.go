@@ -100,7 +100,8 @@ func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOp
 	}
 	grace, takes, _ := unstructured.NestedInt64(u.Object, "spec", "terminationGracePeriodSeconds")
 	if options.GracePeriodSeconds != nil {
-		grace, takes = *options.GracePeriodSeconds, *options.GracePeriodSeconds > 0
+		grace = *options.GracePeriodSeconds
+		takes = *options.GracePeriodSeconds > 0
 	}
 	if len(u.GetFinalizers()) == 0 && !(ref.Kind == "Pod" && takes) {
 		delete(a.objects, ref)

@@ -271,7 +271,8 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	metadata := map[string]any{}
 	items = items[min(from, len(items)):]
 	if limit > 0 && len(items) > limit {
-		items, metadata["continue"] = items[:limit], strconv.Itoa(from+limit)
+		items = items[:limit]
+		metadata["continue"] = strconv.Itoa(from + limit)
 	}
 	return map[string]any{"apiVersion": of.APIVersion, "kind": of.Kind + "List", "metadata": metadata,
 		"items": items}, nil
@@ -408,13 +409,16 @@ func (a *API) parsePath(path string) (kube.Ref, bool) {
 	var version string
 	switch {
 	case len(p) > 2 && p[0] == "api":
-		version, p = p[1], p[2:]
+		version = p[1]
+		p = p[2:]
 	case len(p) > 3 && p[0] == "apis":
-		version, p = p[1]+"/"+p[2], p[3:]
+		version = p[1] + "/" + p[2]
+		p = p[3:]
 	}
 	namespace := ""
 	if len(p) > 2 && p[0] == "namespaces" {
-		namespace, p = p[1], p[2:]
+		namespace = p[1]
+		p = p[2:]
 	}
 	for _, k := range a.kinds() {
 		if k.APIVersion == version && k.Plural == p[0] {

@@ -47,14 +47,18 @@ func keysOf(namespace string, set labels.Set) []key {
 
 // rarestKeys returns keys of which each selected object has exactly one. It chooses those with the fewest items.
 func rarestKeys[T any](index map[key][]T, namespaces []string, s labels.Selector) []key {
-	best, fewest := []key{{}}, -1
+	best := []key{{}}
+	fewest := -1
 	consider := func(name string, values []string) {
-		keys, items := []key{}, 0
+		keys := []key{}
+		items := 0
 		for value := range sets.New(values...) {
-			keys, items = append(keys, key{name, value}), items+len(index[key{name, value}])
+			keys = append(keys, key{name, value})
+			items += len(index[key{name, value}])
 		}
 		if len(keys) > 0 && (fewest < 0 || items < fewest) {
-			best, fewest = keys, items
+			best = keys
+			fewest = items
 		}
 	}
 	requirements, _ := s.Requirements()

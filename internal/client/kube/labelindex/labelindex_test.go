@@ -13,7 +13,8 @@ import (
 
 func TestCandidatesIncludeEachMatchOnce(t *testing.T) {
 	sets := []labels.Set{nil, {"a": ""}, {"a": "1"}, {"a": "2", "b": "1"}, {"a": "1", "b": "2"}}
-	objects, selectors := labelindex.Objects[int]{}, labelindex.Selectors[string]{}
+	objects := labelindex.Objects[int]{}
+	selectors := labelindex.Selectors[string]{}
 	for i, set := range sets {
 		objects.Add("x", set, i)
 	}
@@ -41,7 +42,8 @@ func TestCandidatesAreFew(t *testing.T) {
 		"one namespace": func(id string) (string, labels.Set) { return "x", labels.Set{"a": "1", "b": id, "c": "1"} },
 		"equal labels":  func(id string) (string, labels.Set) { return id, labels.Set{"a": "1"} },
 	} {
-		objects, selectors := labelindex.Objects[int]{}, labelindex.Selectors[int]{}
+		objects := labelindex.Objects[int]{}
+		selectors := labelindex.Selectors[int]{}
 		for i := range 1000 {
 			namespace, set := workload(fmt.Sprint(i))
 			objects.Add(namespace, set, i)

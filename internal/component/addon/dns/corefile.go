@@ -16,7 +16,8 @@ func corefile(in component.Context) (string, []plan.Finding) {
 	}
 	servers, problems := upstream(in)
 	problems = append(problems, checkUpstreamFamily(in, servers)...)
-	forward, loop := "", ""
+	forward := ""
+	loop := ""
 	if servers != "" {
 		forward = `    forward . ` + servers + ` {
        max_concurrent 1000
@@ -24,7 +25,8 @@ func corefile(in component.Context) (string, []plan.Finding) {
 `
 		loop = "    loop\n" // detects forwarding loops
 	}
-	domain, settings := in.Cluster.Network.DNSDomain, in.Cluster.Addons.CoreDNS
+	domain := in.Cluster.Network.DNSDomain
+	settings := in.Cluster.Addons.CoreDNS
 	// Extra lines precede forward, because the first forward plugin that matches a name wins.
 	return `.:53 {
     errors

@@ -81,7 +81,10 @@ func annotations(in component.Context) any {
 // addService adds the addresses of the DNS Service to the template values. kubeadm uses only an address of the primary
 // IP family. In a dual-stack cluster our kubelets give Pods both addresses, so the Service needs both.
 func addService(values map[string]any, addresses []netip.Addr) {
-	values["address"], values["addresses"], values["families"], values["policy"] = nil, nil, nil, nil
+	values["address"] = nil
+	values["addresses"] = nil
+	values["families"] = nil
+	values["policy"] = nil
 	if len(addresses) > 0 {
 		values["address"] = addresses[0]
 	}
@@ -96,7 +99,9 @@ func addService(values map[string]any, addresses []netip.Addr) {
 			families = append(families, "IPv6")
 		}
 	}
-	values["addresses"], values["families"], values["policy"] = addresses, families, "RequireDualStack"
+	values["addresses"] = addresses
+	values["families"] = families
+	values["policy"] = "RequireDualStack"
 }
 
 // GuardAddress blocks a cluster file that would change the current cluster IPs of the DNS Service. The API server would

@@ -29,7 +29,8 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	if servers := in.Cluster.Addons.CoreDNS.Upstream; len(servers) > 0 {
 		return strings.Join(servers, " "), nil
 	}
-	inherits, resolves := true, false
+	inherits := true
+	resolves := false
 	type class struct{ fit, trusted bool }
 	nodes := map[class]map[string]int{} // number of nodes per server list
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
@@ -38,7 +39,8 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil { // the content of the user's file is unknown
 			fit = len(f.NameServers) > 0
 		}
-		inherits, resolves = inherits && fit, resolves || f.DNS.Loops()
+		inherits = inherits && fit
+		resolves = resolves || f.DNS.Loops()
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
 			k := class{fit, in.Cluster.RunsStaticPods(h)}
 			if nodes[k] == nil {

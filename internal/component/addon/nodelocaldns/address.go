@@ -79,7 +79,8 @@ func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Ad
 		p := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
 			Why: "Pods learn at once that the DNS cache is down."}
 		if a.Is6() {
-			p.Name, p.Value = "net.ipv6.icmp.ratemask", "0,3-127"
+			p.Name = "net.ipv6.icmp.ratemask"
+			p.Value = "0,3-127"
 		}
 		if _, users := c.PreparationOf(h).Sysctls[p.Name]; !users && !slices.Contains(boot.Parameters, p) {
 			list = append(list, kernel.Sysctl{Name: p.Name, Value: p.Value})

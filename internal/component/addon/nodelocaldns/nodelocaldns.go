@@ -35,7 +35,8 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		// A kubelet that already gives this address to Pods does not wait for the step, so that a failure here cannot
 		// block a repair of the kubelet.
 		if address.IsValid() && !slices.Contains(addresses, address) {
-			addresses, first.Provides = append(addresses, address), []plan.Goal{component.DNSCacheAddress(h.Name)}
+			addresses = append(addresses, address)
+			first.Provides = []plan.Goal{component.DNSCacheAddress(h.Name)}
 		}
 		if len(addresses) == 0 {
 			continue

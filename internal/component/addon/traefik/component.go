@@ -47,9 +47,12 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	r := workload.Rollout{API: api, Namespace: addons.Traefik().Namespace, Name: "traefik",
 		After: component.Prerequisites(c)}
 	if c.Addons.LoadBalancer.Enabled() {
-		r.Kind, r.Spread, r.Service = "Deployment", true, poolService
+		r.Kind = "Deployment"
+		r.Spread = true
+		r.Service = poolService
 	} else {
-		r.Kind, r.SkipsNodes = "DaemonSet", true
+		r.Kind = "DaemonSet"
+		r.SkipsNodes = true
 	}
 	return []workload.Rollout{r}
 }

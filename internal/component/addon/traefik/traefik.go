@@ -73,18 +73,25 @@ func watchedVersions() map[string]string {
 
 // usePool adds a Deployment behind a LoadBalancer Service.
 func usePool(content *addons.Content, c *cluster.Cluster) {
-	ingress, values := c.Addons.Ingress, content.Values
+	ingress := c.Addons.Ingress
+	values := content.Values
 	domains := min(2, ingress.Replicas, len(addons.Nodes(c)))
 	content.Manifest = commonManifest + "---\n" + deploymentManifest + podSpec
 	if domains > 1 { // on a single node, a budget would block every drain
 		content.Manifest += "---\n" + budgetManifest
 	}
-	values["args"], values["podSecurity"], values["httpHostPort"], values["httpsHostPort"] =
-		args(c, poolService), nil, nil, nil
-	values["replicas"], values["minDomains"], values["maxSkew"] = ingress.Replicas, domains, (ingress.Replicas+1)/2
+	values["args"] = args(c, poolService)
+	values["podSecurity"] = nil
+	values["httpHostPort"] = nil
+	values["httpsHostPort"] = nil
+	values["replicas"] = ingress.Replicas
+	values["minDomains"] = domains
+	values["maxSkew"] = (ingress.Replicas + 1) / 2
 
 	// MetalLB assigns addresses only of the Service's IP families.
-	values["annotations"], values["ipFamilyPolicy"], values["ipFamilies"] = nil, nil, nil
+	values["annotations"] = nil
+	values["ipFamilyPolicy"] = nil
+	values["ipFamilies"] = nil
 	dualStack := len(c.Network.ServiceRanges) > 1
 	address, err := netip.ParseAddr(ingress.Address)
 	if err != nil { // no address is set
@@ -99,7 +106,8 @@ func usePool(content *addons.Content, c *cluster.Cluster) {
 		if address.Is4() {
 			family = "IPv4"
 		}
-		values["ipFamilyPolicy"], values["ipFamilies"] = "SingleStack", []string{family}
+		values["ipFamilyPolicy"] = "SingleStack"
+		values["ipFamilies"] = []string{family}
 	}
 }
 
@@ -107,8 +115,10 @@ func usePool(content *addons.Content, c *cluster.Cluster) {
 func useHostPorts(content *addons.Content, in component.Context) {
 	values := content.Values
 	content.Manifest = commonManifest + "---\n" + daemonSetManifest + podSpec
-	values["args"], values["podSecurity"], values["httpHostPort"], values["httpsHostPort"] =
-		args(in.Cluster, hostsService), "privileged", 80, 443
+	values["args"] = args(in.Cluster, hostsService)
+	values["podSecurity"] = "privileged"
+	values["httpHostPort"] = 80
+	values["httpsHostPort"] = 443
 	published := addon.ServiceAddresses{API: in.API, Namespace: addons.Traefik().Namespace, Name: hostsService}
 	for _, h := range addons.Nodes(in.Cluster) {
 		for _, a := range in.Cluster.PodFamilyAddresses(h) { // those of an unreachable host may be unknown

@@ -18,7 +18,10 @@ func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	t.Helper()
 	keys := FreshKeys(t, clustertest.RingCluster(t, ""))
 	plane = clustertest.FactsWithKeys(keys).Kubernetes
-	plane.Formed, plane.API, plane.Kubelet, plane.Joined = true, true, true, true
+	plane.Formed = true
+	plane.API = true
+	plane.Kubelet = true
+	plane.Joined = true
 	plane.Etcd = facts.Etcd{Data: true, Log: true,
 		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
 	ca := credential.CACertificatePath(pki.Kubernetes)
@@ -56,7 +59,8 @@ func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
 	}
 	for name, k := range is {
-		k.Manifests, k.Settings = maps.Clone(k.Manifests), maps.Clone(k.Settings)
+		k.Manifests = maps.Clone(k.Manifests)
+		k.Settings = maps.Clone(k.Settings)
 		if k.API {
 			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
 		}

@@ -22,7 +22,8 @@ func FreshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
 
 // Rotating returns the keys with all of them at the given rotation stage.
 func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
-	keys.Shared, keys.Certificates = maps.Clone(keys.Shared), maps.Clone(keys.Certificates)
+	keys.Shared = maps.Clone(keys.Shared)
+	keys.Certificates = maps.Clone(keys.Certificates)
 	keys.Urgent = true
 	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
 	for _, name := range rotation.Names() {

@@ -54,8 +54,8 @@ func Topologies(t *testing.T) map[string]Recorded {
 		"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	plane.Settings = map[string]string{}
 	serves := plane
-	serves.Etcd, serves.Manifests = facts.Etcd{},
-		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+	serves.Etcd = facts.Etcd{}
+	serves.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	// running returns the hosts of a running cluster whose etcd members have the given addresses.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
 		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
@@ -79,7 +79,8 @@ func Topologies(t *testing.T) map[string]Recorded {
 		k.Manifests["kube-apiserver.yaml"] = "registry.k8s.io/kube-apiserver:" + v
 		return k
 	}
-	older, olderServes := version(plane, "v1.37.0"), version(serves, "v1.37.0")
+	older := version(plane, "v1.37.0")
+	olderServes := version(serves, "v1.37.0")
 	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
 	// API servers.
 	minor := func(api, as string) map[string]facts.Kubernetes {
@@ -94,9 +95,11 @@ func Topologies(t *testing.T) map[string]Recorded {
 		}
 		return is
 	}
-	oldKubelets, oldMembers := running(serves, apart), running(plane, beside)
+	oldKubelets := running(serves, apart)
+	oldMembers := running(plane, beside)
 	for name, k := range oldKubelets {
-		k.KubeletVersion, k.Kubelet = "v1.36.8", len(k.Manifests) > 0
+		k.KubeletVersion = "v1.36.8"
+		k.Kubelet = len(k.Manifests) > 0
 		oldKubelets[name] = k
 	}
 	for name := range beside {
@@ -104,24 +107,31 @@ func Topologies(t *testing.T) map[string]Recorded {
 	}
 	onDocker := running(plane, beside)
 	for name, k := range onDocker {
-		k.Runtime, k.Kubelet, k.KubeletVersion = v1alpha1.Docker, true, "v1.37.1"
+		k.Runtime = v1alpha1.Docker
+		k.Kubelet = true
+		k.KubeletVersion = "v1.37.1"
 		onDocker[name] = k
 	}
-	halfChanged, changed := maps.Clone(onDocker), onDocker["cp1"]
+	halfChanged := maps.Clone(onDocker)
+	changed := onDocker["cp1"]
 	changed.Runtime = v1alpha1.Containerd
 	halfChanged["cp1"] = changed
 	unpinned := running(plane, beside)
 	for name, k := range unpinned {
-		k.Kubelet, k.Checkpoints = true, DefaultCheckpoints()
+		k.Kubelet = true
+		k.Checkpoints = DefaultCheckpoints()
 		if name == "w1" { // an earlier apply stopped this kubelet and removed its CPU checkpoint
-			k.Kubelet, k.Checkpoints.Down, k.Checkpoints.CPU = false, true, facts.Checkpoint{}
+			k.Kubelet = false
+			k.Checkpoints.Down = true
+			k.Checkpoints.CPU = facts.Checkpoint{}
 		}
 		unpinned[name] = k
 	}
 	full := running(plane, beside)
 	for name := range beside {
 		k := full[name]
-		k.Etcd.Alarms, k.Etcd.Leader = []string{"NOSPACE"}, "id-cp1"
+		k.Etcd.Alarms = []string{"NOSPACE"}
+		k.Etcd.Leader = "id-cp1"
 		full[name] = k
 	}
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"

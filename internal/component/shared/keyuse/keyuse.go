@@ -21,7 +21,8 @@ import (
 func Request(c component.Context, r pki.Request) pki.Request {
 	k := c.Keys.OfCA(r.CA)
 	r.Algorithm, r.Validity = pki.Algorithm(c.Cluster.Certificates.Algorithm), c.Cluster.CertificateValidity()
-	r.Trust, r.Chain = k.Trust(), k.LeafChain()
+	r.Trust = k.Trust()
+	r.Chain = k.LeafChain()
 	return r
 }
 

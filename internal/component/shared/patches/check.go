@@ -16,7 +16,8 @@ import (
 
 // checkResult finds the mistakes in a patched object that need no API server, which a new cluster does not have yet.
 func checkResult(kind string, original, result []byte) error {
-	before, after := decode(original), decode(result)
+	before := decode(original)
+	after := decode(result)
 	if err := checkReserved(before, after); err != nil {
 		return err
 	}
@@ -54,7 +55,8 @@ func checkIgnored(object []byte, pointer string) error {
 
 // checkReserved returns an error if two versions of an object differ in a reserved field.
 func checkReserved(before, after map[string]any) error {
-	a, b := reservedFields(before), reservedFields(after)
+	a := reservedFields(before)
+	b := reservedFields(after)
 	for _, path := range slices.Concat(slices.Sorted(maps.Keys(a)), slices.Sorted(maps.Keys(b))) {
 		if !reflect.DeepEqual(a[path], b[path]) {
 			return fmt.Errorf("%s must not change: Kubewright needs it to identify and manage the object", path)

@@ -31,7 +31,8 @@ func newTyped(kind string) any {
 func patched(kind string, original []byte, p v1alpha1.Patch) (object []byte, err error) {
 	defer func() {
 		if recover() != nil { // the libraries panic on some input, such as a map in place of a container's name
-			object, err = nil, errors.New("the patch does not fit the object's structure")
+			object = nil
+			err = errors.New("the patch does not fit the object's structure")
 		}
 	}()
 	if object, err = merge(kind, original, p.Patch); err != nil {

@@ -113,7 +113,9 @@ func (t *target) patch(p v1alpha1.Patch, name string) error {
 		return fmt.Errorf("cannot patch %s: %s", t.ref,
 			kubeapi.SafeMessage(err, &unstructured.Unstructured{Object: p.Patch}))
 	}
-	t.Object.Object, t.Ignored, t.Patches = content, append(t.Ignored, p.Ignore...), append(t.Patches, name)
+	t.Object.Object = content
+	t.Ignored = append(t.Ignored, p.Ignore...)
+	t.Patches = append(t.Patches, name)
 	return nil
 }
 

@@ -43,7 +43,8 @@ func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f fac
 	r := etcdmember.Retired{DataDir: cmp.Or(member.DataDir, e.DataDir), Name: host, PeerURL: member.PeerURL,
 		MemberID: member.ID}
 	if e.Events() {
-		r.Client, r.Dissolved = etcdmember.EventsClient, len(e.Hosts) == 0
+		r.Client = etcdmember.EventsClient
+		r.Dissolved = len(e.Hosts) == 0
 	}
 	for _, h := range e.Hosts {
 		r.Servers = append(r.Servers, e.ClientURL(h))

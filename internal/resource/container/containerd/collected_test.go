@@ -15,8 +15,9 @@ import (
 func TestCollectedImagesBesideTheBundle(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	c := newContainerd(t, m)
-	own, shared, web := imageWith(t, m, "r/own:1", "a"), imageWith(t, m, "r/shared:1", "b"),
-		imageWith(t, m, "r/web:1", "a", "c")
+	own := imageWith(t, m, "r/own:1", "a")
+	shared := imageWith(t, m, "r/shared:1", "b")
+	web := imageWith(t, m, "r/web:1", "a", "c")
 	m.Apply(t, Images{Images: []Image{own, shared}})
 	// The bundle's set hands an image over to the applications.
 	ours := Images{Images: []Image{own}, Spared: []string{shared.Name, web.Name}}

@@ -124,7 +124,9 @@ func (i Images) lastKnown(env *resource.Env, r imageChanges) resource.Observed {
 		Note: "containerd is not running, so its images are assumed to be unchanged; they are checked once it runs"}
 	for _, want := range i.Images {
 		if is := r.Loaded[want.Name]; is != "" {
-			o.Values[want.Name], o.Values[want.Name+" state"], o.Values[want.Name+" pinned"] = is, "complete", pinned
+			o.Values[want.Name] = is
+			o.Values[want.Name+" state"] = "complete"
+			o.Values[want.Name+" pinned"] = pinned
 		}
 	}
 	return o
@@ -265,7 +267,8 @@ const imageComplete = "complete"
 func (i Images) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, want := range i.Images {
-		is, state := o.Value(want.Name), o.Value(want.Name+" state")
+		is := o.Value(want.Name)
+		state := o.Value(want.Name + " state")
 		switch {
 		case is == "":
 			changes = append(changes,
@@ -434,7 +437,8 @@ func readManifest(ctx context.Context, env *resource.Env, image Image) (resource
 		return m, fmt.Errorf("blob %s is not an image manifest", image.Manifest)
 	}
 	// An OCI manifest may omit its media type.
-	m.MediaType, m.Config = cmp.Or(manifest.MediaType, imagespec.MediaTypeImageManifest), manifest.Config
+	m.MediaType = cmp.Or(manifest.MediaType, imagespec.MediaTypeImageManifest)
+	m.Config = manifest.Config
 	if m.Configuration, err = readBlob(ctx, env.Blob, m.Config.Digest.String(), maxManifest); err != nil {
 		return m, fmt.Errorf("fetching the image configuration: %w", err)
 	}

@@ -56,8 +56,10 @@ func (c *testContainerd) Remove(_ context.Context, _ string, images []string) er
 	for _, name := range images {
 		delete(c.images, name)
 	}
-	content, layers := c.content, c.layers
-	c.content, c.layers = map[string]bool{}, map[string]string{}
+	content := c.content
+	layers := c.layers
+	c.content = map[string]bool{}
+	c.layers = map[string]string{}
 	for _, i := range c.images {
 		m := c.storeMetadata(i.digest)
 		for _, l := range m.Layers {
@@ -74,7 +76,8 @@ func (c *testContainerd) storeMetadata(manifest string) resource.ImageManifest {
 	if err != nil {
 		panic(err)
 	}
-	c.content[m.Digest], c.content[m.Config.Digest.String()] = true, true
+	c.content[m.Digest] = true
+	c.content[m.Config.Digest.String()] = true
 	return m
 }
 
@@ -208,7 +211,8 @@ func buildImage(t *testing.T, m *resourcetest.RootMachine, name, mediaType strin
 	config := imagespec.Image{Author: name}
 	for _, l := range layers {
 		d := add(mediaType, l)
-		manifest.Layers, config.RootFS.DiffIDs = append(manifest.Layers, d), append(config.RootFS.DiffIDs, d.Digest)
+		manifest.Layers = append(manifest.Layers, d)
+		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, d.Digest)
 	}
 	manifest.Config = add(imagespec.MediaTypeImageConfig, encode(config))
 	return Image{name, m.Blobs.Add(encode(manifest))}
@@ -248,7 +252,8 @@ func TestImagesComeAndGo(t *testing.T) {
 
 func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
-	a, b := imageWith(t, m, "r/a:1", "shared", "of a"), imageWith(t, m, "r/b:1", "shared", "of b")
+	a := imageWith(t, m, "r/a:1", "shared", "of a")
+	b := imageWith(t, m, "r/b:1", "shared", "of b")
 	i := Images{Images: []Image{a, b}}
 	for _, c := range []struct {
 		name   string
@@ -343,7 +348,8 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 func TestImagesThatAreNotNeededAnyMoreAreUnpinned(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	c := newContainerd(t, m)
-	a1, a2 := imageWith(t, m, "r/a:1", "one"), imageWith(t, m, "r/a:2", "two")
+	a1 := imageWith(t, m, "r/a:1", "one")
+	a2 := imageWith(t, m, "r/a:2", "two")
 	before := m.Apply(t, Images{Images: []Image{a1}})
 	next := Images{Images: []Image{a2}}
 	if got := m.Differs(t, next); len(got) != 2 ||

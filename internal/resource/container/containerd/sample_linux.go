@@ -53,7 +53,8 @@ func sampleLabels(root string, mounts []mount.Mount) map[string]string {
 		}
 		info, err := entry.Info()
 		if err == nil && info.Size() > s.Size {
-			s.File, s.Size = name, info.Size()
+			s.File = name
+			s.Size = info.Size()
 		}
 		return err
 	})

@@ -61,7 +61,9 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 		s.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
 	}
 	if s.Damage != "" {
-		s.Aside, s.OnlyBundle, s.Sharing = nextAside(env, root), i.holdsOnlyOwn(env), otherNamespaces(env)
+		s.Aside = nextAside(env, root)
+		s.OnlyBundle = i.holdsOnlyOwn(env)
+		s.Sharing = otherNamespaces(env)
 		return s
 	}
 	for _, image := range i.Images {
@@ -117,7 +119,8 @@ func (i Images) holdsOnlyOwn(env *resource.Env) bool {
 		var m imagespec.Manifest
 		b, _ := resource.ReadUpTo(env, i.blobPath(image.Manifest), maxManifest)
 		_ = json.Unmarshal(b, &m) // the configuration of an unreadable manifest counts as another image
-		own[image.Manifest], own[m.Config.Digest.String()] = true, true
+		own[image.Manifest] = true
+		own[m.Config.Digest.String()] = true
 	}
 	dir := path.Join(i.root(), contentPlugin, "blobs")
 	algorithms, err := env.Files.List(dir)

@@ -30,9 +30,13 @@ type storeFixture struct {
 }
 
 func newStoreFixture(t *testing.T) storeFixture {
-	m, host := resourcetest.NewRootMachine(t), hosttest.New("m1", nil)
+	m := resourcetest.NewRootMachine(t)
+	host := hosttest.New("m1", nil)
 	env := host.Env(nil)
-	m.Systemd, m.Kernel, m.Exec, m.CRI = env.Systemd, env.Kernel, env.Exec, env.CRI
+	m.Systemd = env.Systemd
+	m.Kernel = env.Kernel
+	m.Exec = env.Exec
+	m.CRI = env.CRI
 	host.SetRuntime(&hosttest.Runtime{})
 	for _, unit := range []string{"kubelet.service", "containerd.service", "kubepods.slice"} {
 		host.DeclareUnit(unit, true, true)
@@ -50,7 +54,8 @@ func newStoreFixture(t *testing.T) storeFixture {
 }
 
 func (f storeFixture) failPlugin(why string) {
-	f.containerd.broken, f.containerd.plugins = true, []string{container.MetadataPlugin + ": " + why}
+	f.containerd.broken = true
+	f.containerd.plugins = []string{container.MetadataPlugin + ": " + why}
 }
 
 // restartBesideSandbox restarts containerd while the sandbox "c0ffee" runs. containerd then lists the known sandboxes.
@@ -138,7 +143,8 @@ func TestRebuildResumes(t *testing.T) {
 	f.host.SetMounts("/run/netns/cni-1", "/run/netns/other")
 	f.host.Before = func(op string) error {
 		if strings.HasPrefix(op, "unmount") {
-			f.containerd.runs, f.containerd.broken = false, false
+			f.containerd.runs = false
+			f.containerd.broken = false
 			return errors.New("interrupted")
 		}
 		return nil

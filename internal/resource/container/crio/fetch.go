@@ -22,7 +22,8 @@ const maxManifest = 4 << 20
 // fetch returns the images' manifests, keyed by image name, and writes each of their blobs once to dir. It uses the
 // layout of the "dir" transport of containers/image, which, unlike an OCI layout, also accepts Docker manifests.
 func fetch(ctx context.Context, env *resource.Env, dir string, images []containerd.Image) (map[string][]byte, error) {
-	manifests, sizes := map[string][]byte{}, map[digest.Digest]int64{}
+	manifests := map[string][]byte{}
+	sizes := map[digest.Digest]int64{}
 	for _, image := range images {
 		content, blobs, err := readManifest(ctx, env, image.Manifest)
 		if err != nil {
@@ -58,7 +59,8 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 // writeManifests writes the manifest of an image to dir. If the image is named by the digest of a multi-platform index,
 // it also writes that index, because CRI-O finds such an image only if the index is stored with it.
 func writeManifests(ctx context.Context, env *resource.Env, dir string, image containerd.Image, manifest []byte) error {
-	private, name := resource.Attributes{Mode: 0o600}, "manifest.json"
+	private := resource.Attributes{Mode: 0o600}
+	name := "manifest.json"
 	if _, named, _ := strings.Cut(image.Name, "@"); named != "" && named != image.Manifest {
 		index, err := env.Blob(ctx, named)
 		if err != nil {

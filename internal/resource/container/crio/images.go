@@ -50,7 +50,8 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if i.Root == "" {
 		o.Note = "CRI-O is not responding, so its images are assumed to be unchanged"
 		for _, want := range i.Images {
-			o.State, o.Values[want.Name] = resource.Present, want.Manifest
+			o.State = resource.Present
+			o.Values[want.Name] = want.Manifest
 		}
 		return o, nil
 	}
@@ -87,7 +88,9 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 	for _, want := range i.missing(o) {
 		c := resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load}
 		if is := o.Value(want.Name); is != "" {
-			c.Action, c.Old, c.New = "", resource.ShortDigest(is), resource.ShortDigest(want.Manifest)
+			c.Action = ""
+			c.Old = resource.ShortDigest(is)
+			c.New = resource.ShortDigest(want.Manifest)
 		}
 		changes = append(changes, c)
 	}
@@ -101,7 +104,8 @@ func (i Images) missing(o resource.Observed) []containerd.Image {
 
 // Apply imports the missing images from temporary files.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
-	dir, missing := path.Join(i.Root, "kubewright-import"), i.missing(before)
+	dir := path.Join(i.Root, "kubewright-import")
+	missing := i.missing(before)
 	defer func() { err = errors.Join(err, env.Files.RemoveAll(dir)) }()
 	manifests, err := fetch(ctx, env, dir, missing)
 	if err != nil {

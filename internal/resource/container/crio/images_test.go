@@ -12,7 +12,8 @@ import (
 )
 
 func TestImagesDiffer(t *testing.T) {
-	ours, other := resource.DigestOf([]byte("ours")), resource.DigestOf([]byte("other"))
+	ours := resource.DigestOf([]byte("ours"))
+	other := resource.DigestOf([]byte("other"))
 	images := Images{Root: "/r", Images: []containerd.Image{{Name: "r/a:1", Manifest: ours}}}
 	for _, c := range []struct{ name, held, data, old string }{
 		{"loaded", "r/a:1", `"manifest": "OURS", "manifest-OURS": "OURS"`, ""},

@@ -51,7 +51,8 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 		}
 		names = append(names, b.Digest.Encoded())
 		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == b.Digest }) {
-			a.blobs, a.size = append(a.blobs, b), a.size+b.Size
+			a.blobs = append(a.blobs, b)
+			a.size += b.Size
 		}
 	}
 	a.images = append(a.images, archiveEntry{Config: names[0], RepoTags: []string{image.Name}, Layers: names[1:]})
@@ -61,7 +62,8 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 // write writes the archive to w. manifest.json is written last, so that Docker loads nothing unless all blobs were
 // verified.
 func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) error {
-	t, progress := tar.NewWriter(w), resource.Counted{What: "images", Total: a.size, Env: env}
+	t := tar.NewWriter(w)
+	progress := resource.Counted{What: "images", Total: a.size, Env: env}
 	for _, b := range a.blobs {
 		if err := t.WriteHeader(&tar.Header{Name: b.Digest.Encoded(), Mode: 0o600, Size: b.Size}); err != nil {
 			return err

@@ -53,7 +53,8 @@ func Start(t testing.TB) Server {
 // New writes the credentials of a server, and starts nothing.
 func New(t testing.TB) Server {
 	t.Helper()
-	address, ca := FreeAddress(t), resourcetest.Ours()
+	address := FreeAddress(t)
+	ca := resourcetest.Ours()
 	s := Server{Dir: t.TempDir(), Env: hosttest.New("m", nil).Env(nil),
 		API: kubeapi.API{Kubeconfig: "/conf", Servers: []string{address}}}
 	s.Env.Kube = &kube.Pool{}
@@ -128,7 +129,9 @@ func (s Server) StartProgram(t testing.TB, line string) (stop func()) {
 		t.Fatal(err)
 	}
 	stop = sync.OnceFunc(func() {
-		_, _ = c.Process.Kill(), c.Wait() // The exit status of a killed program has no meaning.
+		// The exit status of a killed program has no meaning.
+		_ = c.Process.Kill()
+		_ = c.Wait()
 		if t.Failed() {
 			t.Logf("the log of %s ends with:\n%s", filepath.Base(c.Path), log.Bytes()[max(0, log.Len()-logTail):])
 		}
@@ -151,7 +154,8 @@ func Command(t testing.TB, dir, line string) *exec.Cmd {
 	t.Helper()
 	words := strings.Fields(line)
 	c := exec.CommandContext(t.Context(), Program(t, words[0]), words[1:]...)
-	c.Dir, c.Env = dir, []string{"HOME=" + dir, "KUBECONFIG=" + filepath.Join(dir, "conf")}
+	c.Dir = dir
+	c.Env = []string{"HOME=" + dir, "KUBECONFIG=" + filepath.Join(dir, "conf")}
 	return c
 }
 
