@@ -112,6 +112,7 @@ func TestAddonDefaults(t *testing.T) {
 			t.Errorf("%s: got %s, %v; want %s", c[0], got, err, c[1])
 		}
 	}
+
 	unused, err := json.Marshal(mustParse(t, "kubeProxy: {mode: ipvs}"))
 	for _, field := range []string{"localStorage", "loadBalancer", "ingress", "manifests", "charts", "strictARP"} {
 		if err != nil || strings.Contains(string(unused), field) {

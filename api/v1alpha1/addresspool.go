@@ -50,6 +50,7 @@ func parseAddressRange(text string) (AddressRange, error) {
 		}
 		return rangeOf(p), nil
 	}
+
 	from, to, isRange := strings.Cut(text, "-")
 	if !isRange {
 		to = from

@@ -55,6 +55,7 @@ func (v *validation) checkAdmission(a APIServer) {
 			v.wrongOrMissing(fmt.Sprintf("%s.exemptNamespaces[%d]", security, i), name, "the name of a namespace")
 		}
 	}
+
 	v.between(limit, a.EventRateLimit, 1, 100_000)
 	for _, field := range []string{security, limit} {
 		if a.OwnAdmission() && v.isSet(field) {

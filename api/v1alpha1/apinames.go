@@ -17,6 +17,7 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 		}
 		return strings.TrimSuffix(strings.ToLower(san), ".")
 	}
+
 	names := []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")}
 	for _, h := range v.hosts {
@@ -24,10 +25,12 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 			names = append(names, h.Address)
 		}
 	}
+
 	reserved := map[string]bool{}
 	for _, name := range names {
 		reserved[canonical(name)] = name != ""
 	}
+
 	for i, h := range v.hosts {
 		if !slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) {
 			continue
@@ -38,10 +41,12 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 					"API, so this worker's kubelet gets no serving certificate: logs, exec and metrics fail on it", san))
 			}
 		}
+
 		check("name", h.Name)
 		for _, a := range h.InternalAddresses {
 			check("internalAddresses", a)
 		}
+
 		if _, err := netip.ParseAddr(h.Address); err == nil && len(h.InternalAddresses) == 0 {
 			check("address", h.Address)
 		}

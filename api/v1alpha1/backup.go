@@ -99,6 +99,7 @@ func (b *Backup) setDefaults(cluster string) {
 		b.Retention.Hourly = 48
 	}
 	b.Directory = cmp.Or(b.Directory, DefaultBackups)
+
 	for i := range b.S3 {
 		s := &b.S3[i]
 		s.Name = cmp.Or(s.Name, s.Bucket)
@@ -126,12 +127,14 @@ func (v *validation) checkBackup(b Backup) {
 				"%q is invalid", b.Schedule)
 		}
 	}
+
 	v.between("backup.retention.hourly", b.Retention.Hourly, 0, 1000)
 	v.between("backup.retention.daily", b.Retention.Daily, 0, 1000)
 	v.between("backup.retention.weekly", b.Retention.Weekly, 0, 1000)
 	if b.Directory != "" {
 		v.checkDedicatedDirectory("backup.directory", b.Directory, DefaultBackups)
 	}
+
 	for i, r := range b.Recipients {
 		if _, err := age.ParseX25519Recipient(r); err != nil {
 			what := "%q is not an age public key"
@@ -143,6 +146,7 @@ func (v *validation) checkBackup(b Backup) {
 				"an age public key, which starts with age1; create one with \"kubewright backup key\"", what, r)
 		}
 	}
+
 	for i, s := range b.S3 {
 		field := fmt.Sprintf("backup.s3[%d]", i)
 		if !bucketName().MatchString(s.Bucket) {
@@ -154,12 +158,14 @@ func (v *validation) checkBackup(b Backup) {
 			v.reject(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
 				withoutSecrets(s.Endpoint))
 		}
+
 		v.matches(field+".prefix", s.Prefix, objectPrefix, "letters, digits, and any of - _ . and / between them")
 		name := cmp.Or(s.Name, s.Bucket)
 		if slices.ContainsFunc(b.S3[:i],
 			func(o S3Store) bool { return cmp.Or(o.Name, o.Bucket) == name && name != "" }) {
 			v.reject(field+".name", "a unique name", "%s is given twice", name)
 		}
+
 		v.checkStoreLogin(field, s)
 		if s.Proxy != nil {
 			v.checkProxyURL(field+".proxy", s.Proxy.URL)
@@ -183,6 +189,7 @@ func (v *validation) checkStoreLogin(field string, s S3Store) {
 	case !s.InstanceRole:
 		v.checkCredentials(field+".credentials", c)
 	}
+
 	t := s.SessionToken
 	if t == nil {
 		return

@@ -67,6 +67,7 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 		v.reject(field, "network.plugin calico, or remove this section", "network.plugin is %s", n.Plugin)
 		return
 	}
+
 	v.between(field+".typha", o.Typha, 1, 20)
 	if o.Typha > c.nodes() && !v.hasProblem(field+".typha") {
 		v.reject(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
@@ -80,9 +81,11 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 		}
 		return
 	}
+
 	oneOf(v, field+".encapsulation", o.Encapsulation, VXLAN, "vxlan-cross-subnet", IPIP, "ipip-cross-subnet", "none")
 	v.between(field+".blockSize", o.BlockSize, 20, 32)
 	v.between(field+".blockSizeIPv6", o.BlockSizeIPv6, 116, 128)
+
 	for _, p := range pods {
 		size := o.BlockSize
 		at := field + ".blockSize"

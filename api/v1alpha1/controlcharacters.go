@@ -24,6 +24,7 @@ func (d *document) noteControlCharacter(field, value string) {
 	case strings.HasPrefix(withoutPool(field), "hostPreparation.sysctls."):
 		allowed = "\t" // sysctl(8) prints tabs between numbers
 	}
+
 	for _, r := range value {
 		if unicode.IsControl(r) && !strings.ContainsRune(allowed, r) {
 			if d.controls == nil {

@@ -67,11 +67,13 @@ func (v *validation) checkCoreDNS(c *Cluster) {
 		v.reject(field+".corefile", "those lines in your Corefile",
 			"extraLines and zones extend only the default Corefile")
 	}
+
 	v.checkUpstreams(field+".upstream", dns.Upstream, netip.ParseAddr)
 	v.checkExtraLines(field+".extraLines", dns.ExtraLines)
 	if !v.checkCount(field+".zones", len(dns.Zones), maxZones) {
 		return
 	}
+
 	domain := cmp.Or(c.Network.DNSDomain, "cluster.local")
 	listed := map[string]bool{}
 	for i, z := range dns.Zones {
@@ -87,6 +89,7 @@ func (v *validation) checkCoreDNS(c *Cluster) {
 		case len(z.Upstream) == 0 && strings.TrimSpace(z.ExtraLines) == "":
 			v.reject(at, "upstream or extraLines", "the zone cannot answer any query")
 		}
+
 		listed[z.Name] = true
 		v.checkUpstreams(at+".upstream", z.Upstream, serverAddress)
 		v.checkExtraLines(at+".extraLines", z.ExtraLines)
@@ -105,6 +108,7 @@ func (v *validation) checkUpstreams(field string, servers []string, parse func(s
 	if len(servers) > maxUpstreams {
 		v.reject(field, fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(servers))
 	}
+
 	for i, s := range servers {
 		ip, err := parse(s)
 		switch at := fmt.Sprintf("%s[%d]", field, i); {
@@ -144,6 +148,7 @@ func (v *validation) checkExtraLines(field, lines string) {
 		v.reject(field, fmt.Sprintf("at most %d", maxExtraBytes), "it has %d bytes", len(lines))
 		return
 	}
+
 	depth := 0
 	for _, token := range corefileToken().FindAllString(lines, -1) {
 		if token == "{" && depth >= 0 {
@@ -152,6 +157,7 @@ func (v *validation) checkExtraLines(field, lines string) {
 			depth--
 		}
 	}
+
 	if depth != 0 {
 		v.reject(field, "a } after each {, both with spaces around them", "its braces do not match")
 	}

@@ -127,14 +127,17 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		d.empty[field] = true
 		return // null is treated as unset
 	}
+
 	n = d.expandShorthand(n, field, v.Type())
 	switch v.Kind() {
 	case reflect.Pointer:
 		p := reflect.New(v.Type().Elem())
 		d.decode(n, field, p.Elem())
 		v.Set(p)
+
 	case reflect.Struct:
 		d.decodeStruct(n, field, v)
+
 	case reflect.Slice:
 		if n.Kind != yaml.SequenceNode {
 			d.reject(field, listHint(field), "it is %s", kindOf(n))
@@ -144,15 +147,19 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 			d.reject(field, fmt.Sprintf("at most %d", maxItems), "the list has %d entries", len(n.Content))
 			return
 		}
+
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, c := range n.Content {
 			d.decode(c, fmt.Sprintf("%s[%d]", field, i), v.Index(i))
 		}
+
 		if words, ok := v.Interface().([]string); ok && commandField().MatchString(field) {
 			d.commands[field] = words
 		}
+
 	case reflect.Map:
 		d.decodeMap(n, field, v)
+
 	default:
 		d.decodeScalar(n, field, v)
 	}
@@ -169,6 +176,7 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 		if !d.visit(k) {
 			return keys, values
 		}
+
 		switch {
 		case k.Tag == "!!merge":
 			merges = append(merges, value)
@@ -185,15 +193,18 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 			values[k.Value] = value
 		}
 	}
+
 	for _, m := range merges {
 		list := []*yaml.Node{m}
 		if m.Kind == yaml.SequenceNode {
 			list = m.Content
 		}
+
 		for _, from := range list {
 			if !d.visit(from) {
 				return keys, values
 			}
+
 			if from.Kind == yaml.AliasNode {
 				from = from.Alias
 			}
@@ -205,6 +216,7 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 				d.reject(field, "", "merge keys (<<) are nested too deeply")
 				return keys, values
 			}
+
 			more, of := d.pairs(from, field, depth+1)
 			for _, k := range more {
 				if values[k.Value] == nil {
@@ -228,12 +240,14 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		d.reject(field, "a map with the fields "+strings.Join(names, ", "), "it is %s", kindOf(n))
 		return
 	}
+
 	fields := fieldsOf(v.Type())
 	keys, values := d.pairs(n, field, 0)
 	for _, k := range keys {
 		if d.exhausted() {
 			return
 		}
+
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
@@ -271,6 +285,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamTypes()[upstreamKinds[withoutPool(field)]])))
 		return
 	}
+
 	v.Set(reflect.MakeMap(v.Type()))
 	keys, values := d.pairs(n, field, 0)
 	for _, k := range keys {
@@ -286,6 +301,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		d.reject(field, expectedType(v), "it is %s", kindOf(n))
 		return
 	}
+
 	switch v.Kind() {
 	case reflect.String:
 		if !hasText(n) {
@@ -295,6 +311,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		d.noteControlCharacter(field, n.Value)
 		d.countRange(n.Value)
 		v.SetString(n.Value)
+
 	case reflect.Bool:
 		var b bool
 		n = unquoted(n)
@@ -303,6 +320,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			return
 		}
 		v.SetBool(b)
+
 	case reflect.Int:
 		var i int
 		n = unquoted(n)
@@ -312,6 +330,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		}
 		d.warnAboutOctal(field, n, int64(i))
 		v.SetInt(int64(i))
+
 	default:
 		panic("unsupported type for a cluster file field: " + v.Type().String())
 	}
@@ -370,6 +389,7 @@ func kindOf(n *yaml.Node) string {
 	case yaml.AliasNode:
 		return "an alias"
 	}
+
 	switch n.Tag {
 	case "!!int", "!!float":
 		return "a number"

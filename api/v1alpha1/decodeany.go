@@ -23,6 +23,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any 
 	if !d.visit(n) || !d.visitAny(field, depth) {
 		return nil
 	}
+
 	switch n.Kind {
 	case yaml.AliasNode:
 		value := d.decodeAny(n.Alias, field, depth+1, of)
@@ -42,6 +43,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any 
 		}
 		return list
 	}
+
 	if (of == "string" || of == "duration") && hasText(n) {
 		return n.Value
 	}
@@ -57,6 +59,7 @@ func (d *document) visitAny(field string, depth int) bool {
 		d.reject(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
 		return false
 	}
+
 	d.values++
 	if d.values > maxAnyValues {
 		d.reject(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values when YAML aliases are expanded")

@@ -22,6 +22,7 @@ func (v *validation) checkDecryption(d Decryption) {
 	case len(d.Command) > 0 && d.Command[0] == "":
 		v.wrongOrMissing(field+"[0]", "", want)
 	}
+
 	for name, list := range map[string][]string{"suffixes": d.Suffixes, "skip": d.Skip} {
 		for i, suffix := range list {
 			if !pathEnding().MatchString(suffix) {

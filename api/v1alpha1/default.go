@@ -22,6 +22,7 @@ func (c *Cluster) setDefaults() {
 			h.InternalAddresses = []string{h.Address}
 		}
 	}
+
 	c.HostPreparation.setDefaults()
 	if t := &c.TimeSync; t.Mode == "" {
 		t.Mode = "leave"
@@ -29,6 +30,7 @@ func (c *Cluster) setDefaults() {
 			t.Mode = "chrony"
 		}
 	}
+
 	c.TimeSync.ServerHosts = expandAll(c.TimeSync.ServerHosts)
 	c.Etcd.Events.Hosts = expandAll(c.Etcd.Events.Hosts)
 	c.Runtime.setDefaults()
@@ -49,6 +51,7 @@ func (p *HostPreparation) setDefaults() {
 	if p.Swap == nil {
 		p.Swap = new(false)
 	}
+
 	p.Firewall = cmp.Or(p.Firewall, Open)
 	p.SELinux = cmp.Or(p.SELinux, Permissive)
 	p.OpenFiles = cmp.Or(p.OpenFiles, defaultOpenFiles)
@@ -88,6 +91,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	if len(n.ServiceRanges) == 0 {
 		n.ServiceRanges = []string{"10.96.0.0/16"}
 	}
+
 	n.NodeMask = cmp.Or(n.NodeMask, 24)
 	n.NodeMaskIPv6 = cmp.Or(n.NodeMaskIPv6, 64)
 	n.DNSDomain = cmp.Or(n.DNSDomain, "cluster.local")
@@ -98,6 +102,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	if n.Masquerade == nil {
 		n.Masquerade = new(n.Plugin != Routed) // with routed, routers have routes to Pods
 	}
+
 	e := &c.Etcd
 	e.Quota = cmp.Or(e.Quota, "8Gi")
 	e.CompactionMode = cmp.Or(e.CompactionMode, "periodic")
@@ -106,6 +111,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	e.DataDir = cmp.Or(e.DataDir, "/var/lib/etcd")
 	e.ClientPort = cmp.Or(e.ClientPort, 2379)
 	e.PeerPort = cmp.Or(e.PeerPort, 2380)
+
 	if e.Events.Wanted() {
 		e.Events.ClientPort = cmp.Or(e.Events.ClientPort, 2382)
 		e.Events.PeerPort = cmp.Or(e.Events.PeerPort, 2383)
@@ -114,6 +120,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	if e.External.Wanted() {
 		e.External.Prefix = cmp.Or(e.External.Prefix, "/registry")
 	}
+
 	c.APIServer.Port = cmp.Or(c.APIServer.Port, 6443)
 	c.APIServer.setAdmissionDefaults()
 	if c.Endpoint.Kind == ExternalEndpoint {
@@ -122,6 +129,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	if c.Endpoint.Kind == KeepalivedEndpoint {
 		c.Endpoint.Keepalived.setDefaults(c)
 	}
+
 	c.Kubelet.MaxPods = cmp.Or(c.Kubelet.MaxPods, 110)
 	c.Certificates.Algorithm = cmp.Or(c.Certificates.Algorithm, ECDSAP256)
 	c.Upgrade.Soak = cmp.Or(c.Upgrade.Soak, "0s")
@@ -131,6 +139,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	if len(c.Encryption.Resources) == 0 {
 		c.Encryption.Resources = []string{"secrets"}
 	}
+
 	c.Audit.MaxAge = cmp.Or(c.Audit.MaxAge, 30)
 	c.Audit.MaxBackup = cmp.Or(c.Audit.MaxBackup, 10)
 	c.Audit.MaxSize = cmp.Or(c.Audit.MaxSize, 100)
@@ -152,6 +161,7 @@ func (k *Keepalived) setDefaults(c *Cluster) {
 		bytes := a.AsSlice()
 		k.RouterID = cmp.Or(k.RouterID, int(bytes[len(bytes)-1]), 1)
 	}
+
 	k.Interval = cmp.Or(k.Interval, "300ms")
 	k.BalancerPort = cmp.Or(k.BalancerPort, 16443)
 	if k.Statistics.Wanted() {

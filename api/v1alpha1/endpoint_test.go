@@ -112,6 +112,7 @@ func TestEndpoint(t *testing.T) {
 			if len(said) != len(want) {
 				t.Fatalf("got %q, want %q", said, want)
 			}
+
 			for i := range want {
 				if !strings.HasPrefix(said[i], want[i]) {
 					t.Errorf("got\n%s\nwant prefix\n%s", said[i], want[i])

@@ -85,6 +85,7 @@ func TestEtcd(t *testing.T) {
 			t.Errorf("%s: got %q; want %q", etcd, said, want)
 			continue
 		}
+
 		for i := range want {
 			if !strings.HasPrefix(said[i], want[i]) {
 				t.Errorf("%s: got %s; want %s", etcd, said[i], want[i])
@@ -107,6 +108,7 @@ etcd: {external: {endpoints: ['https://a:2379'], ca: a, certificate: b, key: c}}
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if c.Etcd.External.Prefix != "/registry" {
 		t.Errorf("the prefix is %q", c.Etcd.External.Prefix)
 	}

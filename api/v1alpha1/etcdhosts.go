@@ -18,6 +18,7 @@ func EtcdHosts(hosts []Host, events []string) []Host {
 			planes = append(planes, h)
 		}
 	}
+
 	switch {
 	case len(others) > 0:
 		return others

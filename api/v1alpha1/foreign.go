@@ -28,11 +28,13 @@ func (d *document) foreign(root *yaml.Node) bool {
 		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubekey.kubesphere.io/"):
 			of = "a KubeKey configuration"
 		}
+
 		if key == nil && of != "" {
 			key = k
 			like = of
 		}
 	}
+
 	if key != nil {
 		d.positions[key.Value] = position{key.Line, key.Column}
 		d.reject(key.Value, `name and hosts at the top level; convert the file with "kubewright import"`,

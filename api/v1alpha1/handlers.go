@@ -22,6 +22,7 @@ func (v *validation) checkHandlers(list []RuntimeHandler) {
 		v.reject("runtime.handlers", fmt.Sprintf("at most %d", maxHandlers), "there are %d handlers", len(list))
 		return
 	}
+
 	var names []string
 	for i, h := range list {
 		at := fmt.Sprintf("runtime.handlers[%d]", i)
@@ -49,6 +50,7 @@ func (v *validation) checkHostCombinations(c *Cluster) {
 		if h.Runtime != (HostRuntime{}) {
 			v.checkSeparate(field+".root", r.Root, c.KubeletOf(h).RootDir)
 		}
+
 		for _, handler := range r.Handlers {
 			if c.isNode(h) && (r.Name == Docker || (r.Name == CRIO && handler.Shim != "")) {
 				v.reject(field, "containerd, or the handler in a pool without this host",

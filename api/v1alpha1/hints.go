@@ -66,6 +66,7 @@ func fieldHint(object, name string, siblings map[string]int) string {
 	case parent(object) == "pools" && (folded == "hosts" || folded == "nodes"):
 		return "the pool's name in hosts[].pool"
 	}
+
 	equivalent := equivalentField(folded)
 	for _, sibling := range names {
 		if fold(sibling) == folded ||
@@ -73,6 +74,7 @@ func fieldHint(object, name string, siblings map[string]int) string {
 			return sibling
 		}
 	}
+
 	if equivalent != "" {
 		return equivalent
 	}
@@ -166,6 +168,7 @@ func addressHint(value, portField string) string {
 	} else if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return ""
 	}
+
 	switch {
 	case !isAddressOrName(host) || (port == "" && !isURL):
 		return ""

@@ -26,10 +26,12 @@ func (v *validation) checkHostAliases(c *Cluster) {
 	for _, alias := range aliases {
 		names += len(alias.Hostnames)
 	}
+
 	if names > maxAliasNames {
 		v.reject(field, fmt.Sprintf("at most %d", maxAliasNames), "it has %d names", names)
 		return
 	}
+
 	for i, alias := range aliases {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		ip, err := netip.ParseAddr(alias.IP)
@@ -40,6 +42,7 @@ func (v *validation) checkHostAliases(c *Cluster) {
 		if len(alias.Hostnames) == 0 {
 			v.wrongOrMissing(at+".hostnames", "", "at least one name, such as [registry.example.com]")
 		}
+
 		for j, name := range alias.Hostnames {
 			at := fmt.Sprintf("%s.hostnames[%d]", at, j)
 			_, notIP := netip.ParseAddr(name)

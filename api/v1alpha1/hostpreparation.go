@@ -90,13 +90,16 @@ func (v *validation) checkPreparation(p HostPreparation) {
 		v.matches(fmt.Sprintf("%s.packages[%d]", field, i), name, packageName,
 			"the name of a package, such as xfsprogs")
 	}
+
 	managers := p.PackageManagers.ByName()
 	for _, name := range slices.Sorted(maps.Keys(managers)) {
 		v.checkPackageManager(name, managers[name])
 	}
+
 	for i, m := range p.KernelModules {
 		v.matches(fmt.Sprintf("%s.kernelModules[%d]", field, i), m, moduleName, "the name of a module, such as ip_vs")
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(p.Sysctls)) {
 		at := join(field+".sysctls", name)
 		v.matches(at, name, sysctlName, "a name such as net.ipv4.ip_forward")
@@ -111,6 +114,7 @@ func (v *validation) checkPreparation(p HostPreparation) {
 			}
 		}
 	}
+
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 	v.checkUlimits(p)
 	if p.TimeZone != "" {

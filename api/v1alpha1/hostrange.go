@@ -28,6 +28,7 @@ func expand(s string) ([]string, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%q is not a valid range", s)
 	}
+
 	from, err1 := strconv.Atoi(m[2])
 	to, err2 := strconv.Atoi(m[3])
 	switch {
@@ -40,6 +41,7 @@ func expand(s string) ([]string, error) {
 	case to-from >= maxRange:
 		return nil, fmt.Errorf("the range %q has more than %d entries", s, maxRange)
 	}
+
 	width := 0
 	if strings.HasPrefix(m[2], "0") {
 		width = len(m[2])
@@ -69,6 +71,7 @@ func expandAddress(s string) ([]string, error) {
 	if to.Less(from) {
 		return nil, fmt.Errorf("the range %q ends before it begins", s)
 	}
+
 	var list []string
 	for a := from; a.IsValid() && !to.Less(a); a = a.Next() {
 		if len(list) == maxRange {
@@ -109,6 +112,7 @@ func part(s string, list []string, i, j int) string {
 	case i == j-1:
 		return list[i]
 	}
+
 	if m := rangeInBrackets().FindStringSubmatch(s); m != nil {
 		number := func(of string) string { return of[len(m[1]) : len(of)-len(m[4])] }
 		return m[1] + "[" + number(list[i]) + "-" + number(list[j-1]) + "]" + m[4]

@@ -21,6 +21,7 @@ func TestFormattedRangesExpandToTheSameNames(t *testing.T) {
 				names = append(names, fmt.Sprintf(form, first+i))
 			}
 		}
+
 		random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		text := hostrange.Format(names)
 		var got []string
@@ -31,6 +32,7 @@ func TestFormattedRangesExpandToTheSameNames(t *testing.T) {
 			}
 			got = append(got, expanded...)
 		}
+
 		slices.Sort(got)
 		slices.Sort(names)
 		if want := slices.Compact(names); !slices.Equal(got, want) {

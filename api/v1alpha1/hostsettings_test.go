@@ -16,6 +16,7 @@ hosts:
 `
 	alias := func(entry string) string { return "hostPreparation: {hostAliases: [" + entry + "]}" }
 	names := func(list string) string { return alias("{ip: 192.0.2.50, hostnames: [" + list + "]}") }
+
 	ulimits := func(fields string) string { return "hostPreparation: {ulimits: {" + fields + "}}" }
 	for _, c := range []struct{ more, says string }{
 		{names("registry.example.com, registry"), ""},

@@ -72,12 +72,14 @@ func decodeFile(name string, content []byte) decoded {
 	if !first.isSet("include") {
 		return first
 	}
+
 	a := assemble(first, func(name string) ([]byte, error) {
 		if i := slices.IndexFunc(parts, func(p Part) bool { return p.Path == name }); i > 0 {
 			return parts[i].Content, nil
 		}
 		return nil, errors.New("it is not packed into this cluster file")
 	})
+
 	f := decoded{document: a.document, cluster: &Cluster{}}
 	if len(a.problems) == 0 {
 		f.root = a.merged
@@ -121,6 +123,7 @@ func (a *assembly) add(f decoded, name string, chain []string) {
 			}
 		}
 	}
+
 	a.problems = append(a.problems, shiftProblems(f.problems, offset)...)
 	a.warnings = append(a.warnings, shiftProblems(f.warnings, offset)...)
 	if len(a.problems) == 0 {
@@ -144,6 +147,7 @@ func (a *assembly) include(name string, chain []string) error {
 	case len(a.parts) > maxIncludes:
 		return fmt.Errorf("more than %d files are included", maxIncludes)
 	}
+
 	content, err := a.readPart(name)
 	if err != nil {
 		return fmt.Errorf("%w%s", err, pathHint(name))
@@ -155,6 +159,7 @@ func (a *assembly) include(name string, chain []string) error {
 	if len(SplitParts(content)) > 1 {
 		return errors.New("it contains copies of other included files; move them into their own files")
 	}
+
 	d := newDocument(name)
 	d.included = true
 	d.nodes = a.last.nodes
@@ -178,6 +183,7 @@ func (f decoded) checkComplete() {
 		f.reject("hosts", "", "it is empty"+advice+". To remove all of the file's hosts, remove the file from include")
 		return
 	}
+
 	for field := range f.positions {
 		if field != "" && field != "apiVersion" && field != "kind" && !f.empty[field] {
 			return

@@ -77,6 +77,7 @@ func TestIncludeErrorsNameTheirFileAndLine(t *testing.T) {
 		many = append(many, fmt.Sprint("f", i))
 		files[many[i]] = "name: a"
 	}
+
 	for _, c := range []struct{ text, place, cause string }{
 		{"", "a:1:1", "sets nothing"}, {"# hosts\n", "a:1:1", "sets nothing"}, {"{}", "a:1:1", "sets nothing"},
 		{"null", "a:1:1", "sets nothing"}, {"kind: Cluster\ncharts:", "a:1:1", "sets nothing"},
@@ -98,6 +99,7 @@ func TestIncludeErrorsNameTheirFileAndLine(t *testing.T) {
 			t.Errorf("%.60q: got %v, want %q at %s", c.text, err, c.cause, c.place)
 		}
 	}
+
 	if _, err := Parse("unpacked", []byte(small+"include: [a]")); err == nil {
 		t.Error("Parse ignores an included file that it cannot read")
 	}

@@ -32,6 +32,7 @@ func TestLimitsAdmit5000Hosts(t *testing.T) {
   roles: [worker]
 %[4]s`, i, i/250, i%250+1, more)
 	}
+
 	b.WriteString("network: {podRanges: [10.128.0.0/11]}\n")
 	c, warnings, err := ParseWithWarnings("f", []byte(b.String()))
 	if err != nil || len(warnings) > 0 || len(c.Hosts) != 5001 || b.Len() < 5000*1900 {

@@ -23,6 +23,7 @@ func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
 	if base == nil {
 		return over
 	}
+
 	earlier := kubeyaml.Dereference(base)
 	later := kubeyaml.Dereference(over)
 	key, combined := combinedLists[field]
@@ -52,6 +53,7 @@ func (d *document) mergeFields(earlier, later *yaml.Node, field string) (content
 		}
 		values[k.Value] = d.merge(values[k.Value], laterValues[k.Value], join(field, k.Value))
 	}
+
 	for _, k := range keys {
 		if value := values[k.Value]; value != nil {
 			content = append(content, k, value)
@@ -71,11 +73,13 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 		}
 		return ""
 	}
+
 	merged := slices.Clone(earlier)
 	index := map[string]int{}
 	for i, entry := range earlier {
 		index[nameOf(entry)] = i
 	}
+
 	for _, entry := range later {
 		name := nameOf(entry)
 		if i, found := index[name]; found && name != "" {
@@ -99,6 +103,7 @@ func (d *document) warnAboutReplacedList(earlier, later *yaml.Node, field string
 	for _, entry := range earlier.Content {
 		dropped[kubeyaml.Dereference(entry).Value] = true
 	}
+
 	repeats := func(entry *yaml.Node) bool { return dropped[kubeyaml.Dereference(entry).Value] }
 	if len(dropped) > 0 && len(later.Content) > 0 && !slices.ContainsFunc(later.Content, repeats) {
 		d.warnAt(later, parent(field), "a list that repeats the entries to keep", name+

@@ -43,6 +43,7 @@ func (v *validation) warnAboutMirrors(c *Cluster) {
 		r := c.RuntimeOf(h)
 		return r.Name == Docker && r.Docker.External
 	})
+
 	for i, r := range c.Registries {
 		for n, mirror := range r.Mirrors {
 			at := fmt.Sprintf("registries[%d].mirrors[%d]", i, n)
@@ -50,6 +51,7 @@ func (v *validation) warnAboutMirrors(c *Cluster) {
 			if err != nil || v.hasProblem(at) {
 				continue
 			}
+
 			if _, usable := CRIOMirrorLocation(u); used[CRIO] && !usable {
 				v.warn(at, "a DNS name or IPv4 address with a dot or a port, and no path or /v2/PROJECT in lower case",
 					"CRI-O ignores this mirror")

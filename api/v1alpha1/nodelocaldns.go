@@ -67,12 +67,14 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 		}
 		return
 	}
+
 	if why := c.dnsCacheAddressProblem(a); why != "" {
 		v.reject(field+".address", "an unused address in 169.254.0.0/16 or fd00::/8", "%s", why)
 	}
 	if len(c.Kubelet.ClusterDNS) > 2 {
 		v.reject("kubelet.clusterDNS", "at most 2", "Pods use at most 3 name servers, and %s is the first", field)
 	}
+
 	for i, s := range c.Kubelet.ClusterDNS {
 		if server, err := netip.ParseAddr(s); err == nil && server.IsLinkLocalUnicast() {
 			v.reject(fmt.Sprintf("kubelet.clusterDNS[%d]", i), "the address of a Service, or no kubelet.clusterDNS",
@@ -89,6 +91,7 @@ func (c *Cluster) dnsCacheAddressProblem(a netip.Addr) string {
 		p, err := netip.ParsePrefix(cidr)
 		return err == nil && p.Contains(a)
 	}
+
 	is := func(s string) bool {
 		other, err := netip.ParseAddr(s)
 		return err == nil && other == a
@@ -103,11 +106,13 @@ func (c *Cluster) dnsCacheAddressProblem(a netip.Addr) string {
 	case is(c.Endpoint.Address):
 		return fmt.Sprintf("%s is endpoint.address", a)
 	}
+
 	for _, h := range c.Hosts {
 		if is(h.Address) || slices.ContainsFunc(h.InternalAddresses, is) {
 			return fmt.Sprintf("%s is the address of host %s", a, h.Name)
 		}
 	}
+
 	for _, o := range reservedAddresses {
 		if in(o.cidr) {
 			return fmt.Sprintf("%s is reserved for %s", a, o.whose)

@@ -84,6 +84,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 		}
 		return
 	}
+
 	v.between("registry.port", stated.Registry.Port, 1, 65535)
 	v.checkRegistryAddress(&c)
 	v.checkRegistryPort(&c)
@@ -92,6 +93,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	if len(r.Users) == 0 {
 		v.wrongOrMissing("registry.users", "", "at least one, such as {username: admin, passwordFile: password}")
 	}
+
 	seen := map[string]bool{}
 	for field, u := range r.Logins {
 		v.checkCredentials(field, u)
@@ -101,6 +103,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 		}
 		seen[u.Username] = u.Username != ""
 	}
+
 	for i, host := range r.MirrorOf {
 		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == r.Host() {
 			v.wrongOrMissing(at, withoutSecrets(host), "the host of another registry, such as quay.io")
@@ -108,6 +111,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 			v.reject(at, "", "%s is given twice", host)
 		}
 	}
+
 	if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == r.Host() }); i >= 0 {
 		v.reject(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and credentials automatically",
 			"%s is the cluster's own registry", r.Host())

@@ -59,11 +59,13 @@ func (v *validation) checkPackageManager(name string, m PackageManager) {
 	if name == "apt" {
 		like = packageName
 	}
+
 	for i, p := range m.Packages {
 		if !like().MatchString(p) {
 			v.wrongOrMissing(fmt.Sprintf("%s.packages[%d]", field, i), p, "the name of a package, such as xfsprogs")
 		}
 	}
+
 	switch url := m.URL(); {
 	case m.Source == FromBundle && name != "apt":
 		v.reject(field+".source", "host or a URL", "bundles have packages for apt only")

@@ -51,6 +51,7 @@ func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster
 			v.warnAboutPlaceholders(w)
 		}
 	}
+
 	d.blame(typos(name, d.content))
 	warnings := d.report(d.warnings, "warnings")
 	if len(d.problems) > 0 {
@@ -67,6 +68,7 @@ func (d *document) read(content []byte) *yaml.Node {
 		d.reject("", "YAML or JSON; for Terraform, use "+terraformOutput, "the file has the form NAME = VALUE")
 		return nil
 	}
+
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	var n, more yaml.Node
 	err := decoder.Decode(&n)
@@ -90,6 +92,7 @@ func (d *document) read(content []byte) *yaml.Node {
 			return nil
 		}
 	}
+
 	line, wrong := kubeyaml.SplitError(err)
 	if line > 0 {
 		d.positions[""] = position{line, 1}

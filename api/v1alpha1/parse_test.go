@@ -33,12 +33,14 @@ func TestParse(t *testing.T) {
 	if err != nil || len(files) < 5 {
 		t.Fatalf("cluster files are %q, %v", files, err)
 	}
+
 	for _, f := range files {
 		t.Run(filepath.Base(f), func(t *testing.T) {
 			content, err := os.ReadFile(f)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := ""
 			c, warnings, err := ParseWithWarnings("cluster.yaml", content)
 			var invalid InvalidError
@@ -50,9 +52,11 @@ func TestParse(t *testing.T) {
 			case c == nil:
 				t.Fatal("neither a cluster nor an error")
 			}
+
 			for _, w := range warnings {
 				got += "Warning: " + w.String() + "\n"
 			}
+
 			golden := strings.TrimSuffix(f, ".yaml") + ".problems"
 			if *update {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -80,6 +84,7 @@ func TestDefaults(t *testing.T) {
 	if h.SSH != (SSH{}) || !slices.Equal(h.InternalAddresses, []string{"198.18.0.11"}) {
 		t.Errorf("the host is %+v", h)
 	}
+
 	p := c.HostPreparation
 	if !*p.Hostname || *p.Swap || p.Firewall != Open || p.SELinux != Permissive || p.OpenFiles != 1_048_576 ||
 		p.JournalSize != "1G" {
@@ -89,6 +94,7 @@ func TestDefaults(t *testing.T) {
 		c.Runtime.MaxConcurrentDownloads != 3 {
 		t.Errorf("time sync and runtime are %+v %+v", c.TimeSync, c.Runtime)
 	}
+
 	want := &Cluster{
 		Endpoint: Endpoint{Kind: LocalEndpoint, Name: "api.home.internal"},
 		Network: Network{PodRanges: []string{"10.244.0.0/16"}, ServiceRanges: []string{"10.96.0.0/16"}, NodeMask: 24,
@@ -104,6 +110,7 @@ func TestDefaults(t *testing.T) {
 		Audit:        Audit{MaxAge: 30, MaxBackup: 10, MaxSize: 100},
 		Addons:       Addons{CoreDNS: CoreDNS{Replicas: 1}, MetricsServer: MetricsServer{Replicas: 1}},
 	}
+
 	for _, part := range [][2]any{
 		{c.KubernetesVersion, want.KubernetesVersion}, {c.Endpoint, want.Endpoint}, {c.Network, want.Network},
 		{c.Etcd, want.Etcd}, {c.APIServer, want.APIServer},
@@ -166,6 +173,7 @@ func TestAnyValues(t *testing.T) {
 	if len(d.problems) > 0 {
 		t.Fatal(d.problems)
 	}
+
 	shared := map[string]any{"a": int64(1), "b": map[string]any{"c": "d"}}
 	want := map[string]any{
 		"text": "on", "quoted": "1", "yes": true, "whole": int64(-7), "hex": int64(16), "part": 1.5,
@@ -175,6 +183,7 @@ func TestAnyValues(t *testing.T) {
 	if !reflect.DeepEqual(c.Kubelet.Config, want) {
 		t.Errorf("got %#v, want %#v", c.Kubelet.Config, want)
 	}
+
 	for _, c := range []struct{ config, says string }{
 		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; expected a map"},
 		{"{a: &a {b: *a}}", "nested too deep"},
@@ -206,6 +215,7 @@ func TestDataDirOfEtcd(t *testing.T) {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}
+
 	if _, err := Parse("cluster.yaml", []byte(small+"runtime: {root: /var/lib/etcd}\n")); err == nil {
 		t.Error("etcd and containerd were allowed to share a directory")
 	}
@@ -219,6 +229,7 @@ func TestOwned(t *testing.T) {
 		"controller manager": managedFlags(extraargs.ControllerManager),
 		"scheduler":          managedFlags(extraargs.Scheduler),
 	}
+
 	for name, list := range settings {
 		for _, o := range list {
 			if !flagName().MatchString(strings.TrimRight(o.name, "-*")) {
@@ -226,6 +237,7 @@ func TestOwned(t *testing.T) {
 			}
 		}
 	}
+
 	settings["kubelet"] = kubeletFields
 	settings["kube-proxy"] = kubeProxyFields
 	for name, list := range settings {
@@ -251,6 +263,7 @@ func TestRangesOfHosts(t *testing.T) {
 		`hosts[0].internalAddresses[1]: "fd00::[8-9]" expands to 2 addresses; expected 3`) {
 		t.Fatalf("a range that is too short: %v", err)
 	}
+
 	c, err := Parse("cluster.yaml", []byte(strings.Replace(small, "- name: m1\n", `- name: worker[008-010]
   address: 10.0.0.254-10.0.1.0
   internalAddresses: ["172.16.0.[8-10]", "fd00::8-fd00::a"]
@@ -261,10 +274,12 @@ func TestRangesOfHosts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, h := range c.Hosts {
 		got = append(got, strings.Join(append([]string{h.Name, h.SSH.User, h.Address}, h.InternalAddresses...), " "))
 	}
+
 	want := []string{"worker008 admin 10.0.0.254 172.16.0.8 fd00::8", "worker009 admin 10.0.0.255 172.16.0.9 fd00::9",
 		"worker010 admin 10.0.1.0 172.16.0.10 fd00::a", "m1  198.18.0.11 198.18.0.11"}
 	if !slices.Equal(got, want) {
@@ -319,16 +334,19 @@ func TestFieldsAreDocumented(t *testing.T) {
 		}
 		source = append(source, b...)
 	}
+
 	var look func(of reflect.Type)
 	seen := map[reflect.Type]bool{}
 	look = func(of reflect.Type) {
 		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice || of.Kind() == reflect.Map {
 			of = of.Elem()
 		}
+
 		if of.Kind() != reflect.Struct || seen[of] {
 			return
 		}
 		seen[of] = true
+
 		for i := range of.NumField() {
 			f := of.Field(i)
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -350,6 +368,7 @@ func TestLargeFiles(t *testing.T) {
 	for i := range 1200 {
 		fmt.Fprintf(&names, "k.n%d: v, ", i)
 	}
+
 	for _, c := range []struct{ content, says string }{
 		{small + "hostPreparation:\n  sysctls:\n    <<:\n    - &a {" + names.String() + "}\n" +
 			strings.Repeat("    - *a\n", 1200), "too large"},
@@ -368,6 +387,7 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	for _, name := range files {
 		b, err := os.ReadFile(name)
 		if err != nil {
@@ -375,10 +395,12 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(b)
 	}
+
 	f.Add(pooledFile("kubelet: {config: {podsPerCore: 9}}", "kubelet: {maxPods: 9}, runtime: {handlers: [{name: a}]}"))
 	for _, c := range slices.Concat(equivalentFiles(), mistypedFiles(), savedDoubtful()) {
 		f.Add([]byte(c.file))
 	}
+
 	f.Add([]byte("a: &a [*a, *a]\n<<: *a\n"))
 	f.Add([]byte("&a {<<: *a, hosts: [&b {<<: [*a, *b]}]}"))
 	f.Fuzz(func(t *testing.T, content []byte) {
@@ -390,6 +412,7 @@ func FuzzParse(f *testing.F) {
 		case err != nil && (!errors.As(err, &invalid) || len(invalid.Problems) == 0):
 			t.Errorf("%v is not an InvalidError with problems", err)
 		}
+
 		for _, p := range invalid.Problems {
 			if p.Line < 1 || p.Column < 1 || p.Wrong == "" {
 				t.Errorf("a problem has no position or reason: %+v", p)

@@ -32,6 +32,7 @@ func SplitParts(content []byte) []Part {
 		last := &parts[len(parts)-1]
 		last.Content = append(last.Content, line...)
 	}
+
 	if len(parts) == 1 {
 		parts[0].Content = content
 	}
@@ -44,6 +45,7 @@ func JoinParts(parts []Part) (packed []byte) {
 	if len(parts) == 1 {
 		return parts[0].Content
 	}
+
 	for i, p := range parts {
 		if i > 0 {
 			packed = fmt.Appendf(packed, "%s%q\n", partMarker, p.Path)

@@ -49,6 +49,7 @@ func (v *validation) checkPatches(list []Patch) {
 	if !v.checkCount("patches", len(list), maxPatches) {
 		return
 	}
+
 	for i, p := range list {
 		at := fmt.Sprintf("patches[%d]", i)
 		if v.faulty[at] {
@@ -57,6 +58,7 @@ func (v *validation) checkPatches(list []Patch) {
 		if p.Target.Kind == "" {
 			v.wrongOrMissing(at+".target.kind", "", "a kind such as Deployment")
 		}
+
 		if p.Target.Name == "" {
 			v.wrongOrMissing(at+".target.name", "", "an object's name, such as coredns")
 		}
@@ -67,6 +69,7 @@ func (v *validation) checkPatches(list []Patch) {
 		for j, operation := range p.JSONPatch {
 			v.checkOperation(fmt.Sprintf("%s.jsonPatch[%d]", at, j), operation)
 		}
+
 		v.checkCount(at+".ignore", len(p.Ignore), maxPatchItems)
 		for j, pointer := range p.Ignore {
 			if field := fmt.Sprintf("%s.ignore[%d]", at, j); !jsonPointer().MatchString(pointer) {
@@ -86,6 +89,7 @@ func (v *validation) checkOperation(field string, operation map[string]any) {
 	if op == "remove" {
 		keys = keys[:2]
 	}
+
 	switch got := slices.Sorted(maps.Keys(operation)); {
 	case !slices.Contains([]string{"add", "remove", "replace", "test"}, op):
 		v.wrongOrMissing(field+".op", op, "add, remove, replace or test")

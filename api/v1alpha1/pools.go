@@ -97,6 +97,7 @@ func (d *document) inheritValue(field string, own, cluster reflect.Value) {
 		own.Set(cluster)
 		return
 	}
+
 	set := func(value any) { own.Set(reflect.ValueOf(value)) }
 	switch base := cluster.Interface().(type) {
 	case Proxy:
@@ -123,6 +124,7 @@ func (d *document) inheritValue(field string, own, cluster reflect.Value) {
 			set(union(own.Interface().([]string), base, func(s string) string { return s }))
 		}
 	}
+
 	if own.Kind() == reflect.Struct {
 		for name, i := range fieldsOf(own.Type()) {
 			d.inheritValue(join(field, name), own.Field(i), cluster.Field(i))
@@ -164,6 +166,7 @@ func (c *Cluster) setPoolDefaults() {
 		p.Runtime.setDefaults()
 		setFileDefaults(p.Files)
 	}
+
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if p := c.PoolOf(*h); p != nil {

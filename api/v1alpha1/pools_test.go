@@ -28,6 +28,7 @@ func TestPoolsAreMergedOverTheCluster(t *testing.T) {
 		h := c.Hosts[host]
 		return []any{c.KubeletOf(h), c.RuntimeOf(h), c.PreparationOf(h)}
 	}
+
 	for _, c := range []struct{ section, top, pool, want string }{
 		{"kubelet", "maxPods: 50", "", "maxPods: 50"},
 		{"kubelet", "kubeReserved: {cpu: 1, pid: 9}", "kubeReserved: {cpu: 2}", "kubeReserved: {cpu: 2, pid: 9}"},

@@ -35,6 +35,7 @@ func (p Problem) String() string {
 	if p.Want != "" {
 		s += "; expected " + p.Want
 	}
+
 	return strings.Map(func(r rune) rune { // keys and values from the file must not control the terminal
 		if unicode.IsControl(r) {
 			return unicode.ReplacementChar

@@ -67,6 +67,7 @@ func (c *Cluster) ownEtcdFlags() map[string]string {
 		"cert-file": dir + "server.crt", "key-file": dir + "server.key", "trusted-ca-file": dir + "ca.crt",
 		"peer-cert-file": dir + "peer.crt", "peer-key-file": dir + "peer.key", "peer-trusted-ca-file": dir + "ca.crt",
 	}
+
 	if quantityForm().MatchString(c.Etcd.Quota) {
 		if quota, err := resource.ParseQuantity(c.Etcd.Quota); err == nil {
 			flags["quota-backend-bytes"] = strconv.FormatInt(quota.Value(), 10)
@@ -96,6 +97,7 @@ func (c *Cluster) ownAPIServerFlags() map[string]string {
 		"requestheader-group-headers":        "X-Remote-Group",
 		"requestheader-extra-headers-prefix": "X-Remote-Extra-",
 	}
+
 	if e := c.Etcd.External; e.Wanted() {
 		flags["etcd-servers"] = strings.Join(e.Endpoints, ",")
 		flags["etcd-prefix"] = e.Prefix
@@ -105,6 +107,7 @@ func (c *Cluster) ownAPIServerFlags() map[string]string {
 		flags["etcd-certfile"] = pkiDir + "apiserver-etcd-client.crt"
 		flags["etcd-keyfile"] = pkiDir + "apiserver-etcd-client.key"
 	}
+
 	if !c.Audit.Disabled {
 		flags["audit-log-path"] = "/var/log/kubernetes/audit/audit.log"
 		flags["audit-log-maxage"] = strconv.Itoa(c.Audit.MaxAge)
@@ -136,6 +139,7 @@ func (c *Cluster) ownControllerManagerFlags() map[string]string {
 	flags["cluster-signing-key-file"] = pkiDir + "ca.key"
 	flags["requestheader-client-ca-file"] = pkiDir + "front-proxy-ca.crt"
 	flags["service-account-private-key-file"] = pkiDir + "sa.key"
+
 	for _, r := range c.Network.PodRanges {
 		flag := "node-cidr-mask-size-ipv4"
 		mask := strconv.Itoa(c.Network.NodeMask)
@@ -164,6 +168,7 @@ func (c *Cluster) ownKubeletFields() map[string]any {
 		"enableServer": true, "address": "0.0.0.0", "port": 10250,
 		"healthzBindAddress": "127.0.0.1", "healthzPort": 10248,
 	}
+
 	if c.Certificates.Authorities.Kubelet == (Authority{}) {
 		fields["authentication.x509"] = map[string]string{"clientCAFile": pkiDir + "ca.crt"}
 	}

@@ -95,6 +95,7 @@ func (v *validation) checkRollouts(c *Cluster) {
 		v.wrongOrMissing("rollout.maxSkipped", text,
 			fmt.Sprintf("a whole number from 0 to %d, or from 0%% to 100%% without a space", maxUnavailableHosts))
 	}
+
 	for i := range c.Pools {
 		if own := c.Pools[i].Rollout.MaxSkipped; own != "" && own != c.Rollout.MaxSkipped {
 			v.reject(poolPrefix(i)+"rollout.maxSkipped", "it in the top-level rollout section",
@@ -103,6 +104,7 @@ func (v *validation) checkRollouts(c *Cluster) {
 		v.checkRollout(poolPrefix(i)+"rollout", c.Pools[i].Rollout)
 		inherit(v.document, poolPrefix(i)+"rollout", &c.Pools[i].Rollout, c.Rollout)
 	}
+
 	for i, h := range v.hosts {
 		p := c.PoolOf(h)
 		field := v.fields[i] + ".labels"
@@ -124,6 +126,7 @@ func (v *validation) checkRollout(field string, r Rollout) {
 			v.duration(join(field, name), value, shortest, maxRolloutWait)
 		}
 	}
+
 	wait("drainTimeout", r.DrainTimeout, time.Second)
 	wait("canaryPause", r.CanaryPause, 0)
 	wait("commandTimeout", r.CommandTimeout, time.Second)

@@ -43,6 +43,7 @@ func TestRouted(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", network, said, want)
 			continue
 		}
+
 		for i := range want {
 			if !strings.HasPrefix(said[i], want[i]) {
 				t.Errorf("%s: got\n%s\nwant prefix\n%s", network, said[i], want[i])

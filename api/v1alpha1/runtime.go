@@ -60,6 +60,7 @@ func (v *validation) checkHostRuntimes(c *Cluster) {
 		if h.Runtime.Root != "" {
 			v.checkDedicatedDirectory(field+".root", r.Root, defaultRoot(r.Name))
 		}
+
 		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
 			if dir != "" && (within(dir, r.Root) || within(r.Root, dir)) && !v.hasProblem(field+".root") {
 				v.reject(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s", r.Root, dir)

@@ -58,6 +58,7 @@ func TestSavedAlike(t *testing.T) {
 		want.Hosts[22].Address != "198.51.100.20" || want.Hosts[22].SSH != (SSH{User: "admin", Port: 2222}) {
 		t.Fatalf("%+v, %v", want, err)
 	}
+
 	for _, c := range equivalentFiles() {
 		got, warnings, err := ParseWithWarnings("f", []byte(c.file))
 		if err != nil || len(warnings) > 0 || !reflect.DeepEqual(got, want) {

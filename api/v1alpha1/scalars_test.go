@@ -19,6 +19,7 @@ kubelet:
     cpuManagerPolicyOptions: {<<: *labels}
 kubeProxy: {config: {showHiddenMetricsForVersion: VALUE}}
 `
+
 	for _, value := range strings.Fields("0600 1.10 on off no 1e3 0x1F 0o17 1_000 True FALSE 2026-01-31 09 1.0 " +
 		"18446744073692774399 123456789012345678901234567890") {
 		c, err := Parse("f", []byte(strings.ReplaceAll(file, "VALUE", value)))
@@ -26,6 +27,7 @@ kubeProxy: {config: {showHiddenMetricsForVersion: VALUE}}
 			t.Errorf("%s: %v", value, err)
 			continue
 		}
+
 		config := c.Kubelet.Config
 		for i, got := range []any{c.Hosts[0].Labels["a"], c.Hosts[0].Taints[0].Value, c.HostPreparation.Sysctls["vm.a"],
 			c.Etcd.ExtraArgs["a"], c.Scheduler.ExtraArgs["a"], c.Registries[0].Credentials.PasswordCommand[1],

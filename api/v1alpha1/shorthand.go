@@ -53,6 +53,7 @@ func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 	for _, key := range keys {
 		expanded.Content = append(expanded.Content, key, values[key.Value])
 	}
+
 	for pair := range slices.Chunk(expanded.Content, 2) {
 		key, text := pair[0], kubeyaml.Dereference(pair[1])
 		if key.Value != "patch" || text.Tag != "!!str" || !d.visit(text) {
@@ -64,6 +65,7 @@ func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 			offset++ // the text starts below the key
 		}
 		pair[1] = collectionAt(text, yaml.MappingNode)
+
 		// The added line selects the YAML parser for JSON too, which keeps columns and the spelling of null.
 		documents, err := kubeyaml.Documents("#\n" + text.Value)
 		if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
@@ -75,6 +77,7 @@ func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 			pair[1] = documents[0]
 			shiftLines(pair[1], offset)
 		}
+
 		if pair[1].Kind == yaml.SequenceNode {
 			pair[0] = stringAt(key, "jsonPatch")
 		}

@@ -19,6 +19,7 @@ func Text(content []byte) (text string, save func(string) []byte) {
 	case bytes.HasPrefix(content, []byte("\xfe\xff")):
 		code = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	}
+
 	text, _ = code.NewDecoder().String(string(content)) // replaces invalid input, which Parse rejects
 	end := "\n"
 	if !strings.Contains(text, "\n") && strings.Contains(text, "\r") {

@@ -49,6 +49,7 @@ func typoIn(line, syntax string, depth int) typo {
 		at := strings.IndexFunc(line, func(r rune) bool { return r == utf8.RuneError || r == 0 })
 		return behind(line[:at], "the line is not valid UTF-8 (it may be GBK or Windows-1252)", "a file saved as UTF-8")
 	}
+
 	if at := strings.IndexFunc(line, isControl); at >= 0 {
 		r, _ := utf8.DecodeRuneInString(line[at:])
 		return behind(line[:at], fmt.Sprintf("the line has a control character (%U)", r), "the line without it")
@@ -59,6 +60,7 @@ func typoIn(line, syntax string, depth int) typo {
 	if indent := tabIndent().FindString(syntax); indent != "" && depth == 0 { // JSON may have tabs
 		return behind(indent[:len(indent)-1], "the line is indented with a tab", "spaces")
 	}
+
 	if at, name, want := lookalike(syntax); at >= 0 {
 		t := behind(syntax[:at], "the line has "+name, want)
 		t.legal = true
@@ -67,6 +69,7 @@ func typoIn(line, syntax string, depth int) typo {
 	if !strings.Contains(syntax, "[") {
 		return typo{}
 	}
+
 	for _, at := range bareRange().FindAllStringIndex(syntax, 100) { // each match rescans the line
 		if before := syntax[:at[0]]; depth+bracketBalance(before) > 0 {
 			return behind(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
@@ -93,6 +96,7 @@ func (d *document) blame(found []typo) {
 	for _, p := range d.problems {
 		hurt[p.Line] = true
 	}
+
 	if slices.ContainsFunc(found, func(t typo) bool { return d.notYAML || hurt[t.Line] }) {
 		// A character that YAML allows cannot explain a syntax error on a distant line, or a wrong value in another
 		// section, so keep such errors.
@@ -105,10 +109,12 @@ func (d *document) blame(found []typo) {
 				return !t.legal || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
 			})
 		})
+
 		d.problems = append(summarized(found), others...)
 		d.warnings = nil
 		return
 	}
+
 	for _, p := range summarized(found) {
 		p.Want += ", or quotes around the value if it is intended"
 		d.warnings = append(d.warnings, p)
@@ -150,6 +156,7 @@ func summarized(found []typo) []Problem {
 		}
 		lines[t.Wrong] = append(lines[t.Wrong], strconv.Itoa(t.Line))
 	}
+
 	for i, p := range list {
 		switch more := lines[p.Wrong][1:]; {
 		case len(more) > most:

@@ -41,6 +41,7 @@ func (v *validation) checkUlimits(p HostPreparation) {
 		v.reject(field+".softOpenFiles", fmt.Sprintf("at most %d, the value of hostPreparation.openFiles", hard),
 			"%d is above the hard limit", u.SoftOpenFiles)
 	}
+
 	v.between(field+".nproc", u.Nproc, 4096, 1<<22)
 	const size = "unlimited, or a size in Ki, Mi or Gi with up to 6 digits, such as 64Mi"
 	v.matches(field+".core", u.Core, ulimitSize, "0, "+size)

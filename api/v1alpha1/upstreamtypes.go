@@ -70,6 +70,7 @@ func (c typeCheck) check(field string, value, of any) {
 	if c.reported[field] {
 		return
 	}
+
 	switch of := of.(type) {
 	case map[string]any:
 		fields, ok := value.(map[string]any)

@@ -26,6 +26,7 @@ func TestUpstreamTypes(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	const file = "upstreamtypes.json"
 	if *update {
 		if err := os.WriteFile(file, made.Bytes(), 0o644); err != nil {
@@ -67,12 +68,14 @@ func upstreamType(t *testing.T, of reflect.Type) any {
 	case reflect.TypeFor[metav1.Time]():
 		return "time"
 	}
+
 	if of.Name() == "TimeOrMetaDuration" { // from k8s.io/component-base/logs/api/v1
 		return "duration or nanoseconds"
 	}
 	if reflect.PointerTo(of).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		t.Errorf("%s has a custom unmarshaler: add a case for it", of)
 	}
+
 	switch of.Kind() {
 	case reflect.Pointer:
 		return upstreamType(t, of.Elem())

@@ -60,6 +60,7 @@ func (v *validation) check(c *Cluster) {
 	if !dnsLabel().MatchString(c.Name) {
 		v.wrongOrMissing("name", c.Name, "a DNS label: up to 63 lowercase letters, digits and hyphens")
 	}
+
 	v.checkSSH("ssh", c.SSH)
 	v.checkHosts(c)
 	v.checkPoolNames(c)
@@ -70,6 +71,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
 	v.checkVersions(c.Versions)
+
 	v.checkRollouts(c)
 	v.checkOwnRegistry(c)
 	v.checkPatches(c.Patches)
@@ -162,6 +164,7 @@ func (v *validation) checkBastion(field, value string) {
 		v.reject(field, fmt.Sprintf("at most %d", maxBastions), "it has %d bastions", len(all))
 		return
 	}
+
 	for i, b := range all {
 		m := bastionForm().FindStringSubmatch(b)
 		if m == nil {
@@ -184,6 +187,7 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.hostsIncomplete = true
 		return
 	}
+
 	names := map[string]string{}
 	addresses := map[string]string{}
 	roles := map[Role]int{}
@@ -193,11 +197,13 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.checkSSH(field+".ssh", h.SSH)
 		v.checkLabels(field+".labels", h.Labels)
 		v.checkTaints(field+".taints", h.Taints)
+
 		for _, one := range v.expandHost(field, h) {
 			if other, taken := names[one.Name]; taken {
 				v.reject(field+".name", "a unique name", "%s is already the name of %s", one.Name, other)
 			}
 			names[one.Name] = field
+
 			for at, a := range one.contacts(c.SSH) {
 				if other, taken := addresses[a]; taken && other != one.Name {
 					v.reject(field+"."+at, "a unique address", "%s has address %s, which %s also uses", one.Name,
@@ -205,14 +211,17 @@ func (v *validation) checkHosts(c *Cluster) {
 				}
 				addresses[a] = one.Name
 			}
+
 			for _, r := range one.Roles {
 				roles[r]++
 			}
 			v.hosts = append(v.hosts, one)
 			v.fields = append(v.fields, field)
 		}
+
 		v.hostsIncomplete = v.hostsIncomplete || v.hasProblem(field+".name") || v.hasProblem(field+".roles")
 	}
+
 	v.checkMembers(c)
 	v.checkStandalone(c, roles)
 }
@@ -225,12 +234,14 @@ func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 			cmp.Or(h.SSH.Port, all.Port, 22), cmp.Or(h.SSH.Bastion, all.Bastion))) {
 			return
 		}
+
 		internal := h.InternalAddresses
 		field := "internalAddresses"
 		if len(internal) == 0 && h.Address != "" {
 			internal = []string{h.Address}
 			field = "address"
 		}
+
 		for _, a := range internal {
 			if !yield(field, a+" inside") {
 				return
@@ -244,6 +255,7 @@ func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
 	if !c.ControlPlane.Standalone {
 		return
 	}
+
 	reported := ""
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != reported {
@@ -252,6 +264,7 @@ func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
 				"%s cannot be a worker, because controlPlane.standalone gives it no Node object", h.Name)
 		}
 	}
+
 	if reported == "" && roles[ControlPlane] > 0 && roles[Worker] == 0 {
 		v.reject("controlPlane.standalone", "at least one host with the role worker",
 			"the cluster would have no nodes, because standalone control plane hosts have no Node objects")
@@ -263,6 +276,7 @@ func (v *validation) checkRoles(field string, roles []Role) {
 	if len(roles) == 0 {
 		v.wrongOrMissing(field, "", "at least one of "+oneOfWords(roleNames()))
 	}
+
 	for i, r := range roles {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		if r == "" {
@@ -297,12 +311,14 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		v.reject(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
 		return nil
 	}
+
 	list := make([]Host, len(names))
 	for i, n := range names {
 		list[i] = h
 		list[i].Name = n
 		list[i].Address, list[i].InternalAddresses, list[i].KubeletSANs = "", nil, nil
 	}
+
 	spread := func(field, value string, set func(h *Host, address string)) []string {
 		addresses := v.expandAddressField(field, value)
 		if addresses == nil || names == nil {
@@ -313,16 +329,19 @@ func (v *validation) expandHost(field string, h Host) []Host {
 				len(addresses))
 			return addresses
 		}
+
 		for i, a := range addresses {
 			set(&list[i], a)
 		}
 		return addresses
 	}
+
 	spread(field+".address", h.Address, func(h *Host, a string) { h.Address = a })
 	for i, value := range h.KubeletSANs {
 		spread(fmt.Sprintf("%s.kubeletSANs[%d]", field, i), value,
 			func(h *Host, a string) { h.KubeletSANs = append(h.KubeletSANs, a) })
 	}
+
 	families := map[bool]bool{}
 	for i, value := range h.InternalAddresses {
 		at := fmt.Sprintf("%s.internalAddresses[%d]", field, i)
@@ -330,6 +349,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		if len(all) == 0 {
 			continue
 		}
+
 		ip, err := netip.ParseAddr(all[0])
 		switch {
 		case err != nil:
@@ -354,6 +374,7 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 		v.reject(field, want, "%v", err)
 		return nil
 	}
+
 	for _, one := range list {
 		// Linux allows 64 characters in a hostname, but the Kubernetes label that holds it allows only 63.
 		if len(one) > 63 || !like().MatchString(one) {
@@ -371,11 +392,13 @@ func (v *validation) expandAddressField(field, value string) []string {
 		v.wrongOrMissing(field, "", want)
 		return nil
 	}
+
 	list, err := expandAddress(value)
 	if err != nil {
 		v.reject(field, want, "%v", err)
 		return nil
 	}
+
 	for i, one := range list {
 		if ip, err := netip.ParseAddr(one); err == nil && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() {
 			list[i] = ip.Unmap().String()
@@ -423,6 +446,7 @@ func (v *validation) checkTaints(field string, taints []Taint) {
 		if t.Effect == "" {
 			v.wrongOrMissing(at+".effect", "", "NoSchedule, PreferNoSchedule or NoExecute")
 		}
+
 		oneOf(v, at+".effect", t.Effect, NoSchedule, PreferNoSchedule, NoExecute)
 		if slices.ContainsFunc(taints[:i],
 			func(o Taint) bool { return o.Key == t.Key && o.Effect == t.Effect && t.Key != "" }) {
@@ -441,6 +465,7 @@ func (v *validation) checkTimeSync(t TimeSync) {
 				fmt.Sprintf("%q has a zone, and works only on hosts that have an interface of that name", s))
 		}
 	}
+
 	if t.Mode == "leave" && len(t.Servers)+len(t.ServerHosts) > 0 {
 		v.reject("timeSync.mode", "chrony, or no servers", "servers and serverHosts require mode chrony")
 	}
@@ -448,6 +473,7 @@ func (v *validation) checkTimeSync(t TimeSync) {
 	for _, h := range v.hosts {
 		known[h.Name] = true
 	}
+
 	for i, name := range t.ServerHosts {
 		at := fmt.Sprintf("timeSync.serverHosts[%d]", i)
 		list, err := expand(name)
@@ -518,6 +544,7 @@ func (v *validation) checkRegistries(list []Registry) {
 		if slices.ContainsFunc(list[:i], func(o Registry) bool { return o.Host == r.Host && r.Host != "" }) {
 			v.reject(at+".host", "", "%s is given twice", r.Host)
 		}
+
 		for n, m := range r.Mirrors {
 			u, err := url.Parse(m)
 			if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" || u.User != nil ||
@@ -527,6 +554,7 @@ func (v *validation) checkRegistries(list []Registry) {
 					withoutSecrets(m))
 			}
 		}
+
 		if c := r.Credentials; c != nil {
 			v.checkCredentials(at+".credentials", *c)
 		}
@@ -554,6 +582,7 @@ func (v *validation) checkCredentials(field string, c Credentials) {
 			given++
 		}
 	}
+
 	if given != 1 {
 		v.reject(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set", given)
 	}
@@ -569,12 +598,14 @@ func (v *validation) checkFiles(list []File) {
 		if !isCleanAbsPath(f.Path) {
 			v.wrongOrMissing(at+".path", f.Path, "an absolute file path")
 		}
+
 		v.matches(at+".mode", f.Mode, octalMode, "octal permissions, such as 0644")
 		v.warnAboutDecimalMode(at+".mode", f.Mode)
 		v.matches(at+".owner", f.Owner, ownerName, "user:group")
 		for n, r := range f.Roles {
 			oneOf(v, fmt.Sprintf("%s.roles[%d]", at, n), r, Roles...)
 		}
+
 		if slices.ContainsFunc(list[:i],
 			func(o File) bool { return o.Path == f.Path && f.Path != "" && overlap(o.Roles, f.Roles) }) {
 			v.reject(at+".path", "", "%s is given twice for one host", f.Path)

@@ -38,6 +38,7 @@ func (v *validation) checkLocalStorage(c *Cluster) {
 	if v.checkDedicatedDirectory(field, s.Directory, defaultStorageDir); v.hasProblem(field) {
 		return
 	}
+
 	v.matches(field, s.Directory, plainPath, "a path of letters, digits, and _ . -")
 	for _, other := range append(c.directoriesOfReset(), c.Registry.DataDir) {
 		if other != "" && (within(s.Directory, other) || within(other, s.Directory)) {
@@ -55,6 +56,7 @@ func (v *validation) checkPool(c *Cluster) {
 	if len(list) == 0 || !v.checkCount(field, len(list), maxPoolEntries) {
 		return
 	}
+
 	used := c.usedAddresses()
 	for i, text := range list {
 		at := fmt.Sprintf("%s[%d]", field, i)
@@ -74,6 +76,7 @@ func (v *validation) checkPool(c *Cluster) {
 			used = append(used, addressUse{r, fmt.Sprintf("%s (%s)", at, text)})
 		}
 	}
+
 	v.checkPoolRouting(c)
 	v.checkPortsFree(c, "addons.loadBalancer", MetalLBPort)
 	if c.HasRegistry() && c.Registry.Port == MetalLBPort {
@@ -98,6 +101,7 @@ func (c *Cluster) usedAddresses() []addressUse {
 			used = append(used, addressUse{AddressRange{a.Unmap(), a.Unmap()}, fmt.Sprintf("%s (%s)", user, a)})
 		}
 	}
+
 	addCIDRs := func(list []string, user string) {
 		for _, text := range list {
 			if p, err := netip.ParsePrefix(text); err == nil {
@@ -108,11 +112,13 @@ func (c *Cluster) usedAddresses() []addressUse {
 	for _, p := range specialRanges {
 		addCIDRs([]string{p.String()}, "special-purpose addresses")
 	}
+
 	add(c.Endpoint.Address, "endpoint.address")
 	add(c.Registry.Address, "registry.address")
 	add(c.DNSCacheAddress().String(), "the DNS cache")
 	addCIDRs(c.Network.PodRanges, "network.podRanges")
 	addCIDRs(c.Network.ServiceRanges, "network.serviceRanges")
+
 	for _, h := range c.Hosts {
 		for _, a := range append([]string{h.Address}, h.InternalAddresses...) {
 			add(a, "the address of host "+h.Name)
@@ -145,6 +151,7 @@ func (v *validation) checkIngress(c *Cluster) {
 		}
 		return
 	}
+
 	v.checkCount(field+".extraArgs", len(in.ExtraArgs), maxIngressFlags)
 	for _, name := range slices.Sorted(maps.Keys(in.ExtraArgs)) {
 		if !traefikFlag().MatchString(name) {
@@ -152,10 +159,12 @@ func (v *validation) checkIngress(c *Cluster) {
 				"%q is invalid", name)
 		}
 	}
+
 	if !balancer.Enabled() {
 		v.checkIngressOnHosts(c)
 		return
 	}
+
 	switch a, err := netip.ParseAddr(in.Address); {
 	case in.Address == "":
 	case err != nil || a.Zone() != "":
@@ -177,6 +186,7 @@ func (v *validation) checkIngressOnHosts(c *Cluster) {
 			v.reject("addons.ingress.replicas", "addons.loadBalancer.addresses, or no replicas", why)
 		}
 	}
+
 	workers := c.workers()
 	if len(workers) == 0 && !c.ControlPlane.Standalone { // the ingress controller runs on the control plane nodes
 		workers = slices.DeleteFunc(slices.Clone(c.Hosts),
@@ -190,6 +200,7 @@ func (v *validation) checkIngressOnHosts(c *Cluster) {
 			v.reject(field, "another port, or addons.loadBalancer.addresses", "port %d is taken: %s", port, why)
 		}
 	}
+
 	e := c.Endpoint
 	virtualIP := e.Kind == KeepalivedEndpoint && onWorker(e.Keepalived.Role)
 	localBalancer := len(workers) > 0 && (e.Kind == LocalEndpoint || e.Local)

@@ -43,6 +43,7 @@ func (v *validation) checkApplications(c *Cluster) {
 		!v.checkCount("charts", len(c.Charts), maxApplications) {
 		return
 	}
+
 	var entries []applicationEntry
 	for i, m := range c.Manifests {
 		field := fmt.Sprintf("manifests[%d]", i)
@@ -51,6 +52,7 @@ func (v *validation) checkApplications(c *Cluster) {
 		v.checkEntryPorts(field+".ports", m.Ports)
 		entries = append(entries, applicationEntry{field, m.Name, m.Namespace, m.Timeout, m.After, m.Images})
 	}
+
 	for i, h := range c.Charts {
 		field := fmt.Sprintf("charts[%d]", i)
 		v.checkChart(field, h)
@@ -58,6 +60,7 @@ func (v *validation) checkApplications(c *Cluster) {
 		v.checkEntryPorts(field+".ports", h.Ports)
 		entries = append(entries, applicationEntry{field, h.Name, h.Namespace, h.Timeout, h.After, h.Images})
 	}
+
 	byName := map[string]applicationEntry{}
 	for _, e := range entries {
 		v.checkApplication(e)
@@ -68,6 +71,7 @@ func (v *validation) checkApplications(c *Cluster) {
 			byName[e.name] = e
 		}
 	}
+
 	order := orderCheck{validation: v, entries: byName, checked: map[string]bool{}}
 	for _, e := range entries {
 		order.visit(e, nil)
@@ -84,6 +88,7 @@ func (v *validation) checkApplication(e applicationEntry) {
 		v.duration(e.field+".timeout", e.timeout, time.Second, maxTimeout)
 	}
 	v.checkCount(e.field+".images", len(e.images), maxImages)
+
 	for i, image := range e.images {
 		if len(image) > 512 || !imageName().MatchString(image) {
 			shown := image
@@ -109,6 +114,7 @@ func (v *validation) checkChart(field string, c Chart) {
 		v.reject(field+".name", fmt.Sprintf("at most %d, Helm's limit for a release", maxReleaseName),
 			"it has %d characters", len(c.Name))
 	}
+
 	v.checkChartSource(field, c)
 	const exact = "an exact version, such as 1.2.3"
 	switch {
@@ -118,6 +124,7 @@ func (v *validation) checkChart(field string, c Chart) {
 		v.reject(field+".version", "repository as well, or no version",
 			"the chart is a local path, whose Chart.yaml sets its version")
 	}
+
 	v.checkCount(field+".valuesFiles", len(c.ValuesFiles), maxValuesFiles)
 	for i, name := range c.ValuesFiles {
 		v.checkLocalPath(fmt.Sprintf("%s.valuesFiles[%d]", field, i), name, "a file, relative to the cluster file")
@@ -164,6 +171,7 @@ func (o orderCheck) visit(e applicationEntry, waiting []string) {
 	if o.checked[e.field] || !o.checkCount(e.field+".after", len(e.after), 2*maxApplications) {
 		return
 	}
+
 	o.checked[e.field] = true
 	waiting = append(slices.Clip(waiting), e.name)
 	for i, name := range e.after {

@@ -38,6 +38,7 @@ func (v *validation) checkEndpoint(c *Cluster) {
 		v.checkEndpointAddress(c)
 		v.checkKeepalived(c)
 	}
+
 	if e.Kind != KeepalivedEndpoint {
 		v.checkNoKeepalived(e)
 	}
@@ -61,6 +62,7 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 		v.reject("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
 			e.Kind)
 	}
+
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, LoadBalancer) {
 			v.reject(v.fields[i]+".roles", "endpoint.kind: keepalived, or another role",
@@ -82,6 +84,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	}
 	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
 	v.matches(field+".interface", k.Interface, interfaceName, "the name of a network interface, such as eth1")
+
 	vrrpHosts := map[string]bool{}
 	others := "" // field of a loadbalancer host that k.Role does not select
 	for i, h := range v.hosts {
@@ -91,6 +94,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 			others = v.fields[i] + ".roles"
 		}
 	}
+
 	switch {
 	case len(v.hosts) == 0 || v.hostsIncomplete || v.hasProblem(field+".role"):
 	case len(vrrpHosts) == 0:
@@ -100,10 +104,12 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		v.reject(others, "endpoint.keepalived.role: loadbalancer, or another role",
 			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
 	}
+
 	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > time.Second ||
 		t%(10*time.Millisecond) != 0 {
 		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 1s", "%q is invalid", k.Interval)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(k.Priorities)) {
 		at := join(field+".priorities", name)
 		if p := k.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
@@ -113,6 +119,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 			v.reject(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
 		}
 	}
+
 	v.checkLoadBalancerPorts(c)
 }
 
@@ -124,12 +131,14 @@ func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
 		ports[p.port] = p.usedBy
 	}
+
 	check := func(field string, port int) {
 		if who, taken := ports[port]; taken && !v.hasProblem(field) {
 			v.reject(field, "another port", "port %d is used by %s", port, who)
 		}
 		ports[port] = "load balancers"
 	}
+
 	check("endpoint.keepalived.balancerPort", k.BalancerPort)
 	if s := k.Statistics; s.isSet() {
 		const field = "endpoint.keepalived.statistics"
@@ -175,11 +184,13 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 	if e.Kind == KeepalivedEndpoint {
 		want = "an unused IP address, such as 192.0.2.10, in the network of the VRRP hosts"
 	}
+
 	a, err := netip.ParseAddr(e.Address)
 	if e.Address == "" {
 		v.wrongOrMissing(field, "", want)
 		return
 	}
+
 	if hint := addressHint(e.Address, endpointPortField(e)); hint != "" {
 		v.reject(field, hint, "%q is invalid", withoutSecrets(e.Address))
 		return
@@ -194,6 +205,7 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		}
 		return
 	}
+
 	switch holder := v.hostAt(a); {
 	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.IsLinkLocalUnicast():
 		v.reject(field, want+", reachable from other hosts", "%q is invalid", e.Address)
@@ -201,6 +213,7 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		v.reject(field, "an address that no host has", "%s is the address of host %s, not of a load balancer for all API servers", e.Address,
 			holder)
 	}
+
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(a.Unmap()) {
 			v.rejectIfNew(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",

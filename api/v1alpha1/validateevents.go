@@ -19,6 +19,7 @@ func (v *validation) checkEvents(c *Cluster) {
 	if v.isSet(field + ".dataDir") {
 		v.checkDedicatedDirectory(field+".dataDir", e.DataDir, "/var/lib/etcd-events")
 	}
+
 	root := c.RuntimeOf(Host{}).Root
 	for _, other := range []struct{ field, dir string }{{"runtime.root", root}, {"etcd.dataDir", c.Etcd.DataDir}} {
 		if (within(e.DataDir, other.dir) || within(other.dir, e.DataDir)) && !v.hasProblem(field+".dataDir") {
@@ -36,6 +37,7 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 	for _, h := range v.hosts {
 		known[h.Name] = h
 	}
+
 	var named []string
 	for i, name := range hosts {
 		at := fmt.Sprintf("%s[%d]", field, i)
@@ -46,6 +48,7 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 		if err != nil {
 			v.reject(at, "the name of a host, or a range", "%v", err)
 		}
+
 		for _, one := range list {
 			h, is := known[one]
 			switch {
@@ -56,15 +59,18 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 			case slices.Contains(named, one):
 				v.reject(at, "", "%s is given twice", one)
 			}
+
 			named = append(named, one)
 			if v.hasProblem(at) {
 				break
 			}
 		}
 	}
+
 	if v.hasProblem(field) {
 		return named
 	}
+
 	switch n := len(named); {
 	case n > 7:
 		v.reject(field, "1, 3, 5 or 7", "%d hosts are listed, and that many members make etcd slow", n)

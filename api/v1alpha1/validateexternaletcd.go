@@ -20,6 +20,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		}
 		return
 	}
+
 	all := slices.Concat(e.Endpoints, e.EventsEndpoints)
 	for i, u := range all {
 		at := fmt.Sprintf("%s.endpoints[%d]", field, i)
@@ -33,6 +34,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 			v.reject(at, "", "%s is given twice", u)
 		}
 	}
+
 	for _, f := range []struct{ name, value, want string }{
 		{"ca", e.CA, "a file with etcd's CA certificates"},
 		{"certificate", e.Certificate, "a file with the client certificate for API servers"},
@@ -42,6 +44,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 			v.wrongOrMissing(field+"."+f.name, "", f.want)
 		}
 	}
+
 	if p := e.Prefix; p != "" && (!strings.HasPrefix(p, "/") || p == "/" || strings.HasSuffix(p, "/") ||
 		strings.ContainsFunc(p, notInPrefix)) {
 		v.reject(field+".prefix", "a path such as /registry", "%q is invalid", p)
@@ -52,6 +55,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 				"%s has the role etcd, but etcd is external", h.Name)
 		}
 	}
+
 	for _, name := range []string{"quota", "compactionRetention", "compactionMode", "dataDir", "clientPort", "peerPort",
 		"metricsAddress", "extraArgs"} {
 		if v.isSet("etcd." + name) {
@@ -59,6 +63,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 				"this field does not apply to an external etcd")
 		}
 	}
+
 	if c.Etcd.Events.Wanted() {
 		v.reject("etcd.events", "either this section or etcd.external, not both",
 			"an events cluster cannot be combined with an external etcd, because API servers trust only one CA for all etcd clusters")

@@ -86,6 +86,7 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 			v.reject(at, "one line", "the value has control characters")
 		}
 		v.rejectManaged(at, name, own)
+
 		for _, entry := range strings.Split(args[name], ",") {
 			if consequence := extraargs.Lookup(name).Off[strings.TrimSpace(entry)]; consequence != "" {
 				v.warn(at, "", fmt.Sprintf("with %s, %s", strings.TrimSpace(entry), consequence))

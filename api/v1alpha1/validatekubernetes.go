@@ -42,6 +42,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkEndpoint(c)
 	v.checkHostAliases(c)
 	v.checkNetwork(c)
+
 	v.checkEtcd(c)
 	v.checkAPIServer(c)
 	v.checkAdmission(stated.APIServer)
@@ -52,6 +53,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkArgs("scheduler.extraArgs", c.Scheduler.ExtraArgs, extraargs.Scheduler)
 	oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables, IPTables, IPVS)
 	v.checkConfig("kubeProxy.config", "", c.KubeProxy.Config, kubeProxyFields)
+
 	v.checkUpstream("kubeProxy.config", c.KubeProxy.Config)
 	v.checkKubelet(c)
 	v.checkPools(c)
@@ -63,6 +65,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.duration("upgrade.soak", c.Upgrade.Soak, 0, maxSoak)
 	v.checkCoreDNS(c)
 	v.checkNodeLocalDNS(c)
+
 	v.checkOptionalAddons(c)
 	v.checkMonitoring(c)
 	v.checkMetricsAddress("etcd.metricsAddress", c.Etcd.MetricsAddress)
@@ -88,6 +91,7 @@ func (v *validation) checkNumbers(c *Cluster) {
 	v.between("etcd.events.clientPort", c.Etcd.Events.ClientPort, 1024, 65535)
 	v.between("etcd.events.peerPort", c.Etcd.Events.PeerPort, 1024, 65535)
 	v.between("endpoint.port", c.Endpoint.Port, 1, 65535)
+
 	v.between("endpoint.keepalived.routerID", c.Endpoint.Keepalived.RouterID, 1, 255)
 	v.between("endpoint.keepalived.balancerPort", c.Endpoint.Keepalived.BalancerPort, 1024, 65535)
 	v.between("endpoint.keepalived.statistics.port", c.Endpoint.Keepalived.Statistics.Port, 1024, 65535)
@@ -108,6 +112,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.reject("etcd.quota", "128Mi to 16Gi", "%s is invalid", e.Quota)
 	}
 	oneOf(v, "etcd.compactionMode", e.CompactionMode, "periodic", "revision")
+
 	switch e.CompactionMode {
 	case "periodic":
 		v.duration("etcd.compactionRetention", e.CompactionRetention, time.Minute, maxValidity)
@@ -117,6 +122,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 				"%q is not a valid number of revisions", e.CompactionRetention)
 		}
 	}
+
 	if v.isSet("etcd.dataDir") {
 		v.checkDedicatedDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
 	}
@@ -124,6 +130,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	if within(e.DataDir, root) || within(root, e.DataDir) {
 		v.reject("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, root)
 	}
+
 	v.checkEvents(c)
 	v.checkHostRuntimes(c)
 	all := etcdPorts(c.Etcd)
@@ -167,11 +174,13 @@ func (v *validation) checkEtcdPorts(c *Cluster, all ...etcdPort) {
 	if c.Etcd.Events.Wanted() {
 		taken[EventsMetricsPort] = "the events etcd health endpoint"
 	}
+
 	for _, p := range all {
 		if !v.isSet(p.field) {
 			taken[p.port] = p.usedBy
 		}
 	}
+
 	for _, p := range all {
 		if !v.isSet(p.field) || v.hasProblem(p.field) {
 			taken[p.port] = p.usedBy
@@ -226,11 +235,13 @@ func (v *validation) checkAPIServer(c *Cluster) {
 	if c.Etcd.Events.Wanted() {
 		ports[EventsMetricsPort] = "the events etcd health endpoint"
 	}
+
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
 		if !v.isSet(p.field) { // otherwise the conflict is reported on that field
 			ports[p.port] = p.usedBy
 		}
 	}
+
 	switch who, taken := ports[a.Port]; {
 	case taken:
 		v.reject(field, "another port, such as 6443", "port %d is used by %s", a.Port, who)
@@ -240,6 +251,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 	case c.isNodePort(a.Port):
 		v.reject(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
 	}
+
 	for i, s := range a.ExtraSANs {
 		at := fmt.Sprintf("apiServer.extraSANs[%d]", i)
 		want := "an IP address or a DNS name, such as api.example.com or *.example.com"
@@ -252,6 +264,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 			v.reject(at, cmp.Or(addressHint(s, ""), want), "%q is invalid", s)
 		}
 	}
+
 	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, extraargs.APIServer)
 	v.checkIssuers(a.ExtraArgs)
 	v.checkPlugins(a.ExtraArgs)
@@ -301,6 +314,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 	v.checkEnforced(k)
 	v.checkKubeletRoot(c)
 	v.checkKubeletArgs(k.ExtraArgs)
+
 	for _, signal := range slices.Sorted(maps.Keys(k.EvictionHard)) {
 		at := join("kubelet.evictionHard", signal)
 		oneOf(v, at, signal, evictionSignals...)
@@ -328,6 +342,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 	if len(k.EnforceNodeAllocatable) == 0 {
 		return
 	}
+
 	seen := map[string]bool{}
 	for i, entry := range k.EnforceNodeAllocatable {
 		at := fmt.Sprintf("kubelet.enforceNodeAllocatable[%d]", i)
@@ -346,6 +361,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 		}
 		seen[name] = true
 	}
+
 	conflicts := []string{"enforceNodeAllocatable"}
 	if seen["kube-reserved"] || seen["system-reserved"] {
 		conflicts = append(conflicts, "kubeReservedCgroup", "systemReservedCgroup", "reservedSystemCPUs")
@@ -363,6 +379,7 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 	if len(list) > 3 {
 		v.reject("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(list))
 	}
+
 	for i, s := range list {
 		at := fmt.Sprintf("kubelet.clusterDNS[%d]", i)
 		want := "an address within network.serviceRanges, or a link-local address such as 169.254.20.10 for NodeLocal DNSCache"
@@ -377,9 +394,11 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 		case slices.Contains(list[:i], s):
 			v.reject(at, "", "%s is given twice", s)
 		}
+
 		if a.IsLinkLocalUnicast() {
 			continue
 		}
+
 		inside := false
 		for _, r := range serviceRanges {
 			p, err := netip.ParsePrefix(r)
@@ -391,6 +410,7 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 				v.reject(at, "another address, such as the tenth in the Service CIDR", "%s is the network address or the API's Service IP", a)
 			}
 		}
+
 		if !inside {
 			v.reject(at, want, "%s is outside the Service CIDRs", a)
 		}
@@ -418,6 +438,7 @@ func (v *validation) checkEncryption(e Encryption) {
 	if e.Provider == "none" && v.isSet("encryption.resources") {
 		v.reject("encryption.resources", "another encryption.provider, or no resources", "encryption.provider is none")
 	}
+
 	for i, r := range e.Resources {
 		at := fmt.Sprintf("encryption.resources[%d]", i)
 		want := "a lowercase resource or resource.group, such as secrets, or a wildcard: *.group or *.*"

@@ -15,10 +15,12 @@ func (v *validation) checkMembers(c *Cluster) {
 	if !hasRole(ControlPlane) {
 		v.reject("hosts", "three for high availability, or one", "no host has the role %s", ControlPlane)
 	}
+
 	members := len(EtcdHosts(hosts, expandAll(c.Etcd.Events.Hosts)))
 	if c.Etcd.External.Wanted() || members == 0 || v.observed {
 		return // with an external etcd, any number of control plane hosts is valid
 	}
+
 	role := Etcd
 	want := "1, 3, 5 or 7"
 	switch {
@@ -28,6 +30,7 @@ func (v *validation) checkMembers(c *Cluster) {
 	case members >= 4 && !c.Etcd.Events.Wanted():
 		want += "; to run a second etcd for events on some of them, list those in etcd.events.hosts"
 	}
+
 	switch {
 	case members > 7:
 		v.reject("hosts", want, "%d hosts have the role %s, and that many members make etcd slow", members, role)
@@ -45,12 +48,14 @@ func memberCandidates(entries []Host) (hosts []Host, known bool) {
 		for _, r := range entry.Roles {
 			roles = append(roles, intendedRole(r))
 		}
+
 		if len(roles) == 0 || slices.Contains(roles, "") {
 			return nil, false
 		}
 		if !slices.Contains(roles, ControlPlane) && !slices.Contains(roles, Etcd) {
 			continue
 		}
+
 		names, err := expand(entry.Name)
 		if err != nil || len(hosts)+len(names) > maxRange {
 			return nil, false
@@ -59,6 +64,7 @@ func memberCandidates(entries []Host) (hosts []Host, known bool) {
 		if err == nil && entry.Address != "" && len(addresses) != len(names) {
 			return nil, false
 		}
+
 		for _, name := range names {
 			hosts = append(hosts, Host{Name: name, Roles: roles})
 		}

@@ -39,6 +39,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 		v.reject("network.serviceRanges", "the same IP families in the same order", "the IP families are %s, but those of network.podRanges are %s",
 			families(services), families(pods))
 	}
+
 	for i, p := range pods {
 		for j, s := range services {
 			if p.IsValid() && s.IsValid() && p.Overlaps(s) {
@@ -47,6 +48,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 			}
 		}
 	}
+
 	for i, s := range services {
 		at := fmt.Sprintf("network.serviceRanges[%d]", i)
 		switch bits := s.Addr().BitLen() - s.Bits(); {
@@ -59,11 +61,13 @@ func (v *validation) checkNetwork(c *Cluster) {
 				"%s is too small for the API's Service IP and the cluster DNS IP (the tenth address)", s)
 		}
 	}
+
 	for i, p := range pods {
 		if p.IsValid() {
 			v.checkCapacity(c, fmt.Sprintf("network.podRanges[%d]", i), p)
 		}
 	}
+
 	v.checkHostAddresses(append(slices.Clone(pods), services...))
 	if podsOK && !v.observed {
 		v.checkHostFamilies(c, pods)
@@ -87,6 +91,7 @@ func (v *validation) checkPlugin(n Network, ipv6 bool) {
 	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.isSet("network.flannel") {
 		v.reject("network.flannel", "network.plugin flannel, or remove this section", "network.plugin is %s", n.Plugin)
 	}
+
 	v.checkRouted(n)
 	oneOf(v, "network.flannel.backend", n.Flannel.Backend, VXLAN, HostGW)
 	if n.Flannel.Backend == HostGW {
@@ -96,6 +101,7 @@ func (v *validation) checkPlugin(n Network, ipv6 bool) {
 			}
 		}
 	}
+
 	if ipv6 && n.MTU >= 576 && n.MTU < 1280 {
 		v.reject("network.mtu", "1280 to 65535", "%d is less than IPv6 needs (RFC 8200)", n.MTU)
 	}
@@ -114,6 +120,7 @@ func (v *validation) checkRouted(n Network) {
 		v.reject(field+".unmasqueraded", "network.masquerade: true, or remove this field",
 			"network.masquerade is false, so no traffic is masqueraded")
 	}
+
 	for i, r := range n.Routed.Unmasqueraded {
 		at := fmt.Sprintf("%s.unmasqueraded[%d]", field, i)
 		const want = "a CIDR such as 10.0.0.0/8 or fd00::/8"
@@ -174,6 +181,7 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 	if v.isSet(maskField) {
 		at = maskField
 	}
+
 	switch nodes := c.nodes(); {
 	case mask < p.Bits():
 		v.reject(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
@@ -191,6 +199,7 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
 			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
 	}
+
 	v.checkMaxPods(c, at, p)
 }
 
@@ -209,6 +218,7 @@ func (v *validation) checkMaxPods(c *Cluster, at string, p netip.Prefix) {
 	if mask < 0 || mask > bits { // checkNumbers reports it
 		return
 	}
+
 	if most := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode; c.Network.Plugin != NoPlugin &&
 		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= maxPodsLimit {
 		if v.isSet("kubelet.maxPods") {
@@ -228,6 +238,7 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 			if err != nil || reported[field] {
 				return
 			}
+
 			for _, r := range ranges {
 				if r.IsValid() && r.Contains(a) {
 					reported[field] = true
@@ -238,6 +249,7 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 				}
 			}
 		}
+
 		check(v.fields[i]+".address", h.Address)
 		for n, a := range h.InternalAddresses {
 			check(fmt.Sprintf("%s.internalAddresses[%d]", v.fields[i], n), a)
@@ -262,15 +274,18 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 		if len(internal) == 0 {
 			internal = []string{h.Address}
 		}
+
 		var has []bool // true for each IPv4 address
 		for _, text := range internal {
 			if a, err := netip.ParseAddr(text); err == nil {
 				has = append(has, a.Is4())
 			}
 		}
+
 		if len(has) == 0 {
 			continue // the addresses are detected on the host
 		}
+
 		at := field + ".internalAddresses"
 		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(has, p.Addr().Is4()) })
 		switch {

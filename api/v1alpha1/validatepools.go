@@ -25,16 +25,19 @@ func (v *validation) checkPoolNames(c *Cluster) {
 		v.reject("pools", "fewer pools, or smaller kubelet, runtime and hostPreparation sections",
 			"the pools inherit more than %d MiB of settings in total", maxInherited>>20)
 	}
+
 	if v.rejected["pools"] {
 		c.Pools = nil
 		return
 	}
+
 	var names []string
 	for i, p := range c.Pools {
 		v.checkUniqueName(poolPrefix(i)+"name", p.Name, names)
 		names = append(names, p.Name)
 		inherit(v.document, poolPrefix(i)+"runtime", &c.Pools[i].Runtime, c.Runtime)
 	}
+
 	want := "an entry with that name in pools"
 	if len(names) > 0 {
 		want = shorten(oneOfWords(names))
@@ -62,6 +65,7 @@ func (v *validation) checkPools(c *Cluster) {
 			fields = append(fields, field)
 		}
 	}
+
 	for i := range c.Pools {
 		p := &c.Pools[i]
 		prefix := poolPrefix(i)
@@ -108,6 +112,7 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 		v.reject("labels", fmt.Sprintf("at most %d", maxPoolLabels), "the pool has %d labels and taints", n)
 		return
 	}
+
 	v.checkLabels("labels", p.Labels)
 	v.checkTaints("taints", p.Taints)
 	v.checkSharedSettings(&c, p)
@@ -121,6 +126,7 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 	if v.isSet("runtime") {
 		v.checkSeparate("runtime.root", c.RuntimeOf(Host{}).Root, c.Etcd.DataDir, c.Etcd.Events.DataDir)
 	}
+
 	v.checkFiles(p.Files)
 	v.between("kubelet.maxPods", c.Kubelet.MaxPods, 1, maxPodsLimit)
 	for _, text := range c.Network.PodRanges {
@@ -128,6 +134,7 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 			v.checkMaxPods(&c, "kubelet.maxPods", cidr)
 		}
 	}
+
 	if v.isSet("kubelet.config") {
 		removeFields(c.Kubelet.Config, "", c.ownKubeletFields())
 	}
@@ -141,6 +148,7 @@ func (v *validation) checkSharedSettings(c *Cluster, p Pool) {
 	if !slices.Equal(p.Kubelet.ClusterDNS, c.Kubelet.ClusterDNS) {
 		v.reject("kubelet.clusterDNS", want, "it cannot differ between pools")
 	}
+
 	own := p.HostPreparation
 	top := c.HostPreparation
 	if *cmp.Or(own.ShareBundle, new(true)) != *cmp.Or(top.ShareBundle, new(true)) {
@@ -159,6 +167,7 @@ func (v *validation) checkKubeletRoot(c *Cluster) {
 	if root == defaultKubeletRoot {
 		return
 	}
+
 	if v.checkDedicatedDirectory(field, root, defaultKubeletRoot); !v.hasProblem(field) {
 		v.matches(field, root, plainPath, "a path of letters, digits, and _ . -")
 	}
@@ -195,6 +204,7 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 				fmt.Sprintf("%d is more than the %d workers, so all but the canary are changed at once", n, workers))
 		}
 	}
+
 	used := map[string]bool{}
 	workersOf := map[string]int{}
 	workers := 0
@@ -205,6 +215,7 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 			workers++
 		}
 	}
+
 	check("rollout.maxUnavailable", c.Rollout, workers)
 	for i, p := range c.Pools {
 		check(poolPrefix(i)+"rollout.maxUnavailable", p.Rollout, workersOf[p.Name])

@@ -19,6 +19,7 @@ func (v *validation) checkProxy(p Proxy) {
 	if login {
 		v.checkCredentials("runtime.proxy.credentials", c)
 	}
+
 	for i, entry := range p.NoProxy {
 		host := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")
 		if _, err := netip.ParsePrefix(entry); err != nil && !isHostAndPort(host) {

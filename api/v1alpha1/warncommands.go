@@ -30,6 +30,7 @@ func (v *validation) warnAboutCommands(w Workstation) {
 		if w != nil {
 			v.warnAboutProgram(w, field, program)
 		}
+
 		if strings.Contains(strings.ReplaceAll(strings.Join(args, " "), "${", "$"), "$KUBEWRIGHT_") &&
 			!slices.ContainsFunc(args, scriptFlag().MatchString) {
 			v.warn(field, `[sh, -c, "COMMAND"]`, "variables are not expanded, because no shell runs the command")
@@ -54,6 +55,7 @@ func (v *validation) warnAboutProgram(w Workstation, field, program string) {
 		v.warnAboutScript(w, field, file, subject)
 		return
 	}
+
 	isPath := strings.Contains(program, "/")
 	switch _, err := w.Stat(program); {
 	case isPath && err == nil:
@@ -76,6 +78,7 @@ func findProgram(w Workstation, program string) (file string, found bool) {
 	if strings.Contains(program, "/") {
 		return program, isExecutable(program)
 	}
+
 	searched, _ := w.LookupEnv("PATH")
 	for _, dir := range filepath.SplitList(searched) {
 		if file := path.Join(dir, program); path.IsAbs(dir) && isExecutable(file) {

@@ -167,6 +167,7 @@ backup: {s3: [{bucket: backups, credentials: {username: u, passwordEnv: SET}, se
 	for _, w := range warnings {
 		got = append(got, fmt.Sprint(w.Line, " ", w.Field))
 	}
+
 	want := []string{"8 hosts[0].ssh.key", "13 registries[0].ca", "13 registries[0].credentials.passwordFile",
 		"14 registries[1].credentials.passwordEnv", "16 files[0].source", "17 audit.policy",
 		"18 certificates.authorities.etcd.certificate", "18 certificates.authorities.etcd.key",
@@ -187,6 +188,7 @@ func TestWarningsFollowTheDistribution(t *testing.T) {
 	for minor := oldestMinor; minor <= newestMinor; minor++ {
 		want = append(want, fmt.Sprintf("../../distro/v1.%d.yaml", minor))
 	}
+
 	if !slices.Equal(releases, want) {
 		t.Errorf("oldestMinor and newestMinor differ from the releases %q", releases)
 	}
@@ -201,6 +203,7 @@ func TestExamplesCauseNoWarnings(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no examples: %v", err)
 	}
+
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {

@@ -32,6 +32,7 @@ func (v *validation) warnAboutKubelet(k Kubelet) {
 			v.warnAboutResource(join(field, name), name, value)
 		}
 	}
+
 	const config = "kubelet.config."
 	for _, field := range []string{"evictionSoft", "evictionMinimumReclaim"} {
 		values, _ := k.Config[field].(map[string]any)
@@ -39,6 +40,7 @@ func (v *validation) warnAboutKubelet(k Kubelet) {
 			v.warnAboutResource(join(config+field, name), name, fmt.Sprint(value))
 		}
 	}
+
 	nodes, _ := k.Config["reservedMemory"].([]any)
 	for i, node := range nodes {
 		fields, _ := node.(map[string]any)
@@ -47,6 +49,7 @@ func (v *validation) warnAboutKubelet(k Kubelet) {
 			v.warnAboutSize(fmt.Sprintf("%sreservedMemory[%d].limits.%s", config, i, name), fmt.Sprint(value))
 		}
 	}
+
 	if size, set := k.Config["containerLogMaxSize"].(string); set && size != "" {
 		v.warnAboutSize(config+"containerLogMaxSize", size)
 	}
@@ -78,6 +81,7 @@ func (v *validation) warnAboutSize(field, value string) {
 	if v.hasProblem(field) || len(value) > 30 || hasLargeExponent().MatchString(value) {
 		return
 	}
+
 	q, err := resource.ParseQuantity(value)
 	number, milli := strings.CutSuffix(value, "m")
 	switch {

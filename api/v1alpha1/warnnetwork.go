@@ -71,11 +71,13 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 		v.warn(field, want, fmt.Sprintf("%q is not a port range, so API servers would not start", value))
 		return
 	}
+
 	ports := maps.Clone(takenPorts)
 	ports[c.APIServer.Port] = "API servers"
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
 		ports[p.port] = p.usedBy
 	}
+
 	included := ""
 	if first < 1024 {
 		included = "ports below 1024"
@@ -86,6 +88,7 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 			break
 		}
 	}
+
 	if included != "" {
 		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
 			"ufw the whole range is opened to everyone on every node", value, included))
@@ -104,6 +107,7 @@ func parsePortRange(value string) (first, last int, valid bool) {
 		to = value[i+1:]
 		separator = value[i]
 	}
+
 	first, errFirst := strconv.Atoi(from)
 	last, errLast := strconv.Atoi(to)
 	if separator == '+' {

@@ -54,6 +54,7 @@ func isPassword(name string, value any) bool {
 			return true
 		}
 	}
+
 	name = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "_", ""), "-", "")
 	return !strings.HasPrefix(name, "existing") && slices.ContainsFunc([]string{
 		"password", "passwd", "passphrase", "token", "apikey", "clientsecret", "secretaccesskey",

@@ -47,16 +47,19 @@ func (v *validation) warnAboutPreparation(p HostPreparation) {
 		v.warnIfObsolete(fmt.Sprintf("%skernelModules[%d]", field, i), strings.ReplaceAll(name, "-", "_"),
 			obsoleteModules)
 	}
+
 	for name, value := range p.Sysctls {
 		if value != "" {
 			v.warnIfObsolete(field+"sysctls."+name, strings.ReplaceAll(name, "/", "."), obsoleteSysctls)
 		}
 	}
+
 	m := p.PackageManagers
 	if m.Apt.Source != "" && m.Apt.Source != FromBundle {
 		return
 	}
 	v.warnAboutUnbundled(field+"packageManagers.apt.packages", m.Apt.Packages)
+
 	// A file that configures only dnf or zypper has no hosts that use the bundle's packages.
 	if m.Apt.isSet() || (!m.Dnf.isSet() && !m.Zypper.isSet()) {
 		v.warnAboutUnbundled(field+"packages", p.Packages)

@@ -46,11 +46,13 @@ func (v *validation) warnAboutReferences(w Workstation) {
 	if w == nil {
 		return
 	}
+
 	checked := map[string]bool{}
 	for _, r := range v.references {
 		if checked[r.name] || v.hasProblem(r.field) {
 			continue
 		}
+
 		checked[r.name] = true
 		switch {
 		// The values of the first two cases may be misplaced secrets, so they are not quoted.

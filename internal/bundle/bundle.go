@@ -94,12 +94,14 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	if err := s.readJSON(d, &index); err != nil {
 		return nil, err
 	}
+
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
 		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true",
 		store: s.Request().Store,
 	}
+
 	var invalid error
 	b.UntestedVersions, invalid = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
 	if err := errors.Join(invalid, checkPrintable(b.Optional...)); err != nil {
@@ -109,6 +111,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		return nil, fmt.Errorf("index %s is not a bundle: invalid Kubernetes version %q or platform %q", d.Digest, b.Kubernetes,
 			b.Platform)
 	}
+
 	for _, pd := range index.Manifests {
 		p, err := s.readPart(pd)
 		if err != nil {
@@ -116,6 +119,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		}
 		b.Parts = append(b.Parts, p)
 	}
+
 	for _, size := range b.blobs() {
 		b.Size += size
 	}
@@ -144,6 +148,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		KubeadmTag: d.Annotations[KubeadmAnnotation], Test: d.Annotations[TestAnnotation] == "true",
 		Verified: d.Annotations[VerifiedAnnotation], Digest: d.Digest.String(), descriptor: d,
 	}
+
 	if d.Platform != nil {
 		p.Platform = d.Platform.String()
 	}
@@ -151,6 +156,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		p.KubeadmTag, p.Platform, p.Verified); err != nil {
 		return p, err
 	}
+
 	switch d.ArtifactType {
 	case ProgramsType, SplitProgramsType:
 		p.Kind = Programs
@@ -161,18 +167,21 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	default:
 		return p, fmt.Errorf("artifact type %s is not supported by this version of kubewright", d.ArtifactType)
 	}
+
 	if err := s.readJSON(d, &p.manifest); err != nil {
 		return p, err
 	}
 	if p.manifest.Config.Digest == (v1.Hash{}) {
 		return p, errors.New("not a valid OCI manifest")
 	}
+
 	for _, l := range p.manifest.Layers {
 		blob := Blob{
 			Digest: l.Digest, Size: l.Size, MediaType: l.MediaType, Title: l.Annotations[TitleAnnotation],
 			Version: l.Annotations[VersionAnnotation], Licences: l.Annotations[LicencesAnnotation],
 			Source: l.Annotations[SourceAnnotation],
 		}
+
 		if names := l.Annotations[CommandsAnnotation]; names != "" {
 			blob.Commands = strings.Split(names, ",")
 		}
@@ -207,11 +216,13 @@ func (b Blob) check() error {
 	if b.Digest == (v1.Hash{}) {
 		return fmt.Errorf("%q has no digest", b.Title)
 	}
+
 	for _, c := range b.Commands {
 		if !commandPattern.MatchString(c) {
 			return fmt.Errorf("invalid command name %q", c)
 		}
 	}
+
 	if b.Content != "" {
 		if _, err := v1.NewHash(b.Content); err != nil {
 			return fmt.Errorf("%q: invalid content digest: %w", b.Title, err)

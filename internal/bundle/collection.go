@@ -103,6 +103,7 @@ func (c Contents) entries() []v1.Descriptor {
 		list = append(list, v1.Descriptor{MediaType: ChartArchive, Digest: chart.Digest, Size: chart.Size,
 			Annotations: map[string]string{TitleAnnotation: "chart " + chart.Source + " " + chart.Version}})
 	}
+
 	for _, image := range c.Images {
 		for _, d := range image.Manifests {
 			d.Annotations = map[string]string{RefNameAnnotation: image.Name}
@@ -122,6 +123,7 @@ func (c Contents) check() error {
 	for _, chart := range c.Charts {
 		texts = append(texts, chart.Source, chart.Version)
 	}
+
 	for _, image := range c.Images {
 		texts = append(append(texts, image.Name), image.Users...)
 		for _, m := range image.Manifests {
@@ -130,6 +132,7 @@ func (c Contents) check() error {
 			}
 		}
 	}
+
 	if slices.ContainsFunc(c.entries(), func(d v1.Descriptor) bool { return d.Digest == v1.Hash{} }) {
 		return fmt.Errorf("%q has an entry without a digest", c.title())
 	}
@@ -147,6 +150,7 @@ func (s *Store) putCollection(c Contents) (d v1.Descriptor, err error) {
 	if err != nil {
 		return d, err
 	}
+
 	index, err := json.Marshal(v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex,
 		ArtifactType: CollectionType, Manifests: c.entries(),
 		Annotations: map[string]string{collectionAnnotation: string(contents)}})
@@ -183,6 +187,7 @@ func (s *Store) readCollection(d v1.Descriptor) (*Collection, error) {
 		sizes[d.Digest] = d.Size
 		return true, nil
 	})
+
 	for _, size := range sizes {
 		c.Size += size
 	}
@@ -200,10 +205,12 @@ func (s *Store) walkCollections(list []v1.Descriptor, visit func(d v1.Descriptor
 		if !descend {
 			continue
 		}
+
 		contents, err := s.readContents(d)
 		if err != nil {
 			return fmt.Errorf("%s: %w", title, err)
 		}
+
 		for _, entry := range contents.entries() {
 			if entry.MediaType.IsImage() {
 				entry.ArtifactType = ""

@@ -78,12 +78,14 @@ func (s *Store) replaceCollections(ctx context.Context, change func([]v1.Descrip
 		return err
 	}
 	defer release()
+
 	old, err := in.index()
 	if err != nil {
 		return err
 	}
 	list := append([]v1.Descriptor{}, change(old.Manifests)...)
 	slices.SortFunc(list, func(a, b v1.Descriptor) int { return strings.Compare(partName(a), partName(b)) })
+
 	content, err := json.MarshalIndent(
 		v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: list}, "", "  ")
 	if err != nil {
@@ -110,10 +112,12 @@ func (s *Store) collections(ctx context.Context, wanted func(title string) bool)
 		return nil, err
 	}
 	defer release()
+
 	index, err := s.Collected().index()
 	if err != nil {
 		return nil, err
 	}
+
 	list := []*Collection{}
 	var errs []error
 	for _, d := range collectionsOf(index) {
@@ -136,6 +140,7 @@ func (s *Store) Chart(ctx context.Context, cluster, source, version string) []by
 	if i := slices.IndexFunc(list, func(c *Collection) bool { return c.Cluster == cluster }); i > 0 {
 		list[0], list[i] = list[i], list[0]
 	}
+
 	for _, c := range list {
 		for _, chart := range c.Charts {
 			if chart.Source != source || chart.Version != version {

@@ -29,14 +29,17 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 		return err
 	}
 	defer release()
+
 	root := rootIndex(slices.Clone(bundles))
 	for _, c := range collections {
 		root.Manifests = append(root.Manifests, c.descriptor)
 	}
+
 	index, err := json.MarshalIndent(root, "", "  ")
 	if err != nil {
 		return err
 	}
+
 	ofBundles, bundlesErr := s.reachable(root)
 	blobs, err := s.reachableCollected(collectionsOf(root))
 	if err := errors.Join(bundlesErr, err); err != nil {
@@ -49,6 +52,7 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 		hashes = append(hashes, h)
 		total += size
 	}
+
 	slices.SortFunc(hashes, func(a, b v1.Hash) int { return strings.Compare(a.Hex, b.Hex) })
 	count := func(n int64) {
 		done += n
@@ -56,6 +60,7 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 			progress(done, total)
 		}
 	}
+
 	// Use the fastest level, because most blobs are already compressed.
 	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -68,6 +73,7 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 	if err := writeFile(t, indexFile, strings.NewReader(string(index)), int64(len(index))); err != nil {
 		return err
 	}
+
 	for _, h := range hashes {
 		from := s
 		if _, has := ofBundles[h]; !has {
@@ -95,6 +101,7 @@ func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size i
 		return fmt.Errorf("blob %s: %w; run \"kubewright bundle verify\" to see which parts are affected", h, err)
 	}
 	defer f.Close()
+
 	sum := sha256.New()
 	if err := writeFile(t, "blobs/sha256/"+h.Hex,
 		countingReader{ctx, io.TeeReader(io.LimitReader(f, size), sum), count}, size); err != nil {

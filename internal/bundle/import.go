@@ -56,17 +56,20 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 		return nil, err
 	}
 	defer release()
+
 	unlock, err := s.lock(ctx, importLockFile, false, "another command is importing into")
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
+
 	staging := s.staging()
 	for _, dir := range []string{filepath.Join(staging.dir, "blobs", "sha256"), staging.unfinished()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return nil, fmt.Errorf("preparing the import: %w", err)
 		}
 	}
+
 	index, blobs, err := s.readExport(ctx, r, progress)
 	if err != nil {
 		return nil, err
@@ -80,6 +83,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 	if err := os.RemoveAll(staging.dir); err != nil {
 		return nil, fmt.Errorf("removing temporary import files: %w", err)
 	}
+
 	added := &Imported{}
 	added.Bundles, err = s.Publish(ctx, bundlesOf(index)...)
 	if err == nil && len(collectionsOf(index)) > 0 {
@@ -96,6 +100,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		return nil, nil, notAnExportError(err)
 	}
 	defer z.Close()
+
 	var read int64
 	count := func(n int64) {
 		read += n
@@ -103,6 +108,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 			progress(read)
 		}
 	}
+
 	t := tar.NewReader(z)
 	var index *v1.IndexManifest
 	blobs := map[v1.Hash]importedBlob{}
@@ -111,6 +117,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		if errors.Is(err, io.EOF) && !first {
 			break
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
@@ -137,6 +144,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 			blobs[digest] = importedBlob{size: h.Size, holder: holder}
 		}
 	}
+
 	if index == nil || len(bundlesOf(index)) == 0 {
 		return nil, nil, notAnExportError(errors.New("it contains no bundles"))
 	}
@@ -159,16 +167,19 @@ func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blo
 	if len(collections) == 0 {
 		return nil
 	}
+
 	for _, d := range collections {
 		if err := checkPrintable(d.Annotations[TitleAnnotation]); err != nil {
 			return notAnExportError(err)
 		}
 	}
+
 	release, err := to.Add(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	if err := to.walkCollections(collections, s.adopter(ctx, to, blobs)); err != nil {
 		return err
 	}
@@ -193,6 +204,7 @@ func (s *Store) adopter(ctx context.Context, to *Store,
 			}
 			blobs[d.Digest] = importedBlob{size: blob.size, holder: to}
 		}
+
 		if inFile && blob.size == d.Size {
 			return true, nil
 		}
@@ -242,6 +254,7 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 	if dir != "blobs/sha256/" || err != nil {
 		return want, nil, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", h.Name))
 	}
+
 	r = countingReader{ctx, r, count}
 	var got v1.Hash
 	holder = s.staging()
@@ -254,6 +267,7 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 	} else if err = s.checkDiskSpace(h.Size); err == nil {
 		got, _, err = s.staging().putAs(r, want)
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return want, nil, ctx.Err()

@@ -24,16 +24,19 @@ func withBlob(t *testing.T, file []byte, content string, size int64) io.Reader {
 		t.Fatal(err)
 	}
 	defer z.Close()
+
 	plain, err := z.DecodeAll(file, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const trailer = 1024
 	archive := bytes.NewBuffer(plain[:len(plain)-trailer])
 	name := fmt.Sprintf("blobs/sha256/%x", sha256.Sum256([]byte(content)))
 	if err := writeFile(tar.NewWriter(archive), name, strings.NewReader(content), size); err != nil {
 		t.Fatal(err)
 	}
+
 	w, err := zstd.NewWriter(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -74,6 +77,7 @@ func TestImportResumes(t *testing.T) {
 	if _, err := to.Import(t.Context(), withBlob(t, file, "truncated", 512), nil); err == nil {
 		t.Fatal("a truncated file was imported")
 	}
+
 	blob, _ := put(t, from, "shared")
 	// The open file keeps its inode from being reused.
 	staged, err := os.Open(to.staging().BlobPath(blob))
@@ -81,6 +85,7 @@ func TestImportResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = staged.Close() }()
+
 	if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err != nil {
 		t.Fatal(err)
 	}

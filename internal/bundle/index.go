@@ -35,6 +35,7 @@ func (e NotFoundError) Error() string {
 	if e.Request.Platform != "" {
 		what += " on " + e.Request.Platform
 	}
+
 	held := "it is empty"
 	if len(e.Held) > 0 {
 		held = "it contains " + strings.Join(e.Held, ", ")
@@ -51,6 +52,7 @@ func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 		return nil, err
 	}
 	defer release()
+
 	var list []*Bundle
 	var errs []error
 	for _, d := range bundlesOf(index) {
@@ -77,6 +79,7 @@ func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle,
 	if _, err := s.find(index, kubernetes, DefaultPlatform); platform == "" && err == nil {
 		platform = DefaultPlatform
 	}
+
 	d, err := s.find(index, kubernetes, platform)
 	if err != nil {
 		return nil, err
@@ -97,6 +100,7 @@ func (s *Store) Platforms(ctx context.Context, kubernetes string) ([]string, err
 		return nil, err
 	}
 	defer release()
+
 	var platforms []string
 	for _, d := range bundlesOf(index) {
 		if d.Annotations[VersionAnnotation] == kubernetes {
@@ -135,6 +139,7 @@ func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.D
 			found = append(found, d)
 		}
 	}
+
 	switch len(found) {
 	case 0:
 		return v1.Descriptor{}, notFound
@@ -163,6 +168,7 @@ func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundl
 		}
 		added = append(added, b)
 	}
+
 	return added, s.replaceIndex(ctx, func(bundles []v1.Descriptor) []v1.Descriptor {
 		for _, b := range added {
 			bundles = slices.DeleteFunc(bundles, func(o v1.Descriptor) bool {
@@ -186,10 +192,12 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 		return err
 	}
 	defer release()
+
 	old, err := s.index()
 	if err != nil {
 		return err
 	}
+
 	var bundles []*Bundle
 	for _, d := range change(bundlesOf(old)) {
 		b, err := s.readBundle(d)
@@ -201,12 +209,14 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 		}
 		bundles = append(bundles, b)
 	}
+
 	root := rootIndex(bundles)
 	root.Manifests = append(root.Manifests, s.foreign(old)...)
 	b, err := json.MarshalIndent(root, "", "  ")
 	if err != nil {
 		return err
 	}
+
 	path := filepath.Join(s.dir, indexFile)
 	if now, err := limited.ReadFile(path, limited.Records); err == nil && string(now) == string(b) {
 		return nil
@@ -231,12 +241,14 @@ func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 		}
 		bundles = append(bundles, b)
 	}
+
 	own := map[string]bool{}
 	for _, b := range bundles {
 		for _, p := range b.Parts {
 			own[p.Name+" "+p.Digest] = true
 		}
 	}
+
 	return lists.Filter(index.Manifests, func(d v1.Descriptor) bool {
 		return d.ArtifactType != BundleType && !own[d.Annotations[RefNameAnnotation]+" "+d.Digest.String()]
 	})
@@ -251,6 +263,7 @@ func rootIndex(bundles []*Bundle) *v1.IndexManifest {
 	for _, b := range bundles {
 		root.Manifests = append(root.Manifests, b.descriptor)
 	}
+
 	seen := map[string]bool{}
 	for _, b := range bundles {
 		for _, p := range b.Parts {
@@ -293,6 +306,7 @@ func (s *Store) index() (*v1.IndexManifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the store index: %w", err)
 	}
+
 	var index v1.IndexManifest
 	if err := json.Unmarshal(b, &index); err != nil {
 		return nil, fmt.Errorf("%s is not a valid OCI index: %w; build or import again into an empty store",

@@ -32,11 +32,13 @@ func (s *Store) walkVerifiedLayer(ctx context.Context, blob Blob, visit func(*ta
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	archive, err := decompressLayer(f, string(blob.MediaType))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = archive.Close() }()
+
 	for entries := tar.NewReader(archive); ctx.Err() == nil; {
 		h, err := entries.Next()
 		if errors.Is(err, io.EOF) {

@@ -41,6 +41,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, d := range s.foreign(index) {
 		return nil,
 			fmt.Errorf(
@@ -48,6 +49,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 					"store may only contain bundles, so delete that entry from %s",
 				partName(d), d.Digest, filepath.Join(s.dir, indexFile))
 	}
+
 	u := &Unneeded{Bundles: []string{}, Notes: []string{}}
 	for _, id := range drop {
 		if id.Collection != "" {
@@ -60,6 +62,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 		u.drop = append(u.drop, d)
 		u.Bundles = append(u.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
+
 	keep := slices.DeleteFunc(bundlesOf(index), u.drops)
 	needed, err := s.reachable(&v1.IndexManifest{Manifests: keep})
 	if err != nil {
@@ -71,6 +74,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	if err := s.unneededNotes(u, needed); err != nil {
 		return nil, err
 	}
+
 	if err := s.unneededFiles(u, needed); err != nil {
 		return nil, err
 	}
@@ -86,6 +90,7 @@ func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
 	if err != nil {
 		return err
 	}
+
 	var keep []v1.Descriptor
 	for _, d := range collectionsOf(index) {
 		name, isCollection := strings.CutPrefix(partName(d), collectionPrefix)
@@ -95,11 +100,13 @@ func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
 			u.dropCollected, u.Collections = append(u.dropCollected, d), append(u.Collections, partName(d))
 		}
 	}
+
 	for _, id := range drop {
 		if id.Collection != "" && !slices.Contains(u.Collections, collectionPrefix+id.Collection) {
 			return fmt.Errorf("the store %s has no collection %s; see \"kubewright bundle list\"", s.dir, id.Collection)
 		}
 	}
+
 	if len(collectionsOf(index)) != len(index.Manifests) {
 		return nil // the blobs that a later release's entries need are unknown
 	}
@@ -117,6 +124,7 @@ func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
 	if err != nil {
 		return err
 	}
+
 	for h, size := range have {
 		if _, ok := needed[h]; !ok {
 			u.Blobs++
@@ -124,10 +132,12 @@ func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
 			u.files = append(u.files, s.BlobPath(h))
 		}
 	}
+
 	left, err := os.ReadDir(s.unfinished())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	for _, f := range left {
 		u.Left++
 		path := filepath.Join(s.unfinished(), f.Name())
@@ -157,6 +167,7 @@ func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range notes {
 		b, err := limited.ReadFile(f, limited.Records)
 		if err != nil {
@@ -191,6 +202,7 @@ func digestsIn(note []byte) []v1.Hash {
 			}
 		}
 	}
+
 	var v any
 	if json.Unmarshal(note, &v) == nil {
 		visit(v)
@@ -210,35 +222,42 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 		drop = append(drop, BundleID{Kubernetes: d.Annotations[VersionAnnotation],
 			Platform: d.Annotations[PlatformAnnotation]})
 	}
+
 	for _, title := range found.Collections {
 		if name, is := strings.CutPrefix(title, collectionPrefix); is {
 			drop = append(drop, BundleID{Collection: name})
 		}
 	}
+
 	release, err := s.lock(ctx, lockFile, false, "another command is using")
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+
 	u, err := s.Unneeded(drop...)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, d := range u.drop {
 		if d.Digest != found.drop[i].Digest {
 			return nil, fmt.Errorf("nothing was removed: bundle %s has been rebuilt or imported again in the meantime",
 				u.Bundles[i])
 		}
 	}
+
 	for _, d := range found.dropCollected {
 		replaced := func(now v1.Descriptor) bool { return partName(now) == partName(d) && now.Digest != d.Digest }
 		if slices.ContainsFunc(u.dropCollected, replaced) {
 			return nil, fmt.Errorf("nothing was removed: %s has been replaced in the meantime", partName(d))
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	if len(u.dropCollected) > 0 {
 		err := s.replaceCollections(ctx, func(list []v1.Descriptor) []v1.Descriptor {
 			return slices.DeleteFunc(list,
@@ -248,6 +267,7 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 			return nil, err
 		}
 	}
+
 	if len(u.drop) > 0 {
 		err := s.replaceIndex(ctx, func(bundles []v1.Descriptor) []v1.Descriptor {
 			return slices.DeleteFunc(bundles, u.drops)
@@ -256,6 +276,7 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 			return nil, err
 		}
 	}
+
 	for _, f := range u.files {
 		if err := ctx.Err(); err != nil {
 			return nil, err

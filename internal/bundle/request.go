@@ -54,6 +54,7 @@ func (r Request) Command() string {
 	if r.builds() {
 		command = "kubewright bundle build"
 	}
+
 	for _, flag := range [][2]string{
 		{"kubernetes", r.Kubernetes}, {"with", strings.Join(r.With, ",")}, {"versions", r.Versions.String()},
 		{"platform", r.Platform}, {"store", r.Store},

@@ -27,6 +27,7 @@ func ExplainDiskFull(err error, needs string, places ...Place) error {
 				p.Elsewhere)
 		}
 	}
+
 	return fmt.Errorf(
 		"not enough disk space: %w\n%s%s\nFree up disk space and rerun the command, which resumes where it "+
 			"stopped. \"kubewright bundle prune\" may help",

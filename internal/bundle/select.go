@@ -37,6 +37,7 @@ func (s *Store) Select(ctx context.Context, version, platform string) (string, [
 		}
 		version = list[i].Kubernetes
 	}
+
 	platforms, err := s.Platforms(ctx, version)
 	if platform != "" || len(platforms) == 0 {
 		platforms = []string{platform}

@@ -55,6 +55,7 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 	if platform == "" || platform == s.reference.Platform {
 		return s.reference, nil
 	}
+
 	b, found := s.others[platform]
 	if !found {
 		request := s.reference.Request()
@@ -65,6 +66,7 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 				platform, s.Kubernetes),
 			Remedy: fmt.Sprintf("Get it with %s, or import it", request)}
 	}
+
 	if how := s.differences[platform]; how != "" {
 		request := b.Request(optional...)
 		request.Versions = s.reference.UntestedVersions
@@ -73,6 +75,7 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 				platform, s.Kubernetes, how),
 			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", request, s.reference.Request())}
 	}
+
 	if request := b.Request(optional...); len(request.With) > 0 {
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host needs %s, which the bundle %s does not contain",
@@ -119,6 +122,7 @@ func difference(reference, b *Bundle) string {
 		}) {
 			continue
 		}
+
 		for _, want := range p.versions() {
 			switch version, found := has[want.what]; {
 			case !found:

@@ -16,6 +16,7 @@ func TestSetComparesVersions(t *testing.T) {
 			{Kind: Image, Component: "debian-12-cri-o", Name: "kubewright.dev/host-conmon:debian-12"},
 		}}
 	}
+
 	for name, c := range map[string]struct {
 		change func(*Bundle)
 		want   string

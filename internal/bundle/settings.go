@@ -54,6 +54,7 @@ func (s *Store) readSettings(p *Part) error {
 	if err := s.readJSON(p.manifest.Config, &settings); err != nil {
 		return fmt.Errorf("reading the recorded flags and feature gates: %w", err)
 	}
+
 	for _, flags := range settings.Flags {
 		for _, f := range flags {
 			if err := checkPrintable(f.Deprecated); err != nil { // printed to the user's terminal

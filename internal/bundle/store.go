@@ -100,6 +100,7 @@ func (s *Store) create(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join(s.dir, layoutFile)); err == nil {
 		return nil
 	}
+
 	// Write the index before the layout file: once that file exists, a missing index counts as lost rather than empty.
 	// Another process may be creating the store at the same time.
 	release, err := s.lock(ctx, indexLockFile, false, "another command is writing the index of")
@@ -107,6 +108,7 @@ func (s *Store) create(ctx context.Context) error {
 		return err
 	}
 	defer release()
+
 	if _, err := os.Stat(filepath.Join(s.dir, indexFile)); err != nil {
 		empty, err := json.MarshalIndent(rootIndex(nil), "", "  ")
 		if err != nil {
@@ -145,6 +147,7 @@ func (s *Store) Add(ctx context.Context) (release func(), err error) {
 			return nil, fmt.Errorf("creating the store: %w", err)
 		}
 	}
+
 	release, err = s.lock(ctx, lockFile, true, "another command is pruning")
 	if err != nil {
 		return nil, err
@@ -175,6 +178,7 @@ func (s *Store) lock(ctx context.Context, name string, shared bool, busy string)
 		try = l.TryRLock
 		wait = l.TryRLockContext
 	}
+
 	held, err := try()
 	if err == nil && !held {
 		s.notice(fmt.Sprintf("waiting: %s %s", busy, s.dir))
@@ -207,11 +211,13 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 		_ = f.Close()
 		_ = os.Remove(f.Name())
 	}()
+
 	sum := sha256.New()
 	n, err := io.Copy(io.MultiWriter(f, sum), r)
 	if err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing a blob: %w", err)
 	}
+
 	h := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
 	if (want != (v1.Hash{}) && h != want) || s.Check(h, n) == nil {
 		return h, n, nil
@@ -219,6 +225,7 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 	if err := errors.Join(f.Chmod(0o644), f.Sync()); err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
 	}
+
 	// This also replaces a corrupt blob, which repairs it.
 	if err := os.Rename(f.Name(), s.BlobPath(h)); err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
@@ -259,6 +266,7 @@ func (s *Store) Check(h v1.Hash, size int64) error {
 		return err
 	}
 	defer f.Close()
+
 	sum := sha256.New()
 	n, err := io.Copy(sum, f)
 	switch {
@@ -280,6 +288,7 @@ func (s *Store) readJSON(d v1.Descriptor, v any) error {
 	if err := s.Check(d.Digest, d.Size); err != nil {
 		return fmt.Errorf("blob %s is %w", d.Digest, err)
 	}
+
 	b, err := limited.ReadFile(s.BlobPath(d.Digest), maxIndex)
 	if err != nil {
 		return err

@@ -70,12 +70,14 @@ const thingSettings = `{"flags":{"thing":{"v":{"deprecated":"be silent"}}},"gate
 func addBundle(t testing.TB, s *Store, version, platform string) {
 	t.Helper()
 	defer hold(t, s)()
+
 	amd64 := &v1.Platform{OS: "linux", Architecture: strings.TrimPrefix(platform, "linux/")}
 	layer := func(mediaType types.MediaType, content string) v1.Descriptor {
 		h, n := put(t, s, content)
 		return v1.Descriptor{MediaType: mediaType, Digest: h, Size: n,
 			Annotations: map[string]string{TitleAnnotation: content}}
 	}
+
 	manifest := func(artifact, config string, layers ...v1.Descriptor) v1.Descriptor {
 		h, n := put(t, s, config)
 		c := v1.Descriptor{Digest: h, Size: n}
@@ -87,6 +89,7 @@ func addBundle(t testing.TB, s *Store, version, platform string) {
 		return v1.Descriptor{MediaType: types.OCIManifestSchema1, ArtifactType: artifact, Digest: mh, Size: mn,
 			Platform: amd64}
 	}
+
 	image := manifest("", `{"image":"`+version+platform+`"}`, layer(types.OCILayerZStd, "shared"),
 		layer(types.OCILayerZStd, "of "+version))
 	image.Annotations = map[string]string{RefNameAnnotation: "registry.example/thing:" + version,
@@ -94,6 +97,7 @@ func addBundle(t testing.TB, s *Store, version, platform string) {
 	binaries := manifest(ProgramsType, thingSettings, layer(ProgramLayer, "shared"))
 	binaries.Annotations = map[string]string{TitleAnnotation: "thing", ComponentAnnotation: "thing",
 		VersionAnnotation: version}
+
 	h, n := putJSON(t, s, v1.IndexManifest{
 		SchemaVersion: 2, MediaType: types.OCIImageIndex, ArtifactType: BundleType, Manifests: []v1.Descriptor{image,
 			binaries},
@@ -135,6 +139,7 @@ func checkStore(t testing.TB, s *Store, want ...string) {
 			t.Errorf("the store has faults: %v", v.Faults)
 		}
 	}
+
 	list, err := s.List(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -142,6 +147,7 @@ func checkStore(t testing.TB, s *Store, want ...string) {
 	if got := names(list); !slices.Equal(got, want) {
 		t.Errorf("the store contains %q, want %q", got, want)
 	}
+
 	for _, b := range list {
 		if s, version := b.Settings("thing"); s == nil || s.Flags["thing"]["v"].Deprecated != "be silent" ||
 			version != b.Kubernetes {
@@ -188,6 +194,7 @@ func TestIndexNamesImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, d := range index.Manifests {
 		platform := ""
@@ -196,6 +203,7 @@ func TestIndexNamesImages(t *testing.T) {
 		}
 		got = append(got, d.Annotations[RefNameAnnotation]+platform)
 	}
+
 	want := []string{"kubewright-bundle:v1.37.1-linux-amd64", "kubewright-bundle:v1.37.1-linux-arm64",
 		"registry.example/thing:v1.37.1 linux/amd64", "registry.example/thing:v1.37.1 linux/arm64"}
 	if !slices.Equal(got, want) {
@@ -215,6 +223,7 @@ func TestOpenRefusesWhatIsNoStore(t *testing.T) {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Open(dir); err == nil {
 		t.Error("Open accepted an unknown layout version")
 	}
@@ -276,6 +285,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if len(v.Faults) != 1 ||
 				v.Faults[0].Wrong != c.wrong ||
 				v.Faults[0].Digest != c.blob.String() ||
@@ -323,6 +333,7 @@ func export(t testing.TB, s *Store, versions ...string) []byte {
 		}
 		bundles = append(bundles, b)
 	}
+
 	var out bytes.Buffer
 	if err := s.Export(t.Context(), &out, bundles, nil); err != nil {
 		t.Fatal(err)
@@ -338,6 +349,7 @@ func TestExportAndImport(t *testing.T) {
 	if !bytes.Equal(file, export(t, from, "v1.37.1")) {
 		t.Error("two exports of one bundle differ")
 	}
+
 	to := newStore(t)
 	added, err := to.Import(t.Context(), bytes.NewReader(file), nil)
 	if err != nil || !slices.Equal(names(added.Bundles), []string{"v1.37.1 for linux/amd64"}) {
@@ -347,6 +359,7 @@ func TestExportAndImport(t *testing.T) {
 	if _, err := to.Import(t.Context(), bytes.NewReader(export(t, from, "v1.36.0", "v1.37.1")), nil); err != nil {
 		t.Fatal(err)
 	}
+
 	checkStore(t, to, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 	a, err := os.ReadFile(filepath.Join(from.Dir(), indexFile))
 	if err != nil {
@@ -364,6 +377,7 @@ func TestExportRefusesDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	h, _ := put(t, s, "shared")
 	if err := os.WriteFile(s.BlobPath(h), []byte("Shared"), 0o600); err != nil {
 		t.Fatal(err)
@@ -404,11 +418,13 @@ func rewrite(t testing.TB, file []byte, change func(name string, content []byte)
 		t.Fatal(err)
 	}
 	defer z.Close()
+
 	var out bytes.Buffer
 	w, err := zstd.NewWriter(&out)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tw := tar.NewWriter(w)
 	for tr := tar.NewReader(z); ; {
 		h, err := tr.Next()
@@ -418,6 +434,7 @@ func rewrite(t testing.TB, file []byte, change func(name string, content []byte)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		b, err := io.ReadAll(tr)
 		if err != nil {
 			t.Fatal(err)
@@ -426,6 +443,7 @@ func rewrite(t testing.TB, file []byte, change func(name string, content []byte)
 		if h.Name == "" {
 			continue
 		}
+
 		h.Size = int64(len(b))
 		if err := tw.WriteHeader(h); err != nil {
 			t.Fatal(err)
@@ -434,6 +452,7 @@ func rewrite(t testing.TB, file []byte, change func(name string, content []byte)
 			t.Fatal(err)
 		}
 	}
+
 	if err := errors.Join(tw.Close(), w.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -505,6 +524,7 @@ func FuzzImport(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(plain)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := newStore(t)
@@ -518,6 +538,7 @@ func FuzzImport(f *testing.F) {
 		if _, zerr := w.Write(b); zerr != nil || w.Close() != nil {
 			t.Fatal(zerr)
 		}
+
 		_, err2 := s.Import(t.Context(), &packed, nil)
 		v, verr := s.Verify(t.Context(), nil)
 		if verr != nil || len(v.Faults) > 0 {
@@ -585,6 +606,7 @@ func TestManyAtOnce(t *testing.T) {
 		files = append(files, export(t, from, v))
 		want = append(want, v+" for linux/amd64")
 	}
+
 	dir := filepath.Join(t.TempDir(), "store")
 	var wg sync.WaitGroup
 	for i := range 12 {
@@ -594,6 +616,7 @@ func TestManyAtOnce(t *testing.T) {
 				t.Error(err)
 				return
 			}
+
 			if i%3 == 2 {
 				_, err = prune(t, s)
 			} else {
@@ -604,11 +627,13 @@ func TestManyAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	s, err := Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range files { // whatever the interleaving, every bundle must be intact after this
 		if _, err := s.Import(t.Context(), bytes.NewReader(f), nil); err != nil {
 			t.Fatal(err)
@@ -625,6 +650,7 @@ func TestForeignImages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	release := hold(t, s)
 	h, n := put(t, s, "mine")
 	index.Manifests = append(index.Manifests, v1.Descriptor{MediaType: types.OCIManifestSchema1, Digest: h, Size: n,
@@ -636,6 +662,7 @@ func TestForeignImages(t *testing.T) {
 	if err := s.writeFile(filepath.Join(s.Dir(), indexFile), b); err != nil {
 		t.Fatal(err)
 	}
+
 	release()
 	addBundle(t, s, "v1.36.0", "linux/amd64")
 	v, err := s.Verify(t.Context(), nil)
@@ -654,6 +681,7 @@ func TestIndexIsLost(t *testing.T) {
 	if err := os.Remove(filepath.Join(s.Dir(), indexFile)); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := s.Verify(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "is missing index.json") {
 		t.Errorf("verifying: %v", err)
 	}
@@ -678,6 +706,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 		}
 		return name, b
 	})
+
 	to := newStore(t)
 	if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err == nil {
 		t.Error("an incomplete file was imported")
@@ -710,6 +739,7 @@ func TestHostileBundles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newStore(t)
 			defer hold(t, s)()
+
 			h, n := put(t, s, "layer")
 			m := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1, Config: v1.Descriptor{Digest: h,
 				Size: n}, Layers: []v1.Descriptor{{Digest: h, Size: n, Annotations: map[string]string{}}}}
@@ -717,6 +747,7 @@ func TestHostileBundles(t *testing.T) {
 				Annotations: map[string]string{VersionAnnotation: "v1.1.1", PlatformAnnotation: "linux/amd64"},
 				Manifests:   []v1.Descriptor{{Annotations: map[string]string{}}}}
 			change(&i, &m)
+
 			i.Manifests[0].Digest, i.Manifests[0].Size = putJSON(t, s, m)
 			d := v1.Descriptor{ArtifactType: BundleType}
 			d.Digest, d.Size = putJSON(t, s, i)
@@ -724,6 +755,7 @@ func TestHostileBundles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var file bytes.Buffer
 			z, err := zstd.NewWriter(&file)
 			if err != nil {
@@ -733,10 +765,12 @@ func TestHostileBundles(t *testing.T) {
 			if err := writeFile(w, indexFile, bytes.NewReader(index), int64(len(index))); err != nil {
 				t.Fatal(err)
 			}
+
 			blobs, err := s.stored()
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for h, size := range blobs {
 				f, err := s.Blob(h)
 				if err != nil {
@@ -746,6 +780,7 @@ func TestHostileBundles(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			if err := errors.Join(w.Close(), z.Close()); err != nil {
 				t.Fatal(err)
 			}
@@ -766,11 +801,13 @@ func TestPruneMindsWhatChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := s.Prune(ctx, found); !errors.Is(err, context.Canceled) {
 		t.Errorf("a cancelled prune: %v", err)
 	}
+
 	checkStore(t, s, "v1.36.0 for linux/amd64")
 	found.drop[0].Digest.Hex = strings.Repeat("0", 64)
 	if _, err := s.Prune(t.Context(), found); err == nil || !strings.Contains(err.Error(), "in the meantime") {

@@ -25,6 +25,7 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 		return err
 	}
 	defer release()
+
 	if err := os.MkdirAll(root, 0o755); err != nil {
 		return err
 	}
@@ -33,16 +34,19 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 		return err
 	}
 	defer func() { _ = dir.Close() }()
+
 	for _, p := range b.Parts {
 		if p.Kind != kind {
 			continue
 		}
+
 		pool := ""
 		for _, blob := range p.Blobs {
 			if err := s.Check(blob.Digest, blob.Size); err != nil {
 				return fmt.Errorf("%s, %s: blob %s is %w; run \"kubewright bundle verify\" for details", p.Name, blob.Title,
 					blob.Digest, err)
 			}
+
 			switch {
 			case kind == Packages && blob.MediaType != RepositoryLayer:
 				err = s.unpackFile(dir, path.Join(pool, path.Base(blob.Title)), blob)
@@ -110,6 +114,7 @@ func write(dir *os.Root, name string, r io.Reader, mode os.FileMode) error {
 	if err := dir.MkdirAll(path.Dir(name), 0o755); err != nil {
 		return err
 	}
+
 	beside := path.Join(path.Dir(name), "."+path.Base(name)+".new")
 	f, err := dir.OpenFile(beside, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 	if err != nil {

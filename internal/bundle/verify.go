@@ -46,15 +46,18 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	if _, err := os.Stat(s.dir); err != nil {
 		return nil, fmt.Errorf("store not found: %w", err)
 	}
+
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+
 	v := &Verification{Bundles: []string{}, Faults: []Fault{}}
 	for _, d := range bundlesOf(index) {
 		v.Bundles = append(v.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
+
 	seen := map[string]error{}    // by path
 	faults := map[string]*Fault{} // by path
 	in := s                       // the image layout that is being walked
@@ -74,6 +77,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		if wrong == nil {
 			return true, nil
 		}
+
 		f := faults[path]
 		if f == nil {
 			f = &Fault{Digest: d.Digest.String(), Wrong: wrong.Error(), Path: path}
@@ -82,6 +86,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		f.Breaks = lists.AppendNew(f.Breaks, what)
 		return false, nil
 	}
+
 	err = s.walk(index, check)
 	in = s.Collected()
 	if collected, indexErr := in.index(); indexErr != nil {
@@ -92,6 +97,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		}
 		err = in.walkCollections(collectionsOf(collected), check)
 	}
+
 	for _, d := range s.foreign(index) {
 		f := faults[s.BlobPath(d.Digest)]
 		if f == nil {
@@ -101,6 +107,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		}
 		f.Breaks = append(f.Breaks, "image "+partName(d))
 	}
+
 	for _, f := range faults {
 		v.Faults = append(v.Faults, *f)
 	}
@@ -120,10 +127,12 @@ func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what s
 		if !ok {
 			continue
 		}
+
 		var parts v1.IndexManifest
 		if err := s.readJSON(bd, &parts); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+
 		for _, pd := range parts.Manifests {
 			if err := s.walkPart(pd, name, visit); err != nil {
 				return err
@@ -141,6 +150,7 @@ func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descript
 	if err != nil || !ok {
 		return err
 	}
+
 	var m v1.Manifest
 	if err := s.readJSON(pd, &m); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -148,6 +158,7 @@ func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descript
 	if _, err := visit(m.Config, what+", its configuration"); err != nil {
 		return err
 	}
+
 	for _, l := range m.Layers {
 		if _, err := visit(l, what+", "+layerName(l)); err != nil {
 			return err
@@ -193,6 +204,7 @@ func (s *Store) stored() (map[v1.Hash]int64, error) {
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
+
 	all := map[v1.Hash]int64{}
 	for _, f := range files {
 		h, err := v1.NewHash("sha256:" + f.Name())

@@ -17,6 +17,7 @@ func ParseVersions(text string) (Versions, error) {
 	if text == "" {
 		return nil, nil
 	}
+
 	versions := Versions{}
 	for entry := range strings.SplitSeq(text, ",") {
 		name, version, _ := strings.Cut(entry, "=")

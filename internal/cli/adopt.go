@@ -54,6 +54,7 @@ the cluster, except for restore and etcd recover.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: f.run,
 	}
+
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	f.addAllowFor(c, condition.Interruption, condition.KernelTooOld, condition.Regression)
@@ -73,6 +74,7 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	if err := cmp.Or(f.consent.check(c, f.output), checkOverwrite(f.out, encryptedContent)); err != nil {
 		return err
 	}
+
 	doing := "adopt"
 	do := f.takeOver
 	if f.abort { // needs neither a bundle nor secrets
@@ -81,11 +83,13 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 		f.bundle = noBundle
 		f.inputs = cluster.Selection{}
 	}
+
 	w, err := f.openFile(c, args, doing)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
+
 	result, err := do(c, w)
 	if err == nil && f.output == "json" {
 		w.event(event.Event{Kind: event.Note, Message: result})
@@ -97,6 +101,7 @@ func (f *adoptFlags) preview(c *cobra.Command, args []string) error {
 	if f.abort {
 		return cmdline.Usagef("--dry-run and --abort cannot be combined")
 	}
+
 	f.changes = false
 	w, err := f.openFile(c, args, "plan the adoption of")
 	if err != nil {
@@ -119,6 +124,7 @@ func (f *adoptFlags) takeOver(c *cobra.Command, w *clusterSession) (result strin
 		}
 		return err
 	}
+
 	op := operation.Adopt{Apply: w.apply, Bundle: w.bundle, Download: download}
 	err = op.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		for _, warning := range p.Warnings() {

@@ -32,6 +32,7 @@ func TestAdoptLeavesOtherHostsUnchanged(t *testing.T) {
 			t.Errorf("adopt%s exits with %d; want %q:\n%s", flags, code, want, out)
 		}
 	}
+
 	expect("", exitFailed, "not one of the nodes to adopt", false)
 	expect(" --abort", 0, "Nothing to abort", false)
 	c.mustRun(t, "apply --yes")

@@ -15,6 +15,7 @@ func TestAllowOverridesOnlyItsOwnReason(t *testing.T) {
 		{Reason: condition.PortInUse, Message: "a port is in use", Blocks: true, Loss: "a service"},
 		{Reason: condition.MassRemoval, Message: "most hosts leave", Blocks: true, Loss: "their data"},
 	}
+
 	const confirm, both = " --yes --cluster prod", " --allow MassRemoval --allow PortInUse"
 	for _, try := range []struct {
 		line, says string
@@ -36,6 +37,7 @@ func TestAllowOverridesOnlyItsOwnReason(t *testing.T) {
 			t.Fatalf("want %+v; the command exits with %d:\n%s", try, code, out)
 		}
 	}
+
 	c.findings[0].Loss = ""
 	if out, code := c.run("plan" + both); code != exitFailed {
 		t.Errorf("a refusal that states no loss was overridden:\n%s", out)

@@ -83,11 +83,13 @@ resume.`,
 			if err := f.checkConsent(c, in); err != nil {
 				return err
 			}
+
 			f.login = &login{}
 			defer f.login.close()
 			return apply(c, f, in, full)
 		},
 	}
+
 	f.add(c, "o")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false,
 		"do not ask for confirmation; with --allow or --force, also requires --cluster")
@@ -127,6 +129,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		return err
 	}
 	defer w.Close()
+
 	nothing := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
 		nothing = p.Empty()
@@ -139,6 +142,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		if f.output == "json" {
 			return nil
 		}
+
 		w.view.Pause()
 		defer w.view.Resume()
 		if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
@@ -149,6 +153,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	if err != nil {
 		return f.failApply(c, w, in, full, err)
 	}
+
 	ingress := status.Ingress(c.Context(), w.Session)
 	if ingress != nil && f.output == "json" {
 		w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
@@ -158,6 +163,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 			w.event(event.Event{Kind: event.Note, Message: next.String()})
 		}
 	}
+
 	w.end(nil)
 	w.Close()
 	if f.output == "text" && !nothing {
@@ -170,6 +176,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 		}
 	}
+
 	if ingress != nil && f.output == "text" {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
 	}

@@ -27,6 +27,7 @@ func TestApplyWantsConsent(t *testing.T) {
 	if err := os.WriteFile("cluster.yaml", []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct{ args, want string }{
 		{"", "cannot prompt in a non-interactive run: pass --yes"},
 		{"--output json", "cannot prompt with --output json: pass --yes"},
@@ -73,6 +74,7 @@ func TestToDoctor(t *testing.T) {
 			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
 	}
+
 	for file, want := range map[string]string{"prod.yaml": "prod.yaml", "-": "FILE"} {
 		if got := withTroubleshootingHints(t.Context(), "text", file, incomplete); !strings.HasSuffix(got.Error(),
 			"run \"kubewright doctor "+want+"\"") {
@@ -121,6 +123,7 @@ func TestWayBack(t *testing.T) {
 			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
+
 	if !rollbackMayHelp(&status.PodNetworkError{Why: "no"}) {
 		t.Error("no rollback hint for a broken Pod network")
 	}
@@ -149,6 +152,7 @@ func terminal(t *testing.T, typed string) *os.File {
 	if err := unix.IoctlSetPointerInt(int(keys.Fd()), unix.TIOCSPTLCK, 0); err != nil {
 		t.Fatal(err)
 	}
+
 	n, err := unix.IoctlGetInt(int(keys.Fd()), unix.TIOCGPTN)
 	if err != nil {
 		t.Fatal(err)

@@ -45,6 +45,7 @@ Exits with 1 if any host still accepts no key.`,
 			if err := cmdline.CheckOutput(f.output); err != nil {
 				return err
 			}
+
 			in, err := readInput(c, args, false)
 			if err != nil {
 				return err
@@ -53,6 +54,7 @@ Exits with 1 if any host still accepts no key.`,
 			if err != nil {
 				return err
 			}
+
 			list, err := authorize(c, spec.Hosts, in.dir, f.acceptNewHostKeys, command)
 			if err != nil {
 				return err
@@ -66,6 +68,7 @@ Exits with 1 if any host still accepts no key.`,
 			})
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addAccept(c)
 	c.Flags().StringVar(&command, "password-command", "",
@@ -77,6 +80,7 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	command string) ([]report.Authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
+
 	prompter := prompt.New(consoleOf(c), view)
 	dialer, err := prompter.Dialer(c.Context(), dir, accept, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
@@ -85,6 +89,7 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 		return nil, err
 	}
 	defer dialer.Close()
+
 	passwords := prompter.Passwords(command)
 	list := make([]report.Authorization, len(hosts))
 	var group errgroup.Group

@@ -28,6 +28,7 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
+
 	c.AddCommand(newBackupNow(deps), newBackupList(deps), newBackupShow(deps),
 		newBackupTest(deps), newBackupGet(deps), newBackupOpen(deps), newBackupRecover(deps),
 		newBackupKey(deps))
@@ -61,6 +62,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 			"Exits with 1 if any copy fails.\n\nThe last 10 manual backups are kept in addition to the scheduled " +
 			"ones.",
 	}
+
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		f.inputs = cluster.Selection{} // hosts have their own copy of the stores' keys
@@ -70,6 +72,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			w.Close()
 			if uncopied != "" {
 				warningsOf(c).partialFailure("Copy failed", uncopied)
@@ -91,6 +94,7 @@ func newBackupList(deps dependencies) *cobra.Command {
 		Long: "Lists the backups on the control plane nodes and in the backup stores of the cluster file. If a " +
 			"node or store is unreachable, it lists the rest and exits with 1.",
 	}
+
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		f.checksClusterName = false
@@ -147,6 +151,7 @@ With --identity, it tests your key instead: it downloads the backup, decrypts it
 that it is intact.`,
 		Example: "  kubewright backup test\n  kubewright backup test newest --identity backup.key",
 	}
+
 	f, file := backupFlags(c, deps)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -164,6 +169,7 @@ that it is intact.`,
 				for _, warning := range warnings {
 					warningsOf(c).warn(warning)
 				}
+
 				return f.printResult(c, i, true, func(out io.Writer) error {
 					_, err := fmt.Fprintf(out,
 						"The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
@@ -171,6 +177,7 @@ that it is intact.`,
 					return err
 				})
 			}
+
 			name := ""
 			if len(args) > 0 {
 				name = args[0]
@@ -178,6 +185,7 @@ that it is intact.`,
 			if err := operation.TestBackup(c.Context(), w.Session, name); err != nil {
 				return err
 			}
+
 			w.Close()
 			return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))

@@ -24,6 +24,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 		Long:    "Downloads a backup from a control plane node or a backup store. The file stays encrypted.",
 		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --out /mnt/prod.backup",
 	}
+
 	f, file := backupFlags(c, deps)
 	to := c.Flags().String("out", "", "file to write (default ./NAME.backup)")
 	addFormerOutFlag(c, "to", "")
@@ -31,6 +32,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 		if err := checkOverwrite(*to, encryptedContent); err != nil {
 			return err
 		}
+
 		f.checksClusterName = false
 		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
 			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
@@ -42,6 +44,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 			if err := fetch(c.Context(), w, k, path); err != nil {
 				return err
 			}
+
 			w.Close()
 			if k.Verdict != backup.Verified {
 				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", k.Name, k.Verdict))
@@ -66,6 +69,7 @@ func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path 
 		return err
 	}
 	defer func() { _ = file.Cleanup() }()
+
 	if err := operation.GetBackup(ctx, w.Session, k, func() (io.Writer, error) {
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
@@ -103,12 +107,14 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 	if err != nil {
 		return i, nil, err
 	}
+
 	err = withDownloadedBackup(ctx, w, k, func(path string) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }()
+
 		a, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
 			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v",
@@ -118,6 +124,7 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 			return err
 		}
 		defer a.Close()
+
 		warning, err := k.Check(a)
 		if err != nil {
 			return err
@@ -125,6 +132,7 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 		if warning != "" {
 			warnings = append(warnings, warning)
 		}
+
 		if len(keys.Signers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s records no signer, so it cannot detect a forged backup once "+
 				"all control planes are lost; run %s", identity, recordCommand(identity)))

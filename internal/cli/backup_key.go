@@ -28,6 +28,7 @@ planes refuse a forged backup. To add the signer to an existing file, for
 example after the first apply, use --record-signer.`,
 		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
+
 	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	f.addHosts(c)
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
@@ -37,6 +38,7 @@ example after the first apply, use --record-signer.`,
 		if (len(args) == 0) == (*out == "") {
 			return cmdline.Usagef("specify one key file, either as FILE or with --out")
 		}
+
 		path := append(args, *out)[0]
 		if *existing {
 			return recordSigner(c, f, *file, path)
@@ -45,6 +47,7 @@ example after the first apply, use --record-signer.`,
 		if err != nil {
 			return err
 		}
+
 		// A backup key is often created before the cluster exists, so failing to record the cluster's public signing
 		// key in the key file is not an error.
 		if _, err := os.Stat(*file); err != nil && *file != "-" {
@@ -53,6 +56,7 @@ example after the first apply, use --record-signer.`,
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: the cluster's signer is not recorded: %s\n"+
 				"Once the cluster is running, run %s.\n", ui.Printable(err.Error()), recordCommand(path))
 		}
+
 		fmt.Fprintf(c.ErrOrStderr(),
 			"%s contains the secret key: store it outside the cluster. Add the public key to the cluster file:\n\n",
 			path)
@@ -69,6 +73,7 @@ func createBackupKey(path string) (string, error) {
 			"%s already exists and is not overwritten, because backups may depend on the key in it; choose "+
 				"another file name", path)
 	}
+
 	key, err := pki.NewBackupKey()
 	if err != nil {
 		return "", err
@@ -97,6 +102,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	if _, err := backup.ParseKeyFile(content); err != nil {
 		return cmdline.Usagef("%s: %w", path, err)
 	}
+
 	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
 		signer, err := operation.BackupSigner(c.Context(), w.Session)
 		if err != nil {

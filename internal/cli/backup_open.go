@@ -33,6 +33,7 @@ To restore a single object, use "kubewright backup recover".`,
 		Example: `  kubewright backup open
   kubewright backup open prod-20261220T130000Z-m1 -- kubectl get deployments -A`,
 	}
+
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		command := []string{}
@@ -42,10 +43,12 @@ To restore a single object, use "kubewright backup recover".`,
 		if len(args) > 1 {
 			return cmdline.Usagef("expected at most one backup name; put the command after --")
 		}
+
 		if len(command) == 0 {
 			shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
 			command = []string{shell}
 		}
+
 		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
 			return operation.OpenBackup(c.Context(), w.Session, orNewest(args),
 				func(name string, kubeconfig []byte) error {

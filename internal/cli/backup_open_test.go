@@ -21,6 +21,7 @@ func TestHangupRemovesTheKubeconfig(t *testing.T) {
 	c.SetContext(t.Context())
 	c.SetOut(&stdout)
 	c.SetErr(&stderr)
+
 	// The shell sends SIGHUP to its parent, which is this test process.
 	err := runInBackup(c, "prod-1", []byte("content"),
 		[]string{"sh", "-c", `cat "$KUBECONFIG"; kill -HUP $PPID; exec sleep 30`})

@@ -24,6 +24,7 @@ requests its original volume; whether that volume still exists depends on your s
 		Example: "  kubewright backup recover deployment/web --namespace shop\n" +
 			"  kubewright backup recover namespace/shop --from prod-20261220T130000Z-m1",
 	}
+
 	f, file := backupFlags(c, deps)
 	namespace := c.Flags().StringP("namespace", "n", "", "namespace of the object")
 	from := c.Flags().String("from", operation.Newest, "name of the backup")
@@ -32,12 +33,14 @@ requests its original volume; whether that volume still exists depends on your s
 		if !ok || kind == "" || name == "" {
 			return cmdline.Usagef("expected KIND/NAME, such as deployment/web")
 		}
+
 		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
 			made, err := operation.RecoverObject(c.Context(), w.Session, *from,
 				backup.Wanted{Kind: strings.ToLower(kind), Name: name, Namespace: *namespace})
 			if len(made) == 0 && err != nil {
 				return err
 			}
+
 			w.Close()
 			if err != nil {
 				warningsOf(c).partialFailure("Some objects were not restored", err.Error())

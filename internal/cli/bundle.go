@@ -43,6 +43,7 @@ default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundl
 			return cmdline.CheckOutput(f.output)
 		},
 	}
+
 	p := c.PersistentFlags()
 	p.StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
 	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")

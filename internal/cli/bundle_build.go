@@ -58,6 +58,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 			if o.Debian, err = pull.DebianSource(store, downloads); err != nil {
 				return err
 			}
+
 			line := report.NewStatusLine(c.ErrOrStderr())
 			o.Progress = report.BuildProgress(line)
 			start := time.Now()
@@ -69,6 +70,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 			if f.output == "json" {
 				return report.JSON(c.OutOrStdout(), result)
 			}
+
 			showFlags := f.storeFlag()
 			if result.Bundle.Platform != "linux/amd64" {
 				showFlags = " --platform " + result.Bundle.Platform + showFlags
@@ -76,6 +78,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 			return report.Built(c.OutOrStdout(), result, time.Since(start), showFlags)
 		},
 	}
+
 	p := c.Flags()
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
 	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
@@ -85,6 +88,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	p.StringSliceVar(&o.With, "with", nil,
 		"optional `components` to add: calico, cri-o, docker, helm, local-storage, metallb, registry, traefik")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
+
 	p.StringArrayVar(&downloads.Mirrors, "mirror", nil,
 		"mirror for Debian packages, as `debian=URL`; bypasses apt")
 	p.StringVar(&downloads.CAFile, "ca-file", "",

@@ -53,6 +53,7 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeate
 		Args: cobra.NoArgs,
 		RunE: f.run,
 	}
+
 	p := c.Flags()
 	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
 	p.StringSliceVar(&f.platforms, "platform", nil, "`platforms` of the nodes (default: those of the stored bundles)")
@@ -72,6 +73,7 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
+
 	stored, _ := store.List(c.Context()) // the images of an unreadable bundle are downloaded like others
 	for _, b := range stored {
 		o.Kubernetes = cmp.Or(o.Kubernetes, b.Kubernetes)
@@ -82,6 +84,7 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 			}
 		}
 	}
+
 	if len(o.Platforms) == 0 {
 		o.Platforms = []string{pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH)}
 	}
@@ -91,9 +94,11 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 	o.Warn = func(message string) { warnings = append(warnings, message) }
 	collection, err := content.Collect(c.Context(), store, o)
 	line.End()
+
 	for _, warning := range warnings {
 		warningsOf(c).warn(warning)
 	}
+
 	switch {
 	case err != nil:
 		return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
@@ -113,9 +118,11 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 			return o, cmdline.Usagef("--platform: expected linux/amd64 or linux/arm64, but got %q", platform)
 		}
 	}
+
 	if o.Mirrors, err = content.ParseMirrors(f.mirrors); err != nil {
 		return o, cmdline.Usagef("--mirror: %w", err)
 	}
+
 	if f.caFile != "" {
 		if o.CAs, err = limited.ReadFile(f.caFile, limited.Settings); err != nil {
 			return o, cmdline.Usagef("--ca-file: %w", err)
@@ -124,6 +131,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 			return o, cmdline.Usagef("--ca-file: %s contains no PEM certificate", f.caFile)
 		}
 	}
+
 	in, err := readInput(c, []string{f.file}, false)
 	if err != nil {
 		return o, err
@@ -135,6 +143,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	if len(spec.Manifests)+len(spec.Charts) == 0 {
 		return o, cmdline.Usagef("%s has no manifests or charts, so there is nothing to collect", in.name)
 	}
+
 	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
 	loaded, _, err := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}.Load(c.Context(),
 		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
@@ -142,6 +151,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 	if err != nil {
 		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}
+
 	o.Cluster = spec.Name
 	o.Kubernetes = spec.KubernetesVersion
 	o.HideValues = helm.HideValues
@@ -187,6 +197,7 @@ func (f *collectionsFlag) find(ctx context.Context, store *bundle.Store, cluster
 	if err != nil {
 		return nil, fmt.Errorf("%w, or leave it out with --collections", err)
 	}
+
 	for _, name := range f.names {
 		if !slices.ContainsFunc(list, func(c *bundle.Collection) bool { return c.Cluster == name }) {
 			return nil, cmdline.Usagef("the store %s has no collection %s; see \"kubewright bundle list\"", store.Dir(),

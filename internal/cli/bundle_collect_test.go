@@ -52,6 +52,7 @@ func publishImage(t *testing.T, tag string, architectures ...string) string {
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image,
 			Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: architecture}}})
 	}
+
 	ref, err := name.NewTag(tag)
 	if err == nil {
 		err = remote.WriteIndex(ref, index)
@@ -190,6 +191,7 @@ func TestCollectChart(t *testing.T) {
 		return fmt.Sprintf("apiVersion: v1\nkind: Pod\nmetadata: {name: %s, annotations: {%s}}\n"+
 			"spec:\n  containers:\n  - name: a\n    image: %s/%s\n", name, hook, origin, image)
 	}
+
 	writeCollectFiles(t, map[string]string{
 		"cluster.yaml":            collectedCluster + "charts:\n- {name: web, chart: ./web, values: {tag: v2}}\n",
 		"web/Chart.yaml":          "apiVersion: v2\nname: web\nversion: 1.0.0\n",
@@ -199,6 +201,7 @@ func TestCollectChart(t *testing.T) {
 			pod("hook", "helm.sh/hook: pre-upgrade", "hook:1") + "{{ end }}\n",
 		"web/templates/test.yaml": pod("test", "helm.sh/hook: test", "test:1"),
 	})
+
 	publishImage(t, origin+"/main:v2", "amd64", "arm64")
 	publishImage(t, origin+"/hook:1", "amd64")
 	store := filepath.Join(t.TempDir(), "store")
@@ -221,6 +224,7 @@ func TestCollectHidesValues(t *testing.T) {
 		"web/Chart.yaml": "apiVersion: v2\nname: web\nversion: 1.0.0\n",
 		"helm":           "#!/bin/sh\necho \"at '/dsn': 'hunter22' does not match pattern\" >&2\nexit 1\n",
 	})
+
 	if err := os.Chmod("helm", 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -42,10 +42,12 @@ Content shared by several bundles is written once. The file appears only when it
 			if err != nil {
 				return err
 			}
+
 			var bundles []*bundle.Bundle
 			if len(versions) == 0 {
 				versions = []string{""}
 			}
+
 			for _, v := range versions {
 				found, err := store.FindAll(c.Context(), withVersionPrefix(v), platform)
 				if err != nil {
@@ -53,10 +55,12 @@ Content shared by several bundles is written once. The file appears only when it
 				}
 				bundles = append(bundles, found...)
 			}
+
 			collections, err := selected.find(c.Context(), store)
 			if err != nil {
 				return err
 			}
+
 			file = cmp.Or(file, exportFileName(bundles))
 			line := report.NewStatusLine(c.ErrOrStderr())
 			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
@@ -66,6 +70,7 @@ Content shared by several bundles is written once. The file appears only when it
 					})
 				}, collections...)
 			})
+
 			line.End()
 			if err != nil {
 				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
@@ -78,6 +83,7 @@ Content shared by several bundles is written once. The file appears only when it
 				return report.JSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles,
 					"collections": collections})
 			}
+
 			for _, b := range bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %s\n", b.Name(), b.Digest)
 			}
@@ -86,6 +92,7 @@ Content shared by several bundles is written once. The file appears only when it
 			return err
 		},
 	}
+
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "out", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
@@ -116,6 +123,7 @@ func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64
 		}
 		return 0, write(stdout)
 	}
+
 	// Keep the temporary file next to the target. If the process is killed, the user can easily find the leftover,
 	// which may be hundreds of megabytes.
 	pending, err := renameio.NewPendingFile(file, renameio.WithTempDir(filepath.Dir(file)),
@@ -124,6 +132,7 @@ func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64
 		return 0, fmt.Errorf("writing %s: %w", file, err)
 	}
 	defer func() { _ = pending.Cleanup() }()
+
 	if err := write(pending); err != nil {
 		return 0, err
 	}

@@ -26,6 +26,7 @@ func TestExportIsWrittenBeside(t *testing.T) {
 	if err != nil || size != 7 {
 		t.Fatal(size, err)
 	}
+
 	if got, err := os.ReadFile(file); err != nil || string(got) != "content" {
 		t.Errorf("%q, %v", got, err)
 	}

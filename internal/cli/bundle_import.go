@@ -30,6 +30,7 @@ printed.`,
 			if err != nil {
 				return err
 			}
+
 			var r io.Reader = c.InOrStdin()
 			if args[0] != "-" {
 				file, err := os.Open(args[0])
@@ -39,10 +40,12 @@ printed.`,
 				defer file.Close()
 				r = file
 			}
+
 			before, err := store.List(c.Context())
 			if err != nil {
 				warningsOf(c).warn(err.Error()) // A damaged store is not fatal: the import may repair it.
 			}
+
 			line := report.NewStatusLine(c.ErrOrStderr())
 			added, err := store.Import(c.Context(), r, func(bytes int64) {
 				line.Set(func() string { return "importing, " + ui.Bytes(bytes) })
@@ -55,6 +58,7 @@ printed.`,
 			if f.output == "json" {
 				return printJSON(c, added.Bundles)
 			}
+
 			for _, b := range added.Bundles {
 				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %d parts, %s, %s\n", b.Name(), len(b.Parts),
 					ui.Bytes(b.Size), b.Digest)

@@ -29,6 +29,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 			} else if collected {
 				return errors.Join(report.Collections(c.OutOrStdout(), collections), unreadable)
 			}
+
 			list, damaged := store.List(c.Context())
 			if f.output == "json" {
 				if list == nil {
@@ -39,6 +40,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				}
 				return damaged
 			}
+
 			if len(list) == 0 && damaged == nil {
 				fmt.Fprintf(c.ErrOrStderr(), "No bundles in %s. Get one with %s, or build or import one.\n",
 					store.Dir(), store.Request())

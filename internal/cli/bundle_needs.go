@@ -28,10 +28,12 @@ func addNeedsFlags(c *cobra.Command, o *build.Options) {
 		if len(*versions) > 0 {
 			return cmdline.Usagef("--versions conflicts with --file; set versions in the cluster file")
 		}
+
 		in, err := readInput(c, []string{*file}, false)
 		if err != nil {
 			return err
 		}
+
 		// Do not load the files that the cluster file names: a machine that only downloads need not have the secrets.
 		spec, err := v1alpha1.Parse(in.name, in.content)
 		if err != nil {

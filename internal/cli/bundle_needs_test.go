@@ -23,6 +23,7 @@ func bundleOptions(t *testing.T, args ...string) (got string, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		got = strings.Join([]string{c.Name(), c.Flag("kubernetes").Value.String(), c.Flag("with").Value.String(),
 			c.Flag("store").Value.String()}, " ")
@@ -116,6 +117,7 @@ func TestVersionsReachTheBundleCommands(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	writeOneHostFile(t, "kubernetesVersion: v1.37.3\nversions: {etcd: 3.6.18}\n")
+
 	for command, want := range map[string]string{
 		"plan":                                               "pull --kubernetes v1.37.3 --versions etcd=v3.6.18",
 		"bundle build -f cluster.yaml":                       "versions.etcd: v3.6.18 is older than",

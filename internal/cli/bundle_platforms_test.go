@@ -37,6 +37,7 @@ func platformStore(t *testing.T, builds ...string) string {
 		t.Fatal(err)
 	}
 	defer release()
+
 	put := func(mediaType types.MediaType, content any) v1.Descriptor {
 		b, err := json.Marshal(content)
 		if err != nil {
@@ -48,12 +49,14 @@ func platformStore(t *testing.T, builds ...string) string {
 		}
 		return v1.Descriptor{MediaType: mediaType, Digest: digest, Size: size}
 	}
+
 	for _, build := range builds {
 		arch := strings.Fields(build)[0]
 		claimed := arch
 		if build == "arm64 mislabeled" {
 			claimed = "amd64"
 		}
+
 		index := v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Annotations: map[string]string{
 			bundle.VersionAnnotation: "v1.2.3", bundle.PlatformAnnotation: "linux/" + arch}}
 		for _, image := range []string{"registry.example/one:1", "registry.example/deep/two:1"} {
@@ -64,6 +67,7 @@ func platformStore(t *testing.T, builds ...string) string {
 			d.Annotations = map[string]string{bundle.RefNameAnnotation: image}
 			index.Manifests = append(index.Manifests, d)
 		}
+
 		if _, err := s.Publish(t.Context(), put(types.OCIImageIndex, index)); err != nil {
 			t.Fatal(err)
 		}
@@ -100,6 +104,7 @@ func TestCommandsWithTwoPlatforms(t *testing.T) {
 			t.Errorf("%s: %v; want %q and %q in:\n%s%s", c.command, err, c.stdout, c.stderr, stdout, stderr)
 		}
 	}
+
 	if _, stderr, _ := runBundle(store, "unpack v1.2.3 programs root"); !strings.Contains(stderr, note) {
 		t.Errorf("unpack does not name its platform: %q", stderr)
 	}
@@ -108,6 +113,7 @@ func TestCommandsWithTwoPlatforms(t *testing.T) {
 			t.Errorf("%s: %v", command, err)
 		}
 	}
+
 	other := filepath.Join(t.TempDir(), "store")
 	if _, _, err := runBundle(other, "import kubewright-v1.2.3-linux-amd64-linux-arm64.tar.zst"); err != nil {
 		t.Fatal(err)
@@ -141,6 +147,7 @@ func pulledBuilds(t *testing.T, host string) (*remote.Descriptor, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var d *remote.Descriptor
 	var builds []string
 	for _, arch := range []string{"amd64", "arm64"} {
@@ -181,6 +188,7 @@ func TestPushPlatforms(t *testing.T) {
 				if err != nil || json.Unmarshal([]byte(stdout), &out) != nil || len(out.Images) != 2 {
 					t.Fatalf("%+v: %v\n%s", s, err, stdout)
 				}
+
 				d, builds := pulledBuilds(t, host)
 				platforms := strings.Count(s.want, ",") + 1
 				if builds != s.want ||
@@ -188,6 +196,7 @@ func TestPushPlatforms(t *testing.T) {
 					(platforms > 1 && bytes.Count(d.Manifest, []byte(`"digest"`)) != platforms) {
 					t.Errorf("%+v: the tag has %s:\n%s", s, builds, d.Manifest)
 				}
+
 				if i := out.Images[0]; i.Digest != d.Digest.String() || len(i.Platforms) != platforms ||
 					i.Source != "registry.example/one:1" || i.Target != host+"/k8s/one:1" {
 					t.Errorf("%+v: the output is %+v, but the tag has digest %s", s, i, d.Digest)
@@ -235,6 +244,7 @@ func TestPushWhenTheTagIsUnreadable(t *testing.T) {
 		if _, _, err := runBundle(platformStore(t, "amd64", "arm64"), "push http://"+host+"/k8s"); err != nil {
 			t.Fatal(err)
 		}
+
 		failing.Store(true)
 		_, said, err := runBundle(platformStore(t, c.arch+" rebuilt"), "push http://"+host+"/k8s")
 		failing.Store(false)
@@ -276,6 +286,7 @@ func TestPushAdvisesTheAddressOfTheTokenServer(t *testing.T) {
 		}
 		return true
 	})
+
 	store := platformStore(t, "amd64")
 	advised := "http://" + host + "/k8s"
 	_, _, err := runBundle(store, "push "+strings.Replace(advised, "127.0.0.1", "localhost", 1))

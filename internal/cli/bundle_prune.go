@@ -37,9 +37,11 @@ that command to finish.`,
 			for _, v := range versions {
 				drop = append(drop, bundle.BundleID{Kubernetes: withVersionPrefix(v), Platform: platform})
 			}
+
 			for _, name := range collections {
 				drop = append(drop, bundle.BundleID{Collection: name})
 			}
+
 			found, err := store.Unneeded(drop...)
 			if err != nil {
 				return err
@@ -47,6 +49,7 @@ that command to finish.`,
 			if dryRun || found.Empty() {
 				return f.printUnneeded(c.OutOrStdout(), found, "would be removed")
 			}
+
 			if !yes {
 				if err := f.printUnneeded(c.ErrOrStderr(), found, "will be removed"); err != nil {
 					return err
@@ -59,6 +62,7 @@ that command to finish.`,
 					return err
 				}
 			}
+
 			removed, err := store.Prune(c.Context(), found)
 			if err != nil {
 				return err
@@ -66,6 +70,7 @@ that command to finish.`,
 			return f.printUnneeded(c.OutOrStdout(), removed, "removed")
 		},
 	}
+
 	platformFlag(c, &platform)
 	c.Flags().StringSliceVar(&collections, "collection", nil, "also remove the collection of this `cluster`")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")

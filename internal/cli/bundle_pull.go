@@ -51,6 +51,7 @@ components.`,
 			if err != nil {
 				return err
 			}
+
 			o.Kubernetes = withVersionPrefix(o.Kubernetes)
 			o.PackagesFrom = withVersionPrefix(o.PackagesFrom)
 			binary, err := deps.agents.For(o.Platform)
@@ -61,6 +62,7 @@ components.`,
 			if err != nil {
 				return err
 			}
+
 			o.Agent = string(content)
 			line := report.NewStatusLine(c.ErrOrStderr())
 			start := time.Now()
@@ -76,10 +78,12 @@ components.`,
 			return report.Pulled(c.OutOrStdout(), result, time.Since(start))
 		},
 	}
+
 	p := c.Flags()
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
 	p.StringVar(&o.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
 		"platform of the hosts: linux/amd64 or linux/arm64")
+
 	// Unlike in "bundle build", --distro does not default to the source checkout: the current directory must not decide
 	// whose signatures are trusted.
 	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")

@@ -61,6 +61,7 @@ already has in the registry are kept, unless they are pushed again.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: f.run,
 	}
+
 	p := c.Flags()
 	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
 	p.StringVar(&f.kubernetes, "kubernetes", "",
@@ -85,10 +86,12 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 		find = f.otherRegistry
 		advise = f.howToMirror
 	}
+
 	to, err := find(c, args)
 	if err != nil {
 		return err
 	}
+
 	store, err := f.open(c)
 	if err != nil {
 		return err
@@ -97,6 +100,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	var own []string
 	if f.spec != nil {
 		own = []string{f.spec.Name}
@@ -105,11 +109,13 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	var images []push.Image
 	done := func(i push.Image) {
 		images = append(images, i)
 		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target, "for", strings.Join(i.Platforms, ", "))
 	}
+
 	err = push.Bundles(c.Context(), store, bundles, to, done)
 	if ofBundles := len(images); err == nil {
 		err = push.Collections(c.Context(), store, collections, f.platform, to, images, done,
@@ -119,6 +125,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[ofBundles:]))
 		}
 	}
+
 	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
 		warningsOf(c).warn("the tags now have only linux/amd64, because these credentials cannot " +
 			"read them. To keep other platforms, push with permission to pull.")
@@ -137,6 +144,7 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	case f.output == "json":
 		return printJSON(c, map[string]any{"images": images, "mirror": to.Mirror()})
 	}
+
 	advise(c.OutOrStdout(), to, images)
 	return nil
 }
@@ -150,6 +158,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	if err != nil {
 		return to, err
 	}
+
 	spec, err := v1alpha1.Parse(in.name, in.content)
 	if err != nil {
 		return to, err
@@ -158,16 +167,19 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, cmdline.Usagef("no host in %s has the registry role: add one, or push to another "+
 			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)
 	}
+
 	user := spec.Registry.Users[0]
 	to = push.Target{Host: spec.Registry.Host(), Username: user.Username}
 	if to.Password, err = cluster.ReadPassword(c.Context(), user, spec.Decryption, in.dir); err != nil {
 		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)
 	}
+
 	w, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {
 		return to, err
 	}
 	defer w.Close()
+
 	f.spec = spec
 	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
 	hosts, _ := w.Facts()
@@ -197,6 +209,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	case f.passwordStdin != (f.username != ""):
 		return to, cmdline.Usagef("--username and --password-stdin must be used together")
 	}
+
 	if f.ca != "" {
 		if to.CAs, err = limited.ReadFile(f.ca, limited.Settings); err != nil {
 			return to, cmdline.Usagef("--ca: %w", err)
@@ -205,6 +218,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 			return to, cmdline.Usagef("--ca: %s contains no PEM certificate", f.ca)
 		}
 	}
+
 	if !f.passwordStdin {
 		return to, nil
 	}
@@ -212,6 +226,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	if err != nil {
 		return to, cmdline.Usagef("--password-stdin: %w", err)
 	}
+
 	to.Username = f.username
 	to.Password = strings.TrimRight(string(password), "\r\n")
 	if to.Password == "" {
@@ -230,6 +245,7 @@ func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) 
 		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())
 	}
+
 	install := `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
 `
 	if f.hosts.deps.goos == "darwin" {
@@ -239,6 +255,7 @@ func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) 
   # Restart Docker Desktop.
 `
 	}
+
 	fmt.Fprintf(w, install+`  docker login --username %[3]s %[2]s
   docker tag app:1 %[2]s/app:1
   docker push %[2]s/app:1

@@ -43,6 +43,7 @@ collected charts and images.`,
 			return err
 		},
 	}
+
 	platformFlag(c, &platform)
 	c.Flags().StringVar(&debian, "debian", "", "keep only the Debian packages of this `release`, such as 12")
 	return c
@@ -60,6 +61,7 @@ func selectDebian(warnings io.Writer, contents *inventory.Inventory, release str
 		fmt.Fprintf(warnings, "Warning: Trivy will skip the Debian packages, because they are from several releases "+
 			"(%s). Export an SBOM for each with --debian.\n", list)
 	}
+
 	if contents.LacksSources() {
 		fmt.Fprintln(warnings, "Warning: scanners will miss advisories, because the bundle does not record all Debian "+
 			"source packages. Pull or build it again with --update-packages.")

@@ -42,6 +42,7 @@ It honors HTTPS_PROXY. For an air-gapped site, download https://vuln.go.dev/vuln
 		Args: cobra.MaximumNArgs(1),
 		RunE: f.run,
 	}
+
 	platformFlag(c, &f.platform)
 	p := c.Flags()
 	p.StringVar(&f.database, "db", scan.DefaultDatabase, "URL, zip file or directory of the database")
@@ -60,6 +61,7 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	line := report.NewStatusLine(c.ErrOrStderr())
 	line.Set(func() string { return "loading the vulnerability database" })
 	db, err := scan.Load(c.Context(), f.database)
@@ -70,6 +72,7 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if err := db.Select(f.advisories); err != nil {
 		return err
 	}
+
 	db.Ignore(f.ignored)
 	result := db.Scan(contents)
 	if err := f.print(c.OutOrStdout(), result, contents.Bundle); err != nil {

@@ -109,11 +109,13 @@ func TestSBOMNamesAnOperatingSystemOnlyForOneRelease(t *testing.T) {
 		if !strings.Contains(message, want.message) || (want.message == "" && message != "") {
 			t.Errorf("%q: got the message %q, want %q", flags, message, want.message)
 		}
+
 		for text := range strings.FieldsSeq(want.has) {
 			if !strings.Contains(out, text) {
 				t.Errorf("%q: the SBOM lacks %s", flags, text)
 			}
 		}
+
 		if strings.Contains(out, want.lacks) {
 			t.Errorf("%q: the SBOM contains %s", flags, want.lacks)
 		}

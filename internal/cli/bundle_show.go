@@ -24,6 +24,7 @@ If the store has the version for several platforms, it shows linux/amd64 unless 
 			if err != nil {
 				return err
 			}
+
 			version := ""
 			if len(args) > 0 {
 				version = args[0]
@@ -38,6 +39,7 @@ If the store has the version for several platforms, it shows linux/amd64 unless 
 			return report.Bundle(c.OutOrStdout(), b, packages)
 		},
 	}
+
 	platformFlag(c, &platform)
 	c.Flags().BoolVar(&packages, "packages", false, "also list individual packages")
 	return c

@@ -33,6 +33,7 @@ If the store has the version for several platforms, it extracts linux/amd64 unle
 			if kind != bundle.Programs && kind != bundle.Packages {
 				return cmdline.Usagef("%q: expected programs or packages", args[1])
 			}
+
 			b, err := findBundle(c, store, args[0], platform)
 			if err != nil {
 				return err

@@ -26,6 +26,7 @@ bundle collect" or "kubewright bundle import".`,
 			if err != nil {
 				return err
 			}
+
 			line := report.NewStatusLine(c.ErrOrStderr())
 			v, err := store.Verify(c.Context(), func(bytes int64) {
 				line.Set(func() string { return "verifying, " + ui.Bytes(bytes) })
@@ -34,6 +35,7 @@ bundle collect" or "kubewright bundle import".`,
 			if err != nil {
 				return err
 			}
+
 			if f.output == "json" {
 				if err := report.JSON(c.OutOrStdout(), v); err != nil {
 					return err
@@ -41,6 +43,7 @@ bundle collect" or "kubewright bundle import".`,
 			} else {
 				report.Verification(c.OutOrStdout(), v)
 			}
+
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
 					"%s missing or damaged in store %s: to repair it, build, collect or import the content again",

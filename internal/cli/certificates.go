@@ -31,6 +31,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			if err != nil {
 				return err
 			}
+
 			// Even with --host, connect to the control plane nodes too, because they report the status of the keys.
 			f.onlyControlPlanes = f.onlyHost != ""
 			w, err := f.open(c, in, "certificates")
@@ -38,6 +39,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 				return err
 			}
 			defer w.Close()
+
 			list, err := status.Certificates(c.Context(), w.Session, f.onlyHost)
 			if err != nil {
 				return err
@@ -48,6 +50,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			})
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVar(&f.onlyHost, "host", "", "list only the certificates of this host")

@@ -33,6 +33,7 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return cmdline.Usage(err)
 		}
+
 		return e.edit(c, func(in input) ([]byte, error) {
 			f := clusterFlags{deps: deps, acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
 				onlyControlPlanes: true}
@@ -45,6 +46,7 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 			if err != nil {
 				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)
 			}
+
 			content, notes, err := k.Apply(in.name, in.content, names, keys)
 			if err != nil {
 				return nil, cmdline.Usage(err)
@@ -70,6 +72,7 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 			others[name] = c.Flags().Bool(string(name), false, name.Title())
 		}
 	}
+
 	named := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(cas, ", ")+"; may be repeated")
 	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(cas...)))
@@ -79,11 +82,13 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 				return nil, fmt.Errorf("--ca %q: expected one of %s", ca, strings.Join(cas, ", "))
 			}
 		}
+
 		for _, name := range k.offered {
 			if slices.Contains(*named, string(name)) || (others[name] != nil && *others[name]) {
 				names = append(names, name)
 			}
 		}
+
 		if len(names) == 0 && !k.All {
 			return nil, fmt.Errorf("select a key with one of: %s", strings.Join(flags, ", "))
 		}

@@ -21,6 +21,7 @@ to stop using the old key. If the old key was stolen, add --distrust-old.`,
 			"  kubewright certificates rotate --service-accounts --encryption --apply\n" +
 			"  kubewright certificates rotate --all --distrust-old --apply --yes",
 	})
+
 	c.Flags().BoolVar(&k.All, "all", false, "rotate all of the cluster's keys")
 	c.Flags().BoolVar(&k.DistrustOld, "distrust-old", false,
 		"block the old keys without waiting for clients to stop using them")

@@ -119,6 +119,7 @@ Exit codes:
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
 	}
+
 	showVersion := root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(c *cobra.Command, _ []string) error {
 		if *showVersion {
@@ -126,6 +127,7 @@ Exit codes:
 		}
 		return c.Help()
 	}
+
 	root.SetFlagErrorFunc(explainFlags)
 	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
 		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(deps),
@@ -139,6 +141,7 @@ Exit codes:
 	walk(root, countFileFlag)
 	walk(root, explainArguments)
 	walk(root, acceptDays)
+
 	if deps.goos != "" && deps.goos != "linux" {
 		rejectLinuxCommands(root, deps.goos)
 	}

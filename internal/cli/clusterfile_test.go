@@ -30,6 +30,7 @@ func TestClusterFilePage(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no line %q", clusterFilePage, generated)
 	}
+
 	s, err := explain.ReadSchema()
 	if err != nil {
 		t.Fatal(err)
@@ -43,6 +44,7 @@ func TestClusterFilePage(t *testing.T) {
 		}
 		return
 	}
+
 	if string(content) != want {
 		t.Errorf("%s does not match the schema; regenerate it with go test ./internal/cli -update:\n%s", clusterFilePage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
@@ -80,6 +82,7 @@ func reference(t *testing.T, s explain.Schema) string {
 		} else {
 			fmt.Fprintf(&b, "\n### %s\n\n", path)
 		}
+
 		var rows strings.Builder
 		var deeper []string
 		for _, sub := range f.Fields {
@@ -92,6 +95,7 @@ func reference(t *testing.T, s explain.Schema) string {
 				deeper = append(deeper, sub.Field)
 				name = fmt.Sprintf("[%s](#%s)", name, anchor(sub.Field))
 			}
+
 			holds := sub.Type
 			if sub.Required {
 				holds += ", required"
@@ -102,18 +106,21 @@ func reference(t *testing.T, s explain.Schema) string {
 			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(defaultColumn(sub)),
 				plainMarkdown(sub.What))
 		}
+
 		fields := strings.ReplaceAll(rows.String(), "](#"+anchor(path), "") // without the links, which always differ
 		same, shared := first[fields]
 		if shared && same != path && strings.Count(same, ".") <= strings.Count(path, ".") {
 			fmt.Fprintf(&b, "Same fields as [%s](#%s).\n", same, anchor(same))
 			return
 		}
+
 		first[fields] = path
 		b.WriteString("| Field | Type | Default | Description |\n| --- | --- | --- | --- |\n" + rows.String())
 		for _, sub := range deeper {
 			section(sub)
 		}
 	}
+
 	section("")
 	// Discard the output of the first pass, which only chose the objects under which the shared tables appear.
 	b.Reset()
@@ -171,6 +178,7 @@ func TestClusterFilesInTheManualAreValid(t *testing.T) {
 			}
 		}
 	}
+
 	if examples == 0 {
 		t.Error("no page shows a cluster file")
 	}

@@ -34,6 +34,7 @@ func TestCommandsPage(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no line %q", commandsPage, commandsMarker)
 	}
+
 	want := introduction + commandsMarker + commandReference(t)
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
@@ -41,6 +42,7 @@ func TestCommandsPage(t *testing.T) {
 		}
 		return
 	}
+
 	if string(content) != want {
 		t.Errorf("%s is out of date; run this test with -update:\n%s", commandsPage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
@@ -66,6 +68,7 @@ func commandReference(t *testing.T) string {
 	table.WriteString("\n| Command | Description |\n| --- | --- |\n")
 	shared := sharedFlags(t)
 	fmt.Fprintf(&sections, "\n## Shared flags\n\n```text\n%s```\n", shared.FlagUsagesWrapped(80))
+
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		words := strings.Fields(c.CommandPath())
@@ -100,6 +103,7 @@ func portableCommand(t *testing.T, command []string) *cobra.Command {
 			c.Flag("user").DefValue = "$USER"
 		}
 	})
+
 	c, _, err := root.Find(command)
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +125,7 @@ func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
 			names = append(names, "--"+f.Name)
 		}
 	})
+
 	var out strings.Builder
 	root := c.Root()
 	root.SetOut(&out)
@@ -128,6 +133,7 @@ func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
 	if err := root.Execute(); err != nil {
 		t.Fatalf("help for %q: %v", command, err)
 	}
+
 	if len(names) > 0 {
 		out.WriteString("\nShared flags:\n")
 	}

@@ -42,6 +42,7 @@ func addCompletions(root *cobra.Command) {
 			c.ValidArgsFunction = offer(of.many, of.choices...)
 		}
 	}
+
 	walk(root, completeFlags)
 }
 
@@ -52,6 +53,7 @@ func completeFlags(c *cobra.Command) {
 	if c.HasParent() && c.Parent().Name() == "backup" { // there, --from names a backup
 		from = fixedChoices(operation.Newest)
 	}
+
 	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
 		"kubernetes": versionChoices, "from": from, "host": hostChoices, "limit": selectorChoices,
 		"exclude": selectorChoices} {
@@ -105,6 +107,7 @@ func hostsInFile(c *cobra.Command) []v1alpha1.Host {
 	if err != nil {
 		return nil
 	}
+
 	spec, err := v1alpha1.Parse(name, content)
 	if err != nil {
 		return nil
@@ -123,6 +126,7 @@ func versionChoices(c *cobra.Command) []string {
 		}
 		return list
 	}
+
 	dir := bundle.DefaultDir()
 	if f := c.Flag("store"); f != nil {
 		dir = f.Value.String()

@@ -14,6 +14,7 @@ func TestCompletion(t *testing.T) {
 		!strings.HasPrefix(got[0], "v1.") || slices.Contains(got, "v1.30.1") {
 		t.Errorf("buildable versions: %q", got)
 	}
+
 	t.Chdir(t.TempDir())
 	file := "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
 		"hosts: [{name: \"m[1-2]\", address: \"10.0.0.[1-2]\", roles: [worker]}, {name: cp, address: 10.0.1.1, roles: " +
@@ -24,6 +25,7 @@ func TestCompletion(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for line, want := range map[string]string{
 		"logs ": "m1 m2 of-cluster.yaml", "logs --file other.yaml ": "m1 m2 of-other.yaml",
 		"node cordon ": "m1 m2 of-cluster.yaml", "node uncordon ": "m1 m2 of-cluster.yaml",
@@ -42,16 +44,19 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("completions for %s: got %q, want %q", line, got, want)
 		}
 	}
+
 	help, err := runCLI("logs", "--help")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	components := completions(t, "logs m1 ")
 	for _, component := range components {
 		if !strings.Contains(help, component) {
 			t.Errorf("logs --help does not mention %s", component)
 		}
 	}
+
 	if len(components) < 10 {
 		t.Errorf("too few components: %q", components)
 	}

@@ -47,6 +47,7 @@ func accepts(words []string, arguments bool) error {
 		return err
 	}
 	c.InitDefaultHelpFlag()
+
 	if err := c.ParseFlags(rest); err != nil {
 		return err
 	}
@@ -86,11 +87,13 @@ func TestDocumentedCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	home := t.TempDir()
 	for name, dir := range map[string]string{"HOME": "", "XDG_DATA_HOME": "data", "XDG_STATE_HOME": "state",
 		"XDG_CONFIG_HOME": "config"} {
 		t.Setenv(name, filepath.Join(home, dir))
 	}
+
 	ran := 0
 	for _, p := range pages(t) {
 		for _, s := range p.scripts() {
@@ -98,6 +101,7 @@ func TestDocumentedCommands(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", p.path, err)
 			}
+
 			t.Run(fmt.Sprintf("%s:%d", p.path, s.line), func(t *testing.T) {
 				t.Chdir(t.TempDir())
 				for _, c := range commands {
@@ -110,11 +114,13 @@ func TestDocumentedCommands(t *testing.T) {
 						}
 						continue
 					}
+
 					words := c.words[1:]
 					if err := accepts(words, true); err != nil {
 						t.Errorf("line %d: kubewright %s: %v", c.line, strings.Join(words, " "), err)
 						continue
 					}
+
 					if len(words) > 1 && words[0] == "import" { // use the importer's sample file of that name
 						if found, _ := filepath.Glob(filepath.Join(sources, "*", words[1])); found != nil {
 							words[1] = found[0]
@@ -127,6 +133,7 @@ func TestDocumentedCommands(t *testing.T) {
 				}
 			})
 		}
+
 		for _, s := range p.spans() {
 			if words := strings.Fields(s.text); len(words) > 1 && isKubewright(words[0]) {
 				if err := accepts(words[1:], false); err != nil {
@@ -135,6 +142,7 @@ func TestDocumentedCommands(t *testing.T) {
 			}
 		}
 	}
+
 	if ran < 10 {
 		t.Errorf("only %d commands were run", ran)
 	}
@@ -155,6 +163,7 @@ func execute(t *testing.T, c shellCommand, words []string, example string) {
 			}
 		}
 	}
+
 	out, err := runCLI(words...)
 	if err != nil {
 		t.Errorf("line %d: kubewright %s: %v\n%s", c.line, strings.Join(words, " "), err, out)
@@ -188,6 +197,7 @@ func TestAccepts(t *testing.T) {
 			t.Errorf("kubewright %s: %v", words, err)
 		}
 	}
+
 	if err := accepts([]string{"bundle", "import"}, false); err != nil {
 		t.Errorf("without its arguments: %v", err)
 	}

@@ -59,6 +59,7 @@ servers that do not accept connections.`,
 				return cmdline.Usagef("--format %q: expected %s", format,
 					strings.Join(slices.Sorted(maps.Keys(endpointFormats())), " or "))
 			}
+
 			in, err := readInput(c, args, false)
 			if err != nil {
 				return err
@@ -67,6 +68,7 @@ servers that do not accept connections.`,
 			if err != nil {
 				return err
 			}
+
 			// Skip cluster.Load: the files and passwords that the cluster file refers to are not needed here.
 			_, err = io.WriteString(c.OutOrStdout(), print(&cluster.Cluster{Cluster: spec}))
 			return err

@@ -40,6 +40,7 @@ func TestEndpointConfig(t *testing.T) {
 			if err := root.Execute(); err != nil {
 				t.Fatal(err)
 			}
+
 			golden := filepath.Join("testdata", c.golden)
 			if *update {
 				if err := os.WriteFile(golden, out.Bytes(), 0o644); err != nil {
@@ -50,6 +51,7 @@ func TestEndpointConfig(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if out.String() != string(want) {
 				t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
 					strings.Join(resource.DiffLines(string(want), out.String()), "\n"))

@@ -64,10 +64,12 @@ command again.`,
 				return err
 			}
 			defer w.Close()
+
 			of := facts.MainEtcd
 			if events {
 				of = facts.EventsEtcd
 			}
+
 			var unreachable []string
 			err = operation.RecoverEtcd(c.Context(), w.Session, bundle.NewSet(w.bundle, w.apply.Bundles...), of, from,
 				func(r operation.EtcdRecovery) error {
@@ -76,11 +78,13 @@ command again.`,
 						return report.RecoveryPreview(out, r)
 					})
 				})
+
 			next := "To rejoin the other members, run:"
 			if len(unreachable) > 0 {
 				next = "Reinstall " + strings.Join(unreachable, ", ") +
 					" or update the cluster file to remove them. Then, to rejoin the other members, run:"
 			}
+
 			apply := "kubewright apply" + fileArgument(file)
 			result := fmt.Sprintf(
 				"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
@@ -89,6 +93,7 @@ command again.`,
 			return f.finish(c, w, result, err)
 		},
 	}
+
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")

@@ -14,6 +14,7 @@ func TestEtcdRecoverWantsConsent(t *testing.T) {
 	if err := os.WriteFile("cluster.yaml", []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct{ args, want string }{
 		{"", `required flag(s) "from"`},
 		{"--from c1", "cannot prompt in a non-interactive run: pass --yes and --cluster NAME"},

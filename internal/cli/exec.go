@@ -56,15 +56,18 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 			if e.Timeout <= 0 || e.Timeout > maxExecTimeout {
 				return cmdline.Usagef("--timeout %s: expected more than 0s and at most %s", e.Timeout, maxExecTimeout)
 			}
+
 			w, err := f.openFile(c, []string{file}, "exec")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			terms := strings.Split(strings.Join(args[:c.ArgsLenAtDash()], ","), ",")
 			if e.Hosts, err = cluster.Select(w.cluster.Hosts, terms); err != nil {
 				return cmdline.Usage(err)
 			}
+
 			e.Cluster, e.Command = w.cluster.Name, args[c.ArgsLenAtDash():]
 			result := e.Run(c.Context(), w.connect, func(n int) {
 				if n%execProgressStep == 0 {
@@ -76,6 +79,7 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 				func(out io.Writer) error { return report.Exec(out, result) })
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")

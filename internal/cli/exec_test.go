@@ -13,6 +13,7 @@ func TestExecPrintsGroupsAndRejectsMistakes(t *testing.T) {
 	c.editFile(t, "}]", "}, {name: w1, address: 192.0.2.21, roles: [worker]}, "+
 		"{name: w2, address: 192.0.2.22, roles: [worker]}]")
 	c.route("w2", nil)
+
 	for _, try := range []struct {
 		line string
 		code int

@@ -35,6 +35,7 @@ set there.`,
 			if err != nil {
 				return err
 			}
+
 			path := ""
 			if len(args) > 0 {
 				path = args[0]
@@ -44,6 +45,7 @@ set there.`,
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)
 			}
+
 			f, err := s.Find(path)
 			if err != nil {
 				return cmdline.Usage(err)
@@ -54,6 +56,7 @@ set there.`,
 			return report.Field(c.OutOrStdout(), f, file)
 		},
 	}
+
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file whose values are shown")
 	return c
@@ -89,6 +92,7 @@ func completeField(_ *cobra.Command, args []string, begun string) ([]string, cob
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+
 	var names []string
 	for _, sub := range f.Fields {
 		if strings.HasPrefix(sub.Field, begun) {

@@ -52,6 +52,7 @@ func TestExplain(t *testing.T) {
 			}
 		}
 	}
+
 	for field, want := range map[string]string{
 		"colour":               "the cluster file has no field colour; its fields are addons, adopted, apiServer,",
 		"network.colour":       "network has no field colour; its fields are calico, dnsDomain,",
@@ -62,6 +63,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s: %v; want %q", field, err, want)
 		}
 	}
+
 	out, err := runCLI("explain", "etcd", "--output", "json")
 	var f explain.Field
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
@@ -79,6 +81,7 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 	if err := os.WriteFile(clusterFile, []byte("hosts: [{name: m1}]\nnetwork: {nodeMask: 25}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for field, want := range map[string]string{
 		"network.nodeMask":  "integer; default: 24; cluster.yaml: 25\n",
 		"network":           "\nnodeMask: integer; default: 24; cluster.yaml: 25\n",
@@ -96,6 +99,7 @@ func TestExplainAll(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var visit func(path string) int
 	visit = func(path string) int {
 		f, err := s.Find(path)
@@ -111,6 +115,7 @@ func TestExplainAll(t *testing.T) {
 		}
 		return n
 	}
+
 	if n := visit(""); n < 100 {
 		t.Errorf("there are %d fields; want 100 or more", n)
 	}

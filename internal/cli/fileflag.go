@@ -15,6 +15,7 @@ func addFileFlag(c *cobra.Command) {
 	if !strings.Contains(c.Use, "[FILE]") || c.Flag("file") != nil {
 		return
 	}
+
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
 	check := c.Args
 	run := c.RunE

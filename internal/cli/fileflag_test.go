@@ -28,6 +28,7 @@ func TestFileFlag(t *testing.T) {
 			}
 		}
 	}
+
 	for line, want := range map[string]string{
 		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml -f b.yaml": "a.yaml: no such file",
 		"import source a.yaml -f b.yaml": "a.yaml and --out b.yaml",
@@ -37,6 +38,7 @@ func TestFileFlag(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
+
 	if err := os.WriteFile("other.yaml", []byte("name: mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -36,17 +36,20 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 	if err != nil {
 		return nil, err
 	}
+
 	version := &w.cluster.KubernetesVersion
 	if *version != "" && f.kubernetes != "" && *version != f.kubernetes {
 		return nil, cmdline.Usagef(
 			"kubernetesVersion: %s in the cluster file conflicts with --kubernetes %s; remove one of them", *version,
 			f.kubernetes)
 	}
+
 	name := in.name
 	if in.saved != nil {
 		*version = in.saved.Kubernetes
 		name = in.saved.File
 	}
+
 	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
 	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
 	stored, unreadable := store.List(ctx) // an unreadable bundle is reported only if it is needed
@@ -62,6 +65,7 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 			return nil, err
 		}
 	}
+
 	path, err := filepath.Abs(name)
 	if err != nil {
 		return nil, err
@@ -72,6 +76,7 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 		return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or cannot " +
 			`be read; nothing was changed. Run "kubewright plan" again`)
 	}
+
 	w.apply.Bundles = stored
 	o.Blobs = bundles.Blobs{Store: store}
 	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
@@ -91,6 +96,7 @@ func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found 
 	case b == nil:
 		return bundles.Missing(ctx, found.store, w.cluster, platforms[0])
 	}
+
 	w.bundle, w.apply.Components, w.apply.Kubernetes = b, f.deps.components(b), b.Kubernetes
 	w.apply.Reference = b
 	w.saved.Kubernetes = b.Kubernetes

@@ -19,6 +19,7 @@ func TestBundlesOfUnusedPlatformsAreIgnored(t *testing.T) {
 	if out, code := c.run("plan --out after.plan"); code != 0 {
 		t.Fatalf("plan exited with %d:\n%s", code, out)
 	}
+
 	read := func(file string) plan.Saved {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -30,6 +31,7 @@ func TestBundlesOfUnusedPlatformsAreIgnored(t *testing.T) {
 		}
 		return saved
 	}
+
 	before := read("before.plan")
 	after := read("after.plan")
 	if after.Kubernetes != "v1.37.1" || after.Bundle != before.Bundle || after.OtherBundles != nil {
@@ -38,6 +40,7 @@ func TestBundlesOfUnusedPlatformsAreIgnored(t *testing.T) {
 	if out, code := c.run("apply after.plan"); code != 0 {
 		t.Errorf("applying the saved plan exited with %d:\n%s", code, out)
 	}
+
 	const want = `"kubewright bundle pull --kubernetes v1.37.3 --platform linux/amd64"`
 	for _, command := range []string{"plan", "apply --yes"} {
 		if out, code := c.run(command + " --kubernetes v1.37.3"); code == 0 || !strings.Contains(out, want) {

@@ -19,6 +19,7 @@ func customizeHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
 		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
 		"more information about", "more about").Replace(usage))
+
 	// Cobra adds the "completion" command only at run time, and its examples contain tabs and long lines.
 	examples := strings.NewReplacer("\t", "  ", " > $(brew", " \\\n    > $(brew")
 	show := root.HelpFunc()

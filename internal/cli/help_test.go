@@ -28,6 +28,7 @@ func TestHelp(t *testing.T) {
 		if err != nil || (!strings.Contains(text, c.CommandPath()) && !c.Hidden) || strings.Contains(text, "\t") {
 			t.Errorf("%s --help: %v\n%s", c.CommandPath(), err, text)
 		}
+
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpColumns {
 				t.Errorf("%s --help has a line of %d columns: %s", c.CommandPath(), n, line)
@@ -52,6 +53,7 @@ func TestHelpListsAllChoices(t *testing.T) {
 	for _, role := range v1alpha1.Roles {
 		roles = append(roles, string(role))
 	}
+
 	for _, c := range []struct {
 		command, flag string
 		choices       []string

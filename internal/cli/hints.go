@@ -58,23 +58,28 @@ func flagHint(command, typed string, has func(flag string) bool) string {
 		case has("yes") && !has("dry-run"):
 			return "Without --yes, this command asks before it changes anything."
 		}
+
 	case "auto-approve", "approve", "assume-yes", "no-confirm", "non-interactive", "force":
 		if has("yes") {
 			return "--yes skips the confirmation prompt."
 		}
+
 	case "config", "c", "inventory", "i", "filename":
 		if has("file") {
 			return "--file specifies the cluster file."
 		}
+
 	case "json", "format":
 		if has("output") {
 			return "--output json prints JSON."
 		}
+
 	case "verbose", "v", "debug":
 		if has("full") && has("output") {
 			return "--full shows every changed line, and --output json all details.\n" +
 				`"kubewright runs show" shows the last run, and "kubewright logs" a host's logs.`
 		}
+
 	case "target", "parallel", "parallelism", "concurrency", "forks":
 		if applies || command == "kubewright plan" {
 			return "--limit selects hosts, and rollout.maxUnavailable in the cluster file sets how many change at once."

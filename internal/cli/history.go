@@ -32,11 +32,13 @@ the whole file, run "kubewright recover-config --revision N".`,
 			if against != 0 && revision == 0 {
 				return cmdline.Usagef("--against requires --revision")
 			}
+
 			w, err := f.openFile(c, args, "read the history of")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			h, err := readHistory(c, w)
 			if err != nil {
 				return err
@@ -46,6 +48,7 @@ the whole file, run "kubewright recover-config --revision N".`,
 				list := h.List()
 				return f.printResult(c, list, true, func(out io.Writer) error { return report.History(out, list) })
 			}
+
 			diff, err := h.Compare(c.Context(), revision, against)
 			if err != nil {
 				return err
@@ -54,6 +57,7 @@ the whole file, run "kubewright recover-config --revision N".`,
 			return f.printResult(c, diff, true, func(out io.Writer) error { return report.Comparison(out, diff) })
 		},
 	}
+
 	c.Flags().IntVar(&revision, "revision", 0, "show the changes of this revision")
 	c.Flags().IntVar(&against, "against", 0, "revision to compare with (default: the previous one)")
 	f.addOutput(c, "o")

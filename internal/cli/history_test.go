@@ -15,6 +15,7 @@ func TestHistoryListsComparesAndRecoversRevisions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, step := range []struct {
 		line, want string
 		code       int

@@ -68,6 +68,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
+
 			args = live.withSource(args)
 			in.File = args[0]
 			in.Output = append(args, cmp.Or(out, clusterFile))[1]
@@ -77,6 +78,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			if err := cmp.Or(wrong[0], wrong[1]); err != nil {
 				return cmdline.Usage(err)
 			}
+
 			releases, err := build.Releases(defaultDistro())
 			if err != nil {
 				return err
@@ -84,12 +86,14 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			for _, r := range releases {
 				in.Versions = append(in.Versions, r.Kubernetes)
 			}
+
 			if live.host != "" {
 				return live.run(c, in, output == "json")
 			}
 			if err := readSource(c, &in); err != nil {
 				return cmdline.Usage(err)
 			}
+
 			report, err := importer.Convert(in)
 			if err != nil {
 				return cmdline.Usage(err)
@@ -97,6 +101,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			return deliverImport(c, report, output == "json")
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&out, "out", "", "cluster file to write, as an alternative to FILE")
 	addFormerOutFlag(c, "file", "f")
@@ -113,6 +118,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 	f.StringVar(&live.key, "key", "",
 		"with --running: SSH private key file (default: from ~/.ssh/config and ssh-agent)")
 	live.connection.addHosts(c)
+
 	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
 	return c
@@ -168,6 +174,7 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	if err != nil {
 		return err
 	}
+
 	if asJSON {
 		err = report.JSON(out, r)
 	} else {
@@ -178,6 +185,7 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	if err != nil || len(r.Problems) == 0 {
 		return err
 	}
+
 	for _, p := range r.Problems {
 		fmt.Fprintln(c.ErrOrStderr(), p)
 	}

@@ -28,12 +28,14 @@ func TestImport(t *testing.T) {
 			t.Fatalf("%v; want %q in\n%s", err, want, out)
 		}
 	}
+
 	if out, err := runCLI("validate"); err != nil || !strings.Contains(out, "cluster prod, 7 hosts") {
 		t.Errorf("%s%v", out, err)
 	}
 	if _, err := runCLI("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
 		t.Errorf("second import: %v", err)
 	}
+
 	out, err = runCLI("import", source, "-", "--name", "prod", "-o", "json")
 	var report importer.Report
 	if err != nil || json.Unmarshal([]byte(out), &report) != nil || report.Count(importer.Carried) == 0 {
@@ -42,6 +44,7 @@ func TestImport(t *testing.T) {
 	if content, err := os.ReadFile("cluster.yaml"); err != nil || string(content) != report.Content {
 		t.Errorf("%v; the file is now\n%s", err, content)
 	}
+
 	for _, args := range [][]string{{"."}, {"missing"}, {"cluster.yaml"}, {source, "--format", "talos"},
 		{source, "--worker", "192.0.2.1"}, {source, "-o", "yaml"}} {
 		_, err := runCLI(append([]string{"import", args[0], "other.yaml"}, args[1:]...)...)
@@ -49,6 +52,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
+
 	if left, err := os.ReadDir("."); err != nil || len(left) != 1 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}

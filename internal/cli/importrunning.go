@@ -45,16 +45,19 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 			return cmdline.Usagef("%s already exists; remove it, or choose another name for the cluster file", name)
 		}
 	}
+
 	w, err := r.connect(c, in)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
+
 	options := running.Options{First: w.cluster.Hosts[0], Name: in.Name, File: in.Output, Versions: in.Versions}
 	for _, h := range slices.Concat(in.ControlPlanes, in.Workers) {
 		options.Logins = append(options.Logins,
 			v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{User: h.User, Port: h.Port}})
 	}
+
 	result, err := running.Import(c.Context(), w.Fleet(), options)
 	w.Close() // ends the progress display
 	if err != nil {
@@ -63,11 +66,13 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	if err := writeImported(result, dir); err != nil {
 		return err
 	}
+
 	if asJSON {
 		err = report.JSON(c.OutOrStdout(), result)
 	} else {
 		err = report.Obstacles(c.OutOrStdout(), result.Findings)
 	}
+
 	switch {
 	case err != nil:
 	case slices.ContainsFunc(result.Findings, func(f plan.Finding) bool { return f.Blocks }):
@@ -89,6 +94,7 @@ func (r *runningImport) connect(c *cobra.Command, in importer.Input) (*clusterSe
 	if draft.IsName(hosts[0].Address) {
 		hosts[0].Name = hosts[0].Address
 	}
+
 	first := draft.Input{Name: cmp.Or(in.Name, "kubernetes"), User: in.User, Key: r.key, Hosts: hosts}
 	if r.key != "" && !strings.HasPrefix(r.key, "~/") { // the cluster file may be in another directory
 		if first.Key, err = filepath.Abs(r.key); err != nil {
@@ -115,6 +121,7 @@ func writeImported(r *running.Result, dir string) (err error) {
 			}
 		}()
 	}
+
 	for name, content := range r.Attachments {
 		file := filepath.Join(dir, filepath.Base(name))
 		err := writeNew(file, []byte(content))

@@ -46,6 +46,7 @@ func TestCommandsCoverIncludedFiles(t *testing.T) {
 			t.Fatalf("%+v: exit code %d, and base.yaml has %q\n%s", step, code, after, out)
 		}
 	}
+
 	t.Chdir(t.TempDir())
 	c.mustRun(t, "recover-config --from 192.0.2.11")
 	if got, err := os.ReadFile("base.yaml"); string(got) != second {

@@ -71,6 +71,7 @@ configuration:
 				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or " +
 					"--from-machines")
 			}
+
 			if fromMachines {
 				if err := addLocalMachines(c, set, &in); err != nil {
 					return err
@@ -82,6 +83,7 @@ configuration:
 			if err := in.SetNetwork(network); err != nil {
 				return cmdline.Usagef("--network: %v", err)
 			}
+
 			in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
 			var unreachable []string
 			if look {
@@ -92,11 +94,13 @@ configuration:
 					return err
 				}
 			}
+
 			in.Examples = true
 			text, err := draft.File(in)
 			if err != nil {
 				return draftError(in, err)
 			}
+
 			if file == "-" {
 				_, err = io.WriteString(c.OutOrStdout(), text)
 			} else if err = writeNew(file, []byte(text)); err == nil {
@@ -111,6 +115,7 @@ configuration:
 			return err
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&out, "out", "", "cluster file to write (default "+clusterFile+")")
 	addFormerOutFlag(c, "file", "f")
@@ -121,6 +126,7 @@ configuration:
 			"version)")
 	f.StringVar(&network, "network", "", "Pod network: "+draft.Networks+" (default flannel)")
 	f.StringVar(&in.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
+
 	f.StringVar(&in.Key, "key", "",
 		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")
 	f.IntVar(&in.ControlPlanes, "control-planes", 0,
@@ -144,6 +150,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 			asked.Hosts[i].Name = h.Address // use the address in messages until the hostname is known
 		}
 	}
+
 	text, err := draft.File(asked)
 	if err != nil {
 		return nil, draftError(asked, err)
@@ -153,6 +160,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 		return nil, err
 	}
 	defer w.Close()
+
 	hosts, missing := w.Facts()
 	w.Close()
 	// Recount the control plane nodes, because each address range counted as one host until it was expanded.
@@ -173,6 +181,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 		}
 		in.Hosts = append(in.Hosts, host)
 	}
+
 	if len(unreachable) == len(in.Hosts) {
 		return nil,
 			errors.New(
@@ -195,6 +204,7 @@ func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
 		return err
 	}
 	defer set.Close()
+
 	list, err := set.List()
 	if err != nil {
 		return err
@@ -203,9 +213,11 @@ func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
 		return cmdline.Usagef("no machines in set %s; create some with \"kubewright machines up --count 5\"",
 			set.Name())
 	}
+
 	for _, m := range list {
 		in.Hosts = append(in.Hosts, draft.Host{Name: m.Name, Address: m.Address.String()})
 	}
+
 	if in.Key == "" {
 		in.User, in.Key = "root", set.IdentityFile()
 	}
@@ -227,10 +239,12 @@ func writeNew(name string, content []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.Remove(unfinished.Name())) }()
+
 	_, err = unfinished.Write(content)
 	if err = errors.Join(err, unfinished.Chmod(0o644), unfinished.Sync(), unfinished.Close()); err != nil {
 		return err
 	}
+
 	// Use a hard link, because a rename would replace an existing file.
 	if err := os.Link(unfinished.Name(), name); errors.Is(err, fs.ErrExist) {
 		return fileExistsError(name)

@@ -48,6 +48,7 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 		if err != nil {
 			return in, fmt.Errorf("%q: %w; expected a range such as 192.0.2.[11-13]", text, err)
 		}
+
 		// For compatibility with existing scripts, a named range in --hosts counts as one host for --control-planes.
 		asOne = asOne || (i >= len(args) && h.Name != "" && len(addresses) > 1)
 		if !single || h.Name != "" {
@@ -57,6 +58,7 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 			in.Hosts = append(in.Hosts, h)
 		}
 	}
+
 	if asOne {
 		return in, nil
 	}

@@ -88,6 +88,7 @@ func TestInitNamesTheArgument(t *testing.T) {
 			t.Errorf("%s: %v; want %s", line, err, want)
 		}
 	}
+
 	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
 		t.Errorf("written: %v, %v", left, err)
 	}

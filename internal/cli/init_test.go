@@ -23,6 +23,7 @@ func TestInit(t *testing.T) {
 		!strings.HasSuffix(out, "kubewright plan\n") {
 		t.Fatalf("%s%v", out, err)
 	}
+
 	content, err := os.ReadFile("cluster.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestInit(t *testing.T) {
 		!strings.Contains(err.Error(), "cluster.yaml already exists") {
 		t.Errorf("second init: %s%v", out, err)
 	}
+
 	if now, err := os.ReadFile("cluster.yaml"); err != nil || string(now) != string(content) {
 		t.Errorf("the existing file was changed to\n%s", now)
 	}
@@ -46,6 +48,7 @@ func TestInit(t *testing.T) {
 	if left, err := os.ReadDir("."); err != nil || len(left) != 1 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
+
 	for _, args := range [][]string{{"init"}, {"init", "--hosts", "10.0.0.1", "--from-machines"},
 		{"init", "-", "--hosts", "10.0.0.1,10.0.0.1"}, {"init", "-", "--hosts", "10.0.0.1", "--name", "My cluster"}} {
 		if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage {
@@ -61,6 +64,7 @@ func TestInitSaysTheVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	says := func(want string, more ...string) {
@@ -70,6 +74,7 @@ func TestInitSaysTheVersion(t *testing.T) {
 			t.Errorf("want version %q: %v, %v\n%s", want, err, invalid, out)
 		}
 	}
+
 	says(releases[0].Kubernetes)
 	addEmptyBundles(t, "v1.30.1", "v1.31.2")
 	says("v1.31.2")
@@ -93,6 +98,7 @@ func addEmptyBundlesFor(t *testing.T, platform string, versions ...string) {
 		t.Fatal(err)
 	}
 	defer release()
+
 	for _, v := range versions {
 		index := `{"schemaVersion": 2, "mediaType": "` + string(types.OCIImageIndex) + `", "artifactType": "` +
 			bundle.BundleType + `", "manifests": [],
@@ -119,6 +125,7 @@ func TestInitLooksInVain(t *testing.T) {
 		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: key file no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
+
 	if _, err := os.Stat("cluster.yaml"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a file was written: %v", err)
 	}
@@ -129,6 +136,7 @@ func TestInitLooksInVain(t *testing.T) {
 	if err := os.WriteFile("cluster.yaml", []byte("mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage || strings.Contains(out, "FAILED") {
 		t.Errorf("with an existing file: %s%v", out, err)
 	}

@@ -46,6 +46,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	if plans {
 		limit = maxSavedPlan
 	}
+
 	var err error
 	if in.raw, err = readClusterFile(c, in.name, limit); err != nil {
 		if in.name == clusterFile && errors.Is(err, os.ErrNotExist) {
@@ -55,6 +56,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		}
 		return in, cmdline.Usage(err)
 	}
+
 	path, err := filepath.Abs(in.name)
 	if err != nil {
 		return in, err
@@ -75,6 +77,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		warningsOf(c).warn(in.name + " contains copies of its included files, so the files on disk are not read; " +
 			`to read those, delete everything from the first line "--- # kubewright include"`)
 	}
+
 	in.content, err = cluster.ReadIncludes(in.name, in.raw, in.dir)
 	return in, err
 }

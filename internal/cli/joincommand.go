@@ -46,10 +46,12 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				return err
 			}
 			defer w.Close()
+
 			j, err := operation.Join(c.Context(), w.Session, ttl)
 			if err != nil {
 				return fmt.Errorf("cannot create a bootstrap token: %w", err)
 			}
+
 			w.Close()
 			if f.output == "text" {
 				if j.Hosts != "" {
@@ -58,12 +60,14 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				}
 				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", j.Until.Format(time.RFC3339))
 			}
+
 			return f.printResult(c, j, true, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, j.Command)
 				return err
 			})
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is valid; at least 1m")

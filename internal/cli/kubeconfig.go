@@ -76,6 +76,7 @@ the current one.`,
 				return err
 			}
 			defer w.Close()
+
 			file, former, err := k.issue(c, w)
 			if err != nil {
 				return err
@@ -84,6 +85,7 @@ the current one.`,
 			return k.write(c, file, former...)
 		},
 	}
+
 	f.addHosts(c)
 	k.add(c)
 	return c
@@ -137,6 +139,7 @@ func (k *kubeconfigFlags) check() error {
 	case k.ttl < kubeapi.MinUserTTL:
 		return cmdline.Usagef("--ttl %s: expected at least 10m", k.ttl)
 	}
+
 	if k.server != "" {
 		if _, err := kubeconfig.ServerURL(k.server, 0); err != nil {
 			return cmdline.Usagef("--server %q: %w", k.server, err)
@@ -165,6 +168,7 @@ func (k *kubeconfigFlags) certify(w *clusterSession, sign func(request []byte) (
 	if err != nil {
 		return nil, issued, err
 	}
+
 	issued, err = sign(request)
 	if err != nil {
 		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
@@ -189,6 +193,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
+
 	hosts, _ := w.Facts()
 	addressed := inventory.WithInternalAddresses(w.cluster, hosts)
 	if !addressed.InServingCertificate(server) {
@@ -196,6 +201,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)
 	}
+
 	file = kubeconfig.New(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
 	file.Clusters[w.cluster.Name].TLSServerName = addressed.TLSServerName(server)
 	if k.server == "" && w.cluster.PublicAddress() == "" {
@@ -217,6 +223,7 @@ func (w *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster
 		entry.Server = "https://" + net.JoinHostPort(name, strconv.Itoa(port))
 		entry.TLSServerName = w.cluster.Endpoint.Name
 	}
+
 	hosts, _ := w.Facts()
 	if a, err := netip.ParseAddr(name); err == nil && !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) {
 		w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%s is behind NAT: allow %d/tcp from this "+
@@ -242,6 +249,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 		_, err = c.OutOrStdout().Write(text)
 		return err
 	}
+
 	path := k.path()
 	if k.merge {
 		var err error
@@ -252,6 +260,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 			return err
 		}
 	}
+
 	text, err := clientcmd.Write(*file)
 	if err != nil {
 		return err
@@ -259,6 +268,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	if err := writePrivate(path, text); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
+
 	use := ""
 	if k.out != "" {
 		use = " --kubeconfig " + k.out

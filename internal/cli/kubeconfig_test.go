@@ -56,6 +56,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	if err := os.Symlink(real, link); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("KUBECONFIG", link)
 	c := &cobra.Command{}
 	var out, said bytes.Buffer
@@ -63,12 +64,14 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	c.SetErr(&said)
 	k := kubeconfigFlags{merge: true, ttl: time.Hour}
 	ca := testCA(t)
+
 	// Merge twice: the second merge replaces the first.
 	for _, server := range []string{"https://10.0.0.11:6443", "https://10.0.0.12:6443"} {
 		if err := k.write(c, kubeconfig.New("prod", "jane", server, ca, []byte("c"), []byte("k"))); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if i, err := os.Lstat(link); err != nil || i.Mode()&os.ModeSymlink == 0 {
 		t.Errorf("the symlink was replaced: %v, %v", i, err)
 	}
@@ -79,6 +82,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got.CurrentContext != "jane@prod" || got.Contexts["jane@prod"].Cluster != "prod" ||
 		got.Clusters["prod"].Server != "https://10.0.0.12:6443" ||
 		string(got.AuthInfos["jane@prod"].ClientKeyData) != "k" {
@@ -91,6 +95,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	if out.Len() > 0 || !strings.Contains(said.String(), "kubectl get nodes") {
 		t.Errorf("stdout %q, stderr %q", &out, &said)
 	}
+
 	// Neither a different cluster with the same name nor an unparsable file is overwritten.
 	if err := k.write(c, kubeconfig.New("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "a different cluster named prod already exists, at https://10.0.0.12:6443") {
@@ -99,10 +104,12 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	if err := os.WriteFile(real, []byte("a: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := k.write(c, kubeconfig.New("prod", "jane", "https://x:6443", ca, nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "cannot merge into") {
 		t.Errorf("merging into an invalid kubeconfig: %v", err)
 	}
+
 	// A missing kubeconfig is created.
 	fresh := filepath.Join(dir, "home", ".kube", "config")
 	t.Setenv("KUBECONFIG", fresh)

@@ -46,6 +46,7 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
 			if kubectl.Err != nil {
 				return cmdline.Usagef("%w; install kubectl on this workstation", kubectl.Err)
 			}
+
 			w, err := f.openFile(c, []string{file}, "kubectl")
 			if err != nil {
 				return err
@@ -54,6 +55,7 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
 			return k.tunnel(c, w, func(config *api.Config) error { return runKubectl(c, kubectl, config) })
 		},
 	}
+
 	c.Flags().SetInterspersed(false)
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return misused(c, err, "Put kubectl's own flags after its command, or after --")
@@ -84,12 +86,14 @@ func (k *kubeconfigFlags) tunnel(c *cobra.Command, w *clusterSession, use func(*
 		return err
 	}
 	defer gateway.Close()
+
 	key, issued, err := k.certify(w, func(request []byte) (operation.Issued, error) {
 		return gateway.Issue(c.Context(), request, k.ttl)
 	})
 	if err != nil {
 		return err
 	}
+
 	w.view.Close()
 	// The tunnel outlives an interrupt, because kubectl may need it to clean up.
 	err = gateway.Forward(context.WithoutCancel(c.Context()), func(local string) error {
@@ -97,6 +101,7 @@ func (k *kubeconfigFlags) tunnel(c *cobra.Command, w *clusterSession, use func(*
 		config.Clusters[w.cluster.Name].TLSServerName = "kubernetes" // every API server certificate has this name
 		return use(config)
 	})
+
 	if !gateway.Alive() && c.Context().Err() == nil {
 		warningsOf(c).warn("the connection to " + issued.Host.Name + " was lost while kubectl was running")
 	}
@@ -112,6 +117,7 @@ func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 		}
 	}
 	defer signal.Stop(signals)
+
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
@@ -119,6 +125,7 @@ func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 	if err != nil {
 		return err
 	}
+
 	return withKubeconfigFile(content, func(path string) error {
 		kubectl.Stdin, kubectl.Stdout, kubectl.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 		// kubectl keeps one cache per address, so the random port would add one to ~/.kube with every call.
@@ -126,6 +133,7 @@ func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 		if err := kubectl.Start(); err != nil {
 			return err
 		}
+
 		exited := make(chan error, 1)
 		go func() { exited <- kubectl.Wait() }()
 		for {

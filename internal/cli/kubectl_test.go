@@ -29,6 +29,7 @@ func TestKubectlGetsInputAndSignalsAndLeavesNoFiles(t *testing.T) {
 			t.Errorf("%s printed %q and returned %v, want exit code %d", script, out.String(), err, want)
 		}
 	}
+
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("temporary files are left: %v, %v", left, err)
 	}

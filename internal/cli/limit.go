@@ -43,6 +43,7 @@ func (f *clusterFlags) skippedHosts(in input, hosts []v1alpha1.Host) (facts.Skip
 			skipped = append(skipped, facts.Skip{Host: h.Name, Reason: facts.SkipExcluded})
 		}
 	}
+
 	workers := cluster.Names(lists.Filter(hosts, rollout.IsPureWorker))
 	for _, s := range skipped {
 		if !slices.Contains(workers, s.Host) {
@@ -80,6 +81,7 @@ func (f *clusterFlags) limitedHosts(in input, hosts []v1alpha1.Host) ([]string, 
 	case f.limit == nil:
 		return nil, nil
 	}
+
 	selected, err := cluster.Select(hosts, f.limit)
 	if err != nil {
 		return nil, cmdline.Usagef("--limit: %w", err)

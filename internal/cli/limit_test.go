@@ -15,6 +15,7 @@ func TestLimitedApplyStoresNoHealthyFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, step := range []struct {
 		line, want string
 		code       int
@@ -34,6 +35,7 @@ func TestLimitedApplyStoresNoHealthyFile(t *testing.T) {
 			t.Errorf("%s exited with %d and printed\n%s\nwant %d and %q", step.line, code, out, step.code, step.want)
 		}
 	}
+
 	if out, code := c.run("recover-config --last-healthy"); code != 0 || strings.Contains(out, "maxPods") {
 		t.Errorf("recover-config exited with %d and printed\n%s\nwant the first file", code, out)
 	}

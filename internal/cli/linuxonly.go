@@ -19,6 +19,7 @@ func rejectLinuxCommands(root *cobra.Command, goos string) {
 	if goos == "darwin" {
 		goos = "macOS"
 	}
+
 	needsLinux := func(command, instead string) error {
 		return fmt.Errorf("%q needs Linux, but this computer runs %s. %s", command, goos, instead)
 	}

@@ -33,6 +33,7 @@ func TestCommandsThatNeedLinux(t *testing.T) {
 				t.Errorf("on Linux: %v; want %q", err, c.onLinux)
 			}
 			_, err := runOn(t, "darwin", line)
+
 			want := `"kubewright ` + c.command + `" needs Linux, but this computer runs macOS. `
 			if text := fmt.Sprint(err); !strings.HasPrefix(text, want) || !strings.Contains(text, c.instead) ||
 				exitCode(err) != exitFailed {

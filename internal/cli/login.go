@@ -35,6 +35,7 @@ func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) 
 		w.close = append(w.close, l.close)
 	}
 	l.View = w.view
+
 	l.event = w.event
 	if l.dialer == nil {
 		prompter := prompt.New(consoleOf(c), l)
@@ -45,6 +46,7 @@ func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) 
 		}
 		l.dialer, l.sudo = dialer, prompter.Sudo(f.sudoCommand)
 	}
+
 	w.dialer = l.dialer
 	if f.deps.connect != nil {
 		return f.deps.connect, nil

@@ -48,6 +48,7 @@ If several containers have the same name, the newest one is shown.`,
 				return cmdline.Usagef(
 					"--follow and --previous cannot be used together")
 			}
+
 			f.onlyHost = args[0]
 			of.Host = args[0]
 			of.Component = args[1]
@@ -59,6 +60,7 @@ If several containers have the same name, the newest one is shown.`,
 			return streamLog(c.Context(), c, f.output, w, of, follow)
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVar(&file, "file", clusterFile, "cluster file (in this command, -f means --follow)")
@@ -98,6 +100,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 		if err != nil && found.Source != "" {
 			return err
 		}
+
 		if found.Source != "" {
 			source = found.Source
 			of.After = found.Cursor
@@ -105,6 +108,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 		if !follow {
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil

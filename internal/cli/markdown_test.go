@@ -57,6 +57,7 @@ func parseMarkdown(page string) (markdown, error) {
 			m.prose = append(m.prose, markdownLine{n, line})
 		}
 	}
+
 	if open != nil {
 		return m, fmt.Errorf("line %d: unclosed code fence", open.line)
 	}
@@ -99,6 +100,7 @@ func (m markdown) anchors() []string {
 		if match == nil {
 			continue
 		}
+
 		text := markdownLink.ReplaceAllString(strings.ReplaceAll(match[1], "`", ""), "$1")
 		base := strings.Map(func(r rune) rune {
 			switch {
@@ -113,6 +115,7 @@ func (m markdown) anchors() []string {
 		for i := 1; slices.Contains(list, name); i++ {
 			name = fmt.Sprintf("%s-%d", base, i)
 		}
+
 		list = append(list, name)
 	}
 	return list
@@ -125,6 +128,7 @@ func TestParseMarkdown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if want := []fencedCode{{6, "sh", "kubewright plan\n    deep\n"},
 		{13, "yaml", "```\n"}}; !reflect.DeepEqual(m.fenced, want) {
 		t.Errorf("fenced code is %v, want %v", m.fenced, want)
@@ -135,6 +139,7 @@ func TestParseMarkdown(t *testing.T) {
 	if want := []markdownLine{{3, "x.md#y"}, {17, "z.md"}}; !reflect.DeepEqual(m.links(), want) {
 		t.Errorf("links are %v, want %v", m.links(), want)
 	}
+
 	if want := []markdownLine{{1, "b"}, {3, "code [not](a.md)"}}; !reflect.DeepEqual(m.spans(), want) {
 		t.Errorf("spans are %v, want %v", m.spans(), want)
 	}

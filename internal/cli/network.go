@@ -64,6 +64,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 				return cmdline.Usagef("--format %q: expected %s", format,
 					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))
 			}
+
 			nodes, model, err := f.nodes(c, file, "network routes")
 			if err == nil && model.Network.Plugin == v1alpha1.Calico {
 				err = errors.New("routes are not static with network.plugin calico, because nodes claim address " +
@@ -73,6 +74,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			if err != nil {
 				return err
 			}
+
 			routes, without := network.Routes(nodes)
 			var out strings.Builder
 			if err := write(&out, routes); err != nil {
@@ -88,6 +90,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			return nil
 		},
 	}
+
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&format, "format", "text", "output format: text, ip, frr, bird or json")
 	f.addHosts(c)

@@ -27,6 +27,7 @@ kubeconfig.
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
+
 	c.PersistentFlags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.AddCommand(newNodeAdd(deps, &file), newNodeRemove(deps, &file), newNodeReplace(deps, &file),
 		newNodeCordon(deps, &file, true), newNodeCordon(deps, &file, false),

@@ -49,6 +49,7 @@ to a voting member once it has caught up.`,
 			})
 		},
 	}
+
 	e.add(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
 		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")

@@ -20,6 +20,7 @@ func newNodeCordon(deps dependencies, file *string, cordoned bool) *cobra.Comman
 it. The node stays cordoned across reboots and "kubewright apply" until you uncordon it.`,
 		Args: cobra.ExactArgs(1),
 	}
+
 	if !cordoned {
 		name = "uncordon"
 		is = "not cordoned"
@@ -27,6 +28,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		c.Long = "Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back " +
 			"automatically."
 	}
+
 	c.Use = name + " NAME"
 	c.Example = "  kubewright node " + name + " worker07\n  kubewright node " + name +
 		" worker07 --file prod.yaml"
@@ -36,6 +38,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 			return err
 		}
 		defer w.Close()
+
 		already := ""
 		err = unknownNode(operation.Cordon(args[0], cordoned).Run(c.Context(), w.Session, func(p *plan.Plan) error {
 			if p.Empty() {
@@ -46,6 +49,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		result := fmt.Sprintf("%s is %s%s.", args[0], is, already)
 		return f.finish(c, w, result, err)
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)

@@ -46,11 +46,13 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			if err != nil {
 				return err
 			}
+
 			if !yes {
 				if err := requireInteractive(c, f.output); err != nil {
 					return err
 				}
 			}
+
 			start := time.Now()
 			name := args[0]
 			w, err := f.open(c, in, "drain "+name+" of")
@@ -58,6 +60,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				return err
 			}
 			defer w.Close()
+
 			if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
 				timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
 			}
@@ -74,6 +77,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 				}
 				return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
 			})
+
 			err = unknownNode(err)
 			result := fmt.Sprintf("Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s",
 				name, ui.Seconds(time.Since(start)), name)
@@ -83,6 +87,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 			return f.finish(c, w, result, err)
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)

@@ -68,6 +68,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err := cmdline.CheckOutput(e.f.output); err != nil {
 		return err
 	}
+
 	if e.f.consent.yes && !e.apply {
 		return cmdline.Usagef("--yes requires --apply")
 	}
@@ -77,6 +78,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if e.f.consent.name != "" && !e.f.consent.yes {
 		return cmdline.Usagef("--cluster requires --apply and --yes")
 	}
+
 	in, err := readInput(c, []string{*e.file}, false)
 	if err != nil {
 		return err
@@ -86,6 +88,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 			return err
 		}
 	}
+
 	content, err := change(in)
 	if err != nil {
 		return err
@@ -94,6 +97,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if !bytes.Equal(content, in.content) {
 		raw = clusterfile.OnDisk(in.raw, content)
 	}
+
 	before, _ := v1alpha1.Text(in.raw)
 	after, _ := v1alpha1.Text(raw)
 	done := report.EditResult{File: in.name, Changed: before != after,
@@ -103,6 +107,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
+
 	in.raw = raw
 	in.content = content
 	switch {
@@ -134,6 +139,7 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResu
 	if err := report.Edit(out, done, false, ""); err != nil {
 		return err
 	}
+
 	p, err := e.plan(c, in)
 	if err != nil {
 		return err

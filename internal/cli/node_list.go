@@ -29,6 +29,7 @@ file. It takes no locks and changes no configuration. For node health and proble
 			return f.printResult(c, nodes, true, func(out io.Writer) error { return report.Nodes(out, nodes) })
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	return addWithWarnings(c)

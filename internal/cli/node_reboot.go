@@ -63,26 +63,31 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			if err != nil {
 				return err
 			}
+
 			if !f.yes {
 				if err := requireInteractive(c, f.output); err != nil {
 					return err
 				}
 			}
+
 			doing := "reboot hosts of"
 			do := f.reboot
 			if f.cancel {
 				doing = "cancel the reboot of"
 				do = f.cancelReboot
 			}
+
 			w, err := f.open(c, in, doing)
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			result, err := do(c, w, args)
 			return f.finish(c, w, result+"\n"+w.skippedLine(), err)
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
@@ -128,11 +133,13 @@ func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string
 	} else if f.needed {
 		r.Scope = facts.RebootNeeded
 	}
+
 	for _, name := range names {
 		if err := w.checkHostName(name); err != nil {
 			return "", err
 		}
 	}
+
 	r.Indispensable = operation.IndispensableHosts(c.Context(), w.Session, w.dialer)
 	hosts, err := r.Run(c.Context(), w.Session, f.confirm(c, w, "Reboot these hosts?"))
 	if len(hosts) == 0 {

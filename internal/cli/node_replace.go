@@ -31,6 +31,7 @@ stop it.`,
 			})
 		},
 	}
+
 	e.add(c)
 	c.Flags().StringVar(&as, "as", "", "name of the new host; the old host is then removed from the cluster")
 	return c

@@ -14,6 +14,7 @@ func TestUnknownNode(t *testing.T) {
 	for i := range 30 {
 		many.Known = append(many.Known, fmt.Sprintf("w%02d", i))
 	}
+
 	for want, err := range map[string]error{
 		"the cluster has no node m9; existing nodes: m1, m2": &operation.UnknownNodeError{Name: "m9",
 			Known: []string{"m1", "m2"}},
@@ -25,6 +26,7 @@ func TestUnknownNode(t *testing.T) {
 			t.Errorf("%v, exit code %d", got, exitCode(got))
 		}
 	}
+
 	if err := unknownNode(engine.ErrDeclined); err != engine.ErrDeclined || unknownNode(nil) != nil {
 		t.Errorf("an unrelated error was changed to %v", err)
 	}

@@ -45,6 +45,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	for _, name := range []string{"HOME", "XDG_DATA_HOME", "XDG_STATE_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}
+
 	t.Setenv("SSH_AUTH_SOCK", "")
 	addEmptyBundles(t, "v1.37.1")
 	const file = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\n" +
@@ -52,6 +53,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	if err := os.WriteFile(clusterFile, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	c := &memoryCluster{}
 	env := hosttest.New("c1", nil).Env(nil)
 	c.env = env
@@ -59,6 +61,7 @@ func newMemoryCluster(t *testing.T) *memoryCluster {
 	if err := env.Files.Write(bootID, resource.Attributes{}, strings.NewReader("boot 1\n")); err != nil {
 		t.Fatal(err)
 	}
+
 	var agents sync.WaitGroup
 	c.connect = func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
 		client, there := net.Pipe()
@@ -115,6 +118,7 @@ func (c *memoryCluster) facts(_ context.Context, env *resource.Env) (facts.Host,
 			return host, err
 		}
 	}
+
 	host.Identity.Machine = "machine of c1"
 	if c.addFacts != nil {
 		c.addFacts(&host)
@@ -136,6 +140,7 @@ func (c *memoryCluster) runWithInput(in io.Reader, line string) (output string, 
 		}
 		return func(all.Input) ([]plan.Step, []plan.Finding) { return c.steps, c.findings }
 	}
+
 	root := newRoot(dependencies{components: components, connect: c.connect})
 	var out strings.Builder
 	root.SetArgs(strings.Fields(line))

@@ -39,6 +39,7 @@ func checkOverwrite(path string, writes contentKind) error {
 	case err != nil || !info.Mode().IsRegular():
 		return nil // there is nothing to lose, and writing reports a bad path
 	}
+
 	start, err := readStart(path)
 	if err != nil {
 		return cmdline.Usagef("refusing to overwrite a file that cannot be checked: %w; choose another file", err)

@@ -45,6 +45,7 @@ func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
 		os.WriteFile("hosts.ini", []byte("[kube_control_plane]\nc1 ansible_host=192.0.2.11\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ",
 		"plan -o ", "kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ",
 		"bundle export v1.37.1 --out ", "backup get --out ", "backup key --out ", "runs show --out ",

@@ -60,6 +60,7 @@ func readPage(t *testing.T, file string) page {
 	if err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}
+
 	path, err := filepath.Rel(repository, file)
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +79,7 @@ func TestLinksOfPages(t *testing.T) {
 				t.Errorf("%s:%d: a link is split across lines", p.path, l.line)
 			}
 		}
+
 		for _, l := range links {
 			if strings.Contains(l.text, "://") {
 				if !strings.HasPrefix(l.text, "https://") {
@@ -85,6 +87,7 @@ func TestLinksOfPages(t *testing.T) {
 				}
 				continue
 			}
+
 			path, anchor, _ := strings.Cut(l.text, "#")
 			file := filepath.Join(repository, p.path)
 			if path != "" {
@@ -94,6 +97,7 @@ func TestLinksOfPages(t *testing.T) {
 				t.Errorf("%s:%d: the link %s is broken: %v", p.path, l.line, l.text, err)
 				continue
 			}
+
 			if anchor != "" && !slices.Contains(readPage(t, file).anchors(), anchor) {
 				t.Errorf("%s:%d: %s has no heading #%s", p.path, l.line, path, anchor)
 			}
@@ -111,6 +115,7 @@ func TestIndexOfPages(t *testing.T) {
 			t.Errorf("%s does not link to %s", index, p.path)
 		}
 	}
+
 	english := linkedFiles(readPage(t, repository+"/README.md"))
 	if !slices.Contains(english, index) {
 		t.Errorf("README.md does not link to %s", index)
@@ -148,6 +153,7 @@ func TestPagesNameExistingTests(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	testName := regexp.MustCompile(`\b(Test|Benchmark)[A-Z]\w+`)
 	for _, p := range pages(t) {
 		allowed := p.path == "docs/testing.md" || strings.HasPrefix(p.path, "docs/development/")
@@ -181,6 +187,7 @@ func TestAddressesOfExamples(t *testing.T) {
 	if err != nil || len(files) < 5 {
 		t.Fatalf("found %d examples: %v", len(files), err)
 	}
+
 	for _, p := range pages(t) {
 		// Skip two pages: the comparison with kubeadm quotes output from test hosts, and TestHelp already checks the
 		// addresses in the command reference.
@@ -188,6 +195,7 @@ func TestAddressesOfExamples(t *testing.T) {
 			files = append(files, filepath.Join(repository, p.path))
 		}
 	}
+
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -226,6 +234,7 @@ func TestExampleClusters(t *testing.T) {
 	if err != nil || len(files) < 5 {
 		t.Fatalf("found %d examples: %v", len(files), err)
 	}
+
 	links := readPage(t, repository+"/docs/examples.md").links()
 	for _, file := range files {
 		content, err := os.ReadFile(file)
@@ -251,6 +260,7 @@ func TestTutorialShowsItsFiles(t *testing.T) {
 			shown = append(shown, c.text)
 		}
 	}
+
 	if err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -264,11 +274,13 @@ func TestTutorialShowsItsFiles(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	slices.Sort(shown)
 	slices.Sort(stored)
 	if !slices.Equal(shown, stored) {
 		t.Errorf("the page shows\n%s\nbut %s has\n%s", strings.Join(shown, ""), dir, strings.Join(stored, ""))
 	}
+
 	content, err := os.ReadFile(dir + "cluster.yaml")
 	if err == nil {
 		_, err = v1alpha1.Parse("cluster.yaml", content)
@@ -293,12 +305,14 @@ func TestTranslationsHaveTheSameCommands(t *testing.T) {
 		}
 		return list
 	}
+
 	translations := 0
 	for _, p := range pages(t) {
 		original, translated := strings.CutSuffix(p.path, ".zh.md")
 		if !translated {
 			continue
 		}
+
 		translations++
 		want := commandLines(readPage(t, filepath.Join(repository, original+".md")))
 		got := commandLines(p)
@@ -310,6 +324,7 @@ func TestTranslationsHaveTheSameCommands(t *testing.T) {
 			}
 		}
 	}
+
 	if translations == 0 {
 		t.Error("there are no translations")
 	}
@@ -335,6 +350,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			if err != nil {
 				return err
 			}
+
 			ast.Inspect(f, func(n ast.Node) bool {
 				if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
 					if s, err := strconv.Unquote(l.Value); err == nil {
@@ -350,6 +366,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	p := readPage(t, repository+"/docs/troubleshooting.md")
 	var quoted []markdownLine
 	for _, c := range p.fenced {
@@ -359,6 +376,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			}
 		}
 	}
+
 	for _, message := range quoted {
 		for piece := range strings.SplitSeq(message.text, "…") {
 			piece = strings.TrimSpace(piece)
@@ -367,6 +385,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			}
 		}
 	}
+
 	if len(quoted) < 100 {
 		t.Errorf("only %d messages are quoted", len(quoted))
 	}

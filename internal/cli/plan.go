@@ -54,9 +54,11 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 					}
 				}()
 			}
+
 			if err := checkOverwrite(out, otherContent); err != nil {
 				return err
 			}
+
 			format := f.output
 			switch format {
 			case "", "text", "json":
@@ -65,11 +67,13 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			default:
 				return cmdline.Usagef("--output %q: expected text, json or markdown", format)
 			}
+
 			w, err := f.openFile(c, args, "plan")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			p, err := w.Plan(c.Context(), w.apply)
 			if err != nil {
 				return err
@@ -83,6 +87,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			if incomplete != nil {
 				return incomplete
 			}
+
 			if out != "" {
 				w.saved.Limit = w.apply.Limit
 				if err := savePlan(p, w.saved, out); err != nil {
@@ -91,6 +96,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out,
 					allowFlags(p))
 			}
+
 			if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
 				return err
 			}
@@ -100,6 +106,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			return nil
 		},
 	}
+
 	f.add(c, "")
 	c.Flag("output").Usage = "output format: text, json or markdown"
 	_ = c.RegisterFlagCompletionFunc("output", offer(true, fixedChoices("text", "json", "markdown"))) // the flag exists

@@ -17,6 +17,7 @@ func TestPlanOutOrOutput(t *testing.T) {
 			t.Errorf("%s: output and out are %q, %v", line, got, err)
 		}
 	}
+
 	for file, wrong := range map[string]bool{"json": false, "a.plan": true} {
 		if err := accepts([]string{"plan", "--to", "v1.37.3", "-o", file}, true); (err != nil) != wrong {
 			t.Errorf("--to with -o %s: %v", file, err)

@@ -22,6 +22,7 @@ func TestOnlyAnExplicitFalseEndsDeletionProtection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const on, off, refusal = "deletionProtection: true", "deletionProtection: false", "pass --yes --cluster prod"
 	for i, step := range []struct {
 		field, line string

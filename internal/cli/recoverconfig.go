@@ -53,6 +53,7 @@ file, pass --out.`,
 			if err := checkRevisionFlags(c, "revision"); err != nil {
 				return err
 			}
+
 			switch earlier := healthy || revision != 0; {
 			case healthy && revision != 0:
 				return cmdline.Usagef("specify either --last-healthy or --revision")
@@ -63,6 +64,7 @@ file, pass --out.`,
 			case earlier && !c.Flags().Changed("out"):
 				out = "-" // Print to standard output, because the default path holds the faulty cluster file.
 			}
+
 			in, host, err := recoverySource(c, args, from, key)
 			if err != nil {
 				return err
@@ -70,12 +72,14 @@ file, pass --out.`,
 			if _, err := os.Lstat(out); out != "-" && err == nil {
 				return fileExistsError(out) // fail before connecting to the host
 			}
+
 			f.onlyControlPlanes = host == ""
 			w, err := f.open(c, in, "recover the file of")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			var r operation.StoredConfig
 			switch {
 			case revision != 0:
@@ -95,6 +99,7 @@ file, pass --out.`,
 			return writeRecovered(c, r, out, healthy)
 		},
 	}
+
 	c.Flags().StringVar(&from, "from", "", "control plane node to read from, as [USER@]HOST[:PORT]")
 	c.Flags().StringVar(&key, "key", "",
 		"SSH private key file; not written to the recovered file (default: from ~/.ssh/config and ssh-agent)")
@@ -131,6 +136,7 @@ func singleHostFile(from, key string) (host, text string, err error) {
 	if h.Name != "" {
 		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
+
 	h.Name = h.Address
 	if !draft.IsName(h.Name) {
 		h.Name = "control-plane" // Use a fixed name, because an IPv6 address is not a valid host name.
@@ -150,6 +156,7 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 	} else if err := writeParts(c, out, r.File); err != nil {
 		return err
 	}
+
 	spec, err := v1alpha1.Parse(out, r.File)
 	if err != nil {
 		return fmt.Errorf(
@@ -161,6 +168,7 @@ func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, heal
 	if out == "-" {
 		return nil
 	}
+
 	when := "as last applied"
 	if healthy {
 		when = "last healthy at " + r.Written.UTC().Format("2006-01-02 15:04 UTC")
@@ -183,11 +191,13 @@ func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.Store
 	for _, field := range clusterfile.CommandFields(spec) { // a compromised host could have added one
 		warnings = append(warnings, field+" runs on this workstation; review it before you use the file")
 	}
+
 	for _, d := range warnings {
 		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
 			return err
 		}
 	}
+
 	for _, n := range namedfiles.All(spec) {
 		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
 			continue

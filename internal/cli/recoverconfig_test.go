@@ -36,6 +36,7 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 			t.Errorf("%q: %v", c.from, err)
 			continue
 		}
+
 		spec, err := v1alpha1.Parse("x", []byte(text))
 		if err != nil {
 			t.Fatal(err)
@@ -54,6 +55,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 		exitCode(err) != exitFailed || !strings.Contains(err.Error(), "key file no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
+
 	for _, args := range [][]string{{"--from", "a b"}, {"--from", "10.0.0.1", "more"}, {}, {"--last-healthy"},
 		{"--last-healthy", "--from", "10.0.0.1", "more"}, {"--from", "10.0.0.1", "--revision", "0"},
 		{"--from", "10.0.0.1", "--revision", "1", "--last-healthy"}} {
@@ -62,6 +64,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 			t.Errorf("%q: %s%v", args, out, err)
 		}
 	}
+
 	if err := os.WriteFile("cluster.yaml", []byte("mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +83,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	if err := os.WriteFile("here", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	r := operation.StoredConfig{File: []byte(file),
 		Inventory: facts.Inventory{Hosts: []facts.InventoryHost{{Name: "c1", Address: "10.0.0.7",
 			Roles: []string{"control-plane"}}}}}
@@ -91,6 +95,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		if err := writeRecovered(c, r, where, false); err != nil {
 			t.Fatal(err)
 		}
+
 		written := out.String()
 		if where != "-" {
 			content, err := os.ReadFile(where)
@@ -104,6 +109,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		if written != file {
 			t.Errorf("%s: wrote\n%s", where, written)
 		}
+
 		want := "Warning: c1 is at 10.0.0.1 in the file but was last reached at 10.0.0.7\n" +
 			"Warning: pools[0].rollout.afterReady runs on this workstation; review it before you use the file\n" +
 			"Warning: decryption.command runs on this workstation; review it before you use the file\n" +
@@ -112,6 +118,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 			t.Errorf("%s: %s", where, warnings.String())
 		}
 	}
+
 	r.File = []byte("kind: Other\n")
 	c := newRecoverConfig(dependencies{})
 	c.SetOut(new(bytes.Buffer))

@@ -23,6 +23,7 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 	if len(parts) == 1 {
 		return writeNew(out, packed)
 	}
+
 	var missing []v1alpha1.Part
 	for _, p := range parts[1:] {
 		path := cluster.Resolve(filepath.Dir(out), p.Path)
@@ -37,6 +38,7 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 			return writeNew(out, packed)
 		}
 	}
+
 	// The cluster file comes last, so that a failed command can be repeated.
 	for _, p := range append(missing, v1alpha1.Part{Path: out, Content: parts[0].Content}) {
 		if err := os.MkdirAll(filepath.Dir(p.Path), 0o755); err != nil {

@@ -43,11 +43,13 @@ func commandLine(c *cobra.Command) []string {
 			all = append(all, c.CommandPath()+" -"+f.Shorthand)
 		}
 	}
+
 	c.LocalFlags().VisitAll(add)
 	c.InheritedFlags().VisitAll(add)
 	for _, name := range c.Aliases {
 		all = append(all, strings.TrimSuffix(c.CommandPath(), c.Name())+name)
 	}
+
 	for _, sub := range c.Commands() {
 		all = append(all, commandLine(sub)...)
 	}
@@ -65,6 +67,7 @@ func fileFields(t *testing.T) []string {
 	if err := json.Unmarshal(b, &root); err != nil {
 		t.Fatal(err)
 	}
+
 	found := map[string]bool{}
 	var walk func(path string, node any, within []string)
 	walk = func(path string, node any, within []string) {
@@ -114,11 +117,13 @@ func fields(path string, t reflect.Type, within []reflect.Type) (all []string) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
 	}
+
 	writer := reflect.TypeFor[json.Marshaler]()
 	if t.Kind() != reflect.Struct || t.Implements(writer) || reflect.PointerTo(t).Implements(writer) ||
 		slices.Contains(within, t) {
 		return nil
 	}
+
 	within = append(slices.Clone(within), t)
 	for i := range t.NumField() {
 		f := t.Field(i)
@@ -142,6 +147,7 @@ func TestReleasedInterfaces(t *testing.T) {
 	for command, value := range jsonOutputs() {
 		outputs = append(outputs, fields(command+" ", reflect.TypeOf(value), nil)...)
 	}
+
 	for name, has := range map[string][]string{"commands": commandLine(newRoot(dependencies{})),
 		"cluster-file": fileFields(t), "output": outputs} {
 		file := filepath.Join("testdata", "released", name+".txt")
@@ -152,10 +158,12 @@ func TestReleasedInterfaces(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for line := range strings.Lines(string(b)) {
 			if name == "commands" && command.Handles(strings.Fields(line)) {
 				continue // runs on hosts; internal/host/command tests its released command lines

@@ -51,6 +51,7 @@ resume.`,
 			if all && forget {
 				return cmdline.Usagef("--forget requires host names and cannot be used with --all")
 			}
+
 			in, err := readInput(c, []string{file}, false)
 			if err != nil {
 				return err
@@ -60,6 +61,7 @@ resume.`,
 					return err
 				}
 			}
+
 			start := time.Now()
 			f.checksClusterName = forget   // a reset checks each host, so that it can separate two clusters
 			if !f.consent.yes && !forget { // the prompt may offer to download a backup
@@ -70,6 +72,7 @@ resume.`,
 				return err
 			}
 			defer w.Close()
+
 			names := args
 			if all {
 				names = operation.ResettableHosts(w.Session)
@@ -82,6 +85,7 @@ resume.`,
 			default:
 				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output)
 			}
+
 			done := "reset"
 			if forget {
 				done = "forgotten"
@@ -91,6 +95,7 @@ resume.`,
 			return f.finish(c, w, result, err)
 		},
 	}
+
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	f.addClusterName(c)
@@ -133,6 +138,7 @@ func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output strin
 	if err != nil {
 		return err
 	}
+
 	err = w.showPreview(c, output, report.ResetPreview(preview))
 	switch {
 	case err != nil || w.consent.yes:
@@ -161,6 +167,7 @@ func confirmClusterDeletion(c *cobra.Command, w *clusterSession) error {
 	if err := w.printLine(c, note); err != nil {
 		return err
 	}
+
 	if err := w.confirmName(c); err != nil {
 		return err
 	}

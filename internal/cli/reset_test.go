@@ -35,6 +35,7 @@ func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
 	if err := os.WriteFile(clusterFile, []byte(copied), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, line := range []string{"reset --all --yes", "reset c1 --yes -o json", "reset --forget w1 --yes",
 		"apply --yes", "restore newest --yes --cluster staging", "etcd recover --from c1 --yes --cluster staging",
 		"node reboot c1 --yes", "node drain c1 --yes", "node cordon c1", "backup now", "backup test",
@@ -45,6 +46,7 @@ func TestCommandsRefuseTheHostsOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s exits with %d:\n%s", line, code, out)
 		}
 	}
+
 	c.mustRun(t, "plan --allow ClusterRename")
 	if out := c.mustRun(t, "apply --force --yes --cluster staging"); !c.belongsTo("staging") {
 		t.Errorf("--force does not rename the cluster:\n%s", out)
@@ -62,6 +64,7 @@ func TestOneForeignHostDoesNotBlockRepairs(t *testing.T) {
 	c.route("c2", nil)
 	c.route("c0", other)
 	const skipped, refused = "c0 is treated as unreachable", "refusing to change another cluster"
+
 	// The hosts run no Kubernetes, so each command fails later.
 	for _, line := range []string{"kubeconfig", "backup test newest", "etcd recover --from c1 --yes --cluster prod"} {
 		out, _ := c.run(line)
@@ -70,6 +73,7 @@ func TestOneForeignHostDoesNotBlockRepairs(t *testing.T) {
 			t.Errorf("%s must continue without c0:\n%s", line, out)
 		}
 	}
+
 	if out, code := c.run("etcd recover --from c0 --yes --cluster prod"); code == 0 ||
 		!strings.Contains(out, "\n"+skipped) {
 		t.Errorf("a recovery from the foreign host exits with %d:\n%s", code, out)
@@ -112,6 +116,7 @@ func TestResetWaitsForTheBackupUnlessItIsDeclined(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+
 	if out, _ := c.runWithInput(terminal(t, "prod\n"), "reset --all"); !c.belongsTo("prod") ||
 		!strings.Contains(out, "the backup was not downloaded") {
 		t.Errorf("with a failed download:\n%s", out)

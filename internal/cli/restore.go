@@ -66,12 +66,14 @@ restore, run the command again.`,
 			if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) && isFile(args[0]) {
 				return writeClusterFile(c, args[0], keys, file, f.output)
 			}
+
 			start := time.Now()
 			w, err := consent.open(c, f, file, "restore")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
+
 			err = restore(c, w, args[0], keys, f.allow, func(r operation.RestorePreview) error {
 				return w.confirmPreview(c, f.output, func(out io.Writer) error {
 					return report.RestorePreview(out, r, time.Now())
@@ -81,6 +83,7 @@ restore, run the command again.`,
 				w.event(event.Event{Kind: event.Warning, Message: "files that contain the unavailable secrets were " +
 					"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
 			}
+
 			result := fmt.Sprintf(
 				"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
 				w.cluster.Name, ui.Seconds(time.Since(start)))
@@ -91,6 +94,7 @@ restore, run the command again.`,
 			return f.finish(c, w, result, err)
 		},
 	}
+
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
@@ -133,6 +137,7 @@ func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFi
 		r := operation.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Allow: allow}
 		return r.Run(c.Context(), w.Session, ask)
 	}
+
 	if isFile(name) {
 		return from(name)
 	}
@@ -155,6 +160,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, ou
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	a, warning, err := keys.Verify(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", from, err)
@@ -167,6 +173,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, ou
 	if err := writePrivate(to, content); err != nil {
 		return err
 	}
+
 	if len(keys.Signers) == 0 {
 		warning += fmt.Sprintf(". Review %s first: every command in it runs on this workstation", to)
 	}
@@ -179,6 +186,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, ou
 		}
 		return errors.Join(err, events.Encode(event.Event{Time: time.Now(), Kind: event.Note, Message: result}))
 	}
+
 	if warning != "" {
 		warningsOf(c).warn(warning)
 	}

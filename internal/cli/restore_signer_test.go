@@ -21,6 +21,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		}
 		return content
 	}
+
 	oldKey := must(os.ReadFile(stored + "unsigned/backup.key"))
 	withSigner := func(clusterKey []byte) []byte {
 		key, err := backup.DeriveSigningKey(clusterKey)
@@ -29,6 +30,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		}
 		return backup.AddSigner(oldKey, key.Signer())
 	}
+
 	ours := withSigner(must(os.ReadFile(stored + "unsigned/cluster.key")))
 	other := withSigner(must(pki.NewBackupKey()))
 	for _, c := range []struct {
@@ -54,6 +56,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		if err != nil {
 			out += err.Error()
 		}
+
 		_, missing := os.Stat(file)
 		if (err == nil) != c.written || (missing == nil) != c.written || !strings.Contains(out, c.want) {
 			t.Errorf("%s backup: got %q and %v; want %q, written: %v", c.backup, out, missing, c.want, c.written)

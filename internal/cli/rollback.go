@@ -54,6 +54,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 			}
 			f.login = &login{}
 			defer f.login.close()
+
 			r, err := findRollback(c, *f, in, revision)
 			if err == nil {
 				err = rollBack(c, *f, in, r, full)
@@ -65,6 +66,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 			return err
 		},
 	}
+
 	f.add(c, "o")
 	c.Flags().IntVar(&revision, "revision", 0, "revision to return to (default: the last healthy one)")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
@@ -85,6 +87,7 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 		return nil, err
 	}
 	defer w.Close()
+
 	if _, err := readHistory(c, w); err != nil {
 		return nil, err
 	}
@@ -106,6 +109,7 @@ func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target,
 	if f.output == "text" && !r.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)
 	}
+
 	err = apply(c, &f, input{name: local.file(), dir: local.dir, content: r.File}, full)
 	if engine.LeftHealthy(err) && !bytes.Equal(local.content, r.File) {
 		warningsOf(c).warn(ui.Printable(fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
@@ -148,6 +152,7 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, in 
 	if !f.rollbackOnFailure || p.Empty() {
 		return nil
 	}
+
 	r, err := operation.FindRollback(ctx, w.Session, 0)
 	if err == nil {
 		err = r.CheckUnattended(w.apply.Change(w.Session), p)

@@ -22,6 +22,7 @@ func TestRollbackChoosesChecksAndAppliesAnEarlierFile(t *testing.T) {
 		"decryption: {command: [cat], suffixes: [.enc]}\n"
 	dir, _ := os.Getwd()
 	t.Chdir(t.TempDir()) // paths are relative to the cluster file
+
 	type texts map[string]string
 	for _, step := range []struct {
 		write      texts
@@ -84,6 +85,7 @@ func TestSessionsOfACommandShareTheSudoPassword(t *testing.T) {
 	c := &cobra.Command{}
 	f := clusterFlags{login: &login{}, sudoCommand: "mkdir asked && echo secret"}
 	defer f.login.close()
+
 	for range 2 {
 		w := &clusterSession{}
 		if _, err := f.connect(c, w, ""); err != nil {

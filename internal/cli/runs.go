@@ -54,6 +54,7 @@ can safely delete these files.`,
 			if err != nil {
 				return err
 			}
+
 			all := []report.ListedRun{}
 			for _, id := range ids {
 				events, err := journal.ReadRun(dir, id)
@@ -63,12 +64,14 @@ can safely delete these files.`,
 				}
 				all = append(all, report.ListedRun{ID: id, Report: journal.MakeReport(events)})
 			}
+
 			if output == "json" {
 				return printJSON(c, all)
 			}
 			return report.Runs(c.OutOrStdout(), all)
 		},
 	}
+
 	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newRunsShow(&output))
 	return addWithWarnings(c)
@@ -95,6 +98,7 @@ their output, so the file is readable only by you.`,
 			if err != nil {
 				return err
 			}
+
 			if len(args) == 0 {
 				ids, err := journal.Runs(dir)
 				if err != nil {
@@ -105,6 +109,7 @@ their output, so the file is readable only by you.`,
 				}
 				args = ids[:1]
 			}
+
 			events, err := journal.ReadRun(dir, args[0])
 			if err != nil {
 				return cmdline.Usage(err)
@@ -112,6 +117,7 @@ their output, so the file is readable only by you.`,
 			if html != "" {
 				return drawRun(c.OutOrStdout(), html, args[0], events)
 			}
+
 			r := journal.MakeReport(events)
 			if *output == "json" {
 				return report.JSON(c.OutOrStdout(), r)
@@ -119,6 +125,7 @@ their output, so the file is readable only by you.`,
 			return report.Run(c.OutOrStdout(), args[0], r)
 		},
 	}
+
 	c.Flags().StringVar(&html, "out", "", "write an HTML timeline to this file, or - for standard output")
 	addFormerOutFlag(c, "html", "")
 	return c
@@ -133,6 +140,7 @@ func drawRun(out io.Writer, path, id string, events []event.Event) error {
 	if err := checkOverwrite(path, otherContent); err != nil {
 		return err
 	}
+
 	var b bytes.Buffer
 	if err := picture.Write(&b, id, t); err != nil {
 		return err

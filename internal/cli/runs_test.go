@@ -19,6 +19,7 @@ func TestDrawRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, id := range []string{"20260301-120000-aaaaaa", "20260302-120000-bbbbbb"} {
 		j, err := journal.Create(runs, id)
 		if err != nil {
@@ -30,17 +31,20 @@ func TestDrawRun(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	out, err := runCLI("runs", "show", "--html", "-")
 	if err != nil || !strings.HasPrefix(out, "<!doctype html>") ||
 		!strings.Contains(out, "apply 20260302-120000-bbbbbb") {
 		t.Errorf("standard output is %.100q, %v", out, err)
 	}
+
 	file := filepath.Join(dir, "run.html")
 	out, err = runCLI("runs", "show", "20260301-120000-aaaaaa", "--html", file)
 	if want := "Wrote " + file + ", the timeline of run 20260301-120000-aaaaaa. Open it in a browser.\n"; err != nil ||
 		out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
+
 	written, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(written), "apply 20260301-120000-aaaaaa") {
 		t.Errorf("the file contains %.100q, %v", written, err)
@@ -48,6 +52,7 @@ func TestDrawRun(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
 	}
+
 	if _, err := runCLI("runs", "show", "--html", "-", "--output", "json"); exitCode(err) != exitUsage {
 		t.Errorf("as HTML and JSON: %v", err)
 	}

@@ -91,6 +91,7 @@ func TestSupportBundleOmitsWhatItCannotRedact(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		archive, _ := io.ReadAll(r)
 		for _, part := range []string{"/runs/", "/hosts/c1/"} {
 			if has := strings.Contains(string(archive), part); has != (secrets == "") ||

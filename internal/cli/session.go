@@ -83,6 +83,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if f.local != nil { // The rollout settings of an earlier file are not used.
 		warnings = lists.Filter(warnings, isOutsideRollout)
 	}
+
 	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
 	} else if f.changes {
@@ -91,9 +92,11 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if err != nil {
 		return nil, err
 	}
+
 	if f.local != nil {
 		rollback.KeepLocal(spec, f.local)
 	}
+
 	// The deferred cleanup needs its own reference to the session, because error returns set the result to nil.
 	begun := &clusterSession{consent: f.consent, spec: spec}
 	w = begun
@@ -108,12 +111,14 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if w.cluster, err = f.load(c, spec, name, in.dir); err != nil {
 		return nil, err
 	}
+
 	w.cluster.LocatePatches(name, in.content)
 	for _, host := range f.allow.RegressionsOn {
 		if err := w.checkHostName(host); err != nil {
 			return nil, err
 		}
 	}
+
 	if !w.cluster.Has(cluster.PlanInputs) {
 		w.noPlan = "a file in files or etcd.external cannot be read"
 	}
@@ -124,6 +129,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	} else if f.onlyControlPlanes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
+
 	o := engine.Options{Cluster: w.cluster, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst, Allow: f.allow,
 		Version: versionFromBuildInfo(debug.ReadBuildInfo()).Version, AllowOlder: f.allowOlder}
 	w.apply.File = in.content
@@ -132,6 +138,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		w.apply.RollingBack = true
 		w.apply.LiftsHolds = f.rollback.LiftsHolds()
 	}
+
 	if w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts); err != nil {
 		return nil, err
 	}
@@ -141,6 +148,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if w.apply.Limit != nil {
 		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
 	}
+
 	var found *foundBundles
 	if f.bundle != noBundle {
 		found, err = f.openBundles(ctx, w, in, &o)
@@ -151,6 +159,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if found != nil && w.cluster.Has(cluster.ApplicationFiles) {
 		f.prepareApplications(c, w.cluster, found.store, name)
 	}
+
 	w.runID = engine.NewRunID(time.Now())
 	if f.changes && f.output == "json" {
 		w.view = ui.New(c.OutOrStdout(), true)
@@ -158,6 +167,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		full, err := c.Flags().GetBool("full") // the commands with this flag and a bundle print a plan
 		w.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
 	}
+
 	w.close = append(w.close, w.view.Close)
 	log := warningsOf(c)
 	o.Run.Waits = w.view.Waits
@@ -168,11 +178,13 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		}
 		begun.view.Event(v)
 	}
+
 	if f.changes {
 		if err := w.record(c.ErrOrStderr()); err != nil {
 			return nil, err
 		}
 	}
+
 	w.event(event.Event{Kind: event.RunStarted, Message: doing + " " + w.cluster.Name})
 	if f.changes && f.output == "json" {
 		for _, earlier := range log.all() {
@@ -182,6 +194,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 	if err := f.consent.checkName(in.name, w.cluster.Name); err != nil {
 		return nil, err
 	}
+
 	o.ConfirmRemovals = func(e *engine.ProtectedError) error { return w.confirmRemovals(c, f.output, e) }
 	if o.Connect, err = f.connect(c, w, in.dir); err != nil {
 		return nil, err
@@ -190,6 +203,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		w.connect = o.Connect
 		return w, nil
 	}
+
 	o.Events = w.events
 	o.Holder = lockHolder(w.runID, doing+" "+w.cluster.Name)
 	o.NeedsTouch = w.dialer.NeedsTouch
@@ -198,6 +212,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 		return nil, err
 	}
 	w.close = append(w.close, w.Session.Close)
+
 	if f.skipsForeign {
 		operation.ExcludeForeignHosts(w.Session)
 	}
@@ -207,6 +222,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *cluste
 			return nil, err
 		}
 	}
+
 	if found != nil {
 		var hosts map[string]facts.Host
 		if !o.LockFirst {
@@ -224,6 +240,7 @@ func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir 
 	if f.readsNoFiles {
 		return &cluster.Cluster{Cluster: spec}, nil
 	}
+
 	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
 	if err == nil && f.checkInputs != nil {
@@ -234,6 +251,7 @@ func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir 
 	if err != nil {
 		return nil, cmdline.Usagef("%s: %w", name, err)
 	}
+
 	for _, warning := range warnings {
 		warningsOf(c).warn("continuing without " + warning.Error())
 	}
@@ -260,11 +278,13 @@ func (w *clusterSession) record(warnings io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	w.close = append(w.close, func() {
 		if err := j.Close(); err != nil {
 			fmt.Fprintln(warnings, "Warning: the run record is incomplete:", err)
 		}
 	})
+
 	w.events = func(v event.Event) {
 		j.Record(v)
 		w.view.Event(v)
@@ -327,6 +347,7 @@ func (w *clusterSession) end(err error) {
 	case errors.Is(err, context.Canceled): // The user interrupted the command before the run started.
 		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
 	}
+
 	v := event.Event{Kind: event.RunDone}
 	if w.Session != nil {
 		v.Skipped = w.Fleet().Skipped()

@@ -32,6 +32,7 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []shellCommand
 	var c shellCommand
 	end := func() {
@@ -43,6 +44,7 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 		}
 		c = shellCommand{}
 	}
+
 	for i := 0; i < len(tokens); i++ {
 		t := tokens[i]
 		switch {
@@ -78,6 +80,7 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 		word.Reset()
 		in = false
 	}
+
 	r := []rune(script)
 	for i := 0; i < len(r); i++ {
 		switch c := r[i]; {
@@ -85,10 +88,12 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 			end()
 			i++
 			line++
+
 		case c == '\\' && i+1 < len(r):
 			i++
 			word.WriteRune(r[i])
 			in = true
+
 		case c == '\'' || c == '"':
 			close := strings.IndexRune(string(r[i+1:]), c)
 			if close < 0 {
@@ -99,16 +104,20 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 			in = true
 			i += len([]rune(quoted)) + 1
 			line += strings.Count(quoted, "\n")
+
 		case c == '#' && !in:
 			for i+1 < len(r) && r[i+1] != '\n' {
 				i++
 			}
+
 		case c == '\n':
 			end()
 			tokens = append(tokens, shellToken{line, "\n", true})
 			line++
+
 		case c == ' ' || c == '\t':
 			end()
+
 		case strings.ContainsRune("|&;<>", c):
 			end()
 			op := string(c)
@@ -120,6 +129,7 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 				return nil, fmt.Errorf("line %d: here-documents are not supported; use a file", line)
 			}
 			tokens = append(tokens, shellToken{line, op, true})
+
 		default:
 			word.WriteRune(c)
 			in = true
@@ -151,6 +161,7 @@ func TestShellCommands(t *testing.T) {
 			t.Errorf("%q parsed as %v, %v; want %v", c.script, got, err, c.want)
 		}
 	}
+
 	for _, script := range []string{"a 'b", "a >", "a > | b", "cat <<END\nx\nEND"} {
 		if got, err := shellCommands(script, 1); err == nil {
 			t.Errorf("%q was accepted as %v", script, got)

@@ -52,10 +52,12 @@ The output is a valid cluster file with example names and addresses. The recomme
 			if !c.Flags().Changed("nodes") {
 				return cmdline.Usagef("specify the number of nodes, such as --nodes 20")
 			}
+
 			s, err := sizing.For(f.nodes, f.pods)
 			if err != nil {
 				return cmdline.Usage(err)
 			}
+
 			kubelet, left, err := f.kubelet(c.Flags().Changed("eviction"))
 			if err != nil {
 				return cmdline.Usage(err)
@@ -66,6 +68,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 					Allocatable map[string]string `json:"allocatable,omitempty"`
 				}{s, left})
 			}
+
 			in := exampleCluster(s)
 			in.Version = newestKubernetes(c.Context())
 			in.Kubelet = kubelet
@@ -76,6 +79,7 @@ The output is a valid cluster file with example names and addresses. The recomme
 			return report.Sizing(c.OutOrStdout(), s, f.pods, left, clusterFile, file)
 		},
 	}
+
 	p := c.Flags()
 	p.IntVar(&f.nodes, "nodes", 0,
 		fmt.Sprintf("number of nodes, including control plane nodes, 1 to %d", sizing.MaxNodes))
@@ -101,11 +105,13 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 	if err != nil {
 		return k, nil, err
 	}
+
 	for _, name := range []string{"cpu", "memory", diskResource} {
 		if _, said := has[name]; !said && len(f.worker) > 0 {
 			return k, nil, errors.New("--worker: expected cpu, memory and disk")
 		}
 	}
+
 	n := sizing.Node{CPU: has["cpu"], Memory: has["memory"], Disk: has[diskResource]}
 	if n.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, nil); err != nil {
 		return k, nil, err
@@ -113,6 +119,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 	if n.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, nil); err != nil {
 		return k, nil, err
 	}
+
 	thresholds, err := parseQuantities("--eviction", f.eviction, map[string]resource.Quantity{"memory": n.Memory,
 		diskResource: n.Disk})
 	if err != nil {
@@ -120,6 +127,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 	}
 	n.EvictionMemory = thresholds["memory"]
 	n.EvictionDisk = thresholds[diskResource]
+
 	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved),
 		SystemReserved: formatQuantities(n.SystemReserved)}
 	if evict {
@@ -133,6 +141,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[str
 			k.EvictionHard[signal] = amount
 		}
 	}
+
 	if len(f.worker) == 0 {
 		return k, nil, nil
 	}
@@ -161,6 +170,7 @@ func parseQuantities(flag string, values map[string]string,
 		if !slices.Contains([]string{"cpu", "memory", diskResource}, name) {
 			return nil, fmt.Errorf("%s: unknown resource %q; expected cpu, memory or disk", flag, name)
 		}
+
 		percent, isPercent := strings.CutSuffix(text, "%")
 		if whole, known := totals[name]; isPercent && known {
 			p, err := strconv.ParseFloat(percent, 64)
@@ -170,6 +180,7 @@ func parseQuantities(flag string, values map[string]string,
 			list[name] = *resource.NewQuantity(int64(float64(whole.Value())*p/100), whole.Format)
 			continue
 		}
+
 		q, err := resource.ParseQuantity(text)
 		if err != nil || q.Sign() < 0 {
 			return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 2, 500m or 1Gi", flag, name, text)

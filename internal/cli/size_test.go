@@ -16,12 +16,14 @@ func TestSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []string{"200 nodes, with at most 110 Pods each", "3, each with 8 CPUs and 32 GB",
 		"4500 concurrent write IOPS", "are from https://etcd.io/", "30 CPUs, 61964Mi of memory, 88Gi of disk"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output\n%s\nlacks %q", out, want)
 		}
 	}
+
 	out, err = runCLI("size", "--nodes", "5000", "--pods", "30", "-o", "json")
 	var s struct {
 		EtcdHosts, NodeMask int
@@ -31,6 +33,7 @@ func TestSize(t *testing.T) {
 		s.PodRange != "10.240.0.0/12" {
 		t.Errorf("as JSON: %s, %v", out, err)
 	}
+
 	for _, args := range [][]string{
 		{"size"}, {"size", "--nodes", "0"}, {"size", "--nodes", "6000"}, {"size", "--nodes", "5", "--worker", "cpu=2"},
 		{"size", "--nodes", "5", "--worker", "cpu=two,memory=1Gi,disk=1Gi"},
@@ -63,6 +66,7 @@ func TestSizeIsAFile(t *testing.T) {
 			t.Errorf("%s: %v, %v\n%s", test.args, err, invalid, out)
 			continue
 		}
+
 		roles := map[v1alpha1.Role]int{}
 		for _, h := range c.Hosts {
 			if !strings.HasPrefix(h.Address, "192.0.2.") && !strings.HasPrefix(h.Address, "198.51.100.") &&
@@ -73,12 +77,14 @@ func TestSizeIsAFile(t *testing.T) {
 				roles[r]++
 			}
 		}
+
 		if members := cmp.Or(roles[v1alpha1.Etcd],
 			roles[v1alpha1.ControlPlane]); roles[v1alpha1.ControlPlane] != test.planes || members != test.members ||
 			roles[v1alpha1.Worker] != test.worker {
 			t.Errorf("%s: the file has %v", test.args, roles)
 		}
 	}
+
 	out, err := runCLI("size", "--nodes", "20", "--kube-reserved", "cpu=1,memory=2Gi", "--system-reserved", "disk=1Gi",
 		"--eviction", "memory=500Mi,disk=10%")
 	if want := `kubelet: {evictionHard: {memory.available: 500Mi, nodefs.available: 10%}, kubeReserved: {cpu: "1", memory: 2Gi}, maxPods: 110, systemReserved: {ephemeral-storage: 1Gi}}`; err != nil || !strings.Contains(out, want) {

@@ -74,6 +74,7 @@ more.`,
 			if watch && probe {
 				return cmdline.Usagef("--probe cannot be used with --watch, because every update would start Pods")
 			}
+
 			in, err := readInput(c, args, false)
 			if err != nil {
 				return err
@@ -86,9 +87,11 @@ more.`,
 				return err
 			}
 			defer w.Close()
+
 			if watch {
 				return watchStatus(c, f.output, w, interval)
 			}
+
 			collect := status.Collect
 			if probe {
 				collect = status.Probe
@@ -101,6 +104,7 @@ more.`,
 			return f.printResult(c, s, s.Healthy, report.Fitted(c.OutOrStdout(), report.Status, s))
 		},
 	}
+
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().BoolVar(&probe, "probe", false, "test every node with a Pod, and a new Service")
@@ -133,6 +137,7 @@ func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.
 	} else {
 		w.view.Close() // the progress display would overwrite the output
 	}
+
 	err := status.Watch(c.Context(), w.Session, every, begin, show)
 	if errors.Is(err, context.Canceled) {
 		return nil

@@ -40,6 +40,7 @@ runs the same disk and network tests as "kubewright check".`,
 			if err := checkOverwrite(out, otherContent); err != nil {
 				return err
 			}
+
 			in, err := readInput(c, args, false)
 			if err != nil {
 				return err
@@ -49,12 +50,14 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 			defer w.Close()
+
 			dir := fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405"))
 			a := support.NewArchive(dir, w.cluster.Passwords())
 			out = cmp.Or(out, dir+".tar.gz")
 			if err := gather(c.Context(), a, w, in); err != nil {
 				return err
 			}
+
 			w.Close()
 			content, err := a.Finish()
 			if err != nil {
@@ -63,6 +66,7 @@ runs the same disk and network tests as "kubewright check".`,
 			if err := writePrivate(out, content); err != nil {
 				return err
 			}
+
 			if f.output == "json" {
 				return printJSON(c, struct {
 					File    string `json:"file"`
@@ -71,12 +75,14 @@ runs the same disk and network tests as "kubewright check".`,
 					Removed int    `json:"removed"`
 				}{out, len(content), a.Files, a.Removed})
 			}
+
 			_, err = fmt.Fprintf(c.OutOrStdout(),
 				"Wrote %s (%s, %d files, %s redacted). Review it before you share it.\n",
 				out, ui.Bytes(int64(len(content))), a.Files, words.Count(a.Removed, "possible secret"))
 			return err
 		},
 	}
+
 	f.add(c, "o")
 	c.Flags().StringVar(&out, "out", "", "file to write (default ./kubewright-CLUSTER-TIME.tar.gz)")
 	return c
@@ -89,6 +95,7 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 	if err != nil {
 		return err
 	}
+
 	a.AddJSON("diagnosis.json", d)
 	addText := func(name string, show func(io.Writer) error) {
 		a.AddText(name, func(out io.Writer) error { return report.Printable(out, show) })
@@ -99,6 +106,7 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 	if d.Plan != nil {
 		addText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, d.Plan) })
 	}
+
 	hosts, _ := w.Facts()
 	if !w.cluster.Has(cluster.PasswordInputs) {
 		const omitted = "the archive has no logs or runs, because a password that is not available cannot be " +
@@ -107,12 +115,14 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 		a.AddJSON("hosts.json", map[string]any{"note": omitted, "facts": hosts})
 		return nil
 	}
+
 	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		words.Count(len(hosts), "host"))})
 	a.AddHosts(ctx, w.Session, w.cluster.Hosts)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	dir, err := runsDir()
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ func explainArguments(c *cobra.Command) {
 	if check == nil {
 		return
 	}
+
 	c.Args = func(c *cobra.Command, args []string) error {
 		if err := unknownCommand(c, check, args); err != nil {
 			return err
@@ -52,12 +53,14 @@ func explainFlags(c *cobra.Command, err error) error {
 	if !ok {
 		return misused(c, err, "")
 	}
+
 	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
 		if err := c.ValidateArgs(args[:1]); err != nil {
 			// Report the unknown subcommand instead of the flag, which may be valid for the intended subcommand.
 			return err
 		}
 	}
+
 	// Also handle long flags typed with one dash, as in Terraform.
 	name, _, _ := strings.Cut(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()), "=")
 	var names []string
@@ -66,6 +69,7 @@ func explainFlags(c *cobra.Command, err error) error {
 			names = append(names, f.Name)
 		}
 	})
+
 	has := func(flag string) bool { return slices.Contains(names, flag) }
 	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, has), didYouMean(similar(name, names, "--"))))
 }

@@ -47,6 +47,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
+
 			var spec *v1alpha1.Cluster
 			var warnings []v1alpha1.Problem
 			in, err := readInput(c, args, false)
@@ -58,6 +59,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 				more, err = checkApplications(in, spec)
 				warnings = slices.Concat(warnings, more, versionWarnings(in, spec))
 			}
+
 			var invalid v1alpha1.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
 				return err
@@ -70,6 +72,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 				if warnings == nil {
 					warnings = []v1alpha1.Problem{}
 				}
+
 				answer := map[string]any{"file": in.name, "problems": problems, "warnings": warnings}
 				if complete {
 					answer["cluster"] = spec
@@ -82,10 +85,12 @@ for each host. With --output json, that result is in the field "cluster".`,
 				}
 				return nil
 			}
+
 			warn(c, warnings)
 			if err != nil {
 				return err
 			}
+
 			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, spec.Name, words.Count(len(spec.Hosts), "host"))
 			if complete {
 				if text, err = draft.Complete(spec); err != nil {
@@ -96,6 +101,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 			return err
 		},
 	}
+
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges expanded")
 	return c
@@ -121,6 +127,7 @@ func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
 	if len(chosen) == 0 {
 		return nil
 	}
+
 	releases, _ := build.Releases(defaultDistro()) // the bundle commands report an error
 	releases = slices.DeleteFunc(releases, func(r build.Release) bool {
 		return minor != "" && semver.MajorMinor(r.Kubernetes) != minor

@@ -28,6 +28,7 @@ func TestValidateReadsApplications(t *testing.T) {
 	}
 	writeText(t, file, head+"charts:\n- {name: db, chart: db}\n")
 	writeText(t, dir+"/web.yaml", webSecret+"kind: Secret\n")
+
 	for _, format := range []string{"text", "json"} {
 		out, err := runCLI("validate", file, "-o", format)
 		out += fmt.Sprint(err)
@@ -69,6 +70,7 @@ func TestValidateFindsMistakesWithoutACluster(t *testing.T) {
 		} {
 			writeText(t, dir+name, content)
 		}
+
 		writeText(t, dir+c.file, c.content)
 		out, err := runCLI("validate", dir+"cluster.yaml", "-o", "json")
 		if (err != nil) != c.fails ||
@@ -93,6 +95,7 @@ func TestSavedPlanPinsApplications(t *testing.T) {
 	if out, code := c.run("apply web.plan"); code == 0 || !strings.Contains(out, "changed since the plan was saved") {
 		t.Errorf("after a Secret changed, apply exited with %d:\n%s", code, out)
 	}
+
 	writeText(t, "web.yaml", webSecret)
 	if out, code := c.run("apply web.plan"); code != 0 {
 		t.Errorf("with the original Secret, apply exited with %d:\n%s", code, out)

@@ -31,22 +31,26 @@ func TestValidate(t *testing.T) {
 	if out, err := run(file); err != nil || out != "-: cluster home, 1 host\n" {
 		t.Errorf("a good file: %q, %v", out, err)
 	}
+
 	for format, want := range map[string]string{"text": "\n  maxPods: 110\n", "json": `"maxPods": 110`} {
 		if out, err := run(file, "--print", "-o", format); err != nil || !strings.Contains(out, want) {
 			t.Errorf("with defaults: %s%v", out, err)
 		}
 	}
+
 	var invalid v1alpha1.InvalidError
 	if _, err := run(file + "colour: red\n"); !errors.As(err, &invalid) ||
 		!strings.HasPrefix(err.Error(), "-:6:1: colour: unknown field") || exitCode(err) != exitUsage {
 		t.Errorf("a bad file: %v", err)
 	}
+
 	out, err := run(file+"colour: red\n", "-o", "json")
 	var said struct{ Problems []v1alpha1.Problem }
 	if jsonErr := json.Unmarshal([]byte(out), &said); jsonErr != nil || len(said.Problems) != 1 ||
 		said.Problems[0].Line != 6 || exitCode(err) != exitUsage {
 		t.Errorf("a bad file as JSON: %s, %v", out, err)
 	}
+
 	const misspelled = file + "kubelet: {config: {maxpods: 50}}\n"
 	const warning = "-:6:29: kubelet.config.maxpods: unknown field in all supported Kubernetes versions, so it is " +
 		"ignored; expected maxPods"
@@ -54,6 +58,7 @@ func TestValidate(t *testing.T) {
 		"Warning: "+warning+"\n" {
 		t.Errorf("a field that is ignored: %q, %q, %v", out, &stderr, err)
 	}
+
 	out, err = run(misspelled, "-o", "json")
 	var warned struct{ Problems, Warnings []v1alpha1.Problem }
 	if jsonErr := json.Unmarshal([]byte(out), &warned); jsonErr != nil || err != nil || len(warned.Problems) != 0 ||
@@ -96,6 +101,7 @@ func TestValidateWarnsAboutMissingFiles(t *testing.T) {
 	if out, err := runCLI("init", "192.0.2.11", "192.0.2.12"); err != nil {
 		t.Fatal(out, err)
 	}
+
 	t.Chdir(t.TempDir())
 	file := filepath.Join(dir, clusterFile)
 	if out, err := runCLI("validate", file); err != nil || strings.Contains(out, "Warning") {
@@ -106,6 +112,7 @@ func TestValidateWarnsAboutMissingFiles(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(file, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	if out, err := runCLI("validate", file); err != nil || strings.Count(out, "Warning: ") != 1 ||
 		!strings.Contains(out, `files[1].source: the file "absent" does not exist`) {
 		t.Errorf("a missing file: %s%v", out, err)
@@ -141,6 +148,7 @@ func TestValidateWarnsAboutProgramsAndVersions(t *testing.T) {
 	if err := root.Execute(); err != nil {
 		t.Fatal(err)
 	}
+
 	for field, want := range map[string]bool{"versions.containerd": true, "versions.etcd": false,
 		"rollout.afterReady": true, "rollout.beforeDrain": false} {
 		if strings.Contains(out.String(), field) != want {

@@ -24,6 +24,7 @@ func newVersion() *cobra.Command {
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
+
 			v := versionFromBuildInfo(debug.ReadBuildInfo())
 			releases, err := build.Releases("")
 			if err != nil {
@@ -32,6 +33,7 @@ func newVersion() *cobra.Command {
 			for _, r := range releases {
 				v.Kubernetes = append(v.Kubernetes, r.Kubernetes)
 			}
+
 			if output == "json" {
 				return report.JSON(c.OutOrStdout(), v)
 			}
@@ -51,6 +53,7 @@ func versionFromBuildInfo(info *debug.BuildInfo, ok bool) report.Version {
 	if info.Main.Version != "" {
 		v.Version = info.Main.Version
 	}
+
 	dirty := ""
 	for _, s := range info.Settings {
 		switch {
@@ -60,6 +63,7 @@ func versionFromBuildInfo(info *debug.BuildInfo, ok bool) report.Version {
 			dirty = "+dirty"
 		}
 	}
+
 	if v.Commit != "" {
 		v.Commit += dirty
 	}

@@ -81,6 +81,7 @@ func printJSON(c *cobra.Command, result any) error {
 	if wrap, _ := c.Flags().GetBool(withWarningsFlag); wrap && !isObject { // most commands lack the flag
 		return report.JSON(c.OutOrStdout(), map[string]any{"items": result, "warnings": warnings})
 	}
+
 	if isObject && len(warnings) > 0 {
 		list, err := json.Marshal(warnings)
 		if err != nil {

@@ -24,6 +24,7 @@ func TestWarningsReachJSONOutput(t *testing.T) {
 			t.Errorf("%s exited with %d; want %s once in:\n%s", line, code, want, out)
 		}
 	}
+
 	if out, _ := c.run("apply --yes"); strings.Count(out, "loses-data") != 1 {
 		t.Errorf("text output must show the warning once:\n%s", out)
 	}
@@ -53,6 +54,7 @@ func TestListsCarryWarningsOnlyOnRequest(t *testing.T) {
 		"{name: c3, address: 192.0.2.13, roles: [control-plane]}]\n")
 	c.route("c3", nil)
 	c.route("c2", nil)
+
 	for line, want := range map[string]string{
 		"backup list -o json":                 "noroutetohost[]",
 		"backup list -o json --with-warnings": `{"items":[],"warnings":[{"message":"Couldnotlist:`,

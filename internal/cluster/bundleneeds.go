@@ -27,6 +27,7 @@ func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 	if c.Network.UsesCalico() && c.Network.Calico.Manifest == "" && c.IsNode(h) { // a manifest names its own images
 		names = append(names, "calico")
 	}
+
 	// An external Docker still needs cri-dockerd.
 	if r := c.RuntimeOf(h); c.HasKubelet(h) && ((r.Name == v1alpha1.CRIO && !r.External()) ||
 		r.Name == v1alpha1.Docker) {

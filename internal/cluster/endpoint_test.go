@@ -18,6 +18,7 @@ func TestEndpointAddresses(t *testing.T) {
 	beside := external
 	named := external
 	beside.Local = true
+
 	named.Address = "api.example.com"
 	for _, c := range []struct {
 		name     string
@@ -71,6 +72,7 @@ func TestAPIServers(t *testing.T) {
 			InternalAddresses: []string{fmt.Sprintf("10.0.0.%d", i+1)},
 		})
 	}
+
 	if got := model.APIServers("cp2"); !slices.Equal(got, []string{"10.0.0.2:6443", "10.0.0.1:6443", "10.0.0.3:6443"}) {
 		t.Errorf("APIServers(cp2) = %q", got)
 	}
@@ -83,11 +85,13 @@ func TestAPIServers(t *testing.T) {
 			t.Fatalf("APIServers(%s) = %q", name, list)
 		}
 	}
+
 	for server, n := range first {
 		if n < 800 || n > 1200 {
 			t.Errorf("%d of 3000 workers try %s first", n, server)
 		}
 	}
+
 	if got := (&Cluster{Cluster: &v1alpha1.Cluster{}}).APIServers("w1"); len(got) > 0 {
 		t.Errorf("APIServers(w1) without control plane hosts = %q", got)
 	}

@@ -25,6 +25,7 @@ func readEtcdAccess(s secretFiles, e v1alpha1.ExternalEtcd) (EtcdAccess, error) 
 	if a.Certificate, err = readCertificates(s.dir, e.Certificate); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.certificate: %w", err)
 	}
+
 	if a.Key, _, err = s.read(e.Key); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.key: %w", err)
 	}

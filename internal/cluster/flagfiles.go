@@ -108,11 +108,13 @@ func (c *Cluster) checkFlagFilesOn(h v1alpha1.Host) error {
 	if err != nil {
 		errs = append(errs, fmt.Errorf("apiServer.extraArgs.authentication-config: %w", err))
 	}
+
 	var s struct {
 		ClientConnection struct {
 			Kubeconfig string `json:"kubeconfig"`
 		} `json:"clientConnection"`
 	}
+
 	source, err = c.flagFile(h, c.Scheduler.ExtraArgs["config"], &s)
 	if source != "" && err == nil && s.ClientConnection.Kubeconfig == "" {
 		err = fmt.Errorf("%s sets no kubeconfig, and the scheduler ignores --kubeconfig when it has a "+

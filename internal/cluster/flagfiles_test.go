@@ -27,6 +27,7 @@ func TestFlagFiles(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "mine"), []byte(c[1]), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		spec, err := v1alpha1.Parse("cluster.yaml", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\n"+
 			"name: a\nhosts: [{name: a, address: 192.0.2.1, roles: [control-plane, worker]}]\n"+
 			"files: [{source: mine, path: /f}]\n"+c[0]))

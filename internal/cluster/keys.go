@@ -32,6 +32,7 @@ func (c *Cluster) WantedKeys() rotation.Wanted {
 		w.Provider = c.Encryption.Provider
 		w.Resources = c.Encryption.Resources
 	}
+
 	for name, a := range c.authorities() {
 		if name != rotation.Kubelet || a != (v1alpha1.Authority{}) {
 			w.Keys[name] = rotation.WantedKey{Generation: max(1, a.Generation), Distrust: a.Distrust, Forget: a.Forget,
@@ -83,6 +84,7 @@ func (c *Cluster) readOwnCAs(s secretFiles, keys bool) (map[rotation.Name]pki.Ke
 		if !keys {
 			a.Key = ""
 		}
+
 		pair, err := readOwnCA(s, a)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name.Field(), err)
@@ -107,6 +109,7 @@ func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error
 			return pair, fmt.Errorf("%w; omit key if the cluster already has this CA", err)
 		}
 	}
+
 	bom := []byte("\ufeff") // a byte order mark would hide the first PEM block
 	pair.Certificate = bytes.TrimPrefix(pair.Certificate, bom)
 	pair.Key = bytes.TrimPrefix(pair.Key, bom)

@@ -78,6 +78,7 @@ func (c *Cluster) APIServers(host string) []string {
 			list = append(list, c.APIServer(h))
 		}
 	}
+
 	if own || len(list) == 0 {
 		return list
 	}

@@ -82,9 +82,11 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	l.registries(ctx)
 	l.ownRegistry(ctx)
 	l.userFiles()
+
 	for i, store := range spec.Backup.S3 {
 		c.Stores = append(c.Stores, l.store(ctx, fmt.Sprintf("backup.s3[%d]", i), store))
 	}
+
 	if spec.Etcd.External.Wanted() {
 		l.read(ExternalEtcdKey, func() (err error) {
 			c.EtcdAccess, err = readEtcdAccess(l.secrets, spec.Etcd.External)
@@ -95,10 +97,12 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 		c.StatisticsPassword = l.password(ctx, StatisticsLogin, "endpoint.keepalived.statistics.credentials",
 			page.Credentials)
 	}
+
 	l.poolInputs(ctx)
 	if m := spec.Monitoring; m.Wanted() {
 		c.MonitoringPassword = l.password(ctx, MonitoringLogin, "monitoring.credentials", m.Credentials)
 	}
+
 	l.publicFiles()
 	l.ownCAs()
 	l.read(ApplicationFiles, func() error {
@@ -208,6 +212,7 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	const want = "expected an audit.k8s.io/v1 Policy with rules"
 	var policy struct {
 		APIVersion string `json:"apiVersion"`

@@ -22,6 +22,7 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, c := range []struct {
 		policy, corefile string
 		says             []string
@@ -46,6 +47,7 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 			(c.corefile != "") != (len(got.Corefile) > 0)):
 			t.Errorf("%+v: got policy %q and Corefile %q", c, got.AuditPolicy, got.Corefile)
 		}
+
 		for _, says := range c.says {
 			if err == nil || !strings.Contains(err.Error(), says) {
 				t.Errorf("%+v: %v; want %q", c, err, says)

@@ -57,6 +57,7 @@ func (l *loader) ownRegistry(ctx context.Context) {
 	for field, u := range r.Logins {
 		c.RegistryPasswords[u.Username] = l.password(ctx, RegistryUsers, field, u)
 	}
+
 	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
 	if own.Credentials != nil {
 		own.Password = c.RegistryPasswords[own.Credentials.Username]
@@ -64,6 +65,7 @@ func (l *loader) ownRegistry(ctx context.Context) {
 			c.lacks |= RegistryLogins
 		}
 	}
+
 	c.Registries = append(c.Registries, own)
 	mirror := "https://" + own.Host
 	for _, host := range r.MirrorOf {

@@ -68,6 +68,7 @@ func (s secretFiles) password(ctx context.Context, c v1alpha1.Credentials) (stri
 		}
 		secret = out
 	}
+
 	password := strings.TrimRight(string(secret), "\r\n")
 	if password == "" {
 		return "", errors.New("the password is empty")

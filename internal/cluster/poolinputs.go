@@ -21,6 +21,7 @@ func (l *loader) userFiles() {
 			}
 		}
 	}
+
 	for i, f := range l.c.Cluster.Files {
 		l.c.Files[i].overrides = overrides[f.Path]
 	}

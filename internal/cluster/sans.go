@@ -26,6 +26,7 @@ func SANsOf(c *Cluster) SANs {
 			in[canonicalSAN(san)] = to
 		}
 	}
+
 	// Later entries win: the API's over a worker's, and a control plane keeps its own. A worker keeps an entry that the
 	// operator also lists in apiServer.extraSANs, as for a proxy on that worker.
 	give(s.reserved, theAPI, c.Cluster.APIServer.ExtraSANs...)
@@ -34,15 +35,18 @@ func SANsOf(c *Cluster) SANs {
 		reserve(h)
 		give(s.listed, h.Name, extraSANs(h)...)
 	}
+
 	give(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
 	give(s.reserved, theAPI, c.EndpointNames()...)
 	for _, a := range c.ServiceAddress(1) {
 		give(s.reserved, theAPI, a.String())
 	}
+
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		give(s.reserved, theAPI, h.Address)
 	}
+
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		reserve(h)
 	}
@@ -93,6 +97,7 @@ func (s SANs) Approved(h v1alpha1.Host) (names, addresses []string) {
 			addresses = append(addresses, a.String())
 		}
 	}
+
 	slices.Sort(names)
 	slices.Sort(addresses)
 	return slices.Compact(names), slices.Compact(addresses)

@@ -38,6 +38,7 @@ func Command(ctx context.Context, command []string, dir string) *exec.Cmd {
 func commandOutput(ctx context.Context, command []string, dir string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTime, fmt.Errorf("timed out after %s", commandTime))
 	defer cancel()
+
 	cmd := Command(ctx, command, dir)
 	out := &limited.Buffer{Limit: maxCommandOutput}
 	cmd.Stdout = out

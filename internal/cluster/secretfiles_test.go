@@ -23,6 +23,7 @@ func siteWith(t *testing.T, settings string, files map[string]string) *v1alpha1.
 			t.Fatal(err)
 		}
 	}
+
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n"+
 		"hosts: [{name: c1, address: 192.0.2.11, roles: [control-plane]}]\n"+settings))
 	if err != nil {
@@ -95,6 +96,7 @@ echo "{apiVersion: v1, kind: Secret, metadata: {name: $name}, stringData: {a: $W
 	if err := errors.Join(err, checked.Manifests[0].Err, checked.Charts[0].Err); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("WORD", "tulip")
 	c, err := loadErrors(t, spec)
 	if calls, _ := os.ReadFile("calls"); err != nil || string(calls) != "values.yaml\nb.age\n" {
@@ -105,6 +107,7 @@ echo "{apiVersion: v1, kind: Secret, metadata: {name: $name}, stringData: {a: $W
 		c.Registries[0].Password); strings.Count(got, "tulip") != 4 {
 		t.Errorf("loaded %s", got)
 	}
+
 	t.Setenv("WORD", "orchid")
 	if other, _ := loadErrors(t, spec); other.Applications.Digest() != a.Digest() {
 		t.Error("the digest in a saved plan depends on the plain text")
@@ -112,6 +115,7 @@ echo "{apiVersion: v1, kind: Secret, metadata: {name: $name}, stringData: {a: $W
 	if err := os.WriteFile("s/values.yaml", []byte(sopsFile+"a: 1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if other, _ := loadErrors(t, spec); other.Applications.Digest() == a.Digest() ||
 		string(other.Applications.Charts[0].ValuesForDigest()) == string(a.Charts[0].ValuesForDigest()) {
 		t.Error("the digest misses a change of the encrypted file")

@@ -20,6 +20,7 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 	if len(terms) == 0 {
 		return nil, errors.New("no hosts are selected; name hosts, pools or roles")
 	}
+
 	index := indexHosts(hosts)
 	selected := map[string]bool{}
 	for _, term := range terms {
@@ -29,6 +30,7 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 			return nil, fmt.Errorf("%q matches no host in the cluster file; choose from %s", term,
 				words.List(SelectorTerms(hosts), 20))
 		}
+
 		names := index[meanings[0]]
 		if slices.ContainsFunc(meanings, func(other string) bool { return !slices.Equal(index[other], names) }) {
 			if term == allHosts {

@@ -17,6 +17,7 @@ func TestSelectMatchesNamesPoolsAndRoles(t *testing.T) {
 		{Name: "w3", Roles: worker, Pool: "db"},
 		{Name: "registry", Roles: []v1alpha1.Role{v1alpha1.RegistryRole}},
 	}
+
 	const unknown = " matches no host in the cluster file"
 	for terms, want := range map[string]string{
 		"all":                "c1 w1 db w3 registry",
@@ -42,6 +43,7 @@ func TestSelectMatchesNamesPoolsAndRoles(t *testing.T) {
 			t.Errorf("Select(%s) = %s, want %s", terms, got, want)
 		}
 	}
+
 	hosts[1].Pool = "all"
 	for _, term := range []string{"all", ""} {
 		if selected, err := cluster.Select(hosts, []string{term}); err == nil {

@@ -30,6 +30,7 @@ func (l *loader) store(ctx context.Context, field string, s v1alpha1.S3Store) St
 		}
 		return value
 	}
+
 	if !s.InstanceRole {
 		loaded.SecretKey = secret("credentials", s.Credentials)
 	}

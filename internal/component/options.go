@@ -98,6 +98,7 @@ func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, use
 	for _, f := range staticpod.Files(o.Args) {
 		paths = lists.AppendNew(paths, f.Path)
 	}
+
 	for i := 0; i < len(paths); i++ {
 		f, found := c.FileOn(h, paths[i])
 		if !found {
@@ -105,6 +106,7 @@ func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, use
 		}
 		file, _ := UsersFile(f, h)
 		users = append(users, file)
+
 		for _, word := range strings.FieldsFunc(string(f.Content), endsPath) {
 			if !path.IsAbs(word) {
 				word = path.Join(path.Dir(f.Path), word)

@@ -23,6 +23,7 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resour
 	for _, required := range o.Required(c, h, pod.Name) {
 		r.HostFiles = append(r.HostFiles, required.(files.Required).Path)
 	}
+
 	// With these flags, the API server verifies other servers against the host's CAs.
 	if slices.ContainsFunc([]string{"oidc-issuer-url", "authentication-config"},
 		func(flag string) bool { return o.Args[flag] != "" }) {
@@ -32,6 +33,7 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resour
 	for _, f := range users {
 		r.RestartOn = append(r.RestartOn, f.ID())
 	}
+
 	keys := settledKeys(in.Keys)
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")

@@ -13,6 +13,7 @@ func TestKeysInRotationAreNotInputs(t *testing.T) {
 		return rotation.State{Former: map[string][]string{file: {"old"}},
 			Keys: map[rotation.Name]rotation.Key{rotation.Etcd: {From: 1, Generation: 2, Stage: stage}}}
 	}
+
 	for name, c := range map[string]struct {
 		keys    rotation.State
 		watched bool

@@ -64,6 +64,7 @@ func (c Context) CheckAfterProviders(s plan.Step, key plan.Key, exists bool) []p
 	}
 	check.Requires = []plan.Prerequisite{plan.After(s.StepID)}
 	check.Needs = []plan.Goal{ProvidersReady}
+
 	if slices.Contains(s.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}

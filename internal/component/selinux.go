@@ -47,6 +47,7 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 		programs = []string{"runc", "crio"}
 		root = "/var/lib/containers/storage"
 	}
+
 	external := r.Name == v1alpha1.CRIO && r.External() // its package labels it
 	if external {
 		programs = nil
@@ -55,6 +56,7 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	for _, name := range programs {
 		list = append(list, LabelledPath{bundle.ProgramPath(name), "/usr/bin/" + name})
 	}
+
 	// The command "kubelet" is a symlink, and only the label of the binary selects the domain.
 	kubelet := "kubernetes"
 	if member := bundle.MemberName(kubelet, "kubelet"); slices.Contains(in.BundleOf(h).Members(kubelet), member) {
@@ -63,12 +65,14 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir {
 		list = append(list, LabelledPath{dir, facts.VolumesDir})
 	}
+
 	list = append(list,
 		LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"},
 		LabelledPath{facts.VolumesDir, facts.VolumesDir})
 	if external {
 		return list
 	}
+
 	return append(list,
 		LabelledPath{r.Root, root},
 		// Debian's policy has no rule for /run/nri, and containerd does not start without access to it.

@@ -37,6 +37,7 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 			break // another host would get the same answer
 		}
 	}
+
 	if len(failed) > 0 {
 		return errors.Join(failed...)
 	}

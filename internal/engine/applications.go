@@ -56,6 +56,7 @@ func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, a
 		clusterErr = r.applyCluster(ctx)
 		r.applyRest(ctx, clusterErr)
 	}
+
 	clusterErr = r.suspectProviders(clusterErr)
 	if len(r.failures) == 0 {
 		return clusterErr, r.err
@@ -129,6 +130,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 	x := r.x
 	p := r.shown
 	ended := r.ended
+
 	// After a failure, only a new plan shows which of the cluster's steps are done.
 	replan := clusterErr != nil && x.stale
 	r.observed = true
@@ -138,6 +140,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 				return nil, err
 			}
 		}
+
 		mayMove := hostChanges < maxHostChanges
 		lost := false
 		if outdated {
@@ -148,6 +151,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 		if ctx.Err() != nil {
 			return describeFailures(p, ended), ErrInterrupted
 		}
+
 		if !lost || !mayMove {
 			r.blocked = p.Blocked()
 			maps.Copy(ended, blockedSteps(p, x.latest.plan))
@@ -162,6 +166,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 				return describeFailures(p, ended), err
 			}
 		}
+
 		replan = lost && mayMove
 		if replan {
 			hostChanges++
@@ -180,10 +185,12 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 			r.started[s.StepID] = len(s.Changes) > 0
 		}
 	}
+
 	for _, f := range result.Skipped {
 		ended[f.Step] = fmt.Errorf("not started because %w", f.Err)
 		delete(r.started, f.Step)
 	}
+
 	for _, f := range result.Failed {
 		ended[f.Step] = f.Err
 		if agent.IsLost(f.Err) && mayMove {
@@ -191,6 +198,7 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 			delete(ended, f.Step)
 		}
 	}
+
 	for _, s := range p.Steps {
 		// A corrected entry may have repaired the cluster even if its own workloads are not ready yet.
 		r.corrected = r.corrected || r.started[s.StepID]
@@ -218,6 +226,7 @@ func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string
 		failed[s.Application] = true
 		lines = append(lines, line)
 	}
+
 	for _, f := range p.Problems {
 		if f.Blocks && !failed[f.Application] {
 			lines = append(lines, f.Application+": "+f.String())

@@ -48,6 +48,7 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 			byName[s.Name] = append(byName[s.Name], s)
 		}
 	}
+
 	found := map[plan.StepID]plan.Difference{}
 	var mu sync.Mutex
 	var observers errgroup.Group
@@ -59,6 +60,7 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 			for len(observed) < len(steps) && resumed(ctx) {
 				observed, failed = x.observeSteps(ctx, steps)
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			for _, s := range steps {
@@ -72,6 +74,7 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 			return nil
 		})
 	}
+
 	_ = observers.Wait() // the plan reports the errors
 	p = plan.OfApplications(held.Steps, held.Findings, found)
 	limitCustomResourceWaits(p)
@@ -86,6 +89,7 @@ func (x *execution) observeSteps(ctx context.Context, steps []plan.Step) (map[st
 		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
 			observeTime))
 	defer cancel()
+
 	byHost := plan.IndexByHost(steps)
 	hosts := byHost.Hosts()
 	found, failed, err := x.compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
@@ -93,6 +97,7 @@ func (x *execution) observeSteps(ctx context.Context, steps []plan.Step) (map[st
 			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.heldBack().wants(host, id)
 		})
 	})
+
 	for _, host := range hosts {
 		if limited.Err() != nil {
 			failed[host] = context.Cause(limited)

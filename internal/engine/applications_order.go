@@ -39,6 +39,7 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 			byName[f.Application] = errors.Join(byName[f.Application], errors.New(f.String()))
 		}
 	}
+
 	blocked := map[plan.StepID]error{}
 	hosts := cluster.BlockedHosts()
 	left := unfinished(p)
@@ -64,6 +65,7 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	for id := range ended {
 		delete(left, id)
 	}
+
 	failed := undoneSteps(cluster)
 	graph := p.Graph
 	maps.Copy(failed, r.failedByProviders())
@@ -75,6 +77,7 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
 		}
 	}
+
 	later := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(left))...)
 	var shared, entries, stuck []plan.StepChange
 	for _, s := range p.Graph {
@@ -88,15 +91,18 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 			shared = append(shared, *c)
 		}
 	}
+
 	next := &plan.Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: failed}
 	for _, steps := range [][]plan.StepChange{shared, entries, stuck} {
 		if len(next.Steps) == 0 {
 			next.Steps = steps
 		}
 	}
+
 	if len(next.Steps) == 0 {
 		return nil, nil
 	}
+
 	for _, s := range slices.Concat(cluster.Graph, graph) {
 		if ended[s.StepID] != nil {
 			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
@@ -108,6 +114,7 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 		}
 		next.Graph = append(next.Graph, step)
 	}
+
 	if err := plan.Check(next.Graph, next.Groups); err != nil {
 		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}

@@ -75,6 +75,7 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 	if c.lost == host {
 		host = "m2"
 	}
+
 	step := func(name, application string, after ...string) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: host, Name: name}, Application: application,
 			Shared: application == name, Resources: []resource.Resource{stepResource{name: name}}}
@@ -87,12 +88,14 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 		}
 		return s
 	}
+
 	steps := []plan.Step{step("one", ""), step("last", ""), step("manifest a", "a", "one"),
 		step("manifest b", "b", "one", "manifest a"), step("manifest c", "c", "one")}
 	steps[1].Phase = plan.SuccessPhase
 	if c.program {
 		steps = append(steps, step("program", "program"))
 	}
+
 	if c.provider {
 		pods := step("pods", "", "manifest b")
 		steps[4].Requires = append(steps[4].Requires,
@@ -105,9 +108,11 @@ func (c *stagedCluster) Next(engine.Snapshot) (engine.Round, error) {
 		drain.Until = uncordon.StepID
 		steps = append(steps, drain, uncordon)
 	}
+
 	for i := range c.extra {
 		steps = append(steps, step(fmt.Sprint("manifest extra", i), fmt.Sprint("extra", i)))
 	}
+
 	steps[4].Replaces = []resource.ID{stepResource{name: "tool"}.ID()}
 	if c.finished("one") {
 		steps = append(steps, step("two", ""))
@@ -144,6 +149,7 @@ func (c *stagedCluster) Observe(ctx context.Context, steps []plan.Step, hosts []
 			}
 			o.Resources[s.Resources[0].ID().String()] = seen
 		}
+
 		for _, name := range c.owned {
 			if host == "m1" && !slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Name == name }) {
 				o.Removals = append(o.Removals, stepResource{name: name}.ID())
@@ -183,6 +189,7 @@ func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)
 	name := strings.TrimPrefix(s.Name, "manifest ")
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case s.Name == c.fails:
 		c.log = append(c.log, name+" fails")
@@ -192,6 +199,7 @@ func (h stagedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)
 		c.log = append(c.log, s.Host+" is lost")
 		return &agent.LostError{Host: s.Host, Err: errors.New("connection reset")}
 	}
+
 	c.done = append(c.done, s.Name)
 	c.log = append(c.log, name)
 	return nil
@@ -244,6 +252,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 			return nil
 		})
 	}
+
 	for name, c := range map[string]struct {
 		cluster       *cluster
 		verify        error
@@ -345,6 +354,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 						return c.verify
 					},
 				}}.Run(t.Context(), c.cluster)
+
 				if got := strings.Join(c.cluster.log, ", "); got != c.want {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
@@ -410,12 +420,14 @@ func TestPreviewOfApplicationsIsLimited(t *testing.T) {
 			}
 			return ctx.Err()
 		}
+
 		start := time.Now()
 		c := &stagedCluster{extra: 40, observe: hang}
 		p, err := engine.Loop{Target: c}.Plan(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if took, own := time.Since(start), p.WithoutApplications().Counts(); took > 5*time.Minute ||
 			p.Counts().Unknown != 43 || own.Unknown > 0 || own.Update == 0 {
 			t.Errorf("the plan took %s, and has %+v, of which %+v concern the cluster", took, p.Counts(), own)

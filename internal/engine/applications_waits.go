@@ -24,11 +24,13 @@ func limitCustomResourceWaits(p *plan.Plan) {
 			}
 		}
 	}
+
 	for i, s := range p.Graph {
 		if !waits[s.StepID] {
 			p.Graph[i].Ensures = lists.Map(s.Ensures, withoutCustomResources)
 		}
 	}
+
 	var kept []plan.StepChange
 	for _, s := range p.Steps {
 		if !waits[s.StepID] {
@@ -43,6 +45,7 @@ func limitCustomResourceWaits(p *plan.Plan) {
 			kept = append(kept, s)
 		}
 	}
+
 	p.Steps = kept
 }
 

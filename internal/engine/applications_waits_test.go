@@ -39,6 +39,7 @@ func TestUnchangedEntryAwaitsCustomResourcesOnlyForANewEntry(t *testing.T) {
 		} else if c.runs {
 			steps = append(steps, left.Step)
 		}
+
 		for _, s := range steps {
 			if s.Ensures[0].(objectset.Ready).Scope.CustomResources != c.waits ||
 				s.Ensures[1].(helm.Ready).Scope.CustomResources != c.waits {

@@ -63,6 +63,7 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 				return true, err
 			}
 		}
+
 		if countWork(p) == 0 {
 			return true, x.nothingLeft()
 		}
@@ -80,6 +81,7 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 		}
 		return open
 	}
+
 	stalled := false
 	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
 		p = p.Postpone(func(s plan.Step) bool { return s.Phase == plan.SuccessPhase || selected(s) }, inTurn)
@@ -104,12 +106,14 @@ func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete
 		if err := x.admit(); err != nil {
 			return err
 		}
+
 		p := x.latest.plan
 		for i := range p.Steps {
 			if p.Steps[i].HasWork() {
 				x.changed[p.Steps[i].Host] = true
 			}
 		}
+
 		if done, err := round(p, x.latest.Complete); done || err != nil {
 			return err
 		}
@@ -224,12 +228,14 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
 		return err
 	}
+
 	for host, err := range failed {
 		in.Missing[host] = err.Error()
 	}
 	if next.plan, err = plan.Make(in); err != nil {
 		return err
 	}
+
 	next.replacesHealthy = deferSuccess(next.plan)
 	if c.Limit != nil {
 		next.plan.Restrict(*c.Limit)
@@ -261,6 +267,7 @@ func deferSuccess(p *plan.Plan) (replaces bool) {
 			})
 		})
 	}
+
 	if left {
 		p.Steps = withoutSuccess(p.Steps)
 	}

@@ -34,16 +34,19 @@ func (e *IncompleteError) Error() string {
 			stated = append(stated, p.Message)
 		}
 	}
+
 	var lines []string
 	for _, part := range [][]string{describeFailed(steps, e.Result.Failed), hostrange.Merge(problems),
 		e.Plan.DescribeMissing(), describeSkipped(steps, e.Result.Skipped, stated)} {
 		lines = append(lines, words.Truncate(part, maxCauses)...)
 	}
+
 	for _, s := range e.Plan.Steps {
 		if err := e.Plan.Failed[s.StepID]; err != nil && len(lines) == 0 {
 			lines = describeSkipped(steps, []run.Failure{{Step: s.StepID, Err: err}}, nil)
 		}
 	}
+
 	if len(lines) == 0 {
 		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}

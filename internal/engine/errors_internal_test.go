@@ -20,6 +20,7 @@ func TestIncompleteErrorStatesEachCauseOnce(t *testing.T) {
 			Skipped: []run.Failure{on("m4", "m3 is unreachable: no route")}}}
 	e.Result.Failed = append(e.Result.Failed,
 		run.Failure{Step: plan.StepID{Host: "m1", Name: "b"}, Err: errors.New(cause)})
+
 	want := "the run did not complete:\n  m1, m2: a: " + cause + "\n  m1: b: the same error as \"m1: a\"\n" +
 		"  m3: no route\n  not started because m3 is unreachable: a (m4)"
 	if got := e.Error(); got != want {
@@ -35,6 +36,7 @@ func TestFailuresPrecedeManyUnreachableHosts(t *testing.T) {
 		p.Hosts = append(p.Hosts, host)
 		p.Missing[host] = fmt.Sprintf("%s (10.0.0.%d:22): unreachable", host, i)
 	}
+
 	p.Missing["g99"] = "g99 (10.0.0.99:22): login refused"
 	cause := errors.New("m1: drain m3: evictions stopped")
 	result := run.Result{Failed: []run.Failure{{Step: drain.StepID, Err: cause}}}

@@ -21,11 +21,13 @@ func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 	if needs.Leaving {
 		left = inventory.HostsToRemove(s.o.Cluster, hosts, needs.Forget)
 	}
+
 	for _, was := range s.renamed {
 		// A machine has only one name at a time, even if the inventories record several.
 		maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Machine == was.Machine })
 		left[was.Name] = was
 	}
+
 	former := maps.Clone(left)
 	if len(needs.Former) > 0 {
 		known := inventory.NotInFile(s.o.Cluster, hosts, needs.Forget)
@@ -35,11 +37,13 @@ func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 			}
 		}
 	}
+
 	for name := range s.former {
 		if _, still := former[name]; !still {
 			s.fleet.Remove(name)
 		}
 	}
+
 	s.left = left
 	s.former = former
 	var targets []v1alpha1.Host
@@ -71,6 +75,7 @@ func (s *Session) leavers(id string) []facts.Leaver {
 	for name, was := range s.renamed {
 		called[was.Name] = name
 	}
+
 	staying := inventory.MachinesInFile(s.o.Cluster, hosts)
 	for _, name := range slices.Sorted(maps.Keys(s.left)) {
 		l := facts.Leaver{InventoryHost: s.left[name], Renamed: called[name]}
@@ -87,6 +92,7 @@ func (s *Session) leavers(id string) []facts.Leaver {
 		default:
 			l.Host = &f
 		}
+
 		list = append(list, l)
 	}
 	return list
@@ -102,6 +108,7 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 			hosts[h.Name] = f
 		}
 	}
+
 	now := inventory.RenamedHosts(s.file, hosts, forget)
 	rest, problems := inventory.WithoutRenamed(s.file, now)
 	problems = append(problems, inventory.NewMachineIDs(s.file, hosts).Conflicts(forget)...)
@@ -109,6 +116,7 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 		rest = s.file
 		now = nil
 	}
+
 	for _, h := range s.file.Hosts {
 		current := s.currentName(h.Name)
 		want := h.Name
@@ -122,6 +130,7 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 			return nil, err
 		}
 	}
+
 	s.o.Cluster = rest
 	s.renamed = now
 	return problems, nil

@@ -50,6 +50,7 @@ func holdBack(r Round) (Round, heldBack) {
 			held.Steps = append(held.Steps, s)
 		}
 	}
+
 	for _, f := range findings {
 		if f.Application == "" {
 			r.Findings = append(r.Findings, f)
@@ -68,6 +69,7 @@ func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
 	for _, s := range applications {
 		held[s.StepID] = true
 	}
+
 	// No goal is provided by both kinds of steps.
 	isHeld := func(c plan.Prerequisite) bool { return len(c.Of) > 0 && held[c.Of[0]] }
 	for i, s := range cluster {

@@ -25,11 +25,13 @@ func (s *Session) observeHistory(ctx context.Context, v *Snapshot) (err error) {
 			hosts = append(hosts, h.Name)
 		}
 	}
+
 	for name, h := range s.former {
 		if inventory.HadCoreRole(h) && !h.Left && v.Former[name].Identity.Cluster == v.ID {
 			hosts = append(hosts, name)
 		}
 	}
+
 	if err = s.revisions.Load(ctx, v.ID, hosts); err == nil {
 		v.Stored, err = StoredSettings(ctx, s.revisions)
 	}

@@ -103,6 +103,7 @@ func (x *execution) runOperations(ctx context.Context, op Operation) error {
 			}
 			return err
 		}
+
 		if r.Irreversible {
 			ctx = context.WithoutCancel(ctx)
 		}
@@ -139,6 +140,7 @@ func (x *execution) agree(ctx context.Context) error {
 	if err := x.safeguard(ctx, &x.latest, shown); err != nil {
 		return err
 	}
+
 	x.confirmed, x.agreed, x.announced = true, map[string]bool{}, shown.Announcement()
 	x.showedWork = countWork(shown) > 0
 	for _, q := range shown.Overridden() {
@@ -184,6 +186,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	o.Events = x.loop.Events
 	o.Interrupt = ctx.Done()
 	o.Broken = x.result.Broken
+
 	if c := x.latest.Complete; c == nil || c.Advanced == nil {
 		o.Checker = x.loop.Checker
 		o.Turns = x.loop.Turns
@@ -192,6 +195,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	if x.checksCluster() {
 		x.loop.Cluster.BeginCluster(ctx, x.clusterRound(), x.clusterChanges(p))
 	}
+
 	x.stale = true
 	x.ran = true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)

@@ -78,6 +78,7 @@ func (l loopHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress)) 
 	time.Sleep(time.Second)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.failures[s.Name] > 0 {
 		l.failures[s.Name]--
 		l.log = append(l.log, s.Name+" fails")
@@ -241,6 +242,7 @@ func TestLoopRules(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
+
 				target := &loopTarget{failures: c.failures, orphans: c.orphans, interrupt: cancel,
 					interruptIn: c.interruptIn}
 				confirmations := 0

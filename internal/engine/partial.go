@@ -45,6 +45,7 @@ func (x *execution) attempt(ctx context.Context) error {
 	if err := x.admit(); err != nil {
 		return err
 	}
+
 	p := x.latest.plan
 	refused := x.latest.Refused
 	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
@@ -53,16 +54,20 @@ func (x *execution) attempt(ctx context.Context) error {
 	if !x.latest.Minor {
 		x.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
 	}
+
 	for _, f := range refused {
 		x.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
 		x.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})
 	}
+
 	if err := x.runSteps(ctx, p); err != nil {
 		return err
 	}
+
 	for _, f := range slices.Concat(refused, x.result.Failed, x.result.Skipped) {
 		x.failed = append(x.failed, f.Step)
 	}
+
 	if err := partialError(p, x.result, refused); err != nil {
 		return roundError{err}
 	}
@@ -85,23 +90,28 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 			observed = append(observed, s.Host)
 		}
 	}
+
 	found, failed, err := x.compare(ctx, in.Steps, observed, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, host := range observed {
 		if err := failed[host]; err != nil {
 			return nil, onHost(host, err)
 		}
 	}
+
 	for _, host := range unobserved {
 		found[host] = plan.Difference{}
 	}
+
 	in.Found = found
 	p, err := plan.Make(in)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, c := range p.Steps {
 		for _, r := range c.Unknown {
 			return nil, fmt.Errorf("%s: %s: %w: %s", c.Host, r.Resource, run.ErrUnknown, r.Text)

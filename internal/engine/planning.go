@@ -36,6 +36,7 @@ func (x *execution) begin(ctx context.Context, op Operation) error {
 	if err := x.ask(); err != nil {
 		return err
 	}
+
 	// The cluster is planned last, because comparing the applications can take minutes.
 	if x.latest.hasApplications() {
 		x.applications = x.planApplications(ctx)
@@ -110,6 +111,7 @@ func (x *execution) plan(ctx context.Context) (err error) {
 	if next.Complete != nil {
 		return x.planComplete(ctx, in, next)
 	}
+
 	next.plan, err = x.planPartial(ctx, in)
 	if err != nil && ctx.Err() == nil {
 		if !x.confirmed && x.loop.Confirm != nil {
@@ -148,6 +150,7 @@ func (x *execution) compare(ctx context.Context, steps []plan.Step, hosts []stri
 		} else {
 			o.Removals = orphans(host, o.Removals)
 		}
+
 		d := comparison.Compare(byHost.Of(host), o)
 		mu.Lock()
 		defer mu.Unlock()
@@ -175,6 +178,7 @@ func (x *execution) shown() *plan.Plan {
 		belongs := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
 		p.Problems = slices.Concat(p.LoginWarnings(belongs), p.Problems)
 	}
+
 	if len(x.repairing) > 0 {
 		p.Problems = append(p.Problems, plan.Finding{Warning: true,
 			Message: "repaired first, and skipped if still NotReady: " + hostrange.Format(x.repairing)})

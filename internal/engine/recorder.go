@@ -52,6 +52,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 	if !slices.ContainsFunc(p.Steps, mayRun) {
 		return nil
 	}
+
 	if c := round.Complete; c != nil && len(c.File) > 0 && !r.begun {
 		log := r.Store.Log().Restore(c.Restored).Begin(r.Run, c.File, r.Spec)
 		if c.Limit != nil && r.Store.Log().DeletionProtection {
@@ -61,6 +62,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		r.begun = true
 		r.Store.Update(log, c.File, c.Restored.ClusterFile)
 	}
+
 	if c := round.Complete; c != nil && r.begun {
 		r.Store.Update(r.Store.Log().WithVersions(c.Versions.During))
 	}
@@ -71,6 +73,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		}
 		return r.Store.Save(ctx, host, r.keepers[host])
 	})
+
 	for _, s := range p.Steps {
 		if s.Resets() {
 			r.Fence.ExpectReset(s.Host)
@@ -97,6 +100,7 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	if r.begun {
 		log = log.End(resultOf(ctx, err))
 	}
+
 	if x.latest.plan != nil {
 		log.Cluster = cmp.Or(log.Cluster, x.latest.ID)
 		r.keepers = keepers(x.latest)
@@ -110,6 +114,7 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	if c != nil && c.Limit == nil && (err == nil || x.recordedSuccess) {
 		log = log.WithVersions(c.Versions.After).WithInputs(c.File, c.Inputs)
 	}
+
 	r.Store.Update(log)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)
 	defer cancel()

@@ -34,6 +34,7 @@ func TestDowngradeIsRecordedOnlyWhenAllHostsHaveIt(t *testing.T) {
 		if err := r.beforeSteps(t.Context(), x.latest, x.latest.plan); err != nil {
 			t.Fatal(err)
 		}
+
 		r.end(t.Context(), x, c.err)
 		if got := r.Store.Log().Versions["runc"]; got != c.want {
 			t.Errorf("%s: recorded %q, want %s", name, got, c.want)

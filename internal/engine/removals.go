@@ -70,6 +70,7 @@ func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 		shown.Protected = true
 		announce(protected.Error())
 	}
+
 	switch removals := r.needingBackup(p); {
 	case len(removals) == 0:
 	case len(r.Backup.Attempts) > 0:
@@ -90,10 +91,12 @@ func (x *execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.
 			return err
 		}
 	}
+
 	removals := r.needingBackup(shown)
 	if len(removals) == 0 || len(r.Backup.Attempts) == 0 {
 		return nil
 	}
+
 	switch err := x.backUp(ctx, r.Backup.Attempts); {
 	case err == nil, errors.Is(err, ErrInterrupted):
 		return err

@@ -121,10 +121,12 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 			c.backup.Attempts = append(c.backup.Attempts, plan.Step{StepID: plan.StepID{Host: "m1", Name: step},
 				Resources: []resource.Resource{stepResource{name: step}}})
 		}
+
 		c.snapshot.Leaving = []facts.Leaver{{InventoryHost: facts.InventoryHost{Name: "x"}}}
 		if tc.reachable {
 			c.snapshot.Leaving[0].Host = &facts.Host{}
 		}
+
 		allow := condition.Allowed{Reasons: []condition.Reason{condition.MassRemoval}}
 		if tc.force {
 			allow.Reasons[0] = condition.BackupFailed
@@ -146,6 +148,7 @@ func TestWarningsOfAllRoundsAreEmittedOnce(t *testing.T) {
 		}
 		return nil
 	}
+
 	got, err := c.run(t, engine.Loop{})
 	if want := []string{"always", "two. Fix it", "manifest b. Fix it"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
@@ -175,6 +178,7 @@ func TestDeletionsHiddenByADeadAPIAskForASecondApply(t *testing.T) {
 			}
 			return nil
 		})
+
 		_, err := c.run(t, engine.Loop{})
 		if err == nil || c.finished("manifest a") || strings.Contains(err.Error(), "responds now. A second") != dead {
 			t.Errorf("API dead: %t: the first apply ran %q and returned %v", dead, c.log, err)

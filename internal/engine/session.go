@@ -94,6 +94,7 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 	s.fleet.Skip(o.Skipped)
 	s.o.Run.Network = s.fleet
 	s.revisions = revisions.New(s.fleet, s.warn)
+
 	begin := s.fleet.GatherFacts
 	if o.LockFirst {
 		begin = s.fleet.ConnectAll
@@ -149,6 +150,7 @@ func (s *Session) Observe(ctx context.Context, steps []plan.Step, hosts []string
 	for _, name := range hosts {
 		wanted[name] = true
 	}
+
 	return s.fleet.Each(ctx, func(name string) {
 		if !wanted[name] {
 			return

@@ -32,6 +32,7 @@ func (x *execution) skipSick(ctx context.Context) error {
 	if !sick.Tolerated {
 		return nil
 	}
+
 	if reachable := sick.Workers.Hosts(facts.SkipNotReady); sick.Repairable && reachable != nil {
 		if err := x.ask(); err != nil {
 			return err
@@ -71,6 +72,7 @@ func (x *execution) repairSick(ctx context.Context) error {
 	if rounds[0] && !x.loop.Rollback && changes(true) > changes(false) {
 		rounds = []bool{false, true}
 	}
+
 	for i, proven := range rounds {
 		unrepaired, err := x.tryRepairs(ctx, proven)
 		x.repairing = unrepaired.Hosts()
@@ -99,6 +101,7 @@ func (x *execution) tryRepairs(ctx context.Context, proven bool) (facts.Skipped,
 	x.loop.Steps.HealthyWithin = timing.Recovery
 	x.loop.Steps.TransientFor = timing.Recovery
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
+
 	err := x.runSteps(ctx, p)
 	x.loop = usual
 	x.result = run.Result{}

@@ -85,6 +85,7 @@ func (s *Session) snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	if err := s.connectFormer(ctx, needs); err != nil {
 		return v, err
 	}
+
 	v.Time, v.Skipped = time.Now(), s.fleet.Skipped()
 	v.Hosts, v.Missing = s.Facts()
 	v.Former, v.FormerMissing = takeFormer(s.o.Cluster, v.Hosts), takeFormer(s.o.Cluster, v.Missing)
@@ -95,6 +96,7 @@ func (s *Session) snapshot(ctx context.Context, needs Needs) (v Snapshot, err er
 	if err := s.observeHistory(ctx, &v); err != nil {
 		return v, err
 	}
+
 	if needs.Nodes {
 		if v.Nodes, err = s.Nodes(ctx); err != nil {
 			return v, err

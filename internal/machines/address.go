@@ -49,6 +49,7 @@ next:
 		}
 		return n, nil
 	}
+
 	return 0,
 		fmt.Errorf(
 			"all %d subnets of 198.18.0.0/15 are in use on this computer; remove sets that you no longer need: "+

@@ -16,6 +16,7 @@ func TestSubnetAddresses(t *testing.T) {
 		if got != want {
 			t.Errorf("subnet %d: %v, want %v", n, got, want)
 		}
+
 		last := n.machine(maxMachines - 1)
 		if !n.machines().Contains(last) || !n.machines().Contains(n.gateway()) {
 			t.Errorf("subnet %d: machine %s or its gateway is not in the machines' network %s", n, last, n.machines())
@@ -37,6 +38,7 @@ func TestChooseSubnet(t *testing.T) {
 		}
 		return p
 	}
+
 	for _, c := range []struct {
 		name  string
 		taken []netip.Prefix
@@ -53,6 +55,7 @@ func TestChooseSubnet(t *testing.T) {
 			t.Errorf("%s: %d, %v, want %d", c.name, got, err, c.want)
 		}
 	}
+
 	if _, err := chooseSubnet(prefixes("198.18.0.0/15")); err == nil {
 		t.Error("no error although all subnets are taken")
 	}

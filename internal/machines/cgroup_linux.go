@@ -31,12 +31,14 @@ func cgroupHierarchies() ([]hierarchy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing cgroup mounts: %w", err)
 	}
+
 	var all []hierarchy
 	seen := map[string]bool{}
 	for _, m := range mounts {
 		if seen[m.FSType+m.VFSOptions] {
 			continue // a second mount of the same tree
 		}
+
 		seen[m.FSType+m.VFSOptions] = true
 		h := hierarchy{mount: m.Mountpoint, v2: m.FSType == "cgroup2"}
 		if h.v2 {
@@ -48,6 +50,7 @@ func cgroupHierarchies() ([]hierarchy, error) {
 			all = slices.Insert(all, 0, h)
 			continue
 		}
+
 		for _, o := range strings.Split(m.VFSOptions, ",") {
 			if o != "rw" && o != "ro" {
 				h.controllers = append(h.controllers, o)
@@ -55,6 +58,7 @@ func cgroupHierarchies() ([]hierarchy, error) {
 		}
 		all = append(all, h)
 	}
+
 	if len(all) == 0 || !all[0].v2 {
 		return nil, errors.New("cgroup v2 is not mounted; mount it with: mount -t cgroup2 none /sys/fs/cgroup/unified")
 	}
@@ -100,6 +104,7 @@ func (h hierarchy) create(path string) error {
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
+
 		if !h.v2 && slices.Contains(h.controllers, "cpuset") {
 			// A v1 cpuset starts empty and rejects processes until it lists CPUs and memory nodes.
 			for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
@@ -120,6 +125,7 @@ func (h hierarchy) delegate(dir string) error {
 	if !h.v2 {
 		return nil
 	}
+
 	for _, c := range h.controllers {
 		switch c {
 		case "cpu", "memory", "pids", "io", "cpuset":
@@ -141,6 +147,7 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 	bytes := "-1"
 	bytes2 := "max"
 	swap2 := "max"
+
 	if cpus > 0 {
 		quota = strconv.Itoa(int(cpus * period))
 		quota2 = quota
@@ -150,6 +157,7 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 		bytes2 = bytes
 		swap2 = "0"
 	}
+
 	for _, h := range g.trees {
 		dir := filepath.Join(h.mount, g.path)
 		for _, c := range h.controllers {
@@ -221,6 +229,7 @@ func (g cgroup) pids() ([]int, error) {
 		if err != nil || !d.IsDir() {
 			return err
 		}
+
 		procs, err := os.ReadFile(filepath.Join(path, "cgroup.procs"))
 		if err != nil {
 			return nil // the cgroup was removed, or is threaded and its parent lists its processes
@@ -279,6 +288,7 @@ func (g cgroup) remove(ctx context.Context) error {
 	if err := g.removeBelow(ctx); err != nil {
 		return err
 	}
+
 	for _, h := range g.trees {
 		for p := g.path; p != "."; p = filepath.Dir(p) {
 			if err := unix.Rmdir(filepath.Join(h.mount, p)); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -310,6 +320,7 @@ func (g cgroup) removeBelow(ctx context.Context) error {
 			if err != nil {
 				return Fatal(err)
 			}
+
 			for _, d := range slices.Backward(dirs) {
 				// Removing a cgroup fails with EBUSY for a moment after its last process exits.
 				if err := unix.Rmdir(d); err != nil && !errors.Is(err, unix.ENOENT) {

@@ -16,6 +16,7 @@ func (s *Set) PrepareForCluster(ctx context.Context, mirror string) error {
 	if err := checkMirror(mirror); err != nil {
 		return err
 	}
+
 	s.prepareKernel()
 	err := s.checkRequirements(
 		feature{"filtering of bridged traffic", probeBridgeNetfilter},

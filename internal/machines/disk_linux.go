@@ -35,6 +35,7 @@ func (s *Set) newDisk(ctx context.Context, m machine) error {
 	if err := errors.Join(f.Truncate(m.Disk), f.Close()); err != nil {
 		return err
 	}
+
 	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-m", "0", "-E",
 		"nodiscard,lazy_itable_init=1,lazy_journal_init=1", unfinished)
 	if out, err := mkfs.CombinedOutput(); err != nil {
@@ -58,6 +59,7 @@ func (s *Set) mountDisk(m machine) error {
 	if err := mountLoop(s.diskFile(m.Name), diskMount); err != nil {
 		return fmt.Errorf("mounting the disk: %w", err)
 	}
+
 	upper := filepath.Join(diskMount, "root")
 	work := filepath.Join(diskMount, "work")
 	varLib := filepath.Join(diskMount, "var-lib")
@@ -66,6 +68,7 @@ func (s *Set) mountDisk(m machine) error {
 			return err
 		}
 	}
+
 	if _, err := os.Stat(varLib); errors.Is(err, fs.ErrNotExist) {
 		unfinished := varLib + unfinishedSuffix
 		if err := os.RemoveAll(unfinished); err != nil {
@@ -79,6 +82,7 @@ func (s *Set) mountDisk(m machine) error {
 			return err
 		}
 	}
+
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", s.rootfsPath(m.RootFS), upper, work)
 	if err := unix.Mount("overlay", rootMount, "overlay", 0, options); err != nil {
 		return fmt.Errorf("mounting the root file system: %w", err)
@@ -112,11 +116,13 @@ func attachLoop(file string) (device *os.File, err error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer control.Close()
+
 	config := unix.LoopConfig{Fd: uint32(f.Fd()),
 		Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_DIRECT_IO}}
 	for {
@@ -132,6 +138,7 @@ func attachLoop(file string) (device *os.File, err error) {
 		if err == nil {
 			return device, nil
 		}
+
 		_ = device.Close()               // nothing was written, so a close error is harmless
 		if !errors.Is(err, unix.EBUSY) { // EBUSY: another process took the device
 			return nil, fmt.Errorf("%s: %w", device.Name(), err)
@@ -146,6 +153,7 @@ func (s *Set) install(m machine, n network) error {
 	if _, err := os.Stat(done); err == nil {
 		return nil
 	}
+
 	id := random.Bytes(16)
 	hostKey, err := os.ReadFile(s.machineFile(m.Name, "ssh_host_ed25519_key"))
 	if err != nil {
@@ -155,6 +163,7 @@ func (s *Set) install(m machine, n network) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range []struct {
 		path, content string
 		mode          os.FileMode
@@ -176,6 +185,7 @@ func (s *Set) install(m machine, n network) error {
 		if err := os.WriteFile(path, []byte(f.content), f.mode); err != nil {
 			return err
 		}
+
 		if user, ok := strings.CutPrefix(f.path, "home/"); ok {
 			home := filepath.Join(rootMount, "home", strings.Split(user, "/")[0])
 			var owner unix.Stat_t
@@ -188,6 +198,7 @@ func (s *Set) install(m machine, n network) error {
 			}
 		}
 	}
+
 	if err := configureNetworkManager(rootMount); err != nil {
 		return err
 	}

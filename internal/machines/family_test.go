@@ -17,6 +17,7 @@ func TestIPv6Addresses(t *testing.T) {
 			t.Errorf("subnet %d: %s, want %s", n, got, want)
 		}
 	}
+
 	used := map[netip.Prefix]bool{}
 	for n := range subnet(subnets) {
 		for _, p := range []netip.Prefix{n.machinesIPv6(), netip.PrefixFrom(n.hostAddrIPv6(), 64).Masked()} {

@@ -21,6 +21,7 @@ func attachGuard(dir string) error {
 		return err
 	}
 	defer group.Close()
+
 	for _, guard := range []struct {
 		spec   *ebpf.ProgramSpec
 		attach ebpf.AttachType
@@ -60,6 +61,7 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 		asm.Mov.Imm(asm.R4, 0),
 		asm.FnSysctlGetName.Call(),
 	}
+
 	for i, prefix := range prefixes {
 		next := fmt.Sprintf("not_%d", i)
 		for at, char := range []byte(prefix) {
@@ -68,6 +70,7 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 		}
 		ins = append(ins, asm.Ja.Label("allow"), asm.Mov.Imm(asm.R0, 0).WithSymbol(next))
 	}
+
 	return append(ins,
 		asm.Return(),
 		asm.Mov.Imm(asm.R0, 1).WithSymbol("allow"),
@@ -87,6 +90,7 @@ func deviceGuard() asm.Instructions {
 		char         = 2 // BPF_DEVCG_DEV_CHAR
 		readAndWrite = 6 // BPF_DEVCG_ACC_READ | BPF_DEVCG_ACC_WRITE
 	)
+
 	// Device numbers from Linux's Documentation/admin-guide/devices.txt.
 	const (
 		memory, terminals, firstPty, lastPty, misc = 1, 5, 136, 143, 10

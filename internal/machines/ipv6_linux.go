@@ -27,6 +27,7 @@ func (s *Set) connectIPv6(n subnet, ns netns.NsHandle) error {
 	if err := inNetns(ns, func() error { return setUpGatewayIPv6(n) }); err != nil {
 		return err
 	}
+
 	link, err := addIPv6(n.hostLink(), netip.PrefixFrom(n.hostAddrIPv6(), 128))
 	if err != nil {
 		return err
@@ -57,6 +58,7 @@ func setUpGatewayIPv6(n subnet) error {
 	if _, err := addIPv6(switchName, linkLocal, gateway); err != nil {
 		return err
 	}
+
 	wire, err := addIPv6(wireName, linkLocal)
 	if err != nil {
 		return err
@@ -65,6 +67,7 @@ func setUpGatewayIPv6(n subnet) error {
 		Dst: ipNet(netip.PrefixFrom(n.hostAddrIPv6(), 128))}); err != nil {
 		return err
 	}
+
 	// The first neighbor solicitation reaches a booting machine before it can reply, so retransmit quickly.
 	if err := setIPv6Sysctl("neigh/"+switchName+"/retrans_time_ms", "50"); err != nil {
 		return err
@@ -80,10 +83,12 @@ func addIPv6(name string, addresses ...netip.Prefix) (netlink.Link, error) {
 			return nil, err
 		}
 	}
+
 	link, err := netlink.LinkByName(name)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, a := range addresses {
 		if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: ipNet(a), Flags: unix.IFA_F_NODAD}); err != nil {
 			return nil, fmt.Errorf("adding %s to %s: %w", a, name, err)

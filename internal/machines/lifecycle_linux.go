@@ -37,6 +37,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	for i := range o.Count {
 		names = append(names, fmt.Sprintf("%s%d", o.NamePrefix, i+1))
 	}
+
 	if err := checkName("machine", names[o.Count-1]); err != nil {
 		return err
 	}
@@ -49,6 +50,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if o.CPUs != 0 && (o.CPUs < 0.01 || o.CPUs > 1e6) {
 		return invalid("invalid limit of %g CPUs: expected at least 0.01, or 0 for no limit", o.CPUs)
 	}
+
 	if o.Memory != 0 && o.Memory < 64<<20 {
 		return invalid("invalid memory limit of %d bytes: expected at least 64 MiB, or 0 for no limit", o.Memory)
 	}
@@ -61,16 +63,19 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
 	}
+
 	s.prepareKernel()
 	release, err := s.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	rootfs, err := s.ensureRootFS(ctx, codeName(o.Debian), o.DebianMirror)
 	if err != nil {
 		return err
 	}
+
 	st, err := s.claimSubnet(ctx, o.IPFamily)
 	if err != nil {
 		return err
@@ -82,6 +87,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := ensureKey(s.IdentityFile(), "machines-"+s.config.Name); err != nil {
 		return err
 	}
+
 	wanted, err := s.saveSpecs(names, o, rootfs)
 	if err != nil {
 		return err
@@ -98,6 +104,7 @@ func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, 
 	if err != nil {
 		return nil, err
 	}
+
 	var wanted []machine
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(m machine) bool { return m.Name == name })
@@ -115,15 +122,18 @@ func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, 
 			wanted = append(wanted, m)
 			continue
 		}
+
 		m := machine{Name: name, Hardware: o.Hardware, Debian: o.Debian, RootFS: rootfs}
 		for slices.ContainsFunc(all, func(other machine) bool { return other.Index == m.Index }) {
 			m.Index++
 		}
+
 		if m.Index >= maxMachines {
 			return nil,
 				fmt.Errorf("set %s has no free address for machine %s; remove some machines or use another set (--set)",
 					s.config.Name, name)
 		}
+
 		// Discard any files that a killed run left under this machine name.
 		if err := errors.Join(os.RemoveAll(s.machineDir(name)), os.MkdirAll(s.machineDir(name), 0o700)); err != nil {
 			return nil, err
@@ -131,6 +141,7 @@ func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, 
 		if err := ensureKey(s.machineFile(name, hostKeyFile), "root@"+name); err != nil {
 			return nil, err
 		}
+
 		// Write machine.json last, because it marks the machine as existing.
 		if err := writeJSON(s.machineFile(name, "machine.json"), m); err != nil {
 			return nil, err
@@ -161,6 +172,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 	if err := s.connectNetwork(st); err != nil {
 		return err
 	}
+
 	return forEachMachine(ctx, machines, func(ctx context.Context, m machine) error {
 		began := time.Now()
 		g, err := s.cgroup(m.Name)
@@ -171,6 +183,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 		if err != nil {
 			return err
 		}
+
 		if !running {
 			s.config.Progress(m.Name, "starting")
 			if err := s.powerOn(ctx, m, g); err != nil {
@@ -179,6 +192,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 		} else if err := s.refresh(m, g); err != nil {
 			return err
 		}
+
 		if slices.Contains(cutFrom(st.Cuts, m.Name), allPeers) {
 			s.config.Progress(m.Name, "running, but cut off from the network (use \"machines heal\" to reconnect it)")
 			return nil
@@ -186,6 +200,7 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 		if err := s.waitReady(ctx, m, g); err != nil {
 			return err
 		}
+
 		if !running {
 			s.config.Progress(m.Name, fmt.Sprintf("reachable at %s after %.1f s", st.addresses(m.Index)[0],
 				time.Since(began).Seconds()))
@@ -210,6 +225,7 @@ func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 	if err := g.sub(supervisor).create(); err != nil {
 		return err
 	}
+
 	// Set the limits on the parent of the machine's own cgroup, because with cgroup v1, root in the machine can change
 	// the limits of its own cgroup.
 	if err := g.limit(m.CPUs, m.Memory); err != nil {
@@ -220,6 +236,7 @@ func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 			"its root file system is no longer in the cache, and its disk is unusable without it: %w; reinstall "+
 				"the machine: kubewright machines reset %s --set %s", err, m.Name, s.config.Name)
 	}
+
 	if _, err := os.Stat(s.diskFile(m.Name)); errors.Is(err, os.ErrNotExist) {
 		if err := s.newDisk(ctx, m); err != nil {
 			return err
@@ -267,6 +284,7 @@ func (s *Set) withMachines(ctx context.Context, names []string, do func(state, [
 		return err
 	}
 	defer release()
+
 	st, err := s.load()
 	if err != nil {
 		return err
@@ -302,6 +320,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 		if running, err := g.populated(); err != nil || !running {
 			return errors.Join(err, s.clear(ctx, g))
 		}
+
 		s.config.Progress(m.Name, "shutting down")
 		const powerOff = syscall.Signal(34 + 4) // SIGRTMIN+4, systemd(1)
 		pid, err := g.initPID()
@@ -313,6 +332,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 			err = g.waitEmpty(waitCtx)
 			cancel()
 		}
+
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -383,6 +403,7 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
 	}
+
 	return s.withMachines(ctx, names, func(st state, picked []machine) error {
 		for i, m := range picked {
 			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian), "")
@@ -391,9 +412,11 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 			}
 			picked[i].RootFS = rootfs
 		}
+
 		if err := s.kill(ctx, picked); err != nil {
 			return err
 		}
+
 		for i, m := range picked {
 			if err := os.Remove(s.diskFile(m.Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
@@ -404,6 +427,7 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 				return err
 			}
 		}
+
 		if err := s.save(st); err != nil {
 			return err
 		}
@@ -420,11 +444,13 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 	} else if err != nil {
 		return err
 	}
+
 	release, err := s.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	st, err := s.load()
 	if errors.As(err, &noSetError{}) {
 		return s.removeDir() // "up" was killed before it created anything else
@@ -432,6 +458,7 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 	if err != nil {
 		return err
 	}
+
 	picked, err := s.pick(names)
 	if err != nil {
 		return err
@@ -439,17 +466,20 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 	if err := s.kill(ctx, picked); err != nil {
 		return err
 	}
+
 	for _, m := range picked {
 		st.Cuts = withoutMachine(st.Cuts, m.Name)
 	}
 	if err := s.save(st); err != nil {
 		return err
 	}
+
 	for _, m := range picked {
 		if err := os.RemoveAll(s.machineDir(m.Name)); err != nil {
 			return err
 		}
 	}
+
 	left, err := s.machines()
 	if err != nil {
 		return err
@@ -493,6 +523,7 @@ func (s *Set) cuts(ctx context.Context, name string, others []string,
 	if slices.Contains(others, name) {
 		return invalid("machine %s cannot be cut off from itself", name)
 	}
+
 	return s.withMachines(ctx, append([]string{name}, others...), func(st state, _ []machine) error {
 		pairs := [][2]string{pair(name, allPeers)}
 		if len(others) > 0 {
@@ -515,6 +546,7 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 	if rate != 0 && rate < 64_000 {
 		return invalid("invalid link rate of %d bits per second: expected at least 64,000, or 0 for no limit", rate)
 	}
+
 	return s.withMachines(ctx, names, func(_ state, picked []machine) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("timed out after %s", readyTimeout))
 		defer cancel()
@@ -523,6 +555,7 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 			if err := writeJSON(s.machineFile(m.Name, "machine.json"), m); err != nil {
 				return err
 			}
+
 			g, err := s.cgroup(m.Name)
 			if err != nil {
 				return err
@@ -530,6 +563,7 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 			if running, err := g.populated(); err != nil || !running {
 				return err // the machine is off; the limit applies from its next start
 			}
+
 			var pid int
 			err = Wait(ctx, "the machine to boot", func(context.Context) (err error) {
 				pid, err = g.initPID()
@@ -538,11 +572,13 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 			if err != nil {
 				return err
 			}
+
 			set, err := netns.GetFromPath(s.netnsPath())
 			if err != nil {
 				return fmt.Errorf("opening the set's network namespace: %w", err)
 			}
 			defer set.Close()
+
 			own, err := netns.GetFromPath(filepath.Join("/proc", fmt.Sprint(pid), "ns/net"))
 			if err != nil {
 				return err

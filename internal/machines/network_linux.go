@@ -41,6 +41,7 @@ func (s *Set) connectNetwork(st state) error {
 	if err := s.connectHost(st.Subnet, ns); err != nil {
 		return fmt.Errorf("connecting the set's network to this computer: %w", err)
 	}
+
 	err = inNetns(ns, func() error {
 		// The bridge forwards IPv6 between machines in any case, and connectIPv6 turns it on where the gateway needs
 		// it. Writing to "all" would remove the IPv6 addresses of a running set.
@@ -48,6 +49,7 @@ func (s *Set) connectNetwork(st state) error {
 		if st.hasIPv6() {
 			withoutIPv6 = "default"
 		}
+
 		for name, value := range map[string]string{
 			"ipv4/ip_forward":                            "1",
 			"ipv4/conf/all/rp_filter":                    "1",
@@ -60,6 +62,7 @@ func (s *Set) connectNetwork(st state) error {
 				return err
 			}
 		}
+
 		if err := s.setUpBridge(st.network); err != nil {
 			return err
 		}
@@ -69,6 +72,7 @@ func (s *Set) connectNetwork(st state) error {
 	if err != nil {
 		return fmt.Errorf("creating the set's bridge: %w", err)
 	}
+
 	if st.hasIPv6() {
 		if err := s.connectIPv6(st.Subnet, ns); err != nil {
 			return fmt.Errorf("setting up IPv6 in the set's network: %w", err)
@@ -99,6 +103,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 	if err := os.WriteFile(s.netnsPath(), nil, 0o600); err != nil {
 		return 0, err
 	}
+
 	var ns netns.NsHandle
 	err := onThread(func() (err error) {
 		if ns, err = netns.New(); err != nil {
@@ -125,6 +130,7 @@ func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
 	if err != nil {
 		return err
 	}
+
 	if err := netlink.LinkSetAlias(link, "kubewright machines, set "+s.config.Name); err != nil {
 		return err
 	}
@@ -135,6 +141,7 @@ func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
 	if err := netlink.LinkSetUp(link); err != nil {
 		return err
 	}
+
 	return netlink.RouteReplace(&netlink.Route{
 		LinkIndex: link.Attrs().Index, Dst: ipNet(n.machines()), Gw: n.gateway().AsSlice(), Src: n.hostAddr().AsSlice(),
 		Flags: int(netlink.FLAG_ONLINK),
@@ -150,6 +157,7 @@ func (s *Set) setUpBridge(nw network) error {
 	if err := netlink.LinkSetUp(lo); err != nil {
 		return err
 	}
+
 	snooping := false // there is no IGMP querier, and multicast (VRRP) must reach all machines
 	bridge, err := netlink.LinkByName(switchName)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
@@ -167,6 +175,7 @@ func (s *Set) setUpBridge(nw network) error {
 	if err != nil {
 		return err
 	}
+
 	if err := netlink.AddrReplace(bridge,
 		&netlink.Addr{IPNet: ipNet(netip.PrefixFrom(n.gateway(), n.machines().Bits()))}); err != nil {
 		return err
@@ -174,6 +183,7 @@ func (s *Set) setUpBridge(nw network) error {
 	if err := netlink.LinkSetUp(bridge); err != nil {
 		return err
 	}
+
 	wire, err := netlink.LinkByName(wireName)
 	if err != nil {
 		return err
@@ -192,6 +202,7 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 	if err := onThread(func() (err error) { own, err = netns.New(); return err }); err != nil {
 		return 0, err
 	}
+
 	err := inNetns(set, func() error {
 		// The bridge port from the machine's previous boot is deleted with its network namespace, but the kernel may
 		// not have done that yet.
@@ -200,6 +211,7 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 				return err
 			}
 		}
+
 		bridge, err := netlink.LinkByName(switchName)
 		if err != nil {
 			return err
@@ -209,6 +221,7 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 			PeerHardwareAddr: n.Subnet.hardwareAddr(m.Index)}); err != nil {
 			return err
 		}
+
 		port, err := netlink.LinkByName(m.port())
 		if err != nil {
 			return err
@@ -236,6 +249,7 @@ func (s *Set) setPorts(set func(netlink.Link) error, machines []machine) error {
 		return nil
 	}
 	defer ns.Close()
+
 	return inNetns(ns, func() error {
 		for _, m := range machines {
 			port, err := netlink.LinkByName(m.port())
@@ -267,6 +281,7 @@ func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 				}
 				return err
 			}
+
 			rate := uint64(m.LinkRate) / 8         // bytes per second
 			burst := max(uint32(rate/100), 64<<10) // 10 ms of traffic, and at least one offloaded packet
 			return netlink.QdiscReplace(&netlink.Tbf{

@@ -50,6 +50,7 @@ func (s *Set) checkRequirements(further ...feature) error {
 			packages = lists.AppendNew(packages, t.debianPackage)
 		}
 	}
+
 	if len(packages) > 0 {
 		missing = append(missing, "  on Debian or Ubuntu: apt-get install --no-install-recommends "+strings.Join(packages, " "))
 	}
@@ -61,11 +62,13 @@ func (s *Set) checkRequirements(further ...feature) error {
 		{"network namespaces and bridges", probeNetwork},
 		{"disk space", s.probeDiskSpace},
 	}
+
 	for _, p := range append(features, further...) {
 		if err := p.probe(); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %v", p.what, err))
 		}
 	}
+
 	if len(missing) > 0 {
 		return fmt.Errorf("local machines cannot run on this computer; missing requirements:\n  %s", strings.Join(missing, "\n  "))
 	}
@@ -78,12 +81,14 @@ func probeCgroups() error {
 	if err != nil {
 		return err
 	}
+
 	dropDeadProbes()
 	g := cgroup{trees, probeGroup + strconv.Itoa(os.Getpid())}
 	if err := os.Mkdir(g.v2(), 0o755); err != nil {
 		return fmt.Errorf("creating a cgroup: %w (is this an unprivileged container?)", err)
 	}
 	defer func() { _ = os.Remove(g.v2()) }()
+
 	if _, err := os.Stat(filepath.Join(g.v2(), "cgroup.kill")); err != nil {
 		return errors.New("cgroup.kill is not supported; Linux 5.14 or later is required")
 	}
@@ -91,6 +96,7 @@ func probeCgroups() error {
 		return fmt.Errorf(
 			"%w (requires the kernel options CONFIG_BPF_SYSCALL and CONFIG_CGROUP_BPF, and the capabilities SYS_ADMIN and BPF)", err)
 	}
+
 	for _, need := range []string{"cpu", "memory", "pids"} {
 		if !slices.ContainsFunc(trees, func(h hierarchy) bool { return slices.Contains(h.controllers, need) }) {
 			return fmt.Errorf("controller %s is not mounted", need)
@@ -211,6 +217,7 @@ func (s *Set) prepareKernel() {
 	if err != nil {
 		return
 	}
+
 	if now, err := strconv.Atoi(strings.TrimSpace(string(content))); err == nil && now < enough {
 		if err := os.WriteFile(file, fmt.Appendf(nil, "%d", enough), 0o644); err != nil {
 			s.config.Progress("",
@@ -238,6 +245,7 @@ func (s *Set) loadShared() {
 		return
 	}
 	s.config.Progress("", "loaded kernel modules on this computer until the next reboot: "+strings.Join(loaded, ", "))
+
 	if slices.Contains(loaded, "br_netfilter") {
 		for _, family := range []string{"iptables", "ip6tables", "arptables"} {
 			file := "/proc/sys/net/bridge/bridge-nf-call-" + family

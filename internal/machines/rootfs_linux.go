@@ -68,6 +68,7 @@ func (s *Set) ensureRootFS(ctx context.Context, release, mirror string) (string,
 	if _, err := os.Stat(path); err == nil {
 		return name, nil
 	}
+
 	// Only root may enter the cache, because it contains setuid binaries that never get updates.
 	if err := errors.Join(os.MkdirAll(s.config.CacheDir, 0o700), os.Chmod(s.config.CacheDir, 0o700)); err != nil {
 		return "", err
@@ -77,12 +78,14 @@ func (s *Set) ensureRootFS(ctx context.Context, release, mirror string) (string,
 		return "", err
 	}
 	defer unlock()
+
 	if _, err := os.Stat(path); err == nil {
 		return name, nil // another process built the root file system while we waited for the lock
 	}
 	if err := s.dropStaleRootFS(release, name); err != nil {
 		return "", err
 	}
+
 	start := time.Now()
 	s.config.Progress("", "building the machines' root file system (only once; about 20 s with a nearby package mirror)")
 	unfinished := path + unfinishedSuffix
@@ -109,6 +112,7 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range files {
 		var m machine
 		if err := readJSON(f, &m); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -116,10 +120,12 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 		}
 		used = append(used, m.RootFS)
 	}
+
 	found, err := filepath.Glob(filepath.Join(s.config.CacheDir, s.rootfsKind(release)+"*"))
 	if err != nil {
 		return err
 	}
+
 	for _, dir := range found {
 		if slices.Contains(used, filepath.Base(dir)) {
 			continue
@@ -143,16 +149,19 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 	if err != nil {
 		return err
 	}
+
 	// Put the work directory next to the target, where the next build removes it if this build is killed.
 	work := dir + ".work"
 	if err := os.Mkdir(work, 0o700); err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }()
+
 	script := filepath.Join(work, "rootfs.sh")
 	if err := os.WriteFile(script, []byte(rootfsScript), 0o700); err != nil {
 		return err
 	}
+
 	sourcesFile := filepath.Join(work, sources.name)
 	if err := os.WriteFile(sourcesFile, []byte(sources.text), 0o644); err != nil {
 		return err
@@ -164,6 +173,7 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()
 	cmd.Stdout = w
+
 	cmd.Stderr = w
 	var last []string // last lines of output
 	read := make(chan struct{})
@@ -177,6 +187,7 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 		}
 		_, _ = io.Copy(io.Discard, out)
 	}()
+
 	// Pdeathsig fires when the thread that started the command exits, so keep this thread until the command has
 	// finished.
 	runtime.LockOSThread()

@@ -46,6 +46,7 @@ func Open(c Config) (*Set, error) {
 	if err := checkName("set", c.Name); err != nil {
 		return nil, err
 	}
+
 	c.StateDir = cmp.Or(c.StateDir, DefaultStateDir)
 	c.CacheDir = cmp.Or(c.CacheDir, DefaultCacheDir)
 	if c.Program == "" {
@@ -55,6 +56,7 @@ func Open(c Config) (*Set, error) {
 		}
 		c.Program = program
 	}
+
 	for _, dir := range []*string{&c.StateDir, &c.CacheDir} {
 		abs, err := filepath.Abs(*dir)
 		if err != nil {
@@ -62,6 +64,7 @@ func Open(c Config) (*Set, error) {
 		}
 		*dir = abs
 	}
+
 	if c.Progress == nil {
 		c.Progress = func(string, string) {}
 	}
@@ -117,6 +120,7 @@ func (s *Set) checkDir() error {
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == setFile }) {
 		return nil
 	}
+
 	for _, e := range entries {
 		// The names of temporary files start with a dot.
 		if e.Name() != lockName && !strings.HasPrefix(e.Name(), "."+setFile) {
@@ -133,6 +137,7 @@ func (s *Set) removeDir() error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.Name() == setFile || e.Name() == lockName {
 			continue
@@ -141,6 +146,7 @@ func (s *Set) removeDir() error {
 			return err
 		}
 	}
+
 	for _, path := range []string{filepath.Join(s.dir(), setFile), filepath.Join(s.dir(), lockName), s.dir()} {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -182,6 +188,7 @@ func (s *Set) machines() ([]machine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var all []machine
 	for _, f := range files {
 		var m machine
@@ -207,6 +214,7 @@ func (s *Set) pick(names []string) ([]machine, error) {
 	if err != nil || len(names) == 0 {
 		return all, err
 	}
+
 	var picked []machine
 	var unknown []string
 	for _, name := range names {
@@ -217,6 +225,7 @@ func (s *Set) pick(names []string) ([]machine, error) {
 		}
 		picked = append(picked, all[i])
 	}
+
 	if len(unknown) > 0 {
 		return nil, fmt.Errorf("set %s has no machine %s; list its machines with: kubewright machines list --set %s",
 			s.config.Name, strings.Join(unknown, ", "), s.config.Name)
@@ -234,10 +243,12 @@ func (s *Set) List() ([]Status, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all, err := s.machines()
 	if err != nil {
 		return nil, err
 	}
+
 	var list []Status
 	for _, m := range all {
 		status := Status{Name: m.Name, Address: st.addresses(m.Index)[0], Hardware: m.Hardware, LinkRate: m.LinkRate,
@@ -245,6 +256,7 @@ func (s *Set) List() ([]Status, error) {
 		if st.hasIPv6() {
 			status.AddressIPv6 = st.Subnet.machineIPv6(m.Index)
 		}
+
 		running, err := s.running(m.Name)
 		if err != nil {
 			return nil, err
@@ -277,11 +289,13 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 		if err := s.checkDir(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
+
 		path := filepath.Join(s.dir(), lockName)
 		release, err := s.lockFile(ctx, path, "set "+s.config.Name)
 		if err != nil {
 			return nil, err
 		}
+
 		// The process that held the lock may have removed the set's directory, including the file that we locked.
 		if _, err := os.Stat(path); err == nil {
 			return release, nil
@@ -307,6 +321,7 @@ func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 	if err != nil || !held {
 		return nil, fmt.Errorf("locking %s (%s): %w", what, path, err)
 	}
+
 	// If the directory was removed while we waited, the caller retries.
 	if err := os.WriteFile(path, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600); err != nil &&
 		!errors.Is(err, fs.ErrNotExist) {
@@ -326,6 +341,7 @@ func (s *Set) claimSubnet(ctx context.Context, family IPFamily) (state, error) {
 		return state{}, err
 	}
 	defer release()
+
 	taken, err := s.takenPrefixes()
 	if err != nil {
 		return state{}, err
@@ -347,6 +363,7 @@ func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, name := range others {
 		var st state
 		err := readJSON(filepath.Join(s.config.StateDir, name, setFile), &st)
@@ -358,10 +375,12 @@ func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 		}
 		taken = append(taken, st.Subnet.prefix())
 	}
+
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		return nil, fmt.Errorf("reading this computer's routes: %w", err)
 	}
+
 	for _, r := range routes {
 		if r.Dst == nil {
 			continue

@@ -40,6 +40,7 @@ func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 	if _, err := s.saveSpecs([]string{"m1", "m2", "m3"}, o, "old"); err != nil {
 		t.Fatal(err)
 	}
+
 	key, err := os.ReadFile(s.machineFile("m3", hostKeyFile))
 	if err != nil {
 		t.Fatal(err)
@@ -47,11 +48,13 @@ func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 	if err := os.RemoveAll(s.machineDir("m2")); err != nil {
 		t.Fatal(err)
 	}
+
 	o = UpOptions{Hardware: Hardware{CPUs: 4, Memory: 8 << 30, Disk: 9 << 30}, SetMemory: true}
 	wanted, err := s.saveSpecs([]string{"m3", "m4"}, o, "new")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	m3 := wanted[0]
 	m4 := wanted[1]
 	if m3.Index != 2 || m3.RootFS != "old" || m3.Disk != 2<<30 || m3.CPUs != 1 || m3.Memory != 8<<30 {
@@ -76,6 +79,7 @@ func TestOrderEndsWithTheAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if _, err := s.saveSpecs([]string{"one-more"}, UpOptions{}, "r"); err == nil ||
 		!strings.Contains(err.Error(), "no free address") {
 		t.Error(err)
@@ -96,6 +100,7 @@ func TestPickNamesEverythingUnknown(t *testing.T) {
 	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "r"); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := s.pick([]string{"x", "m1", "y"})
 	if err == nil || !strings.Contains(err.Error(), "x, y") {
 		t.Error(err)
@@ -107,6 +112,7 @@ func TestLeftOversOfAMachineHaveNoPartInTheNext(t *testing.T) {
 	if err := os.MkdirAll(s.machineDir("m1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	// Simulate a "machines down" command that was killed after it removed machine.json.
 	if err := os.WriteFile(s.diskFile("m1"), []byte("a disk"), 0o600); err != nil {
 		t.Fatal(err)
@@ -125,12 +131,14 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 	if err := os.MkdirAll(precious, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.Down(t.Context()); err == nil || !strings.Contains(err.Error(), "precious") {
 		t.Error(err)
 	}
 	if _, err := s.lock(t.Context()); err == nil {
 		t.Error("an unrelated directory was accepted as a set")
 	}
+
 	left, err := os.ReadDir(s.dir())
 	if err != nil || len(left) != 1 {
 		t.Errorf("%v, %v", left, err)
@@ -138,10 +146,12 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 	if err := os.Remove(precious); err != nil {
 		t.Fatal(err)
 	}
+
 	// as after a killed "machines up"
 	if err := os.WriteFile(filepath.Join(s.dir(), lockName), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.Down(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -170,6 +180,7 @@ func TestLockWaitsAndSurvivesTheRemovalOfTheSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	told := make(chan string, 1)
 	s.config.Progress = func(_, message string) { told <- message }
 	got := make(chan error)
@@ -181,12 +192,14 @@ func TestLockWaitsAndSurvivesTheRemovalOfTheSet(t *testing.T) {
 		}
 		got <- err
 	}()
+
 	if m := <-told; !strings.Contains(m, "waiting for process") {
 		t.Error(m)
 	}
 	if err := os.RemoveAll(s.dir()); err != nil { // as Down does when it removes the last machine
 		t.Fatal(err)
 	}
+
 	release()
 	if err := <-got; err != nil {
 		t.Error("the waiter locked a removed file:", err)
@@ -212,6 +225,7 @@ func TestStaleRootFileSystemsGo(t *testing.T) {
 	if _, err := s.saveSpecs([]string{"m1"}, UpOptions{}, "rootfs-a-used"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, dir := range []string{"rootfs-a-current", "rootfs-a-used", "rootfs-a-old", "rootfs-a-current.unfinished",
 		"rootfs+a-current", "rootfs+a-old",
 		"rootfs-a-young", "rootfs-b", "vm"} {
@@ -225,11 +239,13 @@ func TestStaleRootFileSystemsGo(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	drop := func(current string, want ...string) {
 		t.Helper()
 		if err := s.dropStaleRootFS("a", current); err != nil {
 			t.Fatal(err)
 		}
+
 		left, err := os.ReadDir(s.config.CacheDir)
 		if err != nil {
 			t.Fatal(err)
@@ -238,10 +254,12 @@ func TestStaleRootFileSystemsGo(t *testing.T) {
 		for _, e := range left {
 			names = append(names, e.Name())
 		}
+
 		if !slices.Equal(names, want) {
 			t.Errorf("left: %q, want %q", names, want)
 		}
 	}
+
 	drop("rootfs-a-current", "rootfs+a-current", "rootfs+a-old", "rootfs-a-current", "rootfs-a-used",
 		"rootfs-a-young", "rootfs-b", "vm")
 	s.config.Packages = []string{"python3"}
@@ -268,10 +286,12 @@ func TestSSHFiles(t *testing.T) {
 	if err := s.writeSSHFiles(network{Subnet: 3}); err != nil {
 		t.Fatal(err)
 	}
+
 	known, err := os.ReadFile(s.KnownHosts())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	public, err := os.ReadFile(s.machineFile("m1", hostKeyFile) + ".pub")
 	if err != nil {
 		t.Fatal(err)

@@ -64,6 +64,7 @@ func ownSources(root fs.FS, release string) (aptSources, bool) {
 	if !isDebian.Match(osRelease) {
 		return aptSources{}, false
 	}
+
 	for _, file := range []string{"etc/apt/sources.list.d/debian.sources", "etc/apt/sources.list"} {
 		content, _ := fs.ReadFile(root, file)
 		if !hasSource.Match(content) {

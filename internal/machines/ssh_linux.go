@@ -35,10 +35,12 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	// A machine that is cut off or powered off never replies, so close the connection when ctx ends, even though other
 	// calls may be using it.
 	stop := context.AfterFunc(ctx, func() { s.forget(name) })
 	defer stop()
+
 	session, err := client.NewSession()
 	if err != nil && ctx.Err() == nil {
 		// The machine may have been restarted since the last command.
@@ -54,6 +56,7 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 		return Result{}, fmt.Errorf("opening a session on machine %s: %w", name, context.Cause(ctx))
 	}
 	defer session.Close()
+
 	var stdout, stderr bytes.Buffer
 	session.Stdout = &stdout
 	session.Stderr = &stderr
@@ -78,12 +81,14 @@ func (s *Set) client(ctx context.Context, name string) (*ssh.Client, error) {
 	if client != nil {
 		return client, nil
 	}
+
 	client, err := s.dial(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if old := s.clients[name]; old != nil {
 		client.Close()
 		return old, nil
@@ -111,6 +116,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	identity, err := readKey(s.IdentityFile())
 	if err != nil {
 		return nil, err
@@ -119,6 +125,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	address := net.JoinHostPort(st.addresses(picked[0].Index)[0].String(), "22")
 	conn, err := dialWithRetries(ctx, address)
 	if err != nil {
@@ -127,6 +134,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	// The handshake takes no context, so abort it by closing the connection.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
+
 	c, channels, requests, err := ssh.NewClientConn(conn, address, &ssh.ClientConfig{
 		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(identity)},
 		HostKeyCallback:   ssh.FixedHostKey(host.PublicKey()),
@@ -170,6 +178,7 @@ func ensureKey(path, comment string) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -178,6 +187,7 @@ func ensureKey(path, comment string) error {
 	if err != nil {
 		return err
 	}
+
 	key, err := ssh.NewPublicKey(public)
 	if err != nil {
 		return err
@@ -207,6 +217,7 @@ func (s *Set) writeSSHFiles(n network) error {
 	if err != nil {
 		return err
 	}
+
 	var config, known strings.Builder
 	fmt.Fprintf(&config, "# Local machines of set %s: ssh -F %s NAME\n", s.config.Name, s.SSHConfig())
 	for _, m := range all {
@@ -218,6 +229,7 @@ func (s *Set) writeSSHFiles(n network) error {
 		known.WriteString(knownHost(addresses, m.Name, host.PublicKey()))
 		fmt.Fprintf(&config, "Host %s\n  HostName %s\n", m.Name, addresses[0])
 	}
+
 	fmt.Fprintf(&config,
 		"Host *\n  User root\n  IdentityFile %s\n  IdentitiesOnly yes\n  UserKnownHostsFile %s\n"+
 			"  GlobalKnownHostsFile /dev/null\n  StrictHostKeyChecking yes\n  LogLevel ERROR\n"+

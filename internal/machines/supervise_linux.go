@@ -36,11 +36,13 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 		return err
 	}
 	defer group.Close()
+
 	console, err := os.OpenFile(s.consoleFile(m.Name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer console.Close()
+
 	// Slave propagation passes the container host's unmounts on to the machine's mount namespace. If that host's mounts
 	// are private, nothing propagates, so leaveMounts unmounts the network namespaces explicitly.
 	cmd := exec.Command("unshare", "--mount", "--propagation=slave", "--", s.config.Program, "machines", "supervise",
@@ -117,6 +119,7 @@ func (s *Set) leaveMounts() error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range networks {
 		if err := unix.Unmount(m.Mountpoint, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("%s: %w", m.Mountpoint, err)
@@ -132,11 +135,13 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netn
 		return false, err
 	}
 	defer own.Close()
+
 	group, err := freshPayload(ctx, g.sub(payload))
 	if err != nil {
 		return false, err
 	}
 	defer group.Close()
+
 	nspawn := exec.CommandContext(ctx, "systemd-nspawn", nspawnArgs(m, s.config.Program, fmt.Sprintf("/proc/%d/fd/%d",
 		os.Getpid(), int(own)))...)
 	nspawn.Stdout = os.Stdout
@@ -147,10 +152,12 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netn
 	if err := g.sub(payload).joinV1(); err != nil {
 		return false, err
 	}
+
 	err = errors.Join(nspawn.Start(), g.sub(supervisor).joinV1())
 	if err != nil {
 		return false, err
 	}
+
 	err = nspawn.Wait()
 	if err == nil {
 		return false, nil
@@ -189,6 +196,7 @@ func nspawnArgs(m machine, program, network string) []string {
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=pipe",
 		"--bind-ro=" + program + ":" + inside.Program,
 	}
+
 	// Bind the devices that container runtimes and the kubelet open, if they exist.
 	for _, dev := range []string{"/dev/kmsg", "/dev/net/tun", "/dev/fuse"} {
 		if _, err := os.Stat(dev); err == nil {
@@ -204,6 +212,7 @@ func (g cgroup) initPID() (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	for _, pid := range pids {
 		status, err := os.ReadFile(filepath.Join("/proc", fmt.Sprint(pid), "status"))
 		if err != nil {

@@ -57,6 +57,7 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 			drop(&forward, fmt.Sprintf("iifname %q oifname %q", b, a))
 		}
 	}
+
 	// Priority filter (-200) runs before br_netfilter, after which hooks of priority 0 are skipped (br_nf_hook_thresh
 	// in net/bridge/br_netfilter_hooks.c). Declaring the table before deleting it makes the deletion succeed on the
 	// first run too. The whole file is one transaction.
@@ -86,6 +87,7 @@ func (s *Set) applyTraffic(cuts [][2]string) error {
 	for _, m := range all {
 		ports[m.Name] = m.port()
 	}
+
 	err = s.loadRules(trafficRules(cuts, ports))
 	if err != nil && len(cuts) == 0 && probeBridgeRules() != nil {
 		return nil // a kernel without bridge rules, such as WSL2's, has none to remove

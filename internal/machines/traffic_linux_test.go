@@ -32,6 +32,7 @@ table bridge cuts {
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
+
 	if strings.Contains(trafficRules([][2]string{pair("a", "gone"), pair("gone", allPeers)}, ports), "drop") {
 		t.Error("a cut of a removed machine is not skipped")
 	}

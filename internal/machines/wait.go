@@ -21,6 +21,7 @@ func Wait(ctx context.Context, what string, holds func(context.Context) error) e
 		if fatal, ok := errors.AsType[fatalError](err); ok {
 			return fmt.Errorf("waiting for %s: %w", what, fatal.error)
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waited %s for %s: %w (%w)", time.Since(start).Round(100*time.Millisecond), what, err,

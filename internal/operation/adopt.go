@@ -39,6 +39,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 	if adopt.Managed(v) {
 		return nil, ErrAlreadyManaged
 	}
+
 	findings := a.stages().Obstacles(v)
 	plannable := adopt.Refusal(findings) == nil
 	if adopt.Untouched(v) {
@@ -53,6 +54,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 	if !plannable {
 		return nil, adopt.Refusal(findings)
 	}
+
 	p, err := s.Plan(ctx, a.stages().Preview())
 	if err != nil {
 		return nil, errors.Join(adopt.Refusal(findings), err)
@@ -67,6 +69,7 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	if err := s.Lock(ctx); err != nil {
 		return err
 	}
+
 	p, err := a.Preview(ctx, s)
 	if err == nil {
 		err = ask(p)
@@ -74,11 +77,13 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	if err != nil {
 		return err
 	}
+
 	const resume = "The adoption is unfinished. Correct the cause, and run \"kubewright adopt\" again"
 	if err := a.save(ctx, s); err != nil {
 		return fmt.Errorf("%w\n%s. To undo it instead, run \"kubewright adopt --abort\"", err, resume)
 	}
 	a.Apply = a.Apply.withInputs(s.Cluster())
+
 	// The checker covers only hosts that are claimed when it is created.
 	hooks := a.Apply.hooks(s, nil)
 	hooks.Cluster = nil // an adoption has no former file to return to
@@ -101,6 +106,7 @@ func (a Adopt) save(ctx context.Context, s *engine.Session) error {
 	if err := s.Refresh(ctx); err != nil || v.Cluster.Etcd.External.Wanted() {
 		return err
 	}
+
 	host := adopt.BackupHost(v.Cluster)
 	kept, unreachable := ListBackups(ctx, s)
 	k, found := lists.Find(kept, func(k KeptBackup) bool {

@@ -27,6 +27,7 @@ func externalSnapshot(t *testing.T, runtime string, stage facts.AdoptionStage) e
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := alltest.InputFor(t, file, func(name string, f *facts.Host) {
 		k := &f.Kubernetes
 		if name != "w1" {
@@ -37,6 +38,7 @@ func externalSnapshot(t *testing.T, runtime string, stage facts.AdoptionStage) e
 			k.Manifests = map[string]string{apiServer + ".yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 			k.Settings = map[string]string{facts.EtcdServers: "https://10.0.0.41:2379,https://10.0.0.42:2379"}
 		}
+
 		k.Joined = true
 		k.Kubelet = true
 		k.Adoption = stage
@@ -47,6 +49,7 @@ func externalSnapshot(t *testing.T, runtime string, stage facts.AdoptionStage) e
 		f.CRIO = facts.CRIO{External: true, Skopeo: true, StorageDriver: "overlay", CgroupDriver: "systemd"}
 		f.Docker = facts.Docker{External: true, API: "1.45", OldestAPI: "1.24", CgroupDriver: "systemd"}
 	})
+
 	in.External.Found["cp1"].File[0].Holds = 1
 	return engine.Snapshot{ID: modelClusterID, Cluster: in.Cluster, Hosts: in.Hosts,
 		Details: details{keys: in.Keys, external: in.External}}
@@ -77,10 +80,12 @@ func TestAdoptionLeavesExternalServicesToTheUser(t *testing.T) {
 				op = r.Then
 			}
 		}
+
 		run(a.Preview(), facts.AdoptionClaimed, 1)
 		run(a.Save(), facts.AdoptionClaimed, 3)
 		run(a.TakeOver(), facts.AdoptionClaimed, 5)
 		run(a.TakeOver(), facts.AdoptionWaiting, 2)
+
 		for text, wanted := range map[string]bool{want: true, "NO BACKUP": true, "cp2 etcd credentials": true,
 			"cp1 adoption changed": true, "backup before": false, "runtime-replaced": false, "drained": false,
 			"unit crio.service": false, "unit docker.service": false, "containerd.service": false} {

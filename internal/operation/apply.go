@@ -95,6 +95,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	} else if a.backup.MayLackOwnership() {
 		v.Stored.Inherited, _ = v1alpha1.Parse("", a.backup.ClusterFile) // an invalid file proves no ownership
 	}
+
 	steps := inventory.IdentitySteps(c, v.Hosts, v.ID)
 	var ofComponents []plan.Finding
 	if a.Components != nil {
@@ -104,11 +105,13 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack})
 		steps = append(steps, more...)
 	}
+
 	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption
 		if err := adopt.TransferFields(v, engine.Round{Steps: steps, Findings: ofComponents}); err != nil {
 			return engine.Round{}, err
 		}
 	}
+
 	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
 	if a.Limit != nil {
 		massRemoval = nil
@@ -118,6 +121,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, err
 	}
+
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
 	whole := &engine.Complete{Hosts: coveredHosts(v, steps), NotReady: rollout.NotReady(d.nodes),
 		File: a.File, Inputs: a.inputs, Restored: a.backup}
@@ -129,11 +133,13 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	} else if a.restored == nil {
 		whole.Applications = true
 	}
+
 	steps, ofFiles := all.DropConflictingFiles(c, steps)
 	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}
 	if a.restoring == nil && a.restored == nil {
 		r.Backup = removalBackup(v)
 	}
+
 	// The warning about removing many hosts comes early, so that it is not overlooked.
 	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
 		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
@@ -146,6 +152,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 			whole.Reminders = append(whole.Reminders, f.String())
 		}
 	}
+
 	v.Nodes = d.nodes
 	if d.keys.Compromised {
 		hurryRotation(r, v)
@@ -156,6 +163,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	} else if a.restoring == nil && a.restored == nil {
 		rollout.Pace(&r, v, a.leavesOut)
 	}
+
 	if a.Limit != nil {
 		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
 	} else { // a limited apply changes no add-on
@@ -230,6 +238,7 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 	if a.LiftsHolds {
 		checker.ForRollback()
 	}
+
 	return a.withGate(s, checker, engine.Hooks{Confirm: ask, Checker: checker, Rollback: a.LiftsHolds,
 		Cluster: checker, LeaseHolders: checker.LeaseHolders,
 		Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: a.Dir},

@@ -66,6 +66,7 @@ func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 			copies = append(copies, KeptBackup{Info: i, Hosts: []string{r.host}})
 		}
 	}
+
 	for _, store := range s.Cluster().Stores {
 		list, err := listStore(ctx, s, store)
 		if err != nil {
@@ -96,6 +97,7 @@ func backupReports(ctx context.Context, s *engine.Session) (reports []backupRepo
 			unreachable = append(unreachable, missing[h.Name])
 			continue
 		}
+
 		r := backupReport{host: h.Name}
 		client, err := s.Fleet().Connected(ctx, h.Name)
 		if err == nil {
@@ -132,10 +134,12 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 		copies[i].Verdict = v
 		trust.Signing = trust.Signing || v == backup.Verified || v == backup.Unverified
 	}
+
 	rank := func(k KeptBackup) int {
 		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Unsigned, backup.Invalid},
 			k.Verdict)
 	}
+
 	slices.SortStableFunc(copies, func(a, b KeptBackup) int { return cmp.Compare(rank(a), rank(b)) })
 	var all []KeptBackup
 	for _, c := range copies {
@@ -145,6 +149,7 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 			all = append(all, c)
 			continue
 		}
+
 		k := &all[at]
 		if c.Verdict != k.Verdict {
 			continue
@@ -155,6 +160,7 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 			k.Test = c.Test
 		}
 	}
+
 	// Once a signed backup exists, unsigned backups cannot be chosen as "newest", so this order puts the eligible
 	// backups first.
 	slices.SortStableFunc(all, func(a, b KeptBackup) int {
@@ -180,6 +186,7 @@ func FindBackupWithKeys(ctx context.Context, s *engine.Session, name string, key
 		}
 		return k, err
 	}
+
 	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {
 	case i >= 0 && all[i].Verdict == backup.Invalid:
 		return KeptBackup{}, backup.InvalidSignature(name)
@@ -201,6 +208,7 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 			"this cluster; name an unsigned backup from \"kubewright backup list\", or run \"kubewright backup " +
 			"now\"")
 	}
+
 	for _, k := range all[1:] {
 		if k.Verdict == backup.Unverified && k.Signer != newest.Signer {
 			return KeptBackup{}, "", fmt.Errorf("cannot select the newest backup: %s and %s are signed by "+

@@ -28,6 +28,7 @@ func TestNewestBackup(t *testing.T) {
 		}
 		return &key
 	}
+
 	ours := newKey()
 	other := newKey()
 	stored := func(store string, revision int64, key *backup.SigningKey) KeptBackup {
@@ -40,6 +41,7 @@ func TestNewestBackup(t *testing.T) {
 		}
 		return KeptBackup{Info: i, Stores: []string{store}}
 	}
+
 	before := backup.Trust{Signers: []backup.Signer{ours.Signer()}}
 	signing := backup.Trust{Signers: before.Signers, Signing: true}
 	for _, c := range []struct {

@@ -19,6 +19,7 @@ func OpenBackup(ctx context.Context, s *engine.Session, name string,
 	hosts, store := backupSource(s, k)
 	ctx, done := context.WithCancel(ctx)
 	defer done()
+
 	var useErr error
 	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) error {
 		return client.OpenBackup(ctx, store, k.Name, s.Holder(), said, func(past agent.OpenBackup) {

@@ -20,10 +20,12 @@ func TestOpenedKubeconfigIsBuiltLocally(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var opened agent.OpenBackup
 	if err := json.Unmarshal(answer, &opened); err != nil {
 		t.Fatal(err)
 	}
+
 	var config *api.Config
 	if err := withTunnel(t.Context(), nil, opened, func(kubeconfig []byte) (err error) {
 		config, err = clientcmd.Load(kubeconfig)
@@ -31,10 +33,12 @@ func TestOpenedKubeconfigIsBuiltLocally(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	want := api.NewAuthInfo()
 	want.ClientCertificateData = hostile
 	want.ClientKeyData = hostile
 	got := config.AuthInfos["past"]
+
 	// the map is empty but not nil, which DeepEqual distinguishes
 	got.ImpersonateUserExtra = want.ImpersonateUserExtra
 	if len(config.AuthInfos) != 1 || !reflect.DeepEqual(got, want) {

@@ -32,6 +32,7 @@ func onFirstWorkingHost(ctx context.Context, s *engine.Session, hosts []string, 
 		}
 		failed = append(failed, fmt.Errorf("%s: %w", name, err))
 	}
+
 	if len(failed) == 0 {
 		return errors.New("no control plane is reachable")
 	}
@@ -74,6 +75,7 @@ func TestBackup(ctx context.Context, s *engine.Session, name string) error {
 		name = k.Name
 		hosts, store = backupSource(s, k)
 	}
+
 	var bad string
 	err := onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) (err error) {
 		bad, err = client.TestBackup(ctx, store, name, said)
@@ -112,6 +114,7 @@ func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (
 		}
 		return err == nil || ctx.Err() != nil
 	}
+
 	for _, host := range k.Hosts {
 		if attempt(host, func(w io.Writer) error {
 			client, err := s.Fleet().Connected(ctx, host)
@@ -123,6 +126,7 @@ func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (
 			return ctx.Err()
 		}
 	}
+
 	for _, store := range s.Cluster().Stores {
 		if slices.Contains(k.Stores, store.Name) && attempt(store.Name, func(w io.Writer) error {
 			r, err := openInStore(ctx, s, store, k.Name)

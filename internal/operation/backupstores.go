@@ -41,6 +41,7 @@ func workstationAccess(ctx context.Context, s *engine.Session, store cluster.Sto
 	if !access.InstanceRole {
 		return access, nil
 	}
+
 	report := etcdmember.StoreKeysReport{Store: access}
 	var keys backup.S3Keys
 	err := onFirstWorkingHost(ctx, s, reachableControlPlanes(s), func(client *agent.Client, _ func(string)) error {

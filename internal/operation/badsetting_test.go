@@ -28,6 +28,7 @@ func TestBadSetting(t *testing.T) {
 				return resource.Output{}, nil
 			})
 		}
+
 		good := []byte("good")
 		bad := []byte("bad")
 		apply := func(id string, version int, content []byte) (*session, error) {
@@ -39,6 +40,7 @@ func TestBadSetting(t *testing.T) {
 			}
 			return s, s.Apply(context.Background(), func(*plan.Plan) error { return nil })
 		}
+
 		healthy := func(s *session, want string) {
 			t.Helper()
 			if r, err := operation.LastHealthy(context.Background(), s.Session); err != nil || string(r.File) != want {
@@ -46,11 +48,13 @@ func TestBadSetting(t *testing.T) {
 			}
 			s.Close()
 		}
+
 		s, err := apply("first", 1, good)
 		if err != nil {
 			t.Fatal(err)
 		}
 		healthy(s, "good")
+
 		for _, id := range []string{"second", "third"} {
 			runs = id == "second"
 			s, err := apply(id, 2, bad)
@@ -58,6 +62,7 @@ func TestBadSetting(t *testing.T) {
 			if !ok || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 				t.Errorf("the %s run returned %v", id, err)
 			}
+
 			healthy(s, "good")
 			var hit []string
 			for _, name := range f.names {
@@ -65,10 +70,12 @@ func TestBadSetting(t *testing.T) {
 					hit = append(hit, name)
 				}
 			}
+
 			if len(hit) != 1 {
 				t.Errorf("after the %s run, %q have the bad setting; want one host", id, hit)
 			}
 		}
+
 		if s, err = apply("back", 1, good); err != nil {
 			t.Errorf("rolling back: %v", err)
 		}
@@ -77,6 +84,7 @@ func TestBadSetting(t *testing.T) {
 		if s, err = apply("again", 1, good); err != nil {
 			t.Error(err)
 		}
+
 		s.Close()
 		if m, last := f.written(); m != n {
 			t.Errorf("a repeated apply made %d changes, the last to %s", m-n, last)

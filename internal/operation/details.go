@@ -86,6 +86,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 				})
 		}
 	}
+
 	var environment []plan.Finding
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -95,6 +96,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	if d.preflight, err = o.endpointProblems(ctx); err != nil {
 		return nil, err
 	}
+
 	d.toInstall, d.nodes = o.checkPrerequisites(ctx)
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
@@ -102,6 +104,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 		background.Wait()
 		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
 	}
+
 	if a.Components != nil && a.restoring == nil && a.restored == nil {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
 		d.untainted = o.untaintedNodes(ctx)
@@ -123,12 +126,14 @@ func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
 			wanted[h.Name] = taints
 		}
 	}
+
 	host, api, err := readyAPI(o.Snapshot)
 	if err != nil || len(wanted) == 0 { // without the API, this round changes no Node
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, previewTime)
 	defer cancel()
+
 	var names []string
 	if o.session.Fleet().Query(ctx, host, kubenode.UntaintedReport{API: api, Taints: wanted}, &names) != nil {
 		names = slices.Collect(maps.Keys(wanted))

@@ -91,12 +91,14 @@ func (adoptCommand) try(w *clusterModel) {
 		}
 		err = w.adoptCluster()
 	}
+
 	w.converge(err)
 	for name, m := range w.machines {
 		if stage := m.facts.Kubernetes.Adoption; stage != "" || m.adoptionState != (adoptionState{transferred: true}) {
 			w.violation("%s ends in stage %q with %+v", name, stage, m.adoptionState)
 		}
 	}
+
 	if !w.healed && !w.plan().Empty() {
 		w.violation("the plan after the adoption is not empty")
 	}
@@ -129,6 +131,7 @@ func (w *clusterModel) observeAdoption(host string, r resource.Resource) resourc
 	case takeover.Owned:
 		return resource.PresentIf(m.transferred)
 	}
+
 	if !w.ready(host, runtimeUnit) {
 		return resource.Observed{State: resource.Unknown, Reason: "containerd does not respond"}
 	}

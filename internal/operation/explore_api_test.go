@@ -67,10 +67,12 @@ func newModelAPI(t *testing.T) *modelAPI {
 	for _, name := range []string{"shop", "wiki"} {
 		local[name+".yaml"] = &fstest.MapFile{Data: []byte("---\n" + strings.ReplaceAll(modelManifest, "NAME", name))}
 	}
+
 	a.check(os.CopyFS(a.dir, local))
 	for _, name := range []string{"blue", "green", "clone", "kube-system"} {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Namespace, metadata: {name: %s, uid: %s}}", name, a.newUID()))
 	}
+
 	go func() {
 		for call := range a.calls {
 			call()
@@ -103,6 +105,7 @@ func apiResources(s plan.Step) (list []resource.Resource) {
 		pruned, _ := r.(objectset.Pruned)
 		return pruned.Component.Name == "metrics-server"
 	})
+
 	for _, r := range s.Resources {
 		switch r.(type) {
 		case objectset.Entry, objectset.Leftovers, helm.Release, helm.Removed:
@@ -170,6 +173,7 @@ func (a *modelAPI) install(e helm.Entry) {
 	_, err := fmt.Fprintf(z, `{"name": %q, "namespace": %q, "version": 1, "info": {}, "manifest": %q}`, e.Name,
 		e.Namespace, claim)
 	a.check(errors.Join(err, z.Close()))
+
 	encode := base64.StdEncoding.AppendEncode
 	a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Secret, data: {release: %s}, metadata: {name: %s, namespace: %s, uid: %s,
   labels: {owner: helm, version: "1", status: deployed, name: %[5]s, kubewright.dev/chart: %[5]s}}}`,
@@ -216,10 +220,12 @@ func (a *modelAPI) runControllers() {
 				set.GetName(), set.GetUID()))
 		}
 	}
+
 	exists := map[types.UID]bool{}
 	for _, o := range a.Objects() {
 		exists[o.GetUID()] = true
 	}
+
 	bound := map[string]bool{}
 	for _, claim := range a.ofKind("PersistentVolumeClaim") {
 		owners := claim.GetOwnerReferences()
@@ -233,6 +239,7 @@ func (a *modelAPI) runControllers() {
 		}
 		bound[specField(claim, "volumeName")] = true
 	}
+
 	for _, v := range a.ofKind("PersistentVolume") {
 		if !bound[v.GetName()] && specField(v, "persistentVolumeReclaimPolicy") != "Retain" {
 			a.t.Errorf("VIOLATION: the volume of claim %s is erased", specField(v, "claimRef", "name"))
@@ -299,11 +306,13 @@ func (a *modelAPI) entries() (list []string) {
 	for _, e := range a.releases {
 		list = append(list, "chart "+e.Namespace+"/"+e.Name)
 	}
+
 	for _, set := range a.ofKind("StatefulSet") {
 		if set.GetNamespace() != "clone" && !strings.HasPrefix(set.GetName(), "copy-of-") {
 			list = append(list, "manifest "+set.GetNamespace()+"/"+set.GetLabels()["kubewright.dev/manifest"])
 		}
 	}
+
 	if a.Object(kube.Ref{APIVersion: "apps/v1", Kind: "Deployment", Namespace: "kube-system",
 		Name: "metrics-server"}) != nil {
 		list = append(list, "add-on metricsServer")

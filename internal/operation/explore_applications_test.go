@@ -31,6 +31,7 @@ func (s *scenario) withManifests() (faults []injection) {
 		c.Manifests = append(c.Manifests, m)
 		c.Applications.Manifests = append(c.Applications.Manifests, entry)
 	}
+
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		faults = append(faults, injection{kind: stepFails, host: h.Name, subject: "manifest rejected"})
 	}

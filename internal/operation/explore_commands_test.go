@@ -39,12 +39,14 @@ func exploredCommands() map[string]commandCase {
 		r.File = clustertest.DedicatedEtcdFile
 		return r
 	}
+
 	single := func(t *testing.T) alltest.Recorded {
 		r := alltest.Topologies(t)["one host"]
 		r.Is = map[string]facts.Kubernetes{"cp1": steady(t).Is["cp1"]}
 		alltest.WithEtcdMembers(r.Is, map[string]string{"cp1": "10.0.0.11"})
 		return r
 	}
+
 	former := []string{"w3", "w4"}
 	return map[string]commandCase{
 		"adopt an older patch": {topology: adoptable(steady, "v1.37.0"), command: adoptCommand{}},

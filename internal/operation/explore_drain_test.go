@@ -22,6 +22,7 @@ func (c drainCommand) try(w *clusterModel) {
 		}
 		return err
 	}
+
 	_ = run() // it may fail because of the faults
 	w.heal()
 	if err := run(); (err != nil && !c.pinned) || !m.cordoned {

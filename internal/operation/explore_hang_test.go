@@ -56,6 +56,7 @@ func hangCases(baseline *clusterModel, random *rand.Rand) (cases [][]injection) 
 		for _, at := range baseline.moments(random, 1) {
 			cases = append(cases, hanging(service, at, hosts[0]))
 		}
+
 		if len(hosts) > 1 {
 			cases = append(cases, hanging(service, 0, hosts[:2]...))
 		}
@@ -93,6 +94,7 @@ func TestApplyRestartsWhatHangs(t *testing.T) {
 						w.violation("%s; restarted: %t", f, restarted)
 					}
 				}
+
 				if announced {
 					w.converge(err)
 				} else if err == nil {

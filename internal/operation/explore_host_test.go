@@ -71,6 +71,7 @@ func (h modelHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progress))
 		}
 		return nil
 	})
+
 	for _, r := range s.Resources {
 		if d, is := r.(drain.Drain); is && !d.CordonOnly && err == nil && h.w.pods != nil {
 			return h.w.evict(d)
@@ -136,15 +137,18 @@ func (h modelHost) act(step plan.StepID, do func(*action) error) error {
 		err = do(a)
 	}
 	w.mu.Unlock()
+
 	// Each step takes between 1 and 10 seconds. Steps that ended at the same instant would be ordered by the Go
 	// scheduler.
 	time.Sleep(time.Second + time.Duration(hash(step.String())%uint64(9*time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, service := range a.stopped {
 		delete(a.m.restarting, service)
 		a.m.broken[service] = a.m.broken[service] || w.hasFault(changeBreaks, step.Host, step.Name)
 	}
+
 	if w.lost(h.name) {
 		return &agent.LostError{Host: h.name, Err: errors.New("connection reset")}
 	}
@@ -216,6 +220,7 @@ func (a *action) apply(r resource.Resource) error {
 	if isDestructive(r) {
 		a.checkPrerequisites(a.step, "applies "+r.ID().String())
 	}
+
 	a.checkCommandChanges(r)
 	switch r := r.(type) {
 	case files.File:
@@ -269,6 +274,7 @@ func (a *action) apply(r resource.Resource) error {
 		if r.CordonOnly {
 			return nil
 		}
+
 		if (r.Returns || !a.round.applies()) && !a.ready(r.Node, systemd.KubeletUnit) {
 			return errors.New("the kubelet does not end the evicted Pods")
 		}
@@ -306,6 +312,7 @@ func (a *action) restart(u systemd.Unit) {
 	for _, pod := range u.EndFirst {
 		services = append(services, pod.Name)
 	}
+
 	a.stop(append(services, u.Name)...)
 	delete(a.m.inactive, u.Name)
 	if u.Name == runtimeUnit {
@@ -315,6 +322,7 @@ func (a *action) restart(u systemd.Unit) {
 		}
 		return
 	}
+
 	if len(a.changed) > 1 { // starting the installed kubelet needs no drain
 		a.checkDrained(a.step)
 	}
@@ -360,6 +368,7 @@ func (a *action) write(f files.File) error {
 			k.CAs = cloneOrMake(a.workerCAs)
 		}
 	}
+
 	if pod := podOf(f.ID()); pod != "" {
 		a.writeManifest(pod, f)
 	}
@@ -376,6 +385,7 @@ func (a *action) writeManifest(pod string, f files.File) {
 	}
 	k.Manifests[pod+".yaml"] = info.image
 	a.own(f.ID())
+
 	stored := facts.Etcd{InitialCluster: info.initialCluster, InitialClusterState: info.initialState}
 	switch pod {
 	case apiServer:
@@ -409,6 +419,7 @@ func (a *action) startMember(etcd string, forced bool) {
 				facts.EtcdMember{ID: "id-" + h.Name, Name: h.Name, PeerURLs: []string{e.PeerURL(h)}})
 		}
 	}
+
 	i := a.member(etcd, a.step.Host)
 	if i < 0 {
 		a.violation("%s starts a member that the cluster does not list", a.step)

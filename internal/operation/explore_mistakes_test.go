@@ -74,6 +74,7 @@ func TestWrongClusterFiles(t *testing.T) {
 	if testing.Short() {
 		seeds = 1
 	}
+
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -101,6 +102,7 @@ func (m *team) makeMistakes(random *rand.Rand) {
 	for i := range growth {
 		m.apply(fmt.Sprint("founder", i), strings.Join(growth[:i+1], ""), 0)
 	}
+
 	w.api.do(w.api.copyEverything)
 	names := slices.Sorted(maps.Keys(mistakes))
 	for _, i := range random.Perm(len(names)) {
@@ -139,6 +141,7 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	before := w.entries()
 	started := w.started
 	w.api.do(func() { w.api.recreateDropped(spec) })
@@ -150,6 +153,7 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 		}
 		return
 	}
+
 	if killAfter == 0 {
 		w.converge(err)
 	}
@@ -161,6 +165,7 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 		}
 		w.violation("no warning names both %q and %s: %v", subject, author, shown.Warnings())
 	}
+
 	after := w.entries()
 	for _, entry := range before {
 		if !slices.Contains(after, entry) {
@@ -168,11 +173,13 @@ func (m *team) apply(user, file string, killAfter time.Duration) {
 			delete(m.addedBy, entry)
 		}
 	}
+
 	for _, entry := range after {
 		if m.addedBy[entry] == "" {
 			m.addedBy[entry] = user
 		}
 	}
+
 	if w.recorded == user && !slices.Contains(m.authors, user) {
 		if slices.Contains(m.revisions, file) {
 			warns("undoes", m.authors[len(m.authors)-1])

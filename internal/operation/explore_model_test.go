@@ -151,6 +151,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 		}
 		w.full = w.full || len(f.Kubernetes.Etcd.Alarms) > 0
 	}
+
 	stored := w.initialInventory()
 	for _, h := range s.input.Cluster.With(v1alpha1.ControlPlane) {
 		if _, exists := s.existing[h.Name]; exists {
@@ -158,6 +159,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 			w.machines[h.Name].facts.Kubernetes.Backups = true
 		}
 	}
+
 	w.gather()
 	apply := s.applyOperation()
 	for _, step := range s.build(t, apply, w.snapshot(apply.Needs())).Steps {
@@ -165,6 +167,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 			w.install(step)
 		}
 	}
+
 	w.faults = c.faults
 	for _, f := range c.faults {
 		if m := w.machines[f.host]; f.kind == stepFails {
@@ -204,6 +207,7 @@ func newMachine(f facts.Host) *machine {
 		k.KubeletVersion = cmp.Or(k.KubeletVersion, component.APIVersion(f), "v1.37.1")
 		k.Runtime = cmp.Or(k.Runtime, v1alpha1.Containerd)
 	}
+
 	if api := k.Manifests[apiServer+".yaml"]; api != "" {
 		for _, pod := range component.ControlPlanePods() {
 			k.Manifests[pod+".yaml"] = strings.Replace(api, apiServer, pod, 1)
@@ -212,6 +216,7 @@ func newMachine(f facts.Host) *machine {
 	if f.Docker.Bundled {
 		m.owned = append(m.owned, dockerID())
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(k.Manifests)) {
 		pod := strings.TrimSuffix(name, ".yaml")
 		m.owned = append(m.owned, manifestID(pod))
@@ -220,6 +225,7 @@ func newMachine(f facts.Host) *machine {
 			m.owned = append(m.owned, dataDirID(pod))
 		}
 	}
+
 	m.facts = f
 	m.sysctls = map[string]string{}
 	return m
@@ -246,6 +252,7 @@ func (w *clusterModel) install(step plan.Step) {
 		if !isFile {
 			continue
 		}
+
 		pod := podOf(f.ID())
 		info := w.manifests[f.Digest]
 		outdated := false
@@ -266,11 +273,13 @@ func (w *clusterModel) install(step plan.Step) {
 		case f.Path == container.ConfigPath:
 			outdated = w.rollout
 		}
+
 		m.files[f.Path] = f.Digest
 		if outdated {
 			m.files[f.Path] = "outdated"
 		}
 	}
+
 	m.files[facts.KubeletVersionFile] = k.KubeletVersion
 }
 
@@ -329,6 +338,7 @@ func (w *clusterModel) ready(host, service string) bool {
 	if !w.running(host, service) {
 		return false
 	}
+
 	switch service {
 	case facts.MainEtcd, facts.EventsEtcd:
 		return slices.Contains(w.voters(service), host) && w.quorum(service)
@@ -390,6 +400,7 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 	k.Settings = maps.Clone(k.Settings)
 	k.CAs = maps.Clone(k.CAs)
 	k.Kubelet, k.API = w.ready(host, systemd.KubeletUnit), w.ready(host, apiServer)
+
 	k.RuntimeDown = k.Runtime != "" && !w.ready(host, runtimeUnit)
 	if minor := w.machines[host].foreignContainerd; minor != "" {
 		if !k.RuntimeDown {
@@ -398,6 +409,7 @@ func (w *clusterModel) factsOf(host string) facts.Host {
 		k.Runtime = ""
 		k.RuntimeDown = false
 	}
+
 	k.Checkpoints.Down = k.Checkpoints != facts.Checkpoints{} && !k.Kubelet
 	k.Etcd, k.Events = w.etcdFacts(host, facts.MainEtcd), w.etcdFacts(host, facts.EventsEtcd)
 	return f
@@ -412,6 +424,7 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 	if m.facts.Kubernetes.Manifests[etcd+".yaml"] == "" {
 		return e
 	}
+
 	stored := m.facts.Kubernetes.EtcdOf(etcd)
 	e.InitialCluster = stored.InitialCluster
 	e.InitialClusterState = stored.InitialClusterState
@@ -421,11 +434,13 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 		e.Unhealthy = "connection refused"
 		return e
 	}
+
 	e.ID = w.members[etcd][i].ID
 	e.Learner = w.members[etcd][i].Learner
 	if e.Learner {
 		return e
 	}
+
 	for _, listed := range w.members[etcd] {
 		listed.ClientURLs = []string{hostOfMember(listed)}
 		e.Members = append(e.Members, listed)
@@ -433,6 +448,7 @@ func (w *clusterModel) etcdFacts(host, etcd string) facts.Etcd {
 			e.Leader = listed.ID
 		}
 	}
+
 	e.Quorum = w.quorum(etcd)
 	if !e.Quorum {
 		e.Unhealthy = "no leader"

@@ -37,6 +37,7 @@ func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observat
 				o.Resources[r.ID().String()] = found
 			}
 		}
+
 		for _, p := range s.Ensures {
 			if w.passes(host, p) {
 				continue
@@ -48,6 +49,7 @@ func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observat
 			}
 		}
 	}
+
 	for _, id := range w.machines[host].owned {
 		if wanted[id] {
 			continue
@@ -57,6 +59,7 @@ func (w *clusterModel) observe(host string, steps []plan.Step) resource.Observat
 			o.Running = append(o.Running, id)
 		}
 	}
+
 	if w.input.Cluster.Host(host) == nil && w.machines[host].facts.Kubernetes.Runtime != "" {
 		o.Removals = append(o.Removals, systemd.Unit{Name: systemd.KubeletUnit}.ID())
 	}
@@ -174,6 +177,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 	case drain.NodeAbsent:
 		return w.observeNode(r.API, present("registered", "yes"), slices.Contains(w.nodes(), r.Name))
 	}
+
 	w.violation("the model does not know %s", r.ID())
 	return absent, false
 }
@@ -244,6 +248,7 @@ func (w *clusterModel) passes(host string, p resource.Probe) bool {
 	if w.failsForEntry(p) {
 		return false
 	}
+
 	switch p := p.(type) {
 	case staticpod.Runs:
 		if w.machines[host].forced && time.Since(w.start) < w.forcedAt+15*time.Second {

@@ -46,6 +46,7 @@ func (f fleetShape) file(s setting, in scope) string {
 		}
 		fmt.Fprintf(&text, "- {name: cp%d, address: 10.0.0.%d, roles: [control-plane%s}\n", i, 10+i, more)
 	}
+
 	for i := 1; i <= f.workers; i++ {
 		pool := restPool
 		if i <= 2 {
@@ -53,6 +54,7 @@ func (f fleetShape) file(s setting, in scope) string {
 		}
 		fmt.Fprintf(&text, "- {name: w%d, address: 10.0.0.%d, roles: [worker], pool: %s}\n", i, 20+i, pool)
 	}
+
 	sections := map[scope][]string{in: {string(s)}}
 	sections[f.hooks] = append(sections[f.hooks], "rollout: {beforeDrain: [x], afterReady: [x]}")
 	text.WriteString("pools:\n")
@@ -124,6 +126,7 @@ func (o *operator) edit(s setting, in scope) {
 	if o.setting != "" && in == mixedPool {
 		o.canaries = 2
 	}
+
 	o.setting = s
 	o.file = o.shape.file(s, in)
 	o.input.Cluster = clustertest.LoadCluster(o.t,
@@ -151,6 +154,7 @@ func (o *operator) do(name string, command func() error) error {
 	o.faults = nil
 	o.allow = condition.Allowed{}
 	time.Sleep(bootTime)
+
 	for name, m := range o.machines {
 		m.gone = o.has(name, locksOut)
 	}
@@ -179,6 +183,7 @@ func (o *operator) cancelReboot() error {
 		if err := o.lockAndRun(CancelReboot{}); err != nil || request == nil {
 			return err
 		}
+
 		o.gather()
 		forgetCanceled(o.t.Context(), o.newChecker())
 		for host := range request.Hosts {
@@ -248,6 +253,7 @@ func (o *operator) goBack() {
 		}
 		return o.apply()
 	}
+
 	o.faults = nil
 	o.allow = condition.Allowed{}
 	o.edit("", "")
@@ -261,6 +267,7 @@ func (o *operator) goBack() {
 			o.machines[host].files[hostsDeny], o.machines[host].gone = "", false
 		}
 	}
+
 	o.converge(errors.Join(back(), o.cancelReboot()))
 	o.setting = bad
 	if left := o.storedProofs(); len(o.harmed())+len(left.Pending)+len(left.Turns)+len(left.Evictions) > 0 {

@@ -30,6 +30,7 @@ func pacedScenario(t *testing.T, topology string, command exploredCommand) *scen
 	for host, pool := range pools {
 		r.File = strings.Replace(r.File, "{name: "+host+",", "{name: "+host+", pool: "+pool+",", 1)
 	}
+
 	r.File += "pools:\n- {name: a, labels: {topology.kubernetes.io/zone: a}}\n" +
 		"- {name: b, labels: {topology.kubernetes.io/zone: b}}\n" +
 		"rollout: {maxUnavailable: 100%, canaryPause: 1m, oneZoneAtATime: true, beforeDrain: [x], afterReady: [x]}\n"
@@ -58,6 +59,7 @@ func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error
 	time.Sleep(time.Second + time.Duration(hash(id.String())%uint64(9*time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.notePlanned(id)
 	w.hooksRun = append(w.hooksRun, id.String())
 	w.worked[id] = true
@@ -81,6 +83,7 @@ func (m modelTurns) RecordTurn(ctx context.Context, host string, t *facts.OpenTu
 	c := m.w.input.Cluster
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	h := c.Host(host)
 	open := slices.Sorted(maps.Keys(m.OpenTurns()))
 	for _, other := range open {
@@ -88,6 +91,7 @@ func (m modelTurns) RecordTurn(ctx context.Context, host string, t *facts.OpenTu
 			w.violation("%s takes its turn before afterReady has succeeded for %s", host, other)
 		}
 	}
+
 	inPool := func(other string) bool { return c.Host(other).Pool == h.Pool }
 	if limit := c.RolloutOf(*h).AtOnce(countHosts(cluster.Names(c.Hosts), inPool)); countHosts(open, inPool) > limit {
 		w.violation("%v are in their turns, but the pool of %s allows %d", open, host, limit)

@@ -97,6 +97,7 @@ func (m *podModel) replicate(a *modelApp) {
 		if len(own) > a.desired[revision] {
 			a.delete(own[max(0, slices.IndexFunc(own, func(p *corev1.Pod) bool { return !kube.IsPodReady(p) }))])
 		}
+
 		for range a.desired[revision] - len(own) {
 			m.created++
 			name := fmt.Sprint(owner, "-", m.created)
@@ -124,6 +125,7 @@ func (w *clusterModel) runPod(a *modelApp, pod *corev1.Pod) {
 		pod.Spec.NodeName = w.schedule(a)
 		pod.Status.StartTime = &metav1.Time{Time: w.pods.now}
 	}
+
 	pod.Status = (corev1.PodStatus{StartTime: pod.Status.StartTime})
 	switch {
 	case pod.Spec.NodeName == "":
@@ -233,6 +235,7 @@ func (m *podModel) unqueue(node string) {
 func (w *clusterModel) evict(d drain.Drain) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	m := w.pods
 	residents, err := replicas.Survey(m.leaving(d.Node), m.Workload, d.Limit(), m.now)
 	keeper := d.Keeper(residents, func(warning string) { w.note("warning: %s", warning) })
@@ -253,6 +256,7 @@ func (w *clusterModel) evict(d drain.Drain) error {
 			err = errKilled
 		}
 	}
+
 	w.machines[d.Node].drained = err == nil
 	return err
 }

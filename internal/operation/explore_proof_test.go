@@ -127,6 +127,7 @@ func (f modelFleet) Query(_ context.Context, host string, r resource.Report, res
 		if !f.ready(host, server) {
 			return errors.New(server + " does not respond")
 		}
+
 		switch r := r.(type) {
 		case testpod.Node:
 			*result.(*testpod.NodeState) = f.nodeState(r)
@@ -152,6 +153,7 @@ func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {
 	if !w.nodeReady(r.Name) {
 		s.NotReady = condition.New(condition.NotReady, "", "the node is not Ready")
 	}
+
 	broken := w.has(r.Name, breaksApplication)
 	if probe := &w.slowProbe; probe.node == r.Name {
 		s.ProbeTime = 33 * time.Second
@@ -162,6 +164,7 @@ func (w *clusterModel) nodeState(r testpod.Node) testpod.NodeState {
 	} else if probe.node != "" {
 		return s
 	}
+
 	switch uid := fmt.Sprint("app-", m.deletedPods); {
 	case !broken:
 		s.Stable = []string{uid}

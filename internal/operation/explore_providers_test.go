@@ -37,6 +37,7 @@ func newProviderScenario(t *testing.T, r alltest.Recorded) *scenario {
 		c.Applications.Manifests = append(c.Applications.Manifests,
 			application.Manifest{Manifest: m, Objects: []application.Object{{JSON: object}}})
 	}
+
 	c.Applications.Collected = &application.Collected{Images: []application.Image{{Name: "example.com/cni:1",
 		Manifests: map[string]string{clustertest.Everything().Platform: resource.DigestOf(nil)},
 		Users:     []string{"cni"}, ControlPlanes: true}}}
@@ -56,6 +57,7 @@ func (w *clusterModel) failsForEntry(p resource.Probe) bool {
 		noDNS = noDNS || m.files[workFile("manifest web")] == breaksDNS ||
 			m.files[workFile(manifests.RemovedStep)] == breaksDNS
 	}
+
 	switch p := p.(type) {
 	case workload.Provided:
 		return !network
@@ -87,17 +89,20 @@ func TestOneApplyInstallsOrRepairsAProvidedNetwork(t *testing.T) {
 				if err := plan.Check(w.round.Steps, w.round.Groups); err != nil {
 					t.Fatal(err)
 				}
+
 				w.converge(w.apply())
 				crds := w.firstStart("manifest crds")
 				cni := w.firstStart("manifest cni")
 				if crds < 0 || cni < crds || w.firstStart("manifest web") < cni {
 					w.violation("want crds, cni and web, in this order")
 				}
+
 				for _, h := range s.input.Cluster.Nodes() {
 					if drain := w.firstStart("drain " + h.Name); drain >= 0 && drain < cni {
 						w.violation("%s is drained without a network", h.Name)
 					}
 				}
+
 				if strings.Contains(w.history(), "but still unhealthy") {
 					w.violation("a step waited for the network before it was applied")
 				}
@@ -206,11 +211,13 @@ func TestDroppingAProviderNeedsAnOverride(t *testing.T) {
 		}
 		return ""
 	}
+
 	v.History = v.History.Begin(history.Run{}, []byte("first"), c.Cluster)
 	c.Manifests[2].Provides, c.Applications.Manifests[2].Provides = "", ""
 	if got := refusal(); got != "" {
 		t.Errorf("removing only the provides line is refused: %s", got)
 	}
+
 	v.History = v.History.Begin(history.Run{}, []byte("second"), c.Cluster).Converged(c.Cluster)
 	c.Manifests = nil
 	c.Applications = application.Set{}

@@ -70,6 +70,7 @@ func (c rebootCommand) try(w *clusterModel) {
 		m.facts.Reboot.Needed = slices.Contains(c.hosts, name)
 		m.cordoned = name == c.cordoned
 	}
+
 	// A host that is down from the start is skipped by --needed, with a warning.
 	skipped := c.scope == facts.RebootNeeded && slices.ContainsFunc(c.hosts, w.lost)
 	unclosed, err := c.runOnce(w)
@@ -77,6 +78,7 @@ func (c rebootCommand) try(w *clusterModel) {
 	w.heal()
 	time.Sleep(bootTime)
 	c.checkReported(w)
+
 	switch {
 	case unclosed:
 		err = w.lockAndRun(CancelReboot{})
@@ -86,6 +88,7 @@ func (c rebootCommand) try(w *clusterModel) {
 	if err == nil && skipped {
 		_, err = c.runOnce(w)
 	}
+
 	c.checkFinished(w, err, 1)
 	if faultless && c.scope == facts.RebootAll {
 		_, err = c.runOnce(w)
@@ -107,6 +110,7 @@ func (c rebootCommand) checkFinished(w *clusterModel, err error, times int) {
 	if err != nil {
 		w.violation("the reboot does not converge: %v", err)
 	}
+
 	for name, m := range w.machines {
 		reboots := 0
 		commands := 0
@@ -120,6 +124,7 @@ func (c rebootCommand) checkFinished(w *clusterModel, err error, times int) {
 			w.violation("%s ends with %+v", name, m.rebootState)
 		}
 	}
+
 	if w.gather(); preflight.PendingReboot(w.input.Cluster, w.gathered) != nil {
 		w.violation("the request ends unfinished")
 	}
@@ -184,6 +189,7 @@ func (a *action) checkReadyToReboot() {
 	if a.m.registered && !a.m.cordoned && !a.m.rebootCordon {
 		a.violation("%s runs, but the node is not cordoned", a.step)
 	}
+
 	k := a.gathered[host].Kubernetes
 	drainable := transition.PodsCanMove(c, *c.Host(host)) && k.Kubelet && !k.RuntimeDown
 	announced := slices.ContainsFunc(a.round.Findings, func(f plan.Finding) bool {
@@ -192,12 +198,14 @@ func (a *action) checkReadyToReboot() {
 	if a.m.registered && !a.m.drained && (drainable || !announced) {
 		a.violation("%s runs, but the node is not drained", a.step)
 	}
+
 	recorded := 0
 	for _, h := range c.CoreHosts() {
 		if r := a.machines[h.Name].facts.Reboot.Request; r != nil && !r.Closed {
 			recorded++
 		}
 	}
+
 	if 2*recorded <= len(c.CoreHosts()) {
 		a.violation("%s runs, but only %d hosts have the request on record", a.step, recorded)
 	}
@@ -236,18 +244,21 @@ func TestUnfinishedReboot(t *testing.T) {
 			!w.machines["w1"].rebootCordon || w.machines["w1"].reboots+w.machines["w2"].reboots > 0 {
 			t.Fatalf("a failed command does not stop the reboot: %v\n%s", err, w.history())
 		}
+
 		const advice = `"kubewright node reboot --all --run COMMAND"`
 		if !slices.ContainsFunc(w.plan().Problems, func(f plan.Finding) bool {
 			return strings.Contains(f.Message, "still to do: w1, w2") && strings.Contains(f.Remedy, advice)
 		}) {
 			t.Errorf("the plan does not name the reboot: %v", w.plan().Problems)
 		}
+
 		for _, other := range []rebootCommand{{scope: facts.RebootAll},
 			{scope: facts.RebootNamed, hosts: []string{"w2"}, run: "update"}} {
 			if _, err := other.runOnce(w); err == nil || !strings.Contains(err.Error(), advice) {
 				t.Errorf("%+v: got %v", other, err)
 			}
 		}
+
 		err := w.lockAndRun(CancelReboot{})
 		if w.gather(); err != nil || w.machines["w1"].rebootCordon ||
 			preflight.PendingReboot(w.input.Cluster, w.gathered) != nil {

@@ -51,6 +51,7 @@ func (c recoverCommand) run(w *clusterModel) error {
 	if err != nil {
 		return err
 	}
+
 	w.reachedByRecovery = w.gathered
 	if !effects.Again || !w.planOf(op.at(restartNormally)).Empty() {
 		err = w.run(op)

@@ -50,11 +50,13 @@ func (c resetCommand) run(w *clusterModel) {
 	if err != nil && len(w.faults) == 0 && !c.refused && c.foreign == "" {
 		w.violation("the reset does not converge: %v", err)
 	}
+
 	goesOn := !c.refused && w.holdsLocks() && !w.suffers(runIsKilled, runIsInterrupted)
 	if goesOn && slices.ContainsFunc(w.round.Steps,
 		func(s plan.Step) bool { return strings.HasPrefix(s.Name, "drain ") }) {
 		goesOn = false // the run ended with a failed drain
 	}
+
 	for _, name := range hosts {
 		fails := name == c.foreign || slices.ContainsFunc(w.faults, func(f injection) bool {
 			return f.host == name && (f.kind == hostIsLost || f.kind == stepFails)
@@ -78,17 +80,20 @@ func (a *action) checkReset(host string) {
 	if id := a.m.facts.Identity.Cluster; id != "" && id != modelClusterID {
 		a.violation("%s resets a host of another cluster", a.step)
 	}
+
 	c := a.input.Cluster
 	someStay := slices.ContainsFunc(c.Hosts, func(h v1alpha1.Host) bool { return !slices.Contains(op.Hosts, h.Name) })
 	if someStay && a.m.registered && !a.m.drained && a.apiReady() && a.ready(host, systemd.KubeletUnit) &&
 		a.ready(host, runtimeUnit) && !a.m.pinned {
 		a.violation("%s resets a running node that was not drained", a.step)
 	}
+
 	for etcd := range a.m.data {
 		if someStay && a.member(etcd, host) >= 0 {
 			a.violation("%s resets a member of %s that the remaining cluster lists", a.step, etcd)
 		}
 	}
+
 	core := func(name string) bool {
 		return slices.ContainsFunc(c.CoreHosts(), func(h v1alpha1.Host) bool { return h.Name == name })
 	}

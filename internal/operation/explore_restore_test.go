@@ -53,6 +53,7 @@ func (c restoreCommand) try(w *clusterModel) {
 	if err != nil {
 		err = c.run(w)
 	}
+
 	for _, h := range w.input.Cluster.EtcdHosts() {
 		if by := w.machines[h.Name].restoredBy; err == nil && (by == "" || by != w.restored.id) {
 			w.violation("the restore reports success, but %s has the data of restore %q", h.Name, by)
@@ -71,6 +72,7 @@ func (restoreCommand) run(w *clusterModel) error {
 	for name := range w.existing {
 		then.Hosts = append(then.Hosts, facts.InventoryHost{Name: name})
 	}
+
 	content, err := json.Marshal(then)
 	if err := errors.Join(err, w.lock(core)); err != nil {
 		return err
@@ -78,6 +80,7 @@ func (restoreCommand) run(w *clusterModel) error {
 	opened := openedBackup{Archive: &backup.Archive{Info: backup.Info{Name: "nightly", ClusterID: modelClusterID},
 		Files: map[string]backup.File{protocol.InventoryFile: {Content: content}}}}
 	w.restored.attempts++
+
 	op, _ := Restore{Apply: w.applyOperation()}.begin(w.snapshot(engine.Needs{Leaving: true}), opened,
 		fmt.Sprint("restore-", w.restored.attempts))
 	if err := w.run(op); err != nil {
@@ -130,11 +133,13 @@ func (a *action) startRestoredMember() {
 	if a.restored.id == id {
 		return
 	}
+
 	for name, m := range a.machines {
 		if a.withinReach(name) && m.facts.Kubernetes.Manifests["etcd.yaml"] != "" && m.restoredBy != id {
 			a.violation("%s starts a restored member while the member on %s has the old data", a.step, name)
 		}
 	}
+
 	a.members[facts.MainEtcd] = nil
 	a.restored.id = id
 	a.restored.otherNodes = []string{staleNode, foreignNode}
@@ -176,6 +181,7 @@ func TestResumedRestoreStopsAFormerHostThatCameBack(t *testing.T) {
 			}
 		})
 	}
+
 	if resumed == 0 {
 		t.Error("no restore was resumed")
 	}

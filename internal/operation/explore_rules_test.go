@@ -47,6 +47,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	if !w.round.repairs[step] {
 		w.checkPrerequisites(step, "stops "+service)
 	}
+
 	var peers []string
 	needed := 0
 	switch service {
@@ -59,6 +60,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	default:
 		return
 	}
+
 	if n := countHosts(peers, func(peer string) bool { return peer != host && w.ready(peer, service) }); n < needed {
 		w.violation("%s stops %s while it is ready on only %d other hosts", step, service, n)
 	}
@@ -90,6 +92,7 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 	if h == nil || !w.round.applies() || !w.ready(node, systemd.KubeletUnit) {
 		return
 	}
+
 	var others []string
 	for _, other := range w.input.Cluster.Hosts {
 		if other.Name != node && w.machines[other.Name].drained && cluster.GroupOf(other) == cluster.GroupOf(*h) &&
@@ -97,6 +100,7 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 			others = append(others, other.Name)
 		}
 	}
+
 	if len(others) >= w.atOnce(node) {
 		w.violation("%s runs while %v are drained", step, others)
 	}
@@ -139,6 +143,7 @@ func (w *clusterModel) converge(err error) {
 			w.violation("%s ends with the voters %v", e.Name, got)
 		}
 	}
+
 	for _, h := range c.Hosts {
 		m := w.machines[h.Name]
 		if m.forced || m.facts.Kubernetes.Restoring != nil {

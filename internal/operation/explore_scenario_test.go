@@ -79,12 +79,14 @@ func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *
 	if variant == "" {
 		return s.newBuild(op, v, false)
 	}
+
 	hosts := map[string]facts.Host{}
 	proofs := proof.Stored(v.Cluster, v.Hosts)
 	for name, f := range v.Hosts {
 		f.Proofs = facts.Proofs{} // its serial would make every key unique
 		hosts[name] = f
 	}
+
 	d, _ := v.Details.(details)
 	key, err := json.Marshal([]any{variant, hosts, v.Skipped, d.nodes, v.Leaving, proofs.Pending, proofs.Turns})
 	if err != nil {
@@ -141,6 +143,7 @@ func (b *build) prerequisites(id plan.StepID) map[plan.StepID]bool {
 		if s == nil {
 			return
 		}
+
 		for _, c := range s.Requires {
 			if c.Mostly || c.Ended || c.Needed() < len(c.Of) {
 				continue
@@ -211,6 +214,7 @@ func modelledResources(step plan.Step) []resource.Resource {
 			kept = append(kept, r)
 		}
 	}
+
 	if len(step.Resources) > 0 {
 		kept = append(kept, otherWork(step.StepID))
 	}

@@ -41,6 +41,7 @@ func TestCommandSequences(t *testing.T) {
 			if testing.Short() {
 				seeds /= 8
 			}
+
 			for seed := range seeds {
 				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 					defer clear(s.builds) // few rounds recur, and they are large
@@ -90,6 +91,7 @@ func (o *operator) randomCommand(random *rand.Rand) {
 	case 5:
 		o.accept()
 	}
+
 	switch random.IntN(8) {
 	case 0, 1:
 		_ = o.apply(host, other)

@@ -50,9 +50,11 @@ func (w *sharedCluster) applyAs(user, file string, killAfter time.Duration) (sho
 			w.histories[h.Name] = nil
 		}
 	}
+
 	for _, m := range w.machines { // the model does not compare the content of the stored file
 		delete(m.files, otherWork(plan.StepID{Name: "cluster file"}).Path)
 	}
+
 	clear(w.builds)
 	warn := func(message string) { w.violation("%s", message) }
 	w.op, w.store = Apply{File: []byte(file), Components: w.components, Limit: w.limit}, revisions.New(w, warn)
@@ -64,6 +66,7 @@ func (w *sharedCluster) applyAs(user, file string, killAfter time.Duration) (sho
 	if err := w.lock(c.CoreHosts()); err != nil {
 		w.t.Fatal(err)
 	}
+
 	_, err = engine.Loop{Target: w, Events: w.record,
 		Recorder: &engine.Recorder{Run: history.Run{User: user}, Spec: c.Cluster, Store: w.store, Fence: w, Warn: warn},
 		Hooks: engine.Hooks{Confirm: func(p *plan.Plan) error {

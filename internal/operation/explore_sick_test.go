@@ -59,6 +59,7 @@ func largeScenario(t *testing.T) *scenario {
 	if err != nil || len(spec.Hosts) != 209 {
 		t.Fatalf("the example does not have 209 hosts: %v", err)
 	}
+
 	usual := alltest.Topologies(t)["running, upgrade with dedicated etcd"].Is
 	r := alltest.Recorded{Is: map[string]facts.Kubernetes{}}
 	main := map[string]string{}
@@ -77,6 +78,7 @@ func largeScenario(t *testing.T) *scenario {
 			main[h.Name] = h.Address
 		}
 	}
+
 	r.File += `etcd: {events: {hosts: ["events[1-3]"]}}` + "\nrollout: {maxSkipped: 2%}\nkubernetesVersion: " +
 		newerVersion + "\n"
 	alltest.WithEtcdMembers(r.Is, main)
@@ -106,6 +108,7 @@ func TestLargeFleetWithSickWorkers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	for seed := range *largeSeeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -136,6 +139,7 @@ func (o *operator) maintainLargeFleet(random *rand.Rand) {
 			m.inactive[systemd.KubeletUnit] = true
 			continue
 		}
+
 		down = append(down, name)
 	}
 	apps := []*modelApp{{name: "pair", replicas: 2, start: 30 * time.Second},
@@ -189,6 +193,7 @@ func TestSkipping(t *testing.T) {
 			o.violation("skipped %q, want %q", o.skipped, want)
 		}
 	}
+
 	for name, commands := range map[string]func(*operator){
 		"above the budget, none is skipped, but exclusions do not count": func(o *operator) {
 			o.edit(one+harmlessKubelet, wholeCluster)
@@ -259,6 +264,7 @@ func TestSkipping(t *testing.T) {
 			o.machines["w2"].gone = true
 			_, err = all.runOnce(o.clusterModel)
 			o.failsWith(err, "--exclude w2")
+
 			o.excluded = []string{"w2"}
 			_, err = all.runOnce(o.clusterModel)
 			o.succeeds(err)

@@ -69,6 +69,7 @@ func (o modelledOperation) Next(v engine.Snapshot) (engine.Round, error) {
 			w.violation("%s has the key %q, want %q", s.StepID, s.Key(), stored)
 		}
 	}
+
 	w.note("%T plans %d steps", o.Operation, len(b.Steps))
 	next := b.Round
 	if next.Then != nil {
@@ -117,6 +118,7 @@ func (w *clusterModel) run(op engine.Operation) error {
 			defer cancel()
 		}
 	}
+
 	loop := engine.Loop{Target: w, Events: w.record, Hooks: w.hooks(op)}
 	switch op.(type) {
 	case adopt.Stage, adopt.Abort: // the user has typed the cluster's name
@@ -195,15 +197,18 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 			missing[name] = name + ": no route to host"
 		}
 	}
+
 	for _, h := range c.Hosts {
 		connect(h.Name, v.Hosts, v.Missing)
 	}
+
 	v.ID, v.Conflicts = inventory.Identify(c, v.Hosts, modelClusterID)
 	for name := range inventory.NotInFile(c, v.Hosts, needs.Forget) {
 		if slices.Contains(needs.Former, name) {
 			connect(name, v.Former, v.FormerMissing)
 		}
 	}
+
 	if needs.Leaving {
 		left := inventory.HostsToRemove(c, v.Hosts, needs.Forget)
 		for _, name := range slices.Sorted(maps.Keys(left)) {
@@ -215,6 +220,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 			v.Leaving = append(v.Leaving, l)
 		}
 	}
+
 	nodes := lists.Map(w.nodes(), func(name string) kubenode.NodeFound {
 		n := kubenode.NodeFound{Name: name}
 		if m := w.machines[name]; m != nil {
@@ -224,6 +230,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 		}
 		return n
 	})
+
 	d := details{keys: w.input.Keys, external: w.input.External}
 	if needs.Nodes {
 		v.Nodes = nodes
@@ -279,6 +286,7 @@ func (w *clusterModel) record(v event.Event) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	id := plan.StepID{Host: v.Host, Name: v.Step}
 	switch v.Kind {
 	case event.StepStarted:

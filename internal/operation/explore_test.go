@@ -40,6 +40,7 @@ func TestFailures(t *testing.T) {
 			}
 		})
 	}
+
 	for name, c := range exploredCommands() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -151,6 +152,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	if baseline == nil {
 		return nil
 	}
+
 	var singles []injection
 	_, applies := baseline.command.(applyCommand)
 	for _, id := range baseline.planned {
@@ -163,6 +165,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 			singles = append(singles, injection{kind: changeBreaks, host: id.Host, subject: id.Name})
 		}
 	}
+
 	for _, host := range slices.Sorted(maps.Keys(baseline.machines)) {
 		for _, at := range baseline.moments(random, 2) {
 			singles = append(singles, injection{kind: hostIsLost, host: host, at: at})
@@ -173,9 +176,11 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 			}
 		}
 	}
+
 	for _, at := range baseline.moments(random, 4)[1:] {
 		singles = append(singles, injection{kind: runIsKilled, at: at})
 	}
+
 	if !applies || *exhaustive {
 		for _, at := range baseline.moments(random, 6)[1:] {
 			singles = append(singles, injection{kind: runIsInterrupted, at: at})
@@ -185,6 +190,7 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	for _, f := range singles {
 		cases = append(cases, []injection{f})
 	}
+
 	pairs := 5
 	switch {
 	case *exhaustive:
@@ -192,9 +198,11 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	case applies:
 		pairs = 15
 	}
+
 	for range pairs {
 		cases = append(cases, []injection{singles[random.IntN(len(singles))], singles[random.IntN(len(singles))]})
 	}
+
 	// Random pairs of faults rarely hit the same service twice, which is when quorum is at stake, so add such pairs
 	// explicitly.
 	for _, service := range []string{scheduler, apiServer, systemd.KubeletUnit} {
@@ -235,6 +243,7 @@ func TestRepairsGoOnBesideAFailure(t *testing.T) {
 			faults = append(faults, injection{kind: stepFails, host: id.Host, subject: id.Name})
 		}
 	}
+
 	faults = append(faults, injection{kind: hostIsLost, host: "cp3"}, injection{kind: hostIsLost, host: "w1"})
 	for _, f := range faults {
 		t.Run(f.String(), func(t *testing.T) {

@@ -134,6 +134,7 @@ func TestKnownWorkloads(t *testing.T) {
 		o.pods.nodes = []string{"w1", "w2"}
 		return a
 	}
+
 	for name, commands := range map[string]func(*operator){
 		"failing replacements stop the drain however often it runs": func(o *operator) {
 			a := onW1(o, 2)

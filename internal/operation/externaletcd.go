@@ -23,6 +23,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 	if !o.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
 	}
+
 	x.Found = map[string]etcd.ExternalFound{}
 	var mu sync.Mutex
 	var failed []plan.Finding
@@ -33,6 +34,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		}
 		limited, cancel := context.WithTimeout(ctx, externalTime)
 		defer cancel()
+
 		client, err := o.session.Fleet().Connected(limited, name)
 		if err != nil {
 			return // the host's own steps report the error
@@ -42,6 +44,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		if machine != nil {
 			reports = append(reports, *machine)
 		}
+
 		said, err := client.Look(limited, reports)
 		var found etcd.ExternalFound
 		if err == nil {
@@ -53,6 +56,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 				_ = said.Get(machine.ID(), &found.Machine)
 			}
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {

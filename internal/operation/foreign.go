@@ -23,6 +23,7 @@ func ExcludeForeignHosts(s *engine.Session) {
 	if !slices.ContainsFunc(c.CoreHosts(), own) {
 		return
 	}
+
 	for {
 		foreign := inventory.FindForeign(c, hosts, slices.Sorted(maps.Keys(hosts)))
 		if len(foreign.Hosts) == 0 {

@@ -30,6 +30,7 @@ func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
 					"first", name)
 		}
 	}
+
 	r, err := forgetRound(v, f.Hosts, nil)
 	for _, name := range f.Hosts {
 		r.Removes = append(r.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
@@ -62,6 +63,7 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 	if err != nil {
 		return engine.Round{}, err
 	}
+
 	r := engine.Round{
 		Findings: slices.Concat(v.RefusedRenames, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)),
 		Partial: engine.Partial{Minor: true, Explain: func(err error) error {
@@ -69,6 +71,7 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 				strings.Join(names, ", "), err)
 		}},
 	}
+
 	named := func(h facts.InventoryHost) bool { return slices.Contains(names, h.Name) }
 	for _, s := range steps {
 		stored := v.Hosts[s.Host].Inventory

@@ -95,6 +95,7 @@ func (h History) Compare(ctx context.Context, number, against int) (Comparison, 
 	if against == 0 && number > h.store.Log().Revisions[0].Number {
 		against = number - 1
 	}
+
 	var old StoredConfig
 	if err == nil && against != 0 {
 		old, err = h.File(ctx, against)

@@ -33,6 +33,7 @@ func (o *simOperator) withFile(text string) options {
 	for _, h := range o.fleet.spec.Hosts {
 		file += fmt.Sprintf("- {name: %s, address: %s, roles: %s}\n", h.Name, h.Address, h.Roles)
 	}
+
 	p := o.options(1)
 	p.File = []byte(file + text)
 	p.Holder.Who = o.id
@@ -78,6 +79,7 @@ func (f *simFleet) wantHistory(host, want string) {
 				f.t.Errorf("%s: %v", host, err)
 			}
 		}
+
 		if strings.Join(got, " ") != want {
 			f.t.Errorf("%s has the history %s, want %s", host, got, want)
 		}
@@ -172,12 +174,14 @@ func TestFileOfAnEarlierReleaseIsInheritedUntilAnApplySucceeds(t *testing.T) {
 		for _, h := range f.hosts {
 			h.must(h.machine.Env(nil).Files.RemoveAll(protocol.HistoryDir))
 		}
+
 		f.wantHistory("c0", "1::imported")
 		killed := f.operator("ann")
 		_ = apply(atFirstStep(killed.withFile(""), func() { killed.kill(false) }))
 		if c := f.storedSettings().Inherited; c == nil || len(c.Charts) != 1 {
 			t.Errorf("after a killed apply, the inherited file is %+v", c)
 		}
+
 		f.applyFile("bob", "")
 		if f.storedSettings().Inherited != nil {
 			t.Error("the file is still inherited")
@@ -194,6 +198,7 @@ func TestFullDiskOnlyWarnsAboutTheHistory(t *testing.T) {
 			}
 			return nil
 		}
+
 		var heard listener
 		p := f.operator("ann").withFile("")
 		p.Events = heard.record
@@ -224,6 +229,7 @@ func TestComparisonsHideChartValues(t *testing.T) {
 			if c, err := h.Compare(f.t.Context(), 3, 0); err != nil || c.Against != 2 || c.Equal || len(c.Lines) > 0 {
 				t.Errorf("from 2 to 3: %+v, %v", c, err)
 			}
+
 			if c, err := h.Compare(f.t.Context(), 1, 0); err != nil || !slices.Contains(c.Lines, "+name: sim") {
 				t.Errorf("the first revision: %+v, %v", c, err)
 			}
@@ -269,6 +275,7 @@ func TestRunStopsIfAnotherChangedTheClusterSinceItPlanned(t *testing.T) {
 						before, _ = f.written()
 						return err
 					})
+
 					_, stopped := errors.AsType[*run.SupersededError](err)
 					after, _ := f.written()
 					if (c.want == "" && err != nil) ||
@@ -312,6 +319,7 @@ func TestOlderKubewrightReadsButChangesNothing(t *testing.T) {
 		if err := errors.Join(apply(as("ann", "v0.2.0")), apply(as("developer", "(devel)"))); err != nil {
 			t.Fatal(err)
 		}
+
 		before, _ := f.written()
 		f.inSession(as("bob", "v0.1.0"), func(s *session) {
 			if p, err := s.Plan(f.t.Context()); err != nil || !strings.Contains(fmt.Sprint(p.Problems), "(v0.2.0)") {
@@ -326,6 +334,7 @@ func TestOlderKubewrightReadsButChangesNothing(t *testing.T) {
 		if after, last := f.written(); after != before {
 			t.Errorf("the older version wrote to %s", last)
 		}
+
 		back := as("cyd", "v0.1.0")
 		back.AllowOlder = true
 		if err := errors.Join(apply(back), apply(as("dee", "v0.1.0"))); err != nil {

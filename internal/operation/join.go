@@ -36,6 +36,7 @@ func Join(ctx context.Context, s *engine.Session, ttl time.Duration) (JoinInfo, 
 		if err != nil {
 			return fmt.Errorf("reading the CA certificate: %w", err)
 		}
+
 		made, err := client.Join(ctx, kubeapi.JoinToken{API: api, TTL: ttl})
 		if err == nil {
 			err = checkJoinToken(from.Name, made.Token)
@@ -65,6 +66,7 @@ func joinInstructions(c *cluster.Cluster, from string, pins []string, made kubea
 	for _, pin := range pins {
 		command += " --discovery-token-ca-cert-hash " + pin
 	}
+
 	j := JoinInfo{Command: command, Until: made.Until}
 	as := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.Worker}}
 	switch addresses := c.EndpointAddresses(as); {

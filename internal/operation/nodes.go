@@ -53,6 +53,7 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, err
 	}
+
 	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
 		Resources: []resource.Resource{drain.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}

@@ -72,6 +72,7 @@ func newSingleHost(t *testing.T) *singleHost {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	spec, err := v1alpha1.Parse("cluster.yaml",
 		[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\napiServer: {port: "+port+
 			"}\nhosts:\n- {name: c1, address: c1.example.com, internalAddresses: ["+host+
@@ -83,6 +84,7 @@ func newSingleHost(t *testing.T) *singleHost {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	env := c.machine.Env(nil)
 	for path, content := range map[string]string{"/etc/kubernetes/admin.conf": string(c.api.Kubeconfig),
 		bootFile: "boot 1\n"} {
@@ -90,10 +92,12 @@ func newSingleHost(t *testing.T) *singleHost {
 			t.Fatal(err)
 		}
 	}
+
 	for _, name := range []string{"c1", "w1"} {
 		c.api.Put(`{apiVersion: v1, kind: Node, metadata: {name: ` + name +
 			`}, status: {allocatable: {pods: "110"}, conditions: [{type: Ready, status: "True"}]}}`)
 	}
+
 	var serving sync.WaitGroup
 	c.Session, err = operation.Open(t.Context(), engine.Options{
 		Cluster: model, Holder: agent.Holder{Run: "run 1"},
@@ -170,6 +174,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 	if _, err := (operation.Apply{}).Run(t.Context(), c.Session, agree); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{"waiting for the Pod network: no API server is ready"}
 	if got := c.eventTexts(event.Note); !slices.Equal(got, want) {
 		t.Errorf("got notes %q", got)
@@ -190,6 +195,7 @@ func TestDrainANode(t *testing.T) {
 	if before["path "+files.IdentityPath] == "" {
 		t.Fatalf("apply did not write the identity file: %v", before)
 	}
+
 	c.api.Put(
 		`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a,
 		ownerReferences: [{controller: true, apiVersion: apps/v1, kind: ReplicaSet, name: x, uid: x}]},
@@ -209,6 +215,7 @@ func TestDrainANode(t *testing.T) {
 	if err := operation.Drain("w1", time.Minute).Run(t.Context(), c.Session, ask); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{"c1 cordon w1: cordoned: no → yes", "c1 drain w1: cordoned: no → yes",
 		"c1 drain w1: Pods: 1 (default/a) → moved to other nodes"}
 	if !slices.Equal(words, want) {
@@ -218,17 +225,20 @@ func TestDrainANode(t *testing.T) {
 		c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: "a"}) != nil {
 		t.Errorf("after the drain, the node has annotations or still has its Pod: %v", n)
 	}
+
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); !cordoned {
 		t.Error("the node is not cordoned")
 	}
 	if got := c.eventTexts(event.StepDone); len(got) == 0 || got[len(got)-1] != "c1 drain w1" {
 		t.Errorf("got StepDone events %q", got)
 	}
+
 	for name, state := range before {
 		if now := c.machine.State()[name]; now != state {
 			t.Errorf("%s was %s and is %s", name, state, now)
 		}
 	}
+
 	// A second drain has nothing to do.
 	if err := operation.Drain("w1", time.Minute).Run(t.Context(), c.Session, ask); err != nil || len(words) > 0 {
 		t.Errorf("the second plan shows %q, %v", words, err)
@@ -254,6 +264,7 @@ func TestDrainThatFails(t *testing.T) {
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); cordoned {
 		t.Error("a declined drain cordoned the node")
 	}
+
 	err := operation.Drain("w1", time.Second).Run(t.Context(), c.Session, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
 		"drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
@@ -274,6 +285,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
+
 	c.onEvent = func(v event.Event) {
 		if v.Kind == event.ResourceProgress {
 			interrupt()
@@ -307,6 +319,7 @@ func TestJoin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, port, _ := net.SplitHostPort(c.api.Address)
 	form := regexp.MustCompile(
 		fmt.Sprintf(
@@ -316,6 +329,7 @@ func TestJoin(t *testing.T) {
 	if parts == nil || j.Hosts != "127.0.0.1 api.prod.internal" || time.Until(j.Until) > time.Hour {
 		t.Fatalf("got %+v", j)
 	}
+
 	if c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "bootstrap-token-" +
 		parts[1]}) == nil {
 		t.Error("the token's Secret does not exist")
@@ -325,6 +339,7 @@ func TestJoin(t *testing.T) {
 			t.Errorf("an event leaks the token: %v", v)
 		}
 	}
+
 	if c.locked {
 		t.Error("Join took a lock")
 	}

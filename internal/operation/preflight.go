@@ -64,6 +64,7 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
 		return []plan.Finding{{Warning: true, Message: "cannot check whether the nodes can be drained: " + failure}}
 	}
+
 	var list []plan.Finding
 	for _, o := range obstacles {
 		list = append(list, plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy})
@@ -123,6 +124,7 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 	if len(probers) == 0 {
 		return nil, nil
 	}
+
 	probe := loadbalancer.EndpointProbe(o.Cluster)
 	var mu sync.Mutex
 	unhealthy := map[string]string{}
@@ -132,6 +134,7 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 		}
 		limited, cancel := context.WithTimeout(ctx, endpointProbeTime)
 		defer cancel()
+
 		client, err := o.session.Fleet().Connected(limited, name)
 		if err != nil {
 			return // the host's own steps report the error
@@ -141,6 +144,7 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 		if found == nil && err != nil {
 			why = err.Error()
 		}
+
 		if why != "" {
 			mu.Lock()
 			defer mu.Unlock()

@@ -33,6 +33,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	var failed []plan.Finding
 	for i, v := range verdicts {
 		switch {
@@ -45,6 +46,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 				`Check the settings and the ports of the entry with "provides: network"`))
 		}
 	}
+
 	if len(failed) == 0 {
 		return nil
 	}

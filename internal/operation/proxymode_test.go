@@ -58,11 +58,13 @@ func TestProxyModeIsAPrerequisite(t *testing.T) {
 						f.Kubernetes = plane
 					}
 				}
+
 				f.Kubernetes.DefaultIPTables = strings.Contains(c.remember, h.Name)
 				if !strings.Contains(c.unreachable, h.Name) {
 					w.Hosts[h.Name] = f
 				}
 			}
+
 			w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(w.Cluster, w.Hosts)
 			steps, _ := all.Standard(clustertest.Everything())(w)
 			for _, s := range steps {

@@ -62,6 +62,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 			return engine.Round{}, fmt.Errorf("no host was rebooted: %s", f)
 		}
 	}
+
 	request, findings, err := r.request(v)
 	if err == nil {
 		err = r.checkHosts(v, request)
@@ -69,10 +70,12 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return engine.Round{}, fmt.Errorf("no host was rebooted: %w", err)
 	}
+
 	findings = append(findings, skips...)
 	if len(request.Hosts) == 0 {
 		return engine.Round{Findings: findings}, nil
 	}
+
 	p, err := newRebootPlanner(r, v, request)
 	if err != nil {
 		return engine.Round{}, err
@@ -114,6 +117,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		return pending, []plan.Finding{{Message: "this resumes an unfinished reboot",
 			Remedy: "Hosts that have rebooted since it began are not rebooted again"}}, nil
 	}
+
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
 		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
@@ -162,6 +166,7 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 				"node uncordon %[1]s\" if it is a node", name, r.Indispensable[name]))
 		}
 	}
+
 	if len(problems) == 0 {
 		return nil
 	}

@@ -68,6 +68,7 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	if request == nil {
 		return engine.Round{}, nil
 	}
+
 	host, api, err := readyAPI(v)
 	if err != nil {
 		return engine.Round{}, err
@@ -78,10 +79,12 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 			uncordon.Resources = append(uncordon.Resources, drain.BackInService{API: api, Node: n.Name})
 		}
 	}
+
 	steps := closingSteps(v)
 	for i := range steps {
 		steps[i].Requires = []plan.Prerequisite{plan.After(uncordon.StepID)}
 	}
+
 	then := endCanceledTurns{request}
 	turns, err := then.Next(v)
 	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Then: then,

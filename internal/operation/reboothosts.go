@@ -31,6 +31,7 @@ func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dial
 			}
 		}
 	}
+
 	hosts, _ := s.FileHosts()
 	reasons := jumpHosts(paths, resolved, hosts)
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a host
@@ -59,6 +60,7 @@ func jumpHosts(paths map[string][]ssh.Endpoint, resolved map[string][]netip.Addr
 			behind[jump] = append(behind[jump], name)
 		}
 	}
+
 	reasons := map[string]string{}
 	for jump, names := range behind {
 		slices.Sort(names)

@@ -17,6 +17,7 @@ func TestOnlyAppliedSettingsNeedAReboot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var h facts.Host
 	h.Identity.Cluster = "id"
 	h.Kubernetes.Joined = true

@@ -37,10 +37,12 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if err := lockOrAdvise(ctx, s); err != nil {
 		return nil, err
 	}
+
 	// The agent of a killed run may have started a reboot while this run waited for its lock.
 	if err := r.awaitHosts(ctx, s, deadline); err != nil {
 		return nil, err
 	}
+
 	checker := newChecker(s)
 	final := newGate(s, checker, r.File)
 	last, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, final, ask), Checker: checker,
@@ -52,15 +54,18 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if request == nil {
 		return nil, nil // no host needed a reboot
 	}
+
 	rebooted := map[string]bool{}
 	for _, name := range hostsOf(request, last.Skipped) {
 		rebooted[name] = true
 	}
+
 	for _, f := range checker.Settle(ctx) {
 		if rebooted[f.Step.Host] {
 			return nil, explainReboot(fmt.Errorf("%s: %w", f.Step.Host, f.Err))
 		}
 	}
+
 	if err := status.AwaitPodNetwork(ctx, s, rebooted); err != nil {
 		return nil, explainReboot(err)
 	}
@@ -90,17 +95,20 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 		if len(awaited) == 0 {
 			return nil
 		}
+
 		if !reported {
 			names := slices.Sorted(maps.Keys(awaited))
 			s.Fleet().Event(event.Event{Kind: event.Note, Message: fmt.Sprintf(
 				"waiting up to %s for %s, which an earlier run may have left rebooting; --exclude skips a worker",
 				r.Timeout, words.Join(names, 5))})
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		if err := s.Fleet().Rediscover(ctx, awaited); err != nil {
 			return err
 		}
@@ -120,11 +128,13 @@ func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host, skipped
 	if rollout.MaxSkipped(c) > 0 {
 		untouched = rollout.Skippable(c, hosts)
 	}
+
 	for _, name := range hostsOf(request, skipped) {
 		if f, answered := hosts[name]; (!answered && !untouched[name]) || f.Reboot.UnderWay {
 			awaited[name] = true
 		}
 	}
+
 	if len(engine.ReadyControlPlanes(c, hosts)) == 0 {
 		for _, h := range c.CoreHosts() {
 			awaited[h.Name] = true

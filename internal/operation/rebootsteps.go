@@ -54,9 +54,11 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 	for i := range p.groups {
 		p.groups[i].StopAfter = 1 // a broken OS update would break the next host too
 	}
+
 	for _, n := range v.Nodes {
 		p.nodes[n.Name] = n
 	}
+
 	if !component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin {
 		p.rejoined = &kubenode.Rejoined{}
 		for _, w := range p.components.Rollouts(v.Cluster, kubeapi.API{}) {
@@ -65,6 +67,7 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 			}
 		}
 	}
+
 	var err error
 	p.executor, _, err = readyAPI(v)
 	return p, err
@@ -85,11 +88,13 @@ func (p rebootPlanner) round() engine.Round {
 		}
 		stages[stage] = append(stages[stage], h)
 	}
+
 	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, *p.record)}
 	previous := plan.Prerequisite{Name: "the record of the request"}
 	for _, s := range r.Steps {
 		previous.Of = append(previous.Of, s.StepID)
 	}
+
 	for _, stage := range []string{rebooted, cluster.EtcdHosts, cluster.ControlPlanes, cluster.Balancers,
 		cluster.RegistryHosts, cluster.Workers} {
 		hosts := stages[stage]
@@ -97,6 +102,7 @@ func (p rebootPlanner) round() engine.Round {
 			continue
 		}
 		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
+
 		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
 		end := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
 			Order: plan.Order{Requires: []plan.Prerequisite{{Name: "the " + stage}}}}
@@ -113,6 +119,7 @@ func (p rebootPlanner) round() engine.Round {
 			r.Steps = append(r.Steps, steps...)
 			end.Requires[0].Of = append(end.Requires[0].Of, steps[len(steps)-1].StepID)
 		}
+
 		r.Steps, previous = append(r.Steps, end), plan.Prerequisite{Name: "the " + stage, Of: []plan.StepID{end.StepID}}
 	}
 	return r
@@ -155,12 +162,14 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		s.Outages = outages // no node is drained for a reboot that would be refused
 		steps = append(steps, s)
 	}
+
 	if p.command != "" {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: commandStep}, Action: plan.Command{},
 			Disruption: plan.Disruption{Outages: outages}, Resources: []resource.Resource{
 				reboot.Command{Request: p.record.ID, BootID: f.BootID, Script: p.command, Timeout: p.timeout,
 					Planned: p.Time}}})
 	}
+
 	booted := reboot.Booted{BootID: f.BootID, Timeout: p.timeout}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Disruption: plan.Disruption{Outages: outages},
 		Health: plan.Health{Steady: true, Restores: append(p.probes(h, outages), booted)},
@@ -172,6 +181,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	if registered {
 		steps = append(steps, p.uncordon(h, p.record.ID))
 	}
+
 	// The host counts as disrupted from its first step to its last. A command that follows a drain is in no group,
 	// because its success would end the wait for the canary.
 	if len(steps) > 1 {
@@ -260,6 +270,7 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 			probes = append(probes, o.Instance.Probe)
 		}
 	}
+
 	if p.rejoined != nil && p.Cluster.IsNode(h) {
 		node := *p.rejoined
 		node.API = kubeapi.API{Servers: p.Cluster.APIServers(h.Name)}
@@ -280,6 +291,7 @@ func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
 		}
 	}
+
 	if why := p.whyNotDrained(h); p.Cluster.IsNode(h) && why != "" {
 		warn("outage: the node is not drained, because %s. They are down while it reboots, and Pods without a "+
 			"controller may not start again", why)

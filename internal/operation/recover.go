@@ -42,6 +42,7 @@ type EtcdRecovery struct {
 func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, host string,
 	ask func(EtcdRecovery) error) (err error) {
 	defer func() { err = s.FinalError(ctx, err) }()
+
 	hosts, _ := s.FileHosts()
 	reachable := component.Context{Hosts: hosts}.Reachable(s.Cluster().CoreHosts())
 	if len(reachable) == 0 {
@@ -51,6 +52,7 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 	if err := s.LockMajority(ctx, reachable); err != nil {
 		return err
 	}
+
 	v, err := s.Snapshot(ctx, recovery{}.Needs())
 	if err != nil {
 		return err
@@ -59,6 +61,7 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 	if err != nil {
 		return err
 	}
+
 	shown := op.at(forceNewCluster)
 	if r.Again {
 		shown = op.at(restartNormally)
@@ -66,6 +69,7 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 	if r.Plan, err = s.Plan(ctx, shown); err != nil {
 		return err
 	}
+
 	if r.Again && r.Plan.Empty() {
 		return fmt.Errorf(
 			"nothing to recover: the etcd member on %s is the only member and has a quorum. Run \"kubewright "+
@@ -138,6 +142,7 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 			Partial: engine.Partial{Explain: advise("The member may still drop all " +
 				"other members each time it starts: run the same command again before anything else")}}, err
 	}
+
 	host := r.in.Host.Name
 	name := r.in.Etcd.Name
 	f, answered := v.Hosts[host]
@@ -170,6 +175,7 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 			return recovery{}, EtcdRecovery{}, errors.New(p.String())
 		}
 	}
+
 	if id == "" {
 		return recovery{}, EtcdRecovery{},
 			errors.New("nothing to recover: no reachable host belongs to a Kubewright cluster")
@@ -177,6 +183,7 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 	if why := missing[host]; why != "" {
 		return recovery{}, EtcdRecovery{}, errors.New(why)
 	}
+
 	every := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()
 	of := c.MainEtcd()
 	if c.Etcd.External.Wanted() {
@@ -185,6 +192,7 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 				"cannot recover an external etcd (etcd.external): recover it where it runs, see " +
 					"https://etcd.io/docs/v3.6/op-guide/recovery/; the API servers resume when it responds")
 	}
+
 	if name == facts.EventsEtcd {
 		of = c.EventsEtcd()
 		if len(of.Hosts) == 0 {
@@ -192,6 +200,7 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 				errors.New("nothing to recover: the cluster file has no etcd for events (etcd.events)")
 		}
 	}
+
 	if err := checkMountsForRecovery(of, every); err != nil {
 		return recovery{}, EtcdRecovery{}, err
 	}
@@ -202,6 +211,7 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 	if err != nil {
 		return recovery{}, EtcdRecovery{}, err
 	}
+
 	in.Host = *c.Host(host)
 	r := EtcdRecovery{Host: host, Again: again}
 	r.Ends, r.Unreachable = otherMemberHosts(of, every, host, leavers)
@@ -221,23 +231,28 @@ func otherMemberHosts(c cluster.EtcdCluster, every map[string]facts.Host, host s
 	for _, h := range c.Hosts {
 		may[h.Name] = true
 	}
+
 	for _, m := range every[host].Kubernetes.EtcdOf(c.Name).Members {
 		may[m.Name] = m.Name != ""
 	}
+
 	for _, l := range leavers {
 		may[l.Name] = may[l.Name] || slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
 	}
+
 	for name, f := range every {
 		if name != host && etcd.HasMember(c, f) {
 			ends = append(ends, name)
 		}
 	}
+
 	for name := range may {
 		if _, answered := every[name]; !answered && may[name] {
 			unreachable = append(unreachable, name)
 		}
 	}
+
 	slices.Sort(ends)
 	slices.Sort(unreachable)
 	return ends, unreachable

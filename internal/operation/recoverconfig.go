@@ -46,6 +46,7 @@ func newestStoredConfig(ctx context.Context, s *engine.Session, healthy bool) (S
 			newest = r
 		}
 	}
+
 	if len(newest.File) == 0 {
 		return newest, errors.Join(why...)
 	}
@@ -60,6 +61,7 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 	if !answered {
 		return StoredConfig{}, errors.New(missing[host])
 	}
+
 	client, err := s.Fleet().Connected(ctx, host)
 	if err != nil {
 		return StoredConfig{}, err
@@ -69,6 +71,7 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 	if err != nil {
 		return StoredConfig{}, err
 	}
+
 	var is files.ClusterFileFound
 	if why := found.Get(report.ID(), &is); why != "" {
 		return StoredConfig{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
@@ -76,6 +79,7 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 	if err := checkStoredFile(host, f, is.Content, healthy); err != nil {
 		return StoredConfig{}, err
 	}
+
 	r := StoredConfig{File: is.Content, Written: is.Written}
 	if f.Inventory != nil {
 		r.Inventory = *f.Inventory
@@ -97,10 +101,12 @@ func checkStoredFile(host string, f facts.Host, content []byte, healthy bool) er
 	case healthy:
 		return fmt.Errorf("%s has no record of a run that left the cluster healthy", host)
 	}
+
 	var known []string
 	for _, h := range f.Inventory.Hosts {
 		known = append(known, fmt.Sprintf("%s at %s (%s)", h.Name, h.Address, strings.Join(h.Roles, ", ")))
 	}
+
 	return fmt.Errorf(
 		"%s has no stored cluster file: none has been applied by a Kubewright version that stores it. Name another "+
 			"control plane, or write the file again with these hosts: %s",
@@ -114,6 +120,7 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 	for _, h := range i.Hosts {
 		known[h.Name] = h
 	}
+
 	var list []string
 	for _, h := range spec.Hosts {
 		is, ok := known[h.Name]
@@ -130,6 +137,7 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 				strings.Join(roles, ", "), strings.Join(is.Roles, ", ")))
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		if h := known[name]; h.Left {
 			list = append(list, fmt.Sprintf("%s, last at %s, was removed from the cluster but not reset", name,

@@ -84,6 +84,7 @@ charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valu
 	for _, n := range namedfiles.All(spec) {
 		got = append(got, n.Field+" "+n.Path+": "+n.Lost)
 	}
+
 	want := []string{
 		"ssh.key keys/id: the private key for logging in to c1: put your key there. If you change the path, " +
 			"plan shows the change and apply stores it",
@@ -97,6 +98,7 @@ charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valu
 		"manifests[0].path web: the manifest web stays unchanged until you put its files back",
 		`charts[0].valuesFiles[0] db.yaml: "helm get values db --namespace default" prints the merged values`,
 	}
+
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
 	}

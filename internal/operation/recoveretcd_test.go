@@ -71,6 +71,7 @@ func (l *lostQuorum) open(t *testing.T) *engine.Session {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := operation.Open(t.Context(), engine.Options{
 		Cluster: &cluster.Cluster{Cluster: spec}, Holder: agent.Holder{Run: "run 1"}, Events: func(event.Event) {},
 		Blobs: noBlobs{}, Run: run.Options{HealthyWithin: time.Millisecond},
@@ -79,6 +80,7 @@ func (l *lostQuorum) open(t *testing.T) *engine.Session {
 			if m == nil {
 				return nil, errors.New("no route to host")
 			}
+
 			here, there := net.Pipe()
 			l.serving.Go(func() {
 				_ = server.Serve(context.Background(), there, server.ServeOptions{Env: *m.Env(nil), Lock: anyLock{},
@@ -190,6 +192,7 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 		"force-new-cluster") {
 		t.Errorf("%q, %v", unreachable, err)
 	}
+
 	if err := operation.RecoverEtcd(t.Context(), l.open(t), bundle.NewSet(b), facts.MainEtcd, "c2",
 		func(operation.EtcdRecovery) error {
 			return nil

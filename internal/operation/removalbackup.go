@@ -21,12 +21,14 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 				Resources: []resource.Resource{etcdmember.BackupTaken{Since: f.Clock}}})
 		}
 	}
+
 	healthy := false
 	for _, hosts := range []map[string]facts.Host{v.Hosts, v.Former} {
 		for _, h := range hosts {
 			healthy = healthy || (h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0)
 		}
 	}
+
 	switch {
 	case v.Cluster.Etcd.External.Wanted():
 		return engine.Backup{Unavailable: "etcd is external"}

@@ -45,6 +45,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				if err := f.operator("a").apply(context.Background(), 1); err != nil {
 					t.Fatal(err)
 				}
+
 				to := from[:1] + "9"
 				f.rename(from, to)
 				o := f.operator("b")
@@ -55,6 +56,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				if err := apply(p); err != nil {
 					t.Fatal(err)
 				}
+
 				left := h.index(func(v event.Event) bool {
 					return v.Kind == event.StepDone && v.Host == from && v.Step == "reset"
 				})
@@ -65,6 +67,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				if got := f.hosts[to].config(); got != "version 1 of "+to+"\n" {
 					t.Errorf("the service's configuration is %q", got)
 				}
+
 				r, err := f.hosts["c0"].machine.Env(nil).Files.Open(protocol.InventoryFile)
 				if err != nil {
 					t.Fatal(err)
@@ -74,6 +77,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 					!strings.Contains(string(known), `"`+to+`"`) {
 					t.Errorf("the inventory is %s, %v", known, err)
 				}
+
 				o = f.operator("c")
 				s, err := open(context.Background(), o.with(withResets(o)))
 				if err != nil {

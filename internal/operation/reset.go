@@ -47,10 +47,12 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	if nodes, _ := r.nodesToDrain(v, scope); len(nodes) > 0 {
 		return r.drainRound(v, nodes)
 	}
+
 	core := map[string]bool{}
 	for _, h := range v.Cluster.CoreHosts() {
 		core[h.Name] = true
 	}
+
 	// A reset may remove a host's lock. If the control-plane and etcd hosts did not come last, another run could lock a
 	// majority of them while this run is still working.
 	others := plan.Prerequisite{Name: "the other hosts, because hosts whose locks the run needs are reset last",
@@ -68,6 +70,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 			round.Refused = append(round.Refused, run.Failure{Step: id, Err: err})
 			continue
 		}
+
 		round.Steps = append(round.Steps, plan.Step{StepID: id, Action: plan.Reset{WithData: true}})
 		if !core[name] {
 			others.Of = append(others.Of, id)
@@ -76,11 +79,13 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 			former = append(former, name)
 		}
 	}
+
 	for i, s := range round.Steps {
 		if core[s.Host] && len(others.Of) > 0 {
 			round.Steps[i].Requires = []plan.Prerequisite{others}
 		}
 	}
+
 	if len(former) > 0 {
 		round.Then = forgetReset{former: former, reset: scope.named}
 	}
@@ -143,6 +148,7 @@ func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 			r.named = append(r.named, name)
 		}
 	}
+
 	maps.Copy(r.hosts, v.Hosts)
 	maps.Copy(r.hosts, v.Former)
 	r.cluster, r.unclear = clusterToReset(c, r.hosts, r.named)
@@ -169,6 +175,7 @@ func (r resetScope) mayReset(name string, i facts.Identity) error {
 				"with that cluster's name",
 			name, of, r.unclear)
 	}
+
 	h, left := r.left[name]
 	if !left {
 		return nil
@@ -179,6 +186,7 @@ func (r resetScope) mayReset(name string, i facts.Identity) error {
 				"permanently gone, run: kubewright reset --forget %s",
 			h.Address, name, name, name)
 	}
+
 	for _, of := range r.inFile {
 		if f, ok := r.hosts[of.Name]; ok && i.Machine != "" && f.Identity.Machine == i.Machine &&
 			!slices.Contains(r.named, of.Name) {

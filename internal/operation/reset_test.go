@@ -116,12 +116,14 @@ func TestWhoIsNeeded(t *testing.T) {
 		}
 		return f
 	}
+
 	unreachable := func(f facts.Host) facts.Host {
 		f.Kubernetes.Etcd.ID = ""
 		f.Kubernetes.Etcd.Members = nil
 		f.Kubernetes.Etcd.Quorum = false
 		return f
 	}
+
 	empty := unreachable(runningHosts("c3", false))
 	empty.Kubernetes.Etcd.Data = false
 	empty.Kubernetes.Etcd.Log = false
@@ -133,6 +135,7 @@ func TestWhoIsNeeded(t *testing.T) {
 	events := in("c3", "x")
 	events.Kubernetes = facts.Kubernetes{Formed: true, Events: runningHosts("c3", true, three...).Kubernetes.Etcd}
 	c1 := runningHosts("c1", true, three...)
+
 	c2 := runningHosts("c2", true, three...)
 	c3 := runningHosts("c3", true, three...)
 	for _, c := range []struct {

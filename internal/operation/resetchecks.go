@@ -22,20 +22,24 @@ func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []str
 	} else if coreID != "" {
 		return coreID, ""
 	}
+
 	for _, p := range problems {
 		if p.Host == "" {
 			unclear = p.Message
 		}
 	}
+
 	byID := map[string][]string{}
 	for _, name := range names {
 		if f := hosts[name]; f.Identity.Cluster != "" {
 			byID[f.Identity.Cluster] = append(byID[f.Identity.Cluster], name)
 		}
 	}
+
 	if len(byID) > 1 {
 		return "", unclear + ", and the named hosts belong to different clusters"
 	}
+
 	for i, of := range byID {
 		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name && i != coreID {
 			id = i
@@ -78,6 +82,7 @@ func checkKeysSurvive(c *cluster.Cluster, hosts map[string]facts.Host, names []s
 			return nil // a remaining control plane has the keys; copies on other hosts are never used
 		}
 	}
+
 	if len(last) == 0 {
 		return nil
 	}
@@ -104,6 +109,7 @@ func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host
 			unproven = append(unproven, name)
 		}
 	}
+
 	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without " +
 		"its data. "
 	switch {

@@ -13,6 +13,7 @@ func (r Reset) nodesToDrain(v engine.Snapshot, scope resetScope) (drained, undra
 	if namesAllHosts(v.Cluster, scope.named) {
 		return nil, nil
 	}
+
 	executor, _, err := readyAPI(v)
 	possible := !r.SkipDrain && err == nil && v.Hosts[executor].Identity.Cluster == scope.cluster
 	for _, name := range scope.named {
@@ -37,12 +38,14 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 	for _, name := range r.Hosts { // deletion protection must refuse the reset before any Pod is evicted
 		round.Removes = append(round.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
 	}
+
 	for _, name := range nodes {
 		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
 			// A kubelet that runs may still be cut off from the API.
 			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
 				Together: r.Hosts, Unreachable: unreachableHosts(v)}}})
 	}
+
 	// Concurrent drains could each evict one of a workload's last two replicas.
 	for i := 1; i < len(round.Steps); i++ {
 		round.Steps[i].Requires = []plan.Prerequisite{plan.After(round.Steps[i-1].StepID)}

@@ -33,6 +33,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 	if err := lockOrAdvise(ctx, s); err != nil {
 		return ResetPreview{}, s.FinalError(ctx, err)
 	}
+
 	v, err := s.Snapshot(ctx, r.Needs())
 	if err != nil {
 		return ResetPreview{}, err
@@ -43,6 +44,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 	}
 	p := ResetPreview{Cluster: v.Cluster.Name, All: namesAllHosts(v.Cluster, scope.named)}
 	p.Drained, p.Undrained = r.nodesToDrain(v, scope)
+
 	var refusals []error
 	for _, name := range scope.named {
 		f, reachable := scope.hosts[name]
@@ -50,6 +52,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 			refusals = append(refusals, err)
 			continue
 		}
+
 		p.Hosts = append(p.Hosts, name)
 		k := f.Kubernetes
 		h := v.Cluster.Host(name)
@@ -60,9 +63,11 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 			p.ControlPlanes = append(p.ControlPlanes, name)
 		}
 	}
+
 	if len(p.Hosts) == 0 {
 		return p, errors.Join(refusals...)
 	}
+
 	if len(p.Drained) > 0 {
 		if drains, err := s.Plan(ctx, r); err != nil {
 			p.Evictions = []plan.Warning{{Message: "cannot check the drains: " + err.Error()}}

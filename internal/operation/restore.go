@@ -78,10 +78,12 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if err := s.Lock(ctx); err != nil {
 		return err
 	}
+
 	v, err := s.Snapshot(ctx, engine.Needs{Leaving: true})
 	if err != nil {
 		return err
 	}
+
 	a, err := openBackup(ctx, s, r.File, r.Keys)
 	if err != nil {
 		return err
@@ -89,6 +91,7 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if err := checkBackupMatches(v, a, r.Bundle); err != nil {
 		return err
 	}
+
 	op, preview := r.begin(v, a, engine.NewID())
 	if !preview.Again {
 		if err := r.checkHeldChange(v, func() (StoredConfig, error) { return LastHealthy(ctx, s) }); err != nil {
@@ -101,6 +104,7 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if preview, err = op.describe(v, preview); err != nil {
 		return err
 	}
+
 	if len(preview.Ends) > 0 && !preview.Again {
 		d, err := compareBackup(ctx, s, op.Backup.Path(), a.fileKey)
 		preview.Difference = &d
@@ -109,12 +113,14 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 			preview.Unknown = err.Error()
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if err := ask(preview); err != nil {
 		return err
 	}
+
 	_, err = s.Run(ctx, op.at(stopCluster), engine.Hooks{Verify: verifyPodNetwork(s)})
 	if err != nil && !errors.Is(err, engine.ErrInterrupted) {
 		return advise(resumeAdvice)(err)
@@ -129,6 +135,7 @@ func checkRestorable(s *engine.Session) error {
 			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers " +
 				"are stopped")
 	}
+
 	_, missing := s.FileHosts()
 	for _, h := range s.Cluster().CoreHosts() {
 		if why := missing[h.Name]; why != "" {
@@ -154,6 +161,7 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 			}
 		}
 	}
+
 	slices.Sort(hosts)
 	where := words.Join(hosts, 5)
 	flags := strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
@@ -163,6 +171,7 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 	} else if len(hosts) == 0 {
 		return nil
 	}
+
 	advice := `Restore with the file from "kubewright recover-config --last-healthy". If your file is not the cause`
 	if healthy, err := lastHealthy(); err == nil && bytes.Equal(healthy.File, r.Apply.File) {
 		if len(sources) == 0 {
@@ -192,12 +201,14 @@ func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) err
 			"the backup has the Service CIDR %s, but the cluster file has %s; the Service CIDR cannot be changed",
 			a.Services, strings.Join(c.Network.ServiceRanges, ","))
 	}
+
 	for name, f := range v.Hosts {
 		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
 			return fmt.Errorf(
 				"%s belongs to a different cluster than the backup, %s (%s) and not %s (%s): run \"kubewright reset\" "+
 					"with that cluster's file to free the host", name, f.Identity.ClusterName, id, a.Cluster, a.ClusterID)
 		}
+
 		for path, digest := range f.Kubernetes.Shared {
 			if saved, there := a.Files[path]; there && path != credential.BackupKey &&
 				resource.DigestOf(saved.Content) != digest && !a.keys.Knows(path, digest) {
@@ -221,6 +232,7 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 	op.apply.clusterID = a.ClusterID
 	op.apply.backup = history.Backup{Log: a.Files[protocol.HistoryLogFile].Content,
 		ClusterFile: a.Files[files.ClusterFilePath].Content, Time: a.Time}
+
 	preview := RestorePreview{Backup: a.Info}
 	for _, f := range v.Hosts {
 		switch was := f.Kubernetes.Restoring; {
@@ -233,6 +245,7 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 			preview.Instead = was.Backup
 		}
 	}
+
 	former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
 	op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
 		func(h facts.InventoryHost) bool { return !h.Left })

@@ -32,6 +32,7 @@ func TestBump(t *testing.T) {
 		}
 		latest = restored + 50_000 // simulate 50,000 writes in the minute after the restore
 	}
+
 	if got := revisionBump(7, time.Unix(0, 0)); got != minRevisionBump {
 		t.Errorf("with a wrong clock, the revision is raised by %d", got)
 	}
@@ -45,6 +46,7 @@ func TestClosure(t *testing.T) {
 		}
 		return s
 	}
+
 	var names []string
 	for _, s := range withPrerequisites([]plan.Step{step("a"), step("b", "a"), step("addon", "api"),
 		step("api", "b", "c"),
@@ -54,6 +56,7 @@ func TestClosure(t *testing.T) {
 			t.Errorf("%s is still in group %s", s.Name, s.Group)
 		}
 	}
+
 	if !slices.Equal(names, []string{"a", "b", "api", "c"}) {
 		t.Errorf("got steps %v", names)
 	}

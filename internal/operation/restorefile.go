@@ -33,11 +33,13 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass " +
 				"your key with --identity")
 	}
+
 	f, err := os.Open(file)
 	if err != nil {
 		return openedBackup{}, err
 	}
 	defer func() { _ = f.Close() }()
+
 	fileKey, err := backup.FileKey(f, keys.Identities...)
 	if err != nil {
 		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
@@ -45,6 +47,7 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return openedBackup{}, err
 	}
+
 	a, warning, err := keys.Verify(f)
 	if err != nil {
 		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
@@ -57,12 +60,14 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	if a.Digest, err = backup.FileDigest(file); err != nil {
 		return openedBackup{}, err
 	}
+
 	a.Size = stat.Size()
 	s.OfferFile(a.Digest, file)
 	saved := map[string][]byte{}
 	for path, f := range a.Files {
 		saved[path] = f.Content
 	}
+
 	hosts, _ := s.FileHosts()
 	state, err := keyringOf(s).UseBackup(ctx, s.Cluster(), hosts, saved, fileKey)
 	return openedBackup{a, fileKey, state}, err

@@ -32,6 +32,7 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 	for _, name := range variables {
 		t.Setenv(name, "password")
 	}
+
 	encode := func(steps []plan.Step) map[string]string {
 		encoded := map[string]string{}
 		for _, s := range steps {
@@ -42,6 +43,7 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 		}
 		return encoded
 	}
+
 	in := alltest.InputFor(t, fileWithAllPasswords, func(string, *facts.Host) {})
 	components := all.Standard(clustertest.WithOptional(clustertest.Everything()))
 	complete, findings := components(in)
@@ -56,6 +58,7 @@ func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
 			in.Cluster = c
 			steps, _ := components(in)
 			got := encode(steps)
+
 			withheld := encode(withheldFileChecks(steps))
 			if len(withheld) == 0 {
 				t.Errorf("no file is withheld; blocking findings: %q", clustertest.Blocking(findings))

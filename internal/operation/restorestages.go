@@ -90,6 +90,7 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 		round.Explain = func(err error) error {
 			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 		}
+
 	case stopCluster:
 		marks := r.markSteps(v)
 		stops := r.stopSteps(v)
@@ -99,11 +100,13 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 			}
 		}
 		round.Steps = append(marks, stops...)
+
 	case startAPI:
 		whole, err := r.restoredCluster(v)
 		if err != nil {
 			return engine.Round{}, err
 		}
+
 		var serve []plan.StepID
 		for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
 			if s := plan.Find(whole.Steps, h.Name, controlplane.Step); s != nil {
@@ -113,9 +116,12 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 					fmt.Errorf("internal error, please report it: %s has no control plane step", h.Name)
 			}
 		}
+
 		round.Steps = withPrerequisites(whole.Steps, serve)
+
 	case pruneStaleState:
 		round.Steps = r.pruneSteps(v)
+
 	case startRest:
 		rest := r.apply
 		rest.restored = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
@@ -129,6 +135,7 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 	apply := r.apply
 	apply.restoring = &r.Restore
 	whole, err := apply.Next(v)
+
 	// A restore leaves manifests and charts as they are in the backup.
 	whole.Findings = slices.DeleteFunc(whole.Findings, func(f plan.Finding) bool { return f.Application != "" })
 	for i, f := range whole.Findings {
@@ -187,6 +194,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 			every[h.Name] = f
 		}
 	}
+
 	// Once all members have the restored data, the cluster's own control planes may keep running. A former one that
 	// was unreachable during an earlier attempt must still be stopped.
 	keepsRunning := map[string]bool{}
@@ -197,6 +205,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 			keepsRunning[h.Name] = true
 		}
 	}
+
 	var planes, members []plan.Step
 	for _, name := range slices.Sorted(maps.Keys(every)) {
 		k := every[name].Kubernetes
@@ -208,6 +217,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 						Dir: staticpod.Dir, AtOnce: true},
 				}})
 		}
+
 		if etcd.HasMember(c.MainEtcd(), every[name]) && k.Etcd.Restored != r.ID {
 			members = append(members, plan.Step{StepID: plan.StepID{Host: name, Name: facts.MainEtcd + etcd.Ends},
 				Resources: []resource.Resource{
@@ -217,6 +227,7 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 				}})
 		}
 	}
+
 	for i := range members {
 		for _, p := range planes {
 			members[i].Requires = append(members[i].Requires, plan.After(p.StepID))
@@ -239,6 +250,7 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 				Resources: []resource.Resource{drain.NodeAbsent{API: api, Name: n.Name}}})
 		}
 	}
+
 	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
 	for _, w := range all.Declared().Rollouts(c, api) {
 		past.Resources = append(past.Resources, workload.RolloutUnseen{Of: w})

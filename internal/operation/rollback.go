@@ -27,6 +27,7 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 	if len(log.Revisions) == 0 {
 		return nil, errors.New("the cluster has no revision to roll back to")
 	}
+
 	healthy, err := LastHealthy(ctx, s)
 	target := healthy
 	chosen := log.LastHealthy(healthy.File)
@@ -38,6 +39,7 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 	if err = cmp.Or(err, latestErr); err != nil {
 		return nil, err
 	}
+
 	hosts, _ := s.FileHosts()
 	r := &rollback.Target{File: target.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
 		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number,
@@ -80,6 +82,7 @@ func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
 		return e.Canary && e.Failure.Failed() && e.Unwrap() == nil && e.Check != facts.CheckReadyPods &&
 			e.Check != facts.CheckLogin
 	}
+
 	s := lists.First(p.Steps, func(s plan.StepChange) bool { return s.StepID == f.Step })
 	if len(s.Changes) == 0 || s.Application != "" || s.Drains() || s.Uncordons || agent.IsLost(f.Err) ||
 		errors.Is(f.Err, run.ErrUnsafe) || errors.Is(f.Err, run.ErrNotBegun) {

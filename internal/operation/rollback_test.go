@@ -58,11 +58,13 @@ func (o *operator) rollback(from *v1alpha1.Cluster) error {
 	if err := o.lock(o.input.Cluster.CoreHosts()); err != nil {
 		return err
 	}
+
 	r := rollback.Target{Spec: o.input.Cluster.Cluster, Latest: from}
 	change := rollback.Change{State: upgrade.State{Cluster: o.input.Cluster}}
 	if err := cmp.Or(r.CheckFile(from, ""), r.CheckPlan(change, r.Log, o.planOf(a))); err != nil {
 		return err
 	}
+
 	err := o.do("rollback", func() error { return o.lockAndRun(a) })
 	if after := o.assets(); !maps.Equal(before, after) {
 		o.violation("the rollback turns %v into %v", before, after)

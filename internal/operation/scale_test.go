@@ -47,6 +47,7 @@ func BenchmarkScale(b *testing.B) {
 					v.large.Round(time.Millisecond), float64(v.large)/float64(v.small))
 			}
 		}
+
 		for _, v := range []struct {
 			name         string
 			small, large int64
@@ -55,6 +56,7 @@ func BenchmarkScale(b *testing.B) {
 			fmt.Printf("%-34s %8d MiB %8d MiB %8.1f\n", v.name, v.small>>20, v.large>>20,
 				float64(v.large)/float64(v.small))
 		}
+
 		fmt.Printf("%-34s %12v %12v %8.1f\n", "hosts, processor", small.Hosts.CPU.Round(time.Millisecond),
 			large.Hosts.CPU.Round(time.Millisecond),
 			float64(large.Hosts.CPU)/float64(small.Hosts.CPU))
@@ -81,6 +83,7 @@ func BenchmarkPools(b *testing.B) {
 			seconds[pools] += s.Phases[0].CPU.Seconds()
 			mebibytes[pools] += float64(s.Peak >> 20)
 		}
+
 		cpu := seconds[true] / seconds[false]
 		peak := mebibytes[true] / mebibytes[false]
 		if max(cpu, peak) > maxRatio {
@@ -131,11 +134,13 @@ func TestScale(t *testing.T) {
 		f.serve(t, *serve)
 		return
 	}
+
 	var others func() *scale
 	if measures {
 		f.machines = nil // the simulated machines live in a separate process
 		others = f.startHostProcess(t, n)
 	}
+
 	var s scale
 	measure := func(name string, do func() error) {
 		t.Helper()
@@ -146,6 +151,7 @@ func TestScale(t *testing.T) {
 		}
 		s.Phases = append(s.Phases, phase{name, time.Since(start), cpuTime(t) - cpu})
 	}
+
 	ask := func(*plan.Plan) error { return nil }
 	var session *session
 	measure("first plan, with connecting", func() (err error) {
@@ -161,12 +167,14 @@ func TestScale(t *testing.T) {
 		}
 		return err
 	})
+
 	if measures && *planOnly {
 		session.Close()
 		s.Hosts = others()
 		s.print(t)
 		return
 	}
+
 	measure("first apply", func() error { return session.Apply(t.Context(), ask) })
 	session.Close()
 	measure("plan, nothing to do", func() (err error) {
@@ -179,6 +187,7 @@ func TestScale(t *testing.T) {
 		}
 		return err
 	})
+
 	measure("apply, nothing to do", func() error { return session.Apply(t.Context(), ask) })
 	session.Close()
 	f.agents.Wait()
@@ -227,6 +236,7 @@ func (m *manyHosts) serve(t *testing.T, socket string) {
 			})
 		}
 	})
+
 	fmt.Println("ready")
 	_, err = io.Copy(io.Discard, os.Stdin)
 	must(t, errors.Join(err, l.Close()))
@@ -252,6 +262,7 @@ func (m *manyHosts) startHostProcess(t *testing.T, n int) func() *scale {
 	if line, err := out.ReadString('\n'); line != "ready\n" {
 		t.Fatalf("the host process printed %q, %v", line, err)
 	}
+
 	m.dial = func(name string) (io.ReadWriteCloser, error) {
 		c, err := net.Dial("unix", socket)
 		if err == nil {
@@ -259,6 +270,7 @@ func (m *manyHosts) startHostProcess(t *testing.T, n int) func() *scale {
 		}
 		return c, err
 	}
+
 	return func() *scale {
 		must(t, stdin.Close())
 		said, err := io.ReadAll(out)

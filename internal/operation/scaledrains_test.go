@@ -130,6 +130,7 @@ func medianCosts(b *testing.B, s apiservertest.Server, name string, do func()) (
 		cpu := cpuTime(b) - cpuBefore
 		peak := memory(b, "VmHWM:")
 		goruntime.ReadMemStats(&after)
+
 		requests, serverCPU := apiServerUsage(b, s)
 		figures = []costFigure{
 			{name + ", requests", requests - requestsBefore, true},
@@ -139,10 +140,12 @@ func medianCosts(b *testing.B, s apiservertest.Server, name string, do func()) (
 			{name + ", CPU ms", cpu.Seconds() * 1000, false},
 			{name + ", API server's CPU ms", (serverCPU - serverBefore) * 1000, false},
 		}
+
 		for i, f := range figures {
 			values[i] = append(values[i], f.value)
 		}
 	}
+
 	for i, v := range values {
 		slices.Sort(v)
 		figures[i].value = v[len(v)/2]
@@ -184,11 +187,13 @@ const (
 func storeFakeNodes(b *testing.B, s apiservertest.Server, etcd string, nodes int) (names []string) {
 	ctx, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
 	defer cancel()
+
 	kv := dialEtcd(b, s, etcd)
 	codec := protobuf.NewSerializer(nil, nil)
 	for i := range nodes {
 		names = append(names, fmt.Sprintf("w%04d", i))
 	}
+
 	for i, node := range names {
 		var txn pb.TxnRequest
 		put := func(key string, object runtime.Object) {
@@ -197,6 +202,7 @@ func storeFakeNodes(b *testing.B, s apiservertest.Server, etcd string, nodes int
 			txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{
 				RequestPut: &pb.PutRequest{Key: []byte("/registry/" + key), Value: value}}})
 		}
+
 		namespace := fmt.Sprint("team", i/workloadsPerNamespace)
 		app := fmt.Sprint("app", i)
 		pod := parseObject[corev1.Pod](b, fakePod, namespace, app)
@@ -205,10 +211,12 @@ func storeFakeNodes(b *testing.B, s apiservertest.Server, etcd string, nodes int
 			pod.Spec.Affinity = nil
 			allowed = 1
 		}
+
 		put("minions/"+node, parseObject[corev1.Node](b, fakeNode, node))
 		put("namespaces/"+namespace, parseObject[corev1.Namespace](b, fakeNamespace, namespace))
 		put("poddisruptionbudgets/"+namespace+"/"+app,
 			parseObject[policyv1.PodDisruptionBudget](b, fakeBudget, namespace, app, allowed))
+
 		for replica := range podsPerNode {
 			pod.Name = fmt.Sprint(app, "-", replica)
 			pod.Spec.NodeName = names[(i+replica)%nodes]

@@ -78,6 +78,7 @@ hosts:
 		file += fmt.Sprintf("- {name: \"w%02d-[001-%03d]\", address: \"10.1.%d.[1-%d]\", roles: [worker]%s}\n", block,
 			last, block, last, pool)
 	}
+
 	file += pools + "network: {podRanges: [10.128.0.0/11]}\n" // 8192 nodes
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
 	if err != nil {
@@ -86,6 +87,7 @@ hosts:
 	m := &manyHosts{cluster: &cluster.Cluster{Cluster: spec}, machines: map[string]*manyHost{},
 		blobs: map[string][]byte{}}
 	m.addPrograms(t)
+
 	contents := new(hosttest.Contents)
 	for _, h := range spec.Hosts {
 		m.machines[h.Name] = &manyHost{
@@ -101,12 +103,14 @@ hosts:
 			},
 		}
 	}
+
 	steps, _ := m.components(all.Input{Cluster: m.cluster, Hosts: m.facts()})
 	for _, h := range m.machines {
 		must(t, h.machine.Env(nil).Files.Write(bootFile, resource.Attributes{}, strings.NewReader("boot 1\n")))
 		h.machine.DeclareUnit("systemd-journald.service", true, true)
 		h.machine.SetRuntime(&hosttest.Runtime{})
 	}
+
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			switch r := r.(type) {
@@ -156,6 +160,7 @@ func (m *manyHosts) addPrograms(t *testing.T) {
 		content := []byte(strings.Repeat("program "+name, 1000))
 		must(t, archive.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: path, Mode: 0o755,
 			Size: int64(len(content))}))
+
 		_, err = archive.Write(content)
 		must(t, errors.Join(err, archive.Close(), z.Close()))
 		digest := resource.DigestOf(b.Bytes())
@@ -223,6 +228,7 @@ func (h *manyHost) look(_ context.Context, env *resource.Env) (facts.Host, error
 			return f, err
 		}
 	}
+
 	f.Identity.Machine = h.facts.Identity.Machine
 	if len(i.Hosts) > 0 {
 		f.Inventory = &i

@@ -103,17 +103,20 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		if err := apply(f.operator("a").with(component)); err != nil {
 			t.Fatal(err)
 		}
+
 		wanted = false
 		seen = nil
 		if err := apply(f.operator("b").with(component)); err != nil ||
 			!slices.Equal(seen, []bool{true, false, false}) {
 			t.Errorf("the load balancer existed in rounds %v; %v", seen, err)
 		}
+
 		for name := range f.hosts["c0"].state() {
 			if strings.Contains(name, "haproxy") || strings.Contains(name, facts.BalancerUnit) {
 				t.Errorf("%s is still there", name)
 			}
 		}
+
 		s, err := open(context.Background(), f.operator("c").with(component))
 		if err != nil {
 			t.Fatal(err)
@@ -137,11 +140,13 @@ func TestNoProgress(t *testing.T) {
 			return []plan.Step{s, next}, []plan.Finding{{Host: "c2", Message: "its disk is old", Remedy: "Buy one",
 				Blocks: true}}
 		}
+
 		err := apply(f.operator("a").with(broken))
 		incomplete, ok := errors.AsType[*engine.IncompleteError](err)
 		if !ok || len(incomplete.Result.Failed) != 1 || len(incomplete.Result.Skipped) != 1 {
 			t.Fatal(err)
 		}
+
 		for _, want := range []string{"c2: its disk is old. Buy one",
 			"c0: broken: sysctl none: this kernel has no parameter none",
 			`not started because step "broken" failed on c0: next (c1)`} {
@@ -162,17 +167,20 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 			}
 			return nil
 		}
+
 		f.hosts["c0"].machine.Before = func(op string) error {
 			if strings.HasSuffix(op, "/etc/slow") {
 				time.Sleep(time.Hour)
 			}
 			return nil
 		}
+
 		file := func(host, name string, requires ...plan.StepID) plan.Step {
 			return plan.Step{StepID: plan.StepID{Host: host, Name: name},
 				Resources: []resource.Resource{files.NewFile("/etc/"+name, "x")},
 				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(requires...)}}}
 		}
+
 		component := func(w all.Input) ([]plan.Step, []plan.Finding) {
 			slow := file("c0", "slow")
 			rest := file("c2", "rest")
@@ -186,6 +194,7 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 			}
 			return append(steps, rest), nil
 		}
+
 		err := apply(f.operator("a").with(component))
 		if incomplete, ok := errors.AsType[*engine.IncompleteError](err); !ok ||
 			incomplete.Plan.Missing["c1"] == "" || len(incomplete.Result.Failed) > 0 {
@@ -205,12 +214,14 @@ func TestDeclined(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		err = s.Apply(context.Background(), func(p *plan.Plan) error {
 			if p.Empty() {
 				t.Error("a new cluster has an empty plan")
 			}
 			return engine.ErrDeclined
 		})
+
 		n, _ := f.written()
 		if !errors.Is(err, engine.ErrDeclined) || n > 0 || len(before) != len(f.hosts["c0"].state()) {
 			t.Errorf("%v after %d writes", err, n)
@@ -226,6 +237,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer holder.Close()
+
 		if err := holder.Lock(context.Background()); err != nil {
 			t.Fatal(err)
 		}
@@ -234,6 +246,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		if p, err := s.Plan(context.Background()); err != nil || p.Counts().Hosts != len(f.names) {
 			t.Errorf("%+v, %v", p, err)
 		}
@@ -259,6 +272,7 @@ func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 		if err := f.operator("first").apply(context.Background(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		n, _ := f.written()
 		if err := waits.Apply(context.Background(), func(p *plan.Plan) error {
 			if !p.Empty() {
@@ -282,6 +296,7 @@ func TestLeftHost(t *testing.T) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		f.spec.Hosts = slices.DeleteFunc(slices.Clone(f.spec.Hosts), func(h v1alpha1.Host) bool {
 			return h.Name == left
 		})
@@ -290,6 +305,7 @@ func TestLeftHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		p, err := s.Plan(context.Background())
 		if err != nil || !p.Empty() || !slices.ContainsFunc(p.Problems, func(q plan.Finding) bool {
 			return strings.Contains(q.Message, left+" is no longer in the cluster file")
@@ -299,6 +315,7 @@ func TestLeftHost(t *testing.T) {
 		if !slices.Contains(operation.ResettableHosts(s.Session), left) {
 			t.Errorf("%s is not among %q", left, operation.ResettableHosts(s.Session))
 		}
+
 		if err := s.Reset(context.Background(), []string{"nobody"}); err == nil ||
 			!strings.Contains(err.Error(), "unknown host nobody") {
 			t.Errorf("%v", err)
@@ -306,17 +323,20 @@ func TestLeftHost(t *testing.T) {
 		if err := s.Reset(context.Background(), []string{left}); err != nil {
 			t.Error(err)
 		}
+
 		after := f.hosts[left].state()
 		for key := range after {
 			if after[key] != before[key] {
 				t.Errorf("%s is %q, was %q", key, after[key], before[key])
 			}
 		}
+
 		s, err = open(context.Background(), f.operator("c").options(1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
 			slices.Contains(operation.ResettableHosts(s.Session), left) {
 			t.Errorf("after the reset: %+v, %v", p, err)
@@ -338,6 +358,7 @@ func TestForce(t *testing.T) {
 				f.leave(name)
 			}
 		}
+
 		const message, loss = "(0 of 3 control planes, 3 of 3 workers): it is probably the wrong file",
 			"the cluster's data on these hosts is deleted"
 		rounds := 0
@@ -349,6 +370,7 @@ func TestForce(t *testing.T) {
 			steps, _ = leavesBy(w)
 			return steps, problems
 		}
+
 		left := func() (n int) {
 			for name := range f.hosts["c0"].state() {
 				if strings.Contains(name, "/etc/left/w") {
@@ -357,6 +379,7 @@ func TestForce(t *testing.T) {
 			}
 			return n
 		}
+
 		// Dropping one worker from the inventory (reset --forget) is allowed, and does not remove the other workers.
 		s, err := open(context.Background(), f.operator("forgets").with(leaves))
 		if err != nil {
@@ -365,11 +388,13 @@ func TestForce(t *testing.T) {
 		if err := s.Forget(context.Background(), workers[3:]); err != nil {
 			t.Error(err)
 		}
+
 		s.Close()
 		workers = workers[:3]
 		if left() > 0 {
 			t.Errorf("forgetting one host removed %d", left())
 		}
+
 		for _, force := range []bool{false, true} {
 			p := f.operator(fmt.Sprint("force ", force)).with(leaves)
 			p.Allow.All = force
@@ -378,11 +403,13 @@ func TestForce(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var overridden []plan.Finding
 			err = s.Apply(context.Background(), func(p *plan.Plan) error {
 				overridden = p.Overridden()
 				return nil
 			})
+
 			s.Close()
 			incomplete, ok := errors.AsType[*engine.IncompleteError](err)
 			switch {
@@ -414,6 +441,7 @@ func TestForeignHostIsNotReset(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), w+": the host belongs to another cluster, theirs (other)") {
 			t.Errorf("%v", err)
 		}
+
 		before := f.hosts[w].state()
 		err = f.operator("b").reset(context.Background())
 		if err == nil || !strings.Contains(err.Error(),
@@ -494,6 +522,7 @@ func TestResetAll(t *testing.T) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		f.leave(f.names[len(f.names)-1])
 		var h listener
 		var shown []string // the hosts that are waiting or awaited in the first report
@@ -514,11 +543,13 @@ func TestResetAll(t *testing.T) {
 				}
 			}
 		}
+
 		s, err := open(context.Background(), p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		known := operation.ResettableHosts(s.Session)
 		if err := s.Reset(context.Background(), known); err != nil {
 			t.Error(err)
@@ -526,11 +557,13 @@ func TestResetAll(t *testing.T) {
 		if slices.Sort(shown); !slices.Equal(slices.Compact(shown), slices.Sorted(slices.Values(known))) {
 			t.Errorf("the hosts reported as waiting or awaited are %q; want %q", shown, known)
 		}
+
 		for name, after := range f.states() {
 			if !maps.Equal(after, before[name]) {
 				t.Errorf("%s was not restored: %v, was %v", name, after, before[name])
 			}
 		}
+
 		first := h.index(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Host[0] == 'c' })
 		for _, name := range f.names {
 			done := h.index(func(v event.Event) bool { return v.Kind == event.StepDone && v.Host == name })
@@ -550,6 +583,7 @@ func TestInterruptedReset(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
+
 		h := listener{at: func(v event.Event) {
 			if v.Kind == event.ResourceStarted {
 				cancel()
@@ -561,6 +595,7 @@ func TestInterruptedReset(t *testing.T) {
 		if !errors.Is(err, engine.ErrInterrupted) || h.count(event.RunInterrupted, "") != 1 {
 			t.Errorf("%v, reported %d times", err, h.count(event.RunInterrupted, ""))
 		}
+
 		if h.index(func(v event.Event) bool {
 			return (v.Kind == event.StepStarted && v.Host[0] == 'c') || v.Kind == event.StepFailed
 		}) >= 0 {
@@ -572,6 +607,7 @@ func TestInterruptedReset(t *testing.T) {
 		if err := f.operator("c").reset(context.Background()); err != nil {
 			t.Error(err)
 		}
+
 		for name, after := range f.states() {
 			if !maps.Equal(after, before[name]) {
 				t.Errorf("%s was not restored: %v, was %v", name, after, before[name])
@@ -587,6 +623,7 @@ func TestForget(t *testing.T) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		left := f.names[len(f.names)-1]
 		f.leave(left)
 		other := newSimHost(f, "other")
@@ -600,6 +637,7 @@ func TestForget(t *testing.T) {
 			other.state()) {
 			t.Errorf("another machine: %v", err)
 		}
+
 		s.Close()
 		f.hosts[left] = old
 		old.die()
@@ -609,6 +647,7 @@ func TestForget(t *testing.T) {
 			"no route to host") {
 			t.Errorf("a dead host: %v", err)
 		}
+
 		s.Close()
 		s = h.open(t, f.operator("d"))
 		if err := s.Forget(context.Background(), []string{"c0"}); err == nil ||
@@ -618,6 +657,7 @@ func TestForget(t *testing.T) {
 		if err := s.Forget(context.Background(), []string{left}); err != nil {
 			t.Error(err)
 		}
+
 		s.Close()
 		s = h.open(t, f.operator("e"))
 		defer s.Close()
@@ -645,6 +685,7 @@ func TestForgetKeepsOthers(t *testing.T) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		last := f.names[len(f.names)-2:]
 		f.leave(last[0])
 		f.leave(last[1])
@@ -655,11 +696,13 @@ func TestForgetKeepsOthers(t *testing.T) {
 		if err := s.Forget(context.Background(), last[:1]); err != nil {
 			t.Error(err)
 		}
+
 		s.Close()
 		if s, err = open(context.Background(), f.operator("c").with(leavesBy)); err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		known := operation.ResettableHosts(s.Session)
 		if slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
 			t.Errorf("after forgetting %s, the known hosts are %q", last[0], known)
@@ -700,6 +743,7 @@ func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		err = errors.Join(s.Skip(context.Background(), facts.Skipped{{Host: worker, Reason: facts.SkipNotReady}}),
 			s.Apply(context.Background(), func(p *plan.Plan) error {
 				saved, err := p.Save(plan.Saved{})
@@ -743,6 +787,7 @@ func TestLogOfDeadHost(t *testing.T) {
 				var h listener
 				s := h.open(t, f.operator("a"))
 				defer s.Close()
+
 				if c.answered {
 					f.hosts["c0"].die()
 				}
@@ -753,6 +798,7 @@ func TestLogOfDeadHost(t *testing.T) {
 				if !c.answered {
 					return
 				}
+
 				f.hosts["c0"].rise(true)
 				_, err := logs.Read(context.Background(), s.Session,
 					logs.Request{Host: "c0", Component: "kubelet", Lines: 1})
@@ -794,6 +840,7 @@ func TestLockTimeout(t *testing.T) {
 			if err := holder.Lock(context.Background()); err != nil {
 				t.Fatal(err)
 			}
+
 			time.AfterFunc(c.ends, holder.Close)
 			p := f.operator("waits").options(1)
 			p.LockTimeout = time.Minute
@@ -801,12 +848,14 @@ func TestLockTimeout(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			asked := false
 			err = s.Apply(context.Background(), func(*plan.Plan) error {
 				asked = true
 				time.Sleep(time.Hour) // the user takes a long time to confirm
 				return nil
 			})
+
 			s.Close()
 			time.Sleep(c.ends)
 			if (err == nil) != (c.want == "") ||
@@ -823,6 +872,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
+
 		o := f.operator("a")
 		rounds := 0
 		p := o.with(func(w all.Input) ([]plan.Step, []plan.Finding) {
@@ -832,6 +882,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 			}
 			return o.components(1)(w)
 		})
+
 		var h listener
 		p.Events = h.record
 		s, err := open(context.Background(), p)
@@ -839,6 +890,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		err = s.Apply(ctx, func(*plan.Plan) error { return nil })
 		if !errors.Is(err, engine.ErrInterrupted) || h.count(event.RunInterrupted, "") != 1 {
 			t.Errorf("%v, reported %d times", err, h.count(event.RunInterrupted, ""))
@@ -875,6 +927,7 @@ func TestLostLocks(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer loses.Close()
+
 				var others []*session
 				start := time.Now()
 				err = loses.Apply(context.Background(), func(*plan.Plan) error {
@@ -886,6 +939,7 @@ func TestLostLocks(t *testing.T) {
 					if err != nil {
 						return err
 					}
+
 					others = append(others, fresh)
 					ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 					defer cancel()
@@ -896,9 +950,11 @@ func TestLostLocks(t *testing.T) {
 					}
 					return nil
 				})
+
 				for _, o := range others {
 					o.Close()
 				}
+
 				n, _ := f.written()
 				if !taken && err != nil {
 					t.Error(err)
@@ -907,6 +963,7 @@ func TestLostLocks(t *testing.T) {
 					n > 0) {
 					t.Errorf("after %d writes: %v", n, err)
 				}
+
 				// The run must not assume that the other run has ended and wait for its agents.
 				if took := time.Since(start); took > time.Minute {
 					t.Errorf("detecting the other run took %v", took)
@@ -928,12 +985,14 @@ func TestClusterFileIsRemembered(t *testing.T) {
 		if err := apply(with("a", file)); err != nil {
 			t.Fatal(err)
 		}
+
 		changes := func(content []byte) (hosts []string) {
 			s, err := open(context.Background(), with("b", content))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer s.Close()
+
 			for _, name := range f.names {
 				r, err := operation.ReadStoredConfig(context.Background(), s.Session, name, false)
 				if plane := strings.HasPrefix(name, "c"); plane && (err != nil || string(r.File) != string(file) ||
@@ -943,10 +1002,12 @@ func TestClusterFileIsRemembered(t *testing.T) {
 					t.Errorf("%s stores %q", name, r.File)
 				}
 			}
+
 			p, err := s.Plan(context.Background())
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, c := range p.Steps {
 				if c.HasWork() {
 					hosts = append(hosts, c.Host+" "+c.Name)
@@ -954,6 +1015,7 @@ func TestClusterFileIsRemembered(t *testing.T) {
 			}
 			return hosts
 		}
+
 		if got := changes(file); len(got) > 0 {
 			t.Errorf("the stored file still causes changes: %q", got)
 		}
@@ -974,6 +1036,7 @@ func TestUnknownPodNetwork(t *testing.T) {
 			err = apply(o)
 			return f.hosts["c0"].state()["path "+files.HealthyFilePath] != "", err
 		}
+
 		f.manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 		healthy, err := try("a")
 		unknown, ok := errors.AsType[*status.PodNetworkError](err)

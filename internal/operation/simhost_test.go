@@ -70,6 +70,7 @@ func newSimHost(f *simFleet, name string) *simHost {
 		}
 		return resource.Output{Code: 1, Stderr: "not yet\n"}, nil
 	})
+
 	disk := h.machine.Env(nil).Files
 	h.must(disk.Write("/etc/found.conf", resource.Attributes{Mode: 0o640, Owner: "u", Group: "g"},
 		strings.NewReader("as it was\n")))
@@ -143,6 +144,7 @@ func (h *simHost) rise(start bool) {
 	if h.up {
 		return
 	}
+
 	if start {
 		h.machine.Reboot()
 		h.read = h.config()
@@ -165,6 +167,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 		time.Sleep(10 * time.Second)
 		return nil, fmt.Errorf("%s: no route to host", h.name)
 	}
+
 	slow := h.fleet.faults() && random.IntN(4) == 0
 	delay := func(direction string) func() time.Duration {
 		random := chance(h.fleet.seed, h.name, "connection", n, direction)
@@ -175,6 +178,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 			return time.Duration(200+random.IntN(1000)) * time.Microsecond
 		}
 	}
+
 	there, here := newWire(delay("there"), delay("back"))
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &simAgent{host: h, operator: o, end: there, cancel: cancel}
@@ -215,6 +219,7 @@ func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error
 			return f, err
 		}
 	}
+
 	f.Identity.Machine = "machine of " + h.name
 	f.Kubernetes.Manifests = h.fleet.manifests
 	_, err := env.Files.Stat(facts.UnitDir + "/" + facts.BalancerUnit)
@@ -267,6 +272,7 @@ func (a *simAgent) TryLock(holder agent.Holder) (func(), *agent.Holder, error) {
 	if h.locked != nil {
 		return nil, new(h.holder), nil
 	}
+
 	h.locked = a
 	h.holder = holder
 	h.lockedAt = time.Now()
@@ -308,11 +314,13 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	if a.killed() {
 		return errKilled
 	}
+
 	h.fleet.wrote(what, h)
 	random := chance(h.fleet.seed, h.name, "operation", n)
 	if !locked {
 		h.fleet.violated("%s: %s, but the agent of %s does not hold the lock", h.name, what, a.operator.id)
 	}
+
 	if own := strings.HasPrefix(id.Name, resource.Dir); !own && id.Kind != "" {
 		if id.Kind != "directory" && !h.owns(id) {
 			h.fleet.violated("%s: %s, but the resource is not recorded in owned.json", h.name, what)
@@ -323,6 +331,7 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 		}
 		time.Sleep(pause)
 	}
+
 	f := none
 	if h.fleet.faults() && random.IntN(faultEvery) == 0 {
 		f = fault(1 + random.IntN(int(lastFault)-1))
@@ -340,9 +349,11 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	case clockJumps:
 		h.machine.SetClock(time.Duration(random.IntN(7200)-3600) * time.Second)
 	}
+
 	if a.killed() {
 		return errKilled
 	}
+
 	err := change()
 	switch f {
 	case agentKilledAfter:
@@ -364,6 +375,7 @@ func (h *simHost) owns(id resource.ID) bool {
 	}
 	b, err := io.ReadAll(r)
 	h.must(err)
+
 	// This runs so often that searching the bytes is preferable to parsing the JSON. A unit also counts as managed if
 	// its unit file is recorded, because the unit is removed before its file.
 	for _, id := range []resource.ID{id, fileID("/etc/systemd/system/" + id.Name)} {
@@ -390,6 +402,7 @@ func (a *simAgent) disrupt(what string, change func() error) error {
 		if err == nil {
 			err = change()
 		}
+
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if err == nil {

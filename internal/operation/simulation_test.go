@@ -57,6 +57,7 @@ func TestSimulation(t *testing.T) {
 		first = *seed
 		n = 1
 	}
+
 	// This file is larger than one chunk of the transfer protocol.
 	slow := files.NewFile("/usr/local/slow", strings.Repeat("x", 70_000))
 	// Many short simulations produce a lot of garbage, which is cheaper to collect less often.
@@ -102,6 +103,7 @@ func newSimFleet(t *testing.T, seed uint64, slow files.File) *simFleet {
 	if f.random.IntN(4) > 0 {
 		controlPlanes = 3
 	}
+
 	var file strings.Builder
 	file.WriteString("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: sim\nhosts:\n")
 	for i := range n {
@@ -115,6 +117,7 @@ func newSimFleet(t *testing.T, seed uint64, slow files.File) *simFleet {
 		f.names = append(f.names, name)
 		f.hosts[name] = newSimHost(f, name)
 	}
+
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file.String()))
 	if err != nil {
 		t.Fatal(err)
@@ -186,6 +189,7 @@ func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	by := "" // a service that was already unhealthy does not count as disrupted
 	h.mu.Lock()
 	known := !h.warm.After(o.planned()) && !h.changed.After(o.planned())
@@ -211,6 +215,7 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 				healthy++ // count the host as healthy, because the run cannot know that it failed
 			}
 		}
+
 		if disrupted > 0 {
 			f.violated("%s: run %s disrupts this host and %d others at once", h.name, o.id, disrupted)
 		}
@@ -219,10 +224,12 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 				o.id, healthy,
 				minHealthy)
 		}
+
 		h.mu.Lock()
 		h.unhealthy = time.Now()
 		h.mu.Unlock()
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.restarting = true
@@ -293,6 +300,7 @@ func (o *simOperator) onEvent(v event.Event) {
 		o.killed() {
 		return
 	}
+
 	const onItsWay = 3 * time.Second // how long a slow connection can delay an event
 	others := map[string]int{}
 	coreHosts := 0
@@ -306,6 +314,7 @@ func (o *simOperator) onEvent(v event.Event) {
 			h.mu.Unlock()
 		}
 	}
+
 	for other, n := range others {
 		if 2*n > coreHosts {
 			o.fleet.violated("%s begins %q on %s although %s holds the locks of most core hosts", o.id, v.Step, v.Host,
@@ -362,11 +371,13 @@ func (o *simOperator) components(version int) all.Components {
 		for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 			any.Of = append(any.Of, plan.StepID{Host: h.Name, Name: "service"})
 		}
+
 		var steps []plan.Step
 		for _, h := range w.Cluster.Hosts {
 			if _, ok := w.Hosts[h.Name]; !ok {
 				continue
 			}
+
 			id := func(name string) plan.StepID { return plan.StepID{Host: h.Name, Name: name} }
 			prepare := plan.Step{StepID: id("prepare"), Order: plan.Order{Requires: first(w, h.Name)},
 				Resources: []resource.Resource{
@@ -384,6 +395,7 @@ func (o *simOperator) components(version int) all.Components {
 			if version == 1 {
 				prepare.Resources = append(prepare.Resources, files.NewFile("/etc/only/in/version1.conf", "1\n"))
 			}
+
 			slow := plan.Step{StepID: id("packages"),
 				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(prepare.StepID)}},
 				Resources: []resource.Resource{
@@ -401,6 +413,7 @@ func (o *simOperator) components(version int) all.Components {
 			if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 				works.Requires = append(works.Requires, any)
 			}
+
 			last := plan.Step{StepID: id("labels"),
 				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(works.StepID)}},
 				Resources: []resource.Resource{
@@ -419,12 +432,14 @@ func (f *simFleet) live() {
 	for name, h := range f.hosts {
 		before[name] = h.state()
 	}
+
 	for _, name := range f.names {
 		if random := chance(f.seed, name, "dead from the start"); random.IntN(8) == 0 {
 			f.hosts[name].die()
 			f.risesAfter(f.hosts[name], random)
 		}
 	}
+
 	var operators sync.WaitGroup
 	version := 1
 	for i := range 2 + f.random.IntN(3) {
@@ -436,6 +451,7 @@ func (f *simFleet) live() {
 			f.drift(i)
 		}
 	}
+
 	operators.Wait()
 	f.mu.Lock()
 	f.faulty = false
@@ -444,10 +460,12 @@ func (f *simFleet) live() {
 	for _, name := range f.names {
 		f.hosts[name].rise(f.random.IntN(2) == 0)
 	}
+
 	f.converges(version)
 	if f.t.Failed() {
 		return
 	}
+
 	if f.random.IntN(2) == 0 {
 		f.mu.Lock()
 		f.faulty = true
@@ -461,10 +479,12 @@ func (f *simFleet) live() {
 			f.hosts[name].rise(f.random.IntN(2) == 0)
 		}
 	}
+
 	o := &simOperator{fleet: f, id: "reset-2"}
 	if err := o.reset(context.Background()); err != nil {
 		f.violated("reset fails without faults: %v", err)
 	}
+
 	for _, name := range f.names {
 		after := f.hosts[name].state()
 		for _, key := range slices.Sorted(maps.Keys(before[name])) {
@@ -486,6 +506,7 @@ func (f *simFleet) operate(i, version int) {
 	o := &simOperator{fleet: f, id: fmt.Sprintf("run-%d", i)}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	after := time.Duration(1+random.IntN(120_000)) * time.Millisecond
 	var end *time.Timer
 	switch random.IntN(4) {
@@ -500,6 +521,7 @@ func (f *simFleet) operate(i, version int) {
 		end = time.AfterFunc(30*time.Minute, cancel)
 	}
 	defer end.Stop()
+
 	err := o.apply(ctx, version)
 	f.logf("%s ends: %v", o.id, err)
 }
@@ -512,6 +534,7 @@ func (f *simFleet) drift(i int) {
 		if !h.owns(fileID("/etc/labels")) || random.IntN(3) > 0 {
 			continue
 		}
+
 		f.logf("%s drifts", name)
 		switch random.IntN(4) {
 		case 0:
@@ -544,6 +567,7 @@ func (f *simFleet) converges(version int) {
 			return
 		}
 	}
+
 	n, _ := f.written()
 	o := &simOperator{fleet: f, id: "idle"}
 	if err := o.apply(context.Background(), version); err != nil {
@@ -552,6 +576,7 @@ func (f *simFleet) converges(version int) {
 	if m, last := f.written(); m != n {
 		f.violated("apply made %d changes to a converged fleet, the last: %s", m-n, last)
 	}
+
 	for _, name := range f.names {
 		if !f.hosts[name].answers() {
 			f.violated("apply succeeded, but %s on %s does not respond", service, name)

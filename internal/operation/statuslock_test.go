@@ -26,12 +26,14 @@ func TestStatusTakesNoLock(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer busy.Close()
+
 		err = busy.Apply(context.Background(), func(*plan.Plan) error {
 			s, err := open(context.Background(), f.operator("c").with(nil))
 			if err != nil {
 				return err
 			}
 			defer s.Close()
+
 			status, err := status.Collect(context.Background(), s.Session)
 			if err != nil || status.Healthy {
 				t.Errorf("got Healthy %t, error %v; want an unhealthy status", status.Healthy, err)
@@ -43,6 +45,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 					t.Errorf("%s: %s", found.Host, found.Message)
 				}
 			}
+
 			if !dead {
 				t.Errorf("c1 is not reported as unreachable: %+v", status.Findings)
 			}
@@ -56,6 +59,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 		if !errors.Is(err, engine.ErrDeclined) {
 			t.Error(err)
 		}
+
 		for host, state := range f.states() {
 			for name, is := range state {
 				if before[host][name] != is {

@@ -57,6 +57,7 @@ func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.
 			if w.Cluster.Host(h.Name) == nil {
 				contacted = append(contacted, h.Name)
 			}
+
 			env := hosttest.New(h.Name, nil).Env(nil)
 			err := env.Files.Write("/proc/sys/kernel/random/boot_id", resource.Attributes{}, strings.NewReader("x\n"))
 			here, there := net.Pipe()
@@ -71,6 +72,7 @@ func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	v, err := s.Snapshot(t.Context(), engine.Needs{Renames: true, Leaving: true})
 	if err != nil || len(v.Missing) > 0 {
 		t.Fatal(err, v.Missing)
@@ -125,6 +127,7 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 					}
 					at[h.Address] = f
 				}
+
 				in, contacted := planReported(t, w, at)
 				leaves := slices.ContainsFunc(in.Steps, func(s plan.Step) bool { return s.Leaves != "" })
 				resets := slices.ContainsFunc(in.Steps, func(s plan.Step) bool { return s.Resets() })
@@ -245,6 +248,7 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 					CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}}
 			}
 		})
+
 		want := c.decide(w)
 		w.Hosts["w1"] = facts.Host{Kubernetes: c.claim}
 		if reflect.DeepEqual(c.decide(w), want) {

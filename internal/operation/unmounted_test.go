@@ -27,6 +27,7 @@ func clusterWithMount(t *testing.T, host string, m facts.DeclaredMount) all.Inpu
 		plane.Etcd.Members = append(plane.Etcd.Members,
 			facts.EtcdMember{ID: "id-" + h.Name, Name: h.Name, PeerURLs: []string{"https://" + h.Address + ":2380"}})
 	}
+
 	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
@@ -37,6 +38,7 @@ func clusterWithMount(t *testing.T, host string, m facts.DeclaredMount) all.Inpu
 			f.Kubernetes.Etcd.ID = "id-" + h.Name
 			f.Kubernetes.Etcd.Quorum = true
 		}
+
 		m.File = facts.Fstab
 		if h.Name == host {
 			f.Mounts.Declared = []facts.DeclaredMount{m}
@@ -72,11 +74,13 @@ func TestMissingMountBlocksOnlyItsHost(t *testing.T) {
 					!strings.Contains(got[0], `"mount `+c.point+`"`))) {
 				t.Errorf("the plan is blocked by %q", got)
 			}
+
 			for _, s := range steps {
 				if strings.HasPrefix(s.Name, "etcd member ") {
 					t.Errorf("the plan changes the members of etcd: %s", s.StepID)
 				}
 			}
+
 			if err := checkMountsForReset(w.Cluster, w.Hosts, []string{c.host}); c.blocks != (err != nil) {
 				t.Errorf("reset: %v", err)
 			}
@@ -115,6 +119,7 @@ func TestMissingBackupMountBlocksOnlyBackups(t *testing.T) {
 			blocked = append(blocked, s.Name)
 		}
 	}
+
 	if !slices.Equal(blocked, []string{"backups"}) {
 		t.Errorf("the steps %q require the mount", blocked)
 	}
@@ -142,6 +147,7 @@ func TestUnitsDependOnTheirMounts(t *testing.T) {
 			t.Errorf("%s has\n%s\nwant\n%s", unit, got, want)
 		}
 	}
+
 	w = clusterWithMount(t, "cp3", facts.DeclaredMount{Point: "/var/lib/etcd", Unit: "a.automount", Mounted: true})
 	steps, _ = all.Standard(clustertest.Everything())(w)
 	if got := mountsDropIn(t, steps, "kubelet.service"); strings.Contains(got, "/var/lib/etcd") ||

@@ -40,6 +40,7 @@ func TestWatch(t *testing.T) {
 		before := f.hosts["w3"].connections
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
+
 		var shown [][]string // the unreachable hosts at each status refresh
 		begun := 0
 		last := time.Now()
@@ -48,6 +49,7 @@ func TestWatch(t *testing.T) {
 			if took := time.Since(last); took > every+time.Second {
 				t.Errorf("refresh %d came %s after the previous one", len(shown), took)
 			}
+
 			last = time.Now()
 			switch len(shown) {
 			case 3:
@@ -66,6 +68,7 @@ func TestWatch(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || begun != len(shown) {
 			t.Errorf("after %d of %d started refreshes: %v", len(shown), begun, err)
 		}
+
 		c1 := []string{"c1"}
 		c2 := []string{"c2"}
 		all := []string{"c0", "c1", "c2"}
@@ -75,6 +78,7 @@ func TestWatch(t *testing.T) {
 		if f.hosts["w3"].connections != before {
 			t.Errorf("a host that was always reachable was connected to %d times", f.hosts["w3"].connections-before+1)
 		}
+
 		if n := h.count(event.HostFailed, "c1"); n != 1 {
 			t.Errorf("c1 was reported as unreachable %d times", n)
 		}
@@ -82,6 +86,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("c2 was reported as lost %d times", n)
 		}
 		s.Close()
+
 		for name, is := range f.states() {
 			if name[0] == 'w' && !maps.Equal(is, states[name]) {
 				t.Errorf("%s was changed", name)
@@ -99,6 +104,7 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 		defer s.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
+
 		err := status.Watch(ctx, s.Session, time.Hour, func() {}, func(status.Status) error { return nil })
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)

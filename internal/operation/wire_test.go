@@ -79,6 +79,7 @@ func (f *flow) write(p []byte) (int, error) {
 	case f.silent:
 		return len(p), nil
 	}
+
 	var at time.Time
 	if f.delay != nil {
 		at = time.Now().Add(f.delay())
@@ -87,6 +88,7 @@ func (f *flow) write(p []byte) (int, error) {
 		}
 		f.last = at
 	}
+
 	f.pieces = append(f.pieces, piece{at, append([]byte(nil), p...)})
 	select {
 	case f.wrote <- struct{}{}:
@@ -115,10 +117,12 @@ func (f *flow) read(p []byte) (int, error) {
 				return n, nil
 			}
 		}
+
 		if f.err != nil && len(f.pieces) == 0 {
 			defer f.mu.Unlock()
 			return 0, f.err
 		}
+
 		ended := f.ended
 		if f.err != nil {
 			ended = nil // the flow is already closed; deliver the data in transit first
@@ -128,6 +132,7 @@ func (f *flow) read(p []byte) (int, error) {
 		if wait > 0 {
 			arrived = time.After(wait)
 		}
+
 		select {
 		case <-arrived:
 		case <-f.wrote:
@@ -144,6 +149,7 @@ func (f *flow) end(err error, lose bool) {
 	if lose {
 		f.pieces = nil
 	}
+
 	if f.err == nil {
 		f.err = err
 		close(f.ended)

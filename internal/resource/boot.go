@@ -21,6 +21,7 @@ func BootID(env *Env) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	// The start time is field 22 in proc(5). The name in field 2 may contain anything, but is in parentheses.
 	if stat, err := ReadFile(env, "/proc/1/stat"); err == nil {
 		if _, rest, ok := strings.Cut(string(stat), ") "); ok {

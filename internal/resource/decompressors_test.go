@@ -15,6 +15,7 @@ func TestDecompressors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text := bytes.Repeat([]byte("some text, "), 100_000)
 	packed := e.EncodeAll(text, nil)
 	for name, d := range map[string]*Decompressors{"kept": {}, "without a pool": nil} {
@@ -28,6 +29,7 @@ func TestDecompressors(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				got, err := io.ReadAll(r)
 				if whole := len(content) == len(packed); whole != (err == nil) || (whole && !bytes.Equal(got, text)) {
 					t.Errorf("%d bytes decompressed to %d: %v", len(content), len(got), err)
@@ -35,11 +37,13 @@ func TestDecompressors(t *testing.T) {
 				if got, err := io.ReadAll(other); err != nil || !bytes.Equal(got, text) {
 					t.Errorf("the second reader returned %d bytes: %v", len(got), err)
 				}
+
 				for range 2 {
 					if err := errors.Join(r.Close(), other.Close()); err != nil {
 						t.Error(err)
 					}
 				}
+
 				if _, err := r.Read(make([]byte, 1)); !errors.Is(err, fs.ErrClosed) {
 					t.Errorf("Read after Close: %v", err)
 				}

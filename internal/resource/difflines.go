@@ -22,11 +22,13 @@ func DiffLines(old, updated string) []string {
 		}
 		return lines
 	}
+
 	u, err := udiff.ToUnifiedDiff("", "", old, udiff.Lines(old, updated), contextLines)
 	if err != nil {
 		// unreachable: the edits were computed from this text
 		return []string{fmt.Sprintf("@@ size changes from %d to %d bytes @@", len(old), len(updated))}
 	}
+
 	for _, h := range u.Hunks {
 		lines = append(lines, fmt.Sprintf("@@ line %d @@", h.ToLine))
 		for _, l := range h.Lines {

@@ -17,6 +17,7 @@ func FuzzKubeletRootIn(f *testing.F) {
 		}
 		f.Add(c.content)
 	}
+
 	f.Fuzz(func(t *testing.T, content string) {
 		if root, known := KubeletRootIn(content); !path.IsAbs(root) || (!known && root != DefaultKubeletRoot) {
 			t.Errorf("got %q, %t", root, known)

@@ -119,6 +119,7 @@ func (m *masking) line(line string) string {
 	case m.items && line[in] == '#': // a comment does not end a block, however it is indented
 		return nothing
 	}
+
 	*m = masking{indent: -1}
 	at, follows, found := secretIn(line)
 	switch {
@@ -128,6 +129,7 @@ func (m *masking) line(line string) string {
 		*m = masking{indent: in, next: true, items: line[in] != '-'}
 		return maskWords(line)
 	}
+
 	m.indent = in
 	m.trackQuote(line)
 	return maskWords(line[:at]) + Hidden
@@ -162,6 +164,7 @@ func secretIn(line string) (at int, follows, found bool) {
 		if n[0] > 0 && line[n[0]-1] == '/' && !strings.ContainsAny(named, ":= \t") {
 			continue // a path element
 		}
+
 		if secretPatterns().noValue.MatchString(rest) {
 			if strings.Trim(line[:n[0]], " \t-\"'[{") == "" || strings.TrimRight(rest, "\"' \t") != "" {
 				return 0, false, true
@@ -182,11 +185,13 @@ func NamesSecret(name string) bool {
 	for _, separator := range []string{"_", "-", "."} {
 		name = strings.ReplaceAll(name, separator, "")
 	}
+
 	within := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
 		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}
 	if slices.ContainsFunc(within, func(like string) bool { return strings.Contains(name, like) }) {
 		return true
 	}
+
 	// A plain "key" is a label key.
 	return name != "key" && slices.ContainsFunc([]string{"auth", "authorization", "key", "pass", "pwd", "cookie"},
 		func(like string) bool { return strings.HasSuffix(name, like) })

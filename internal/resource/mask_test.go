@@ -100,6 +100,7 @@ func FuzzMask(f *testing.F) {
 	f.Add(" (not shown)")
 	f.Add("     |")
 	f.Add("| tiger")
+
 	// YAML that only announces a value on the next line stays visible.
 	opening := regexp.MustCompile(`^ *([|>][0-9+-]{0,2})?["'\[{]? *$`)
 	f.Fuzz(func(t *testing.T, secret string) {
@@ -107,6 +108,7 @@ func FuzzMask(f *testing.F) {
 			opening.MatchString(secret) || secretPatterns().harmless.MatchString(strings.Trim(secret, "\"' \t,]}")) {
 			return
 		}
+
 		for _, shape := range []string{
 			"    - --oidc-client-secret=§\n    - --v=2\n", "- --token\n- §\n", "- name: X\n  value: §\n",
 			"- value: §\n  name: X\n", "password:\n- §\n", "value: |\n  §\n  §\n", "# the token: §\n",

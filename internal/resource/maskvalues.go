@@ -50,6 +50,7 @@ func findChartValues(text string) map[int]int {
 	if !strings.Contains(text, "values") {
 		return nil
 	}
+
 	text = strings.ReplaceAll(text, "\r\n", "\n")
 	f := valueFinder{lines: strings.Split(text, "\n"), hidden: map[int]int{},
 		following: map[*yaml.Node]*yaml.Node{}, visited: map[*yaml.Node]bool{}}
@@ -59,6 +60,7 @@ func findChartValues(text string) map[int]int {
 		f.hideUnparsed(text)
 		return f.hidden
 	}
+
 	root := &yaml.Node{Content: documents}
 	f.link(root)
 	f.search(root)
@@ -94,6 +96,7 @@ func (f valueFinder) hideNode(n *yaml.Node) {
 	if f.visited[n] {
 		return
 	}
+
 	f.hide(n.Line, len(f.textBefore(n)))
 	last := len(f.lines)
 	if next := f.following[n]; next != nil {

@@ -22,6 +22,7 @@ func TestSharedUnitStates(t *testing.T) {
 			t.Errorf("%s is %q (%v), want %q", name, u.Active, err, want)
 		}
 	}
+
 	check(planning, "a.service", "active")
 	check(planning, "b.service", "inactive")
 	m.SetUnit("a.service", "failed")
@@ -40,12 +41,14 @@ func TestContainerProcessNewerThanSharedList(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	check := func(container, want string) {
 		t.Helper()
 		if got := fmt.Sprint(resource.ContainerProcess(env, container)); got != want {
 			t.Errorf("ContainerProcess(%s) = %s, want %s", container, got, want)
 		}
 	}
+
 	start(8, "crio-conmon-aaa")
 	start(9, "crio-aaa")
 	start(10, "crio-aaa")

@@ -16,6 +16,7 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 	defer cancel()
 	tick := time.NewTicker(every)
 	defer tick.Stop()
+
 	for lastReason := ""; ; {
 		why, err := try(limited)
 		switch {
@@ -32,6 +33,7 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 		case err != nil:
 			return "", err
 		}
+
 		if lastReason != why {
 			lastReason = why
 			env.ReportProgress(lastReason)
@@ -42,6 +44,7 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 		case <-limited.Done():
 			return lastReason, ctx.Err()
 		}
+
 		select {
 		// checked again because a tick is always ready if an attempt takes longer than the interval
 		case <-env.Interrupted:

@@ -14,6 +14,7 @@ func TestReadIfExistsNeverTruncates(t *testing.T) {
 	if content, err := resource.ReadIfExists(env, "/etc/missing"); content != nil || err != nil {
 		t.Errorf("a missing file reads as %q, %v", content, err)
 	}
+
 	for size, fits := range map[int]bool{1 << 20: true, 1<<20 + 1: false} {
 		if err := env.Files.Write("/etc/f", resource.Attributes{}, bytes.NewReader(make([]byte, size))); err != nil {
 			t.Fatal(err)

@@ -30,6 +30,7 @@ func (r Record[T]) Read(env *Env) (T, error) {
 	if err != nil {
 		return none, err
 	}
+
 	switch err := json.Unmarshal(b, &value); {
 	case err == nil:
 		return value, nil

@@ -18,12 +18,14 @@ func TestRecord(t *testing.T) {
 	if err := record.Write(env, pair{1, 2}); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, err := resource.ReadFile(env, record.Path); err != nil || string(got) != `{"A":1,"B":2}` {
 		t.Errorf("stored content = %q, %v", got, err)
 	}
 	if got, err := record.Read(env); err != nil || got != (pair{1, 2}) {
 		t.Errorf("Read = %v, %v", got, err)
 	}
+
 	cache := resource.Record[pair]{Path: record.Path}
 	for _, damaged := range []string{"", `{"A":1`, `{"A":1,"B":"two"}`} {
 		if err := env.Files.Write(record.Path, resource.Attributes{}, strings.NewReader(damaged)); err != nil {

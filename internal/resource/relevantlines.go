@@ -45,6 +45,7 @@ func RelevantLines(lines []string) []string {
 		// A crash-looping program logs the same line each time.
 		relevant = append(slices.DeleteFunc(relevant, func(s string) bool { return s == text }), text)
 	}
+
 	if best == weightNone { // fall back to the last lines
 		relevant = nil
 		for _, line := range lines {
@@ -54,6 +55,7 @@ func RelevantLines(lines []string) []string {
 			}
 		}
 	}
+
 	relevant = relevant[max(0, len(relevant)-maxRelevantLines):]
 	for i, s := range relevant {
 		relevant[i] = cutText(withoutTokens(s), maxLineLength)
@@ -119,6 +121,7 @@ func weigh(line string) (text string, w weight) {
 	if m := look.klog.FindStringSubmatch(line); m != nil {
 		return klogText(m[1], m[2])
 	}
+
 	if strings.HasPrefix(line, "{") {
 		var fields map[string]any
 		if json.Unmarshal([]byte(line), &fields) == nil {
@@ -132,6 +135,7 @@ func weigh(line string) (text string, w weight) {
 	if m := look.bracket.FindStringSubmatch(line); m != nil {
 		return m[2], levels[strings.ToLower(m[1])]
 	}
+
 	switch {
 	case look.final.MatchString(line):
 		return strings.TrimPrefix(line, "Error: "), weightFatal
@@ -154,6 +158,7 @@ func klogText(severity, text string) (string, weight) {
 	if _, rest, several := strings.Cut(m[2], "err= "); several { // a multi-line error
 		err = rest
 	}
+
 	switch {
 	case message == "command failed": // the last message of k8s.io/component-base/cli
 		return err, weightFatal

@@ -20,6 +20,7 @@ Global flags:
       --version version[=true]   --version, --version=raw prints version information and quits; --version=vX.Y.Z... sets the reported version
 
 `
+
 	for _, c := range []struct{ name, said, want string }{
 		{"kube-apiserver, flag", "Error: unknown flag: --no-such-flag\n", "unknown flag: --no-such-flag"},
 		{"kube-apiserver, value",

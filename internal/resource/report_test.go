@@ -15,11 +15,13 @@ func TestFound(t *testing.T) {
 	if why := f.Get(id, &got); why == "" {
 		t.Error("Get succeeded for a report that never ran")
 	}
+
 	f.Add(id, []string{"a"}, nil)
 	b, err := json.Marshal(f)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var there resource.Found
 	if err := json.Unmarshal(b, &there); err != nil {
 		t.Fatal(err)
@@ -35,6 +37,7 @@ func TestFitFailsOnlyTheLargestResults(t *testing.T) {
 	for name, size := range sizes {
 		found.Add(resource.ID{Kind: "text", Name: name}, strings.Repeat("x", size), nil)
 	}
+
 	found.Fit(100)
 	for name, size := range sizes {
 		var text string

@@ -105,6 +105,7 @@ func (b *board) event(v event.Event) {
 	case event.RunDone:
 		b.over = true
 	}
+
 	if v.Host == "" {
 		return
 	}
@@ -147,6 +148,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 		h.last = stepname.Display(v.Step)
 		h.since = v.Time
 	}
+
 	switch v.Kind {
 	case event.StepStarted:
 		h.running = append(h.running, runningStep{name: v.Step, since: v.Time})
@@ -164,9 +166,11 @@ func (b *board) work(h *boardHost, v event.Event) {
 		b.skipped++
 		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")
 	}
+
 	if s == nil {
 		return
 	}
+
 	switch v.Kind {
 	case event.ResourceStarted:
 		s.resource = v.Resource

@@ -63,12 +63,14 @@ func fiveHosts() *story {
 	for _, h := range []string{"cp2", "w10", "w9", "cp1", "w8"} {
 		s.send(withMessage(newEvent(event.HostConnecting, h, ""), "connecting"))
 	}
+
 	s.after(1)
 	s.send(withError(newEvent(event.HostFailed, "w10", ""),
 		"w10: dialling 10.0.0.30:22: connect: no route to host. Is it on, and is the address right?"))
 	for _, h := range []string{"cp1", "cp2", "w9", "w8"} {
 		s.send(newEvent(event.HostConnected, h, ""))
 	}
+
 	s.after(2)
 	s.send(event.Event{Kind: event.RoundStarted, Total: 40}, newEvent(event.StepStarted, "w8", "host preparation"),
 		newEvent(event.StepStarted, "w9", "container runtime"))
@@ -78,6 +80,7 @@ func fiveHosts() *story {
 	s.send(withError(newEvent(event.StepFailed, "w8", "host preparation"),
 		"packages apt: no room on /var: 12 MB are free, and 220 MB are needed"), newEvent(event.StepSkipped, "w8", "images"))
 	s.send(event.Event{Kind: event.ResourceStarted, Host: "cp2", Step: "images", Resource: "images containerd"})
+
 	s.send(event.Event{Kind: event.ResourceProgress, Host: "cp2", Step: "images",
 		Message: "映像 映像 映像 映像 映像 映像 映像 3 of 9"})
 	s.after(12)
@@ -101,6 +104,7 @@ func manyHosts() *story {
 	for i := range 500 {
 		s.send(withMessage(newEvent(event.HostConnecting, name(i), ""), "connecting"))
 	}
+
 	s.after(3)
 	for i := range 500 {
 		if i == 77 || i == 78 {
@@ -110,6 +114,7 @@ func manyHosts() *story {
 		}
 		s.send(newEvent(event.HostConnected, name(i), ""))
 	}
+
 	s.after(4)
 	s.send(event.Event{Kind: event.RoundStarted, Total: 4000})
 	var waits []run.Wait
@@ -143,6 +148,7 @@ func manyHosts() *story {
 				Why: "49 of the workers may be disrupted at once"})
 		}
 	}
+
 	s.waits(waits)
 	s.after(100)
 	return s
@@ -164,6 +170,7 @@ func TestRows(t *testing.T) {
 					}
 					b.WriteString("\n")
 				}
+
 				golden := filepath.Join("testdata", fmt.Sprintf("%s-%dx%d.golden", c.name, width, height))
 				if *update {
 					if err := os.WriteFile(golden, []byte(b.String()), 0o644); err != nil {
@@ -189,6 +196,7 @@ func TestRowsFit(t *testing.T) {
 		connecting.send(withMessage(newEvent(event.HostConnecting, fmt.Sprintf("m%d", i), ""),
 			"uploading the agent: 2.6 MB of 23.5 MB"))
 	}
+
 	interrupted := manyHosts()
 	interrupted.send(event.Event{Kind: event.RunInterrupted})
 	for i, s := range []*story{newStory(), connecting, fiveHosts(), manyHosts(), interrupted} {

@@ -32,12 +32,14 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 		if more := len(h.failures) - 1; more > 0 {
 			l.text += fmt.Sprintf(" (and %d more)", more)
 		}
+
 	case unreachable:
 		l.elapsed = Elapsed(now.Sub(h.since))
 		l.what = "no access"
 		l.text = h.unreachable
 		l.stuck = true
 		l.red = true
+
 	case working:
 		if len(h.running) == 0 {
 			l.what = h.last
@@ -50,12 +52,14 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 		l.more = len(h.running) - 1
 		l.text = s.text()
 		l.stuck = s.waits
+
 	case connecting:
 		l.elapsed = Elapsed(now.Sub(h.since))
 		l.what = "connecting"
 		if h.connecting != l.what {
 			l.text = h.connecting
 		}
+
 	case waiting:
 		l.elapsed = Elapsed(now.Sub(h.since))
 		l.what = stepname.Display(h.wait.Step.Name)
@@ -65,12 +69,15 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 			l.elapsed = ""
 			l.text = "not started"
 		}
+
 	case leftOut:
 		l.what = "skipped"
 		l.text = h.skipped
 		l.stuck = true
+
 	case finished:
 		l.what = "done"
+
 	case unused:
 		l.what = "nothing to do"
 		if b.round == 0 {
@@ -107,6 +114,7 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 		indent = ""
 		gap = " "
 	}
+
 	name := min(b.widestName, max(8, width/4))
 	what := min(max(b.widestStep+len(more), len("nothing to do")), 26)
 	var rows []Row
@@ -116,6 +124,7 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 		if l.more > 0 {
 			at += fmt.Sprintf(" +%d", l.more)
 		}
+
 		switch {
 		case width >= narrow:
 			text += pad(at, what) + gap + l.text
@@ -137,6 +146,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		text string
 		red  bool
 	}
+
 	names := map[detail][]string{} // the hosts that each explanation applies to
 	var all []detail
 	add := func(host, what, text string, red bool) {
@@ -146,6 +156,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		}
 		names[d] = append(names[d], host)
 	}
+
 	for i, l := range lines {
 		if l.stuck && strings.HasSuffix(rows[i].Text, ellipsis) {
 			add(l.name, l.what, l.text, l.red)
@@ -156,6 +167,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 			}
 		}
 	}
+
 	slices.SortStableFunc(all, func(x, y detail) int {
 		switch {
 		case x.red == y.red:
@@ -165,6 +177,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		}
 		return 1
 	})
+
 	more := []Row{{}}
 	for _, d := range all {
 		for i, part := range Fold(strings.Join(names[d], ", ")+": "+d.text, width-2*len(indent), most) {
@@ -174,6 +187,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 			more = append(more, Row{Cut(indent+part, width), d.red})
 		}
 	}
+
 	if room < 2 || len(more) == 1 {
 		return nil
 	}

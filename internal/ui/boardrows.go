@@ -63,6 +63,7 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	if room < 3 {
 		return []Row{head}
 	}
+
 	rows := []Row{{}, head}
 	room -= len(rows)
 	if len(b.names) <= room {
@@ -70,6 +71,7 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 		table := b.layOut(lines, width)
 		return slices.Concat(rows, table, b.details(lines, table, width, room-len(table)))
 	}
+
 	sum := b.sum(now, width, room)
 	rows = append(rows, sum[:min(len(sum), room)]...)
 	room -= len(sum) + 1
@@ -89,6 +91,7 @@ func (b *board) head(now time.Time) string {
 			connects++
 		}
 	}
+
 	var parts []string
 	switch {
 	case b.interrupted:
@@ -98,6 +101,7 @@ func (b *board) head(now time.Time) string {
 	case b.round == 0:
 		parts = append(parts, "inspecting hosts")
 	}
+
 	if b.round > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s done", b.done, words.Count(b.total, "step")))
 	}
@@ -109,6 +113,7 @@ func (b *board) head(now time.Time) string {
 			parts = append(parts, fmt.Sprintf("%d %s", n.n, n.what))
 		}
 	}
+
 	if b.round > 1 {
 		parts = append(parts, fmt.Sprintf("round %d", b.round))
 	}

@@ -22,6 +22,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 		c := b.state(h, now)
 		of[c] = append(of[c], h)
 	}
+
 	format := "  %-13s %5s  %s"
 	if width < veryNarrow {
 		format = "%-13s %4s %s"
@@ -35,11 +36,13 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 		}
 		rows = append(rows, Row{Cut(strings.TrimRight(fmt.Sprintf(format, what, number, text), " "), width), red})
 	}
+
 	if n := len(of[failing]); n > 0 {
 		add("FAILED", n, names(of[failing]), true)
 	} else if b.round > 0 {
 		add("failed", 0, "", false)
 	}
+
 	add("no access", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
 	if n := len(of[leftOut]); n > 0 {
 		add("skipped", n, of[leftOut][0].skipped, false)
@@ -49,6 +52,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 		add("connecting", len(of[connecting]), "", false)
 		return rows
 	}
+
 	idle := ""
 	if n := len(of[unused]); n > 0 {
 		idle = fmt.Sprintf("%d more had nothing to do", n)
@@ -83,6 +87,7 @@ func tally(hosts []*boardHost) string {
 			n[h.last]++
 		}
 	}
+
 	var list []string
 	for _, name := range slices.SortedFunc(maps.Keys(n),
 		func(a, b string) int { return cmp.Or(cmp.Compare(n[b], n[a]), cmp.Compare(a, b)) }) {
@@ -105,6 +110,7 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if b.interrupted {
 		return []string{"not started; run the command again to continue"}
 	}
+
 	groups := b.waitGroups(hosts)
 	if len(groups) == 1 {
 		return Fold("for "+groups[0].text, width, room)
@@ -117,10 +123,12 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 			left += g.n
 		}
 	}
+
 	var texts []string
 	for _, g := range shown {
 		texts = append(texts, Fold(fmt.Sprintf("%d for %s", g.n, g.text), width, max(1, room/len(groups)))...)
 	}
+
 	if left > 0 {
 		what := "other condition"
 		if len(shown) == 0 {
@@ -161,6 +169,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 			}
 		}
 	}
+
 	begun := func(h *boardHost) time.Time {
 		if len(h.running) > 0 {
 			return h.running[0].since
@@ -170,6 +179,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	slices.SortStableFunc(wrong,
 		func(x, y *boardHost) int { return cmp.Compare(b.state(x, now), b.state(y, now)) })
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
+
 	// Leave room for busy hosts, even if many have failed.
 	shown := min(len(wrong), max(room-len(busy), room*2/3))
 	lines := lists.Map(wrong[:shown], func(h *boardHost) hostLine { return b.line(h, now) })
@@ -182,6 +192,7 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 	for _, h := range busy[:rest] {
 		lines = append(lines, b.line(h, now))
 	}
+
 	rows := b.layOut(lines, width)
 	var left []string
 	if more > 0 {

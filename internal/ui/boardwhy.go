@@ -37,6 +37,7 @@ func (b *board) rootCause(w *run.Wait) string {
 		if text, ok := b.firstRunning(w.Of, known); ok {
 			return text
 		}
+
 		h := b.hosts[w.Of[0].Host]
 		switch {
 		case h == nil:

@@ -50,10 +50,12 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	case v.Kind == event.RunInterrupted, len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime:
 		printed = h.release("")
 	}
+
 	if v.Kind == event.HostFailed && h.planFollows {
 		h.events = append(h.events, v)
 		return printed
 	}
+
 	if v.Kind == event.StepFailed || v.Kind == event.StepSkipped {
 		h.events = append(h.events, v)
 		v.Error = ""
@@ -71,11 +73,13 @@ func (h *heldCauses) release(final string) []event.Event {
 		first, rest, _ := strings.Cut(cause(v).Text, ": ")
 		return strings.Contains(final, first) && strings.Contains(final, rest)
 	}
+
 	var failures, skipped []hostrange.Message
 	for _, similar := range lists.Group(h.events, func(v event.Event) string { return cause(v).Cause() }) {
 		if slices.ContainsFunc(similar, stated) {
 			continue
 		}
+
 		for i, v := range similar {
 			switch m := cause(v); {
 			case v.Kind == event.HostFailed:
@@ -89,6 +93,7 @@ func (h *heldCauses) release(final string) []event.Event {
 			}
 		}
 	}
+
 	h.events = nil
 	return lists.Map(hostrange.Merge(append(failures, skipped...)), func(line string) event.Event {
 		return event.Event{Kind: event.Note, Message: line}

@@ -103,6 +103,7 @@ func foldAll(s string, n int) []string {
 		if used > 0 {
 			lines = append(lines, line)
 		}
+
 		line = ""
 		used = 0
 		for _, r := range word {
@@ -142,6 +143,7 @@ func CompareNames(a, b string) int {
 			b = b[1:]
 			continue
 		}
+
 		m := strings.TrimLeft(x, "0")
 		n := strings.TrimLeft(y, "0")
 		if c := cmp.Or(cmp.Compare(len(m), len(n)), cmp.Compare(m, n)); c != 0 {

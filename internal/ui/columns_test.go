@@ -46,6 +46,7 @@ func TestFold(t *testing.T) {
 			t.Errorf("foldAll(%q, %d) = %q, want %q", c.s, c.n, got, c.want)
 		}
 	}
+
 	if got := Fold("one two three four", 7, 2); !slices.Equal(got, []string{"one two", "three …"}) {
 		t.Errorf("%q", got)
 	}

@@ -75,6 +75,7 @@ func (l *lines) Waits(list []run.Wait) {
 	if l.interrupted {
 		return
 	}
+
 	since := map[wait]time.Time{}
 	for _, w := range list {
 		key := wait{w.Step, w.For}

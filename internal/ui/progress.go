@@ -51,6 +51,7 @@ func (g *progress) event(v event.Event, now time.Time) {
 	if h == nil || (v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped) {
 		return
 	}
+
 	h.failed = h.failed || v.Kind == event.StepFailed
 	h.skipped = h.skipped || v.Kind == event.StepSkipped
 	h.ended = now
@@ -65,6 +66,7 @@ func (g *progress) due(now time.Time) string {
 		return ""
 	}
 	g.reported = now
+
 	// The estimate uses the second half of the time so far, because the first hosts change one at a time.
 	window := now.Sub(g.start) / 2
 	var done, failed, skipped, left, recent int
@@ -83,6 +85,7 @@ func (g *progress) due(now time.Time) string {
 			}
 		}
 	}
+
 	if left == 0 {
 		return ""
 	}

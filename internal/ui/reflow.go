@@ -13,6 +13,7 @@ func Reflow(text string, columns int) string {
 			open = false
 			continue
 		}
+
 		for word := range strings.FieldsSeq(line) {
 			if last := len(lines) - 1; open && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
 				lines[last] += " " + word

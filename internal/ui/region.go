@@ -53,6 +53,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 		len(stays)+len(rows)+len(r.rows) == 0 {
 		return nil
 	}
+
 	var b bytes.Buffer
 	b.WriteString(beginFrame + hideCursor)
 	old := r.rows
@@ -63,6 +64,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	case !resized:
 		b.WriteString(goToSaved) // key presses may have moved the cursor
 	}
+
 	b.WriteString("\r")
 	if resized || len(stays) > 0 || len(old) == 0 || len(rows) == 0 {
 		// Clear after a space, because tmux copies the screen to its history when it is cleared from the top left
@@ -70,10 +72,12 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 		b.WriteString(" " + clearBelow + "\r")
 		old = nil
 	}
+
 	for _, row := range stays {
 		r.write(&b, row)
 		b.WriteString("\r\n")
 	}
+
 	b.WriteString(noWrap)
 	for i, row := range rows {
 		if i > 0 {
@@ -83,6 +87,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 		if i < len(old) && old[i] == row && !last {
 			continue
 		}
+
 		r.write(&b, row)
 		if last {
 			b.WriteString(clearBelow)
@@ -90,6 +95,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 			b.WriteString(clearRight)
 		}
 	}
+
 	b.WriteString(wrap)
 	switch {
 	case len(rows) > 0 && below:
@@ -97,6 +103,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	case len(rows) > 1:
 		fmt.Fprintf(&b, upRows, len(rows)-1)
 	}
+
 	b.WriteString("\r" + saveCursor + showCursor + endFrame)
 	r.rows = slices.Clone(rows)
 	r.width = width

@@ -45,6 +45,7 @@ func TestRegion(t *testing.T) {
 	if d.y != 1 || d.x != 0 {
 		t.Errorf("the cursor rests at %d, %d", d.x, d.y)
 	}
+
 	// Rows become longer, shorter, more and fewer.
 	d.draw("a|longer|c|d")
 	d.want("$ apply", "a", "longer", "c", "d")
@@ -56,12 +57,14 @@ func TestRegion(t *testing.T) {
 	if d.writes != n {
 		t.Error("a frame was written although nothing changed")
 	}
+
 	// Print lines for the scrollback, including one that is wider than the screen.
 	d.draw("a|b", Row{"m1: FAILED", true}, Row{"a note that is longer than a row", false})
 	d.want("$ apply", "m1: FAILED", "a note that is longe", "r than a row", "a", "b")
 	if !d.reds["m1: FAILED"] || len(d.reds) > 10 {
 		t.Errorf("red rows = %v", d.reds)
 	}
+
 	// Draw more live rows than fit below the printed lines, so that the screen scrolls.
 	d.draw("a|b|c|d|e", Row{Text: "another"})
 	d.want("another", "a", "b", "c", "d", "e")
@@ -107,6 +110,7 @@ func TestResize(t *testing.T) {
 		d.want("$ apply", "", "twelve", "c", "four…")
 		d.resize(30, 5)
 		d.drawAt("|twelve chars|c|fourteen chars", below)
+
 		// Skip this check if the cursor is below the live display, because one row has then scrolled off the screen.
 		if !below {
 			d.want("$ apply", "", "twelve chars", "c", "fourteen chars")

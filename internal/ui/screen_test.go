@@ -82,17 +82,20 @@ func (s *screen) take(written string) (rest string) {
 		"\r": func() { s.x = 0 },
 		"\n": s.down,
 	}
+
 	for code, do := range modes {
 		if after, ok := strings.CutPrefix(written, code); ok {
 			do()
 			return after
 		}
 	}
+
 	var n int
 	if k, err := fmt.Sscanf(written, upRows, &n); k == 1 && err == nil {
 		s.y = max(0, s.y-n)
 		return written[len(fmt.Sprintf(upRows, n)):]
 	}
+
 	r := []rune(written)[0]
 	if r < ' ' {
 		s.t.Fatalf("a control character in %q", written)
@@ -120,10 +123,12 @@ func (s *screen) put(r rune) {
 			s.down()
 		}
 	}
+
 	row := s.rows[s.y]
 	for len(row) < s.x+n {
 		row = append(row, ' ')
 	}
+
 	row[s.x] = r
 	if n == 2 {
 		row[s.x+1] = 0
@@ -139,6 +144,7 @@ func (s *screen) put(r rune) {
 func (s *screen) resize(width, height int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var rows [][]rune
 	y := 0
 	for i, row := range s.rows {
@@ -151,17 +157,21 @@ func (s *screen) resize(width, height int) {
 		}
 		rows = append(rows, row)
 	}
+
 	for len(rows) > height && y < len(rows)-1 && strings.TrimSpace(string(rows[len(rows)-1])) == "" {
 		rows = rows[:len(rows)-1]
 	}
+
 	for len(rows) > height {
 		s.history = append(s.history, string(rows[0]))
 		rows = rows[1:]
 		y = max(0, y-1)
 	}
+
 	for len(rows) < height {
 		rows = append(rows, nil)
 	}
+
 	s.rows = rows
 	s.y = y
 	s.width = width

@@ -63,6 +63,7 @@ func (t *terminal) Event(v event.Event) {
 		t.mu.Unlock()
 		return
 	}
+
 	t.keep(t.causes.filter(v))
 	if v, shown := t.details.filter(v); shown {
 		t.board.event(v)
@@ -105,6 +106,7 @@ func (t *terminal) Show(c Content) {
 func (t *terminal) draw() {
 	t.drawing.Lock()
 	defer t.drawing.Unlock()
+
 	now := time.Now()
 	width, height := t.size()
 	t.mu.Lock()
@@ -114,11 +116,13 @@ func (t *terminal) draw() {
 		t.mu.Unlock()
 		return
 	}
+
 	t.changed = false
 	t.second = now.Unix()
 	for _, v := range t.details.due(now) {
 		t.board.event(v)
 	}
+
 	content := t.board.rows
 	if t.content != nil {
 		content = t.content
@@ -176,10 +180,12 @@ func (t *terminal) Close() {
 	if closed {
 		return
 	}
+
 	close(t.stop)
 	t.stopped.Wait()
 	t.drawing.Lock()
 	defer t.drawing.Unlock()
+
 	t.mu.Lock()
 	t.closed = true
 	t.keep(t.causes.release(""))

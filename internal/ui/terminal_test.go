@@ -49,6 +49,7 @@ func TestTerminal(t *testing.T) {
 				}
 			}
 		}
+
 		v.send(event.Event{Kind: event.RunStarted, Message: "apply prod"})
 		v.send(withMessage(newEvent(event.HostConnecting, "m1", ""), "uploading"))
 		has("while it connects", "apply prod, 0s: connecting to hosts", "m1      0s  connecting: uploading")
@@ -61,22 +62,26 @@ func TestTerminal(t *testing.T) {
 			Message: "40 %"})
 		has("while it works", "m2: FAILED: unreachable\n", "apply prod, 0s: 0 of 3 steps done",
 			"m1      0s  runtime: program containerd: 40 %", "m2      0s  no access: unreachable")
+
 		if !v.reds["m2: FAILED: unreachable"] {
 			t.Errorf("the failure is not red; red rows = %v", v.reds)
 		}
 		v.Waits([]run.Wait{{Step: plan.StepID{Host: "m3", Name: "kubelet"}, For: "m1 runtime",
 			Of: []plan.StepID{{Host: "m1", Name: "runtime"}}}})
 		has("while another waits", "m3      0s  kubelet: waiting for m1 runtime: program containerd:")
+
 		// Elapsed times advance even without events.
 		time.Sleep(3 * time.Second)
 		has("later", "apply prod, 3s", "m1      2s")
 		// Text from hosts cannot control the terminal.
 		v.send(event.Event{Kind: event.Note, Host: "m1", Message: "\x1b[2Jhello\x07\nsecond"})
 		has("with a note", "m1:  [2Jhello\nsecond\n\napply prod")
+
 		// Start steps on more hosts than the terminal has rows.
 		for i := range 500 {
 			v.send(newEvent(event.StepStarted, fmt.Sprintf("worker%03d", i), "runtime"))
 		}
+
 		has("with 500 hosts", "running         501  runtime 501", "no access         1  m2")
 		if n := strings.Count(v.shows(), "\n"); n >= 10 {
 			t.Errorf("%d rows are drawn on a screen of 10", n)
@@ -85,6 +90,7 @@ func TestTerminal(t *testing.T) {
 		if got := v.shows(); strings.Contains(got, "worker") {
 			t.Errorf("paused:\n%s", got)
 		}
+
 		_, _ = v.Write([]byte("Apply it? [y/N] y\r\n"))
 		v.send(withError(newEvent(event.HostFailed, "m5", ""), "m5: unreachable"))
 		v.Resume()
@@ -93,6 +99,7 @@ func TestTerminal(t *testing.T) {
 		if got := strings.Join(v.screen.text(), "\n"); strings.Contains(got, "apply prod") {
 			t.Errorf("the live display remains after the run is done:\n%s", got)
 		}
+
 		v.Close()
 		v.Close()
 		v.send(newEvent(event.StepStarted, "m1", "runtime"))
@@ -100,6 +107,7 @@ func TestTerminal(t *testing.T) {
 		for _, l := range append(v.history, v.screen.text()...) {
 			all += strings.TrimRight(l, " ") + "\n"
 		}
+
 		if want := "m2: FAILED: unreachable\nm1:  [2Jhello\nsecond\nApply it? [y/N] y\nm5: FAILED: unreachable\n"; all != want {
 			t.Errorf("final output:\n%s\nwant\n%s", all, want)
 		}
@@ -118,6 +126,7 @@ func TestInterruptedTerminal(t *testing.T) {
 		v.send(event.Event{Kind: event.RunInterrupted, Message: run.InterruptedMessage})
 		v.shows()
 		_, _ = v.Write([]byte("^C\r\n$ "))
+
 		want := "interrupted: " + run.InterruptedMessage +
 			"\n\napply prod, 0s: interrupted, waiting for 1 step to finish, 0 of 3 steps …\n  m1      0s  runtime\n^C\n$"
 		if got := v.shows(); got != want {
@@ -134,11 +143,13 @@ func TestCalmTerminal(t *testing.T) {
 		v.send(event.Event{Kind: event.RunStarted, Message: "apply prod"})
 		v.send(event.Event{Kind: event.RoundStarted, Total: 1000})
 		before := v.frames()
+
 		for i := range 1000 {
 			v.send(event.Event{Kind: event.StepStarted, Host: "m1", Step: fmt.Sprint(i)})
 			v.send(event.Event{Kind: event.StepDone, Host: "m1", Step: fmt.Sprint(i)})
 			time.Sleep(time.Millisecond)
 		}
+
 		synctest.Wait()
 		if n := v.frames() - before; n < 5 || n > 11 {
 			t.Errorf("%d frames are drawn in a second", n)
@@ -150,6 +161,7 @@ func TestCalmTerminal(t *testing.T) {
 		if n := v.frames() - before; n != 1 {
 			t.Errorf("%d frames are drawn in a second in which nothing happens", n)
 		}
+
 		// A resize causes an immediate redraw.
 		before = v.frames()
 		v.resize(60, 20)
@@ -194,6 +206,7 @@ func TestShow(t *testing.T) {
 		})
 		time.Sleep(2 * time.Second)
 		v.send(newEvent(event.HostLost, "m1", ""))
+
 		if got, want := v.shows(),
 			"m1: connection lost; reconnecting\n\nlooked 2s ago, 70x10"; got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

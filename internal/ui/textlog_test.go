@@ -63,6 +63,7 @@ func TestLogLeavesMissingHostsToThePlan(t *testing.T) {
 		fail(v)
 		v.Plan(&plan.Plan{Missing: map[string]string{"m5": cause}})
 	}, "\n")
+
 	skipped := facts.Skipped{{Host: "m5", Reason: facts.SkipUnreachable}}
 	checkLog(t, Options{PrintsPlan: true}, func(v View) {
 		fail(v)
@@ -80,6 +81,7 @@ func TestLogCountsHostsAndMergesLines(t *testing.T) {
 		p.Steps = append(p.Steps, plan.StepChange{Step: plan.NodeStep("cp", plan.DrainKey, fmt.Sprint("w", i)),
 			Changes: []plan.ResourceChange{{}}})
 	}
+
 	checkLog(t, Options{}, func(v View) {
 		v.Plan(p)
 		time.Sleep(20 * time.Second)

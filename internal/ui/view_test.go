@@ -23,6 +23,7 @@ func TestPlainAndJSON(t *testing.T) {
 		{Kind: event.StepFailed, Host: "m2", Step: "runtime", Error: "m2: timeout"},
 		{Kind: event.RunDone, Error: "m1 runtime: no room"},
 	}
+
 	var plain, lines bytes.Buffer
 	p := New(&plain, false)
 	j := New(&lines, true)
@@ -30,6 +31,7 @@ func TestPlainAndJSON(t *testing.T) {
 		p.Event(e)
 		j.Event(e)
 	}
+
 	p.Close()
 	j.Close()
 	var said []string
@@ -37,11 +39,13 @@ func TestPlainAndJSON(t *testing.T) {
 		_, text, _ := strings.Cut(strings.TrimSpace(line), "  ")
 		said = append(said, text)
 	}
+
 	// The caller prints the final error, so only the cause that it lacks appears.
 	want := "m1: runtime|m1: runtime: FAILED|m1: images: skipped|m2: runtime: FAILED|m2: runtime failed earlier: timeout"
 	if got := strings.Join(said, "|"); got != want {
 		t.Errorf("plain lines are %q, not %q", got, want)
 	}
+
 	d := json.NewDecoder(&lines)
 	for _, e := range events {
 		var got event.Event
@@ -67,18 +71,21 @@ func TestLongWaits(t *testing.T) {
 				v.Waits(list)
 			}
 		}
+
 		waits("m2", "m3", "m4")
 		time.Sleep(5 * time.Second)
 		waits("m2", "m3", "m5") // Host m4 is no longer waiting.
 		for _, v := range []View{p, j} {
 			v.Event(event.Event{Kind: event.StepStarted, Host: "m3", Step: "kubelet"})
 		}
+
 		time.Sleep(time.Minute)
 		waits("m2", "m5", "m6")
 		time.Sleep(5 * time.Second)
 		for _, v := range []View{p, j} {
 			v.Event(event.Event{Kind: event.RunInterrupted, Message: "finishing"})
 		}
+
 		waits("m2", "m6")
 		time.Sleep(time.Minute)
 		p.Close()
@@ -88,6 +95,7 @@ func TestLongWaits(t *testing.T) {
 		if plain.String() != want {
 			t.Errorf("plain lines are\n%s\nwant\n%s", plain.String(), want)
 		}
+
 		if n := strings.Count(lines.String(),
 			`"kind":"host-waiting","host":"m2","step":"kubelet","message":"a slot: one at once"`); n != 1 ||
 			strings.Count(lines.String(), "\n") != 4 {

@@ -29,6 +29,7 @@ func wrapMessages(text string, width int) string {
 			lines = append(lines, line)
 			continue
 		}
+
 		indent := line[:len(line)-len(content)]
 		parts := unbreakableParts(content)
 		line = indent + parts[0]
@@ -40,6 +41,7 @@ func wrapMessages(text string, width int) string {
 				line = indent + "  " + part
 			}
 		}
+
 		lines = append(lines, line)
 	}
 	return strings.Join(lines, "\n")
@@ -69,6 +71,7 @@ func unbreakableParts(line string) (parts []string) {
 		default:
 			parts = append(parts, word)
 		}
+
 		depth = max(0, depth+2*len(openingQuote.FindAllString(word, -1))-strings.Count(word, `"`))
 		inCommand = inCommand && (depth > 0 || word == "." || !strings.HasSuffix(word, "."))
 		if depth == 0 && !inCommand && clauseEnd.MatchString(word) {

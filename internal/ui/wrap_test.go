@@ -21,6 +21,7 @@ func TestWrappingKeepsCommandsWhole(t *testing.T) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
+
 	if long := strings.Repeat("word ", 99); Fit(&strings.Builder{}, long) != long {
 		t.Error("output that is no terminal was wrapped")
 	}

@@ -78,6 +78,7 @@ func fetchURL(t *testing.T, url, site string) (string, error) {
 		return "", err
 	}
 	defer func() { _ = reply.Body.Close() }()
+
 	page, err := io.ReadAll(reply.Body)
 	if reply.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s", reply.Status, page)

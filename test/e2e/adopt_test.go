@@ -131,6 +131,7 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T, version string) {
 	} else {
 		noError(t, os.RemoveAll(filepath.Join(k.dir, "backup.key")))
 	}
+
 	var recipients string // the lines that "backup key" prints
 	for _, s := range page.sections {
 		for _, c := range s.commands {
@@ -163,6 +164,7 @@ func (k kubeadmCluster) adoptByGuide(t *testing.T, version string) {
 			}
 		}
 	}
+
 	k.runParts(t, k.managedAt(version)...)
 }
 
@@ -175,6 +177,7 @@ func (k kubeadmCluster) refuseObstacles(t *testing.T) {
 	k.on(t, "m5", "cp "+config+` /root && sed -i 's/snapshotter = "overlayfs"/snapshotter = "native"/' `+config)
 	defer k.on(t, "m5", "cp /root/config.toml "+config)
 	defer must(t, "rm", "-rf", filepath.Join(k.dir, "refused.yaml"), filepath.Join(k.dir, "refused-files"))
+
 	k.changesNothing(t, func() {
 		reasons := []string{"m4", "20-wrapper.conf", "starting /opt/wrapper", "m5", "snapshotter"}
 		k.refuses(t, k.importArgs(t, "refused.yaml"), reasons...)
@@ -227,6 +230,7 @@ func (k kubeadmCluster) adoptWithKills(t *testing.T) {
 		k.killAdoptAt(t, event.StepDone, " ownership:")
 		testlog.Print(t, k.must(t, confirmed("adopt")...))
 	})
+
 	mentions(t, announced, drained...)
 	if !k.isAdopted(t) {
 		t.Error("the adoption is unfinished")
@@ -273,6 +277,7 @@ systemctl is-active kubelet | grep -v inactive`
 	k.machines(t, "stop", "m3")
 	k.machines(t, "start", "m3")
 	k.try(t, "m3", "timeout 60 systemctl is-system-running --wait")
+
 	for _, m := range []string{"m2", "m3"} {
 		if left := k.try(t, m, leftovers).Stdout; left != "" {
 			t.Errorf("%s was removed, but still has:\n%s", m, left)

@@ -75,10 +75,12 @@ func (k kubeadmCluster) managedAt(version string) []part {
 				omits(t, held, "containerd")
 			}
 		}
+
 		for _, m := range k.planes {
 			mentions(t, k.kube(t, "--server=https://"+k.address(t, m)+":6443 get --raw /version"), version)
 			mentions(t, k.on(t, m, "pgrep -a kube-apiserver"), "--kubelet-certificate-authority=")
 		}
+
 		mentions(t, k.kube(t, "-n kube-system get daemonset kube-proxy -o wide"), "kube-proxy:"+version)
 		if k.calico {
 			omits(t, k.kube(t, "-n kube-system get daemonset calico-node --show-managed-fields -o yaml"), "kubewright")
@@ -106,6 +108,7 @@ apt-mark showhold; systemctl show -p MainPID kubelet containerd crio cri-docker;
 			lines = append(lines, m+" "+line)
 		}
 	}
+
 	lines = append(lines, strings.Fields(k.kube(t, "-n kube-system get configmaps,services,clusterrolebindings "+
 		"-o jsonpath='{range .items[*]}{.kind}/{.metadata.name}@{.metadata.resourceVersion} {end}'"))...)
 	slices.Sort(lines)

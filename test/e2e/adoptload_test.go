@@ -92,6 +92,7 @@ func repeat(t *testing.T, do func()) (stop func()) {
 			}
 		}
 	})
+
 	stop = func() { cancel(); running.Wait() }
 	t.Cleanup(stop)
 	return stop
@@ -114,12 +115,14 @@ func (w *workloadWatch) sample(ctx context.Context) error {
 		callAPI(ctx, w.api.Get().AbsPath("/api/v1/namespaces/default/pods"), nil, &pods)); err != nil {
 		return err
 	}
+
 	w.sampled = time.Now()
 	for _, n := range nodes.Items {
 		if n.Spec.Unschedulable {
 			w.cordoned[n.Name] = append(w.cordoned[n.Name], w.sampled)
 		}
 	}
+
 	for _, p := range pods.Items {
 		for _, c := range p.Status.ContainerStatuses {
 			if c.State.Running != nil && p.Labels["app"] != "" {
@@ -167,6 +170,7 @@ func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt, pla
 		if failingSince[a.node].IsZero() || w.wasCordoned(a.node, a.at) {
 			failingSince[a.node] = a.at
 		}
+
 		failure := fmt.Sprintf("%s logs or exec on %s: %v", a.at.Format(clock), a.node, a.err)
 		mayBeStarting := slices.Contains(planes, a.node) &&
 			strings.Contains(failure, "Forbidden (user=kube-apiserver-kubelet-client")

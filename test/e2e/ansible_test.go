@@ -53,6 +53,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 		Memory: 4 << 30, Disk: 20 << 30}}); err != nil {
 		b.Fatal(err)
 	}
+
 	// Both tools log in as root with a key file.
 	o := newOperator(b, f, "").withKeyFile(b)
 	o.write(b, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.file(b, ""), "user: admin", "user: root", 1))
@@ -71,6 +72,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 			measure("ansible-noop", playbook.command())
 		},
 	}
+
 	for round := 0; b.Loop(); round++ {
 		var outcomes [2]map[string]string
 		for i := range sides {
@@ -79,6 +81,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 			if err := f.Reset(b.Context()); err != nil {
 				b.Fatal(err)
 			}
+
 			o.settled(b)
 			unix.Sync() // keep earlier writes out of the measurement
 			sides[i]()
@@ -90,6 +93,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 				testlog.Printf(b, "Kubewright's plan after the playbook:\n%s", o.remains(b))
 			}
 		}
+
 		for m, kubewright := range outcomes[0] {
 			if ansible := outcomes[1][m]; kubewright != ansible {
 				b.Errorf("%s differs between Kubewright and Ansible:\n%s", m,
@@ -97,6 +101,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 			}
 		}
 	}
+
 	reportComparison(b, took)
 }
 
@@ -115,6 +120,7 @@ func reportComparison(b *testing.B, took map[string][]cost) {
 			slices.Sort(list)
 			return list[len(list)/2].Seconds()
 		}
+
 		wall[what] = median(func(c cost) time.Duration { return c.wall })
 		b.ReportMetric(wall[what], what+"-s")
 		fmt.Fprintf(&table, "%-17s %7.2f s %7.2f s %7.2f s %7.2f s\n", what, wall[what],
@@ -122,6 +128,7 @@ func reportComparison(b *testing.B, took map[string][]cost) {
 			median(func(c cost) time.Duration { return c.machines }),
 			median(func(c cost) time.Duration { return c.others }))
 	}
+
 	for _, run := range []string{"first", "noop"} {
 		times := wall["ansible-"+run] / wall["kubewright-"+run]
 		b.ReportMetric(times, run+"-times")
@@ -155,6 +162,7 @@ func (o operator) cost(b *testing.B, cmd *exec.Cmd) cost {
 	if err != nil {
 		b.Fatalf("%s: %v\n%s", cmd, err, said.String())
 	}
+
 	c.operator = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	c.machines = o.machinesCPU(b) - inside
 	c.others = max(0, busyCPU(b)-all-c.operator-c.machines)
@@ -189,12 +197,14 @@ func (o operator) machinesCPU(b *testing.B) time.Duration {
 	if err != nil || len(groups) == 0 {
 		b.Fatalf("no cgroups with CPU accounting found for %s (%v)", o.Name(), err)
 	}
+
 	var sum time.Duration
 	for _, g := range groups {
 		text, err := os.ReadFile(g)
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		unit := time.Nanosecond
 		first, _, _ := strings.Cut(string(text), "\n")
 		if micro, ok := strings.CutPrefix(first, "usage_usec "); ok {
@@ -263,16 +273,19 @@ func newPlaybook(b *testing.B, o operator) playbook {
 		}
 		o.write(b, filepath.Join(p.dir, name), string(content))
 	}
+
 	list, err := o.List()
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	var inventory strings.Builder
 	t := template.Must(template.ParseFiles(filepath.Join("testdata", "ansible", "inventory.yml.tmpl")))
 	if err := t.Execute(&inventory, map[string][]machines.Status{"control_planes": list[:3],
 		"workers": list[3:]}); err != nil {
 		b.Fatal(err)
 	}
+
 	o.write(b, filepath.Join(p.dir, "inventory.yml"), inventory.String())
 	o.write(b, filepath.Join(p.dir, "ssh_config"),
 		fmt.Sprintf("IdentityFile %s\nUserKnownHostsFile %s\nIdentitiesOnly yes\n", o.IdentityFile(), o.KnownHosts()))
@@ -343,6 +356,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	store, err := bundle.Open(filepath.Join(os.Getenv("XDG_DATA_HOME"), "kubewright", "bundles"))
 	if err != nil {
 		return err
@@ -354,24 +368,29 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	if len(all) == 0 {
 		return fmt.Errorf("no bundle found; run make bundles")
 	}
+
 	binary, err := agent.OpenBinary(os.Getenv(prepareAgent))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = binary.Close() }()
+
 	dialer, err := ssh.NewDialer(ssh.Config{})
 	if err != nil {
 		return err
 	}
 	defer dialer.Close()
+
 	view := ui.New(w, false)
 	defer view.Close()
+
 	id := engine.NewRunID(time.Now())
 	j, err := journal.Create(filepath.Join(os.Getenv("XDG_STATE_HOME"), "kubewright", "runs"), id)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = j.Close() }()
+
 	s, err := operation.Open(ctx, engine.Options{
 		Cluster: c, Connect: fleet.OverSSH(dialer, agent.BinariesOf(binary), nil),
 		Blobs:  blobsOf{store},
@@ -382,6 +401,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	defer s.Close()
+
 	apply := operation.Apply{Components: hostPreparation(all[0])}
 	if doing == "apply" {
 		_, err := apply.Run(ctx, s, func(p *plan.Plan) error { return report.Plan(w, p, false) })

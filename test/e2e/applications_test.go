@@ -35,6 +35,7 @@ func TestApplications(t *testing.T) {
 	if !a.runParts(t, part{"create", a.createCluster}) && a.try(t, "m1", kubectl+"get node m1").ExitCode != 0 {
 		return
 	}
+
 	a.runParts(t, part{"host ports", a.serveOnHostPorts}, part{"manifests", a.changeManifests},
 		part{"broken manifests", a.breakManifests}, part{"public chart", a.usePublicChart},
 		part{"killed hook", a.killDuringHook},

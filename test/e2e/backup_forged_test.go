@@ -37,6 +37,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 			t.Fatal(err)
 		}
 	}
+
 	content, err := os.ReadFile(original)
 	check(err)
 	identities, err := backup.Identities(key)
@@ -44,6 +45,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	a, err := backup.Open(bytes.NewReader(content), identities...)
 	check(err)
 	defer a.Close()
+
 	var state, out bytes.Buffer
 	check(a.WriteState(&state))
 	var recipients []age.Recipient
@@ -52,6 +54,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 		check(err)
 		recipients = append(recipients, r)
 	}
+
 	i := a.Info
 	i.Name = strings.TrimSuffix(i.Name, i.Host) + string(kind)
 	i.Revision += 1_000_000
@@ -63,6 +66,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	if kind != earlierRelease {
 		a.Files[backup.ClusterKeyPath] = backup.File{Path: backup.ClusterKeyPath, Mode: 0o600, Content: otherKey}
 	}
+
 	write := backup.Write
 	if kind == forgedSigned {
 		write = signing.Write
@@ -74,6 +78,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 		i, err = signing.Sign(i)
 		check(err)
 	}
+
 	metadata, err := json.Marshal(i)
 	check(err)
 	path := filepath.Join(dir, i.Name+".backup")
@@ -94,6 +99,7 @@ func (o operator) refusesForgeries(t *testing.T, original string) {
 	o.copyTo(t, "m1", dir, "/root/imitations")
 	o.on(t, "m1", "mv /root/imitations/* /var/lib/kubewright/backups/")
 	running := o.containers(t, "m1")
+
 	for name, file := range map[string]string{signed.Name: signedFile, unsigned.Name: unsignedFile} {
 		for _, args := range [][]string{
 			{"backup", "test", name},
@@ -107,6 +113,7 @@ func (o operator) refusesForgeries(t *testing.T, original string) {
 			}
 		}
 	}
+
 	if now := o.containers(t, "m1"); now != running {
 		t.Fatalf("a forged backup stopped containers:\n%s\nbefore:\n%s", now, running)
 	}
@@ -132,6 +139,7 @@ func (o operator) storeForgery(t *testing.T, machine, original, keyFile string) 
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
+
 	store := backup.S3{Called: "offsite", Endpoint: "http://" + o.address(t, machine) + ":7070", Region: "eu",
 		Bucket: "backups", Prefix: i.Cluster, AccessKey: "key", SecretKey: "not-a-secret"}
 	if err := store.Put(t.Context(), i, f); err != nil {

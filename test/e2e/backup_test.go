@@ -44,6 +44,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", filepath.Dir(program),
 		"../testserver")
 	o.write(t, filepath.Join(root, "usr", "local", "proxy.password"), loginPassword)
@@ -54,6 +55,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 		"mkdir -p /srv/s3/backups && systemd-run --quiet --unit=s3 -E ROOT_ACCESS_KEY=key -E "+
 			"ROOT_SECRET_KEY=not-a-secret versitygw --port :7070 --region eu posix /srv/s3")
 	o.eventuallyOn(t, machine, "the store to answer", "ss -Hltn 'sport = 7070'", "LISTEN")
+
 	o.eventuallyOn(t, machine, "the proxy to answer", "ss -Hltn 'sport = 3128'", "LISTEN")
 	o.write(t, filepath.Join(o.dir, "s3.secret"), "not-a-secret\n")
 	return fmt.Sprintf(`  s3:
@@ -81,11 +83,13 @@ func (o operator) checkStores(t *testing.T, machine, backupSection string) {
     bucket: backups
     credentials: {username: key, passwordFile: proxy.password}
 `, o.address(t, machine), keys))
+
 	r := o.run(t, "check", "--output", "json")
 	var result doctor.Checks
 	if err := json.Unmarshal([]byte(r.stdout), &result); err != nil {
 		t.Fatalf("%v:\n%s%s", err, r.stdout, r.stderr)
 	}
+
 	var outcomes, messages []string
 	for _, c := range result.Checks {
 		if c.Name == "backup store" {
@@ -93,11 +97,13 @@ func (o operator) checkStores(t *testing.T, machine, backupSection string) {
 			messages = append(messages, c.Message)
 		}
 	}
+
 	if want := []string{"m1 pass", "m1 pass", "m1 fail", "m1 fail", "m1 fail"}; !slices.Equal(outcomes, want) ||
 		r.code != 1 {
 		t.Fatalf("check exits with %d, and the stores have the outcomes %q; want 1 and %q:\n%s", r.code, outcomes, want,
 			r.stdout)
 	}
+
 	mentions(t, strings.Join(messages, "\n"), "bucket missing does not exist", "check proxy.credentials",
 		"the secret key was rejected")
 	if all := r.stdout + r.stderr; strings.Contains(all, "hunter2") || strings.Contains(all, "not-a-secret") {
@@ -135,6 +141,7 @@ func (o operator) watchConfigMaps(t *testing.T, machine, namespace string) *watc
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := &watcher{}
 	w.to(o.address(t, machine))
 	config.TLSClientConfig.ServerName = "kubernetes"
@@ -145,6 +152,7 @@ func (o operator) watchConfigMaps(t *testing.T, machine, namespace string) *watc
 	if w.client, err = dynamic.NewForConfig(config); err != nil {
 		t.Fatal(err)
 	}
+
 	of := w.client.Resource(configMaps).Namespace(namespace)
 	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{ObjectType: &unstructured.Unstructured{},
 		Handler: cache.ResourceEventHandlerFuncs{}, ListerWatcher: &cache.ListWatch{
@@ -179,6 +187,7 @@ func (w *watcher) waitForSync(t *testing.T, namespace string) []string {
 		for _, item := range list.Items {
 			there = append(there, namespace+"/"+item.GetName())
 		}
+
 		slices.Sort(there)
 		if known := w.cachedKeys(); !slices.Equal(known, there) {
 			return fmt.Errorf("the cache has %v, but the API server has %v", known, there)
@@ -198,6 +207,7 @@ func (o operator) timeUntilAPIReady(t *testing.T, machines ...string) <-chan tim
 	for _, m := range machines {
 		at = append(at, "https://"+net.JoinHostPort(o.address(t, m), "6443")+"/readyz")
 	}
+
 	go func() {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
@@ -211,6 +221,7 @@ func (o operator) timeUntilAPIReady(t *testing.T, machines ...string) <-chan tim
 					}
 				}
 			}
+
 			select {
 			case <-tick.C:
 			case <-t.Context().Done():
@@ -383,6 +394,7 @@ func (r restored) restoreWithKills(t *testing.T) {
 		testlog.Printf(t, "it was killed %d times", kills)
 		break
 	}
+
 	r.checkRestored(t)
 }
 
@@ -415,6 +427,7 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.must(t, "backup", "key", filepath.Join(o.dir, "other.key"))
 	running := o.containers(t, "m1")
 	refused := func(what, want string, args ...string) {
@@ -427,11 +440,13 @@ func (o operator) refuseBadBackups(t *testing.T) {
 			t.Fatalf("%s: containers were stopped:\n%s\nbefore:\n%s", what, now, running)
 		}
 	}
+
 	o.write(t, filepath.Join(o.dir, "half.backup"), string(whole[:len(whole)/2]))
 	refused("half a backup", "truncated", filepath.Join(o.dir, "half.backup"))
 	refused("another key", "none of the given keys can decrypt", path, "--identity", filepath.Join(o.dir, "other.key"))
 	refused("an unknown name", "backup e2e-0 not found", "e2e-0")
 	o.refusesForgeries(t, path)
+
 	// The disk is filled before each command, because the kubelet frees some space when it removes old containers.
 	const fill = "n=$(($(df --output=avail -B1 /var/lib/etcd | tail -1) - 300000)); " +
 		"[ $n -le 0 ] || fallocate -l $n $(mktemp /var/lib/etcd/full.XXXX)"
@@ -444,6 +459,7 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	if got := o.run(t, "status").stdout; !strings.Contains(got, "the last backup failed") {
 		t.Errorf("status does not report the failed backup:\n%s", got)
 	}
+
 	o.on(t, "m1", "rm /var/lib/etcd/full.*")
 	o.must(t, "backup", "now")
 	// The host recorded the backup's copy before it tried to fetch it. The next apply removes that record.

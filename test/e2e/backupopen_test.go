@@ -29,6 +29,7 @@ func (o operator) checkOpenedBackup(t *testing.T, name, machine string) {
 	}
 	live := parse(o.must(t, "kubeconfig"))
 	opened := parse(o.must(t, "backup", "open", name, "--", "sh", "-c", `cat "$KUBECONFIG"`))
+
 	// client-go presents the certificate even if the server does not list its CA as acceptable.
 	status := func(login *rest.Config) int {
 		t.Helper()
@@ -40,6 +41,7 @@ func (o operator) checkOpenedBackup(t *testing.T, name, machine string) {
 			t.Fatal(err)
 		}
 		defer client.CloseIdleConnections()
+
 		answer, err := client.Get("https://" + net.JoinHostPort(o.address(t, machine), "6443") + "/api")
 		if err != nil {
 			t.Errorf("querying the live API server: %v", err)
@@ -48,6 +50,7 @@ func (o operator) checkOpenedBackup(t *testing.T, name, machine string) {
 		_ = answer.Body.Close()
 		return answer.StatusCode
 	}
+
 	if got := status(live); got != http.StatusOK {
 		t.Errorf("the live API server answers %d to a user's certificate, want 200", got)
 	}

@@ -37,6 +37,7 @@ func TestBadChanges(t *testing.T) {
 	o.writeFile(t, "hosts.deny", "sshd: ALL\n")
 	o.must(t, "apply", "--yes")
 	o.deployService(t, "m1")
+
 	stops := func(c badChange) func(*testing.T) { return func(t *testing.T) { o.stopsAtOneHost(t, good, c) } }
 	for _, p := range slices.Concat([]part{
 		{"no Pod without changes", o.startsPodsOnlyToProbe},
@@ -96,6 +97,7 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 	if hosts := changed(); len(hosts) > 0 { // also opens the connections that serve as consoles
 		t.Fatalf("%v have the change already", hosts)
 	}
+
 	o.writeFile(t, "cluster.yaml", good+c.setting+"\n")
 	if c.automatic {
 		start := time.Now()
@@ -106,6 +108,7 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 			t.Errorf("apply exits with %d, and the change is on %v:\n%s%s", r.code, hosts, r.stdout, r.stderr)
 		}
 	}
+
 	for _, attempt := range []string{"first", "second"} {
 		r := o.run(t, "apply", "--yes")
 		testlog.Print(t, r.stderr)
@@ -117,6 +120,7 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 		mentions(t, r.stderr, hosts[0]+": test after the change", `"`+c.step+`"`, c.cause,
 			"kubewright rollback")
 	}
+
 	if r := o.run(t, "status"); r.code != 1 || !mentionsAll(r, "a rollout stopped") {
 		t.Errorf("status exits with %d:\n%s", r.code, r.stdout)
 	}
@@ -128,6 +132,7 @@ func (o operator) stopsAtOneHost(t *testing.T, good string, c badChange) {
 	if healthy := o.must(t, "recover-config", "--last-healthy"); healthy != good {
 		t.Errorf("the last healthy file is:\n%s", healthy)
 	}
+
 	start := time.Now()
 	o.must(t, "rollback", "--yes")
 	testlog.Printf(t, "from the command to health: %.0f s", time.Since(start).Seconds())
@@ -146,6 +151,7 @@ func (o operator) undoesChangeOfSkippedPool(t *testing.T, pooled string) {
 			return o.try(t, m, "grep 'podPidsLimit: 1$' /var/lib/kubelet/config.yaml").ExitCode != 0
 		})
 	}
+
 	o.writeFile(t, "cluster.yaml",
 		pooled+"  kubelet: {config: {podPidsLimit: 1}}\n  rollout: {afterReady: [touch, back-in-service]}\n")
 	o.must(t, "apply", "--yes", "--exclude", "apps")
@@ -157,6 +163,7 @@ func (o operator) undoesChangeOfSkippedPool(t *testing.T, pooled string) {
 			t.Errorf("%s exits with %d, and the change is on %v", command, r.code, changed())
 		}
 	}
+
 	advice := regexp.MustCompile(`--revision (\d+)"`).FindStringSubmatch(output)
 	if advice == nil {
 		t.Error("the rollback does not name the revision before")
@@ -181,9 +188,11 @@ func (o operator) changesDespitePolicy(t *testing.T, good string) {
 	if r.code != 0 || !mentionsAll(r, "cannot be fully tested", "exceeded quota") {
 		t.Errorf("apply exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	for _, m := range o.names(t) {
 		o.on(t, m, "grep 700 /proc/sys/net/ipv4/tcp_keepalive_time")
 	}
+
 	r = o.run(t, "apply", "--yes")
 	testlog.Print(t, r.stdout+r.stderr)
 	if r.code != 0 || !mentionsAll(r, "a test Pod works") || strings.Contains(r.stdout+r.stderr, "fully tested") {

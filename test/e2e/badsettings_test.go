@@ -55,12 +55,14 @@ func TestBadSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.write(t, filepath.Join(o.dir, "Corefile"), ".:53 {\n    errors\n    nosuch\n}\n")
 	if r := o.run(t, "apply", "--yes"); r.code != 0 ||
 		strings.Contains(r.stdout+r.stderr, "checking that it stays healthy") {
 		t.Fatalf("for a new cluster, apply exits with %d, or waits for stability although nothing was disrupted:\n%s%s", r.code,
 			r.stdout, r.stderr)
 	}
+
 	image := o.testserver(t, "m4", "m5")
 	for _, bad := range badSettings {
 		t.Run(bad.program, func(t *testing.T) {
@@ -102,12 +104,14 @@ func (o operator) hitBy(t *testing.T, bad badSetting) []string {
 		}
 		return nil
 	}
+
 	var hit []string
 	for _, m := range o.names(t) {
 		if o.try(t, m, bad.has).ExitCode == 0 {
 			hit = append(hit, m)
 		}
 	}
+
 	if len(hit) != 1 {
 		t.Errorf("the setting of %s is on %q, want one host", bad.program, hit)
 	}

@@ -16,6 +16,7 @@ func BenchmarkMachines(b *testing.B) {
 		must(b, kubewright, append([]string{"machines", "--set", f.Name()}, args...)...)
 		*sum += time.Since(start)
 	}
+
 	f.machines(b, "up", "--count", "1")
 	f.machines(b, "down", "--all")
 	for b.Loop() {
@@ -24,6 +25,7 @@ func BenchmarkMachines(b *testing.B) {
 		measure(&resetOne, "reset", "m1")
 		measure(&down, "down", "--all")
 	}
+
 	for name, sum := range map[string]time.Duration{"up-5": up, "reset-5": resetAll, "reset-1": resetOne,
 		"down-5": down} {
 		b.ReportMetric(sum.Seconds()/float64(b.N), name+"-s")

@@ -48,10 +48,12 @@ func brokenBundle(t *testing.T, of string) string {
 		t.Fatal(err)
 	}
 	defer release()
+
 	good, err := store.Find(t.Context(), of, "")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var index v1.IndexManifest
 	digest, err := v1.NewHash(good.Digest)
 	if err != nil {
@@ -64,6 +66,7 @@ func brokenBundle(t *testing.T, of string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	index.Annotations[bundle.VersionAnnotation] = brokenVersion
 	var server, pause *v1.Descriptor
 	for i := range index.Manifests {
@@ -74,6 +77,7 @@ func brokenBundle(t *testing.T, of string) string {
 			pause = &index.Manifests[i]
 		}
 	}
+
 	server.Digest = pause.Digest
 	server.Size = pause.Size
 	server.Annotations[bundle.RefNameAnnotation] = strings.Replace(server.Annotations[bundle.RefNameAnnotation], of,
@@ -81,6 +85,7 @@ func brokenBundle(t *testing.T, of string) string {
 	if content, err = json.Marshal(index); err != nil {
 		t.Fatal(err)
 	}
+
 	hash, size, err := store.Put(bytes.NewReader(content))
 	if err == nil {
 		_, err = store.Publish(t.Context(), v1.Descriptor{Digest: hash, Size: size})
@@ -110,6 +115,7 @@ func TestBrokenBundle(t *testing.T) {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
 		mentions(t, said, "To roll back, set kubernetesVersion: "+good, "kubewright rollback")
+
 		// Any control plane can go first, and kubectl on it uses its own API server.
 		var broken []string
 		for _, m := range []string{"m1", "m2", "m3"} {
@@ -119,10 +125,12 @@ func TestBrokenBundle(t *testing.T) {
 				o.on(t, m, kubectl+"get --raw /readyz")
 			}
 		}
+
 		if len(broken) != 1 {
 			t.Errorf("after %s, %v have the broken API server, want one host", what, broken)
 		}
 	}
+
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kube-apiserver") {
 		t.Errorf("status exits with %d:\n%s", r.code, r.stdout)
 	}

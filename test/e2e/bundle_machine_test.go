@@ -63,6 +63,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 				t.Errorf("%s printed %q, want %q", command, got, want)
 			}
 		}
+
 		b := showJSON(t, v)
 		arguments := map[string]string{"containerd-shim-runc-v2": "-v", "etcdctl": "version", "etcdutl": "version",
 			"kubectl": "version --client", "kubeadm": "version", "helm": "version"}
@@ -71,6 +72,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 				if p.Kind != bundle.Programs {
 					continue
 				}
+
 				for _, c := range append(blob.Commands, blob.Title) {
 					switch {
 					case p.Component == "cni":
@@ -92,9 +94,11 @@ func TestProgramsOnAMachine(t *testing.T) {
 					}
 				}
 			}
+
 			if p.Kind != bundle.Image {
 				continue
 			}
+
 			for image, command := range map[string]string{
 				"/coredns:": "/coredns -version", "/etcd:": "etcd --version",
 				"/flannel:":                 "/opt/bin/flanneld --version",
@@ -108,6 +112,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 					says("ctr run --rm "+p.Name+" version "+command, strings.TrimPrefix(p.Version, "v"))
 				}
 			}
+
 			switch {
 			case strings.Contains(p.Name, "/coredns:") && p.Revision != "":
 				says("ctr run --rm "+p.Name+" commit /coredns -version", p.Revision)
@@ -189,6 +194,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 	must(t, kubewright, "bundle", "unpack", versions(t)[0], "packages", root)
 	f.copyTo(t, "m1", filepath.Join(root, bundle.PackagesDir), bundle.PackagesDir)
 	const apt = "export APT_CONFIG=" + bundle.PackagesDir + "/apt.conf DEBIAN_FRONTEND=noninteractive; "
+
 	// Simulate a host with conflicting local apt configuration.
 	f.on(t, "m1",
 		`printf 'APT::Install-Recommends "true";\nDPkg::Path "/usr/sbin:/usr/bin:/sbin:/bin";\nDPkg::Pre-Invoke { "exit 1"; };\n' >/etc/apt/apt.conf.d/99own; printf 'Package: *\nPin: origin ""\nPin-Priority: -1\n' >/etc/apt/preferences.d/own`)
@@ -196,6 +202,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 	if got := f.on(t, "m1", apt+"apt-get update 2>&1"); strings.Contains(got, "W:") || strings.Contains(got, "E:") {
 		t.Errorf("apt-get update says:\n%s", got)
 	}
+
 	before := f.on(t, "m1",
 		"systemctl list-units --plain --no-legend --state=active,activating --type=service,socket,timer | awk "+
 			"'{print $1}' | sort")
@@ -208,6 +215,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 	if len(packages) < 15 {
 		t.Fatalf("packages for hosts are %q", packages)
 	}
+
 	f.on(t, "m1", apt+"apt-get install --yes "+strings.Join(packages, " ")+
 		" >/root/apt.log 2>&1 || { cat /root/apt.log; false; }")
 	after := f.on(t, "m1",
@@ -220,6 +228,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 			t.Errorf("installing packages started %s", unit)
 		}
 	}
+
 	if got := f.try(t, "m1", "pgrep -l 'haproxy|keepalived|chronyd'"); got.Stdout != "" {
 		t.Errorf("installing packages started:\n%s", got.Stdout)
 	}
@@ -227,6 +236,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 		"enabled") {
 		t.Errorf("installing packages enabled services:\n%s", got)
 	}
+
 	f.machines(t, "restart", "m1")
 	if got := f.try(t, "m1", "pgrep -l 'haproxy|keepalived|chronyd'"); got.Stdout != "" {
 		t.Errorf("the next boot started:\n%s", got.Stdout)
@@ -236,6 +246,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 			"2>/dev/null || true"); now != own {
 		t.Errorf("the machine's own package sources changed:\n%s\n%s", own, now)
 	}
+
 	for command, want := range map[string]string{
 		"haproxy -v": "HAProxy version", "keepalived --version": "Keepalived v",
 		"chronyd --version": "chronyd (chrony)", "conntrack --version": "conntrack v",
@@ -265,6 +276,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 					images[name[:strings.Index(name, ":")]] = p.Name
 				}
 			}
+
 			address := f.on(t, m, "hostname -I | cut -d ' ' -f 1")
 			f.on(t, m, "kubeadm init phase certs all --kubernetes-version "+v+" --apiserver-advertise-address "+address)
 			f.on(t, m, "kubeadm init phase kubeconfig all --kubernetes-version "+v+" --node-name "+m+
@@ -279,6 +291,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 						" "+
 						command)
 			}
+
 			waitHealthy := func(name, command string) {
 				t.Helper()
 				wait(t, name, func(ctx context.Context) error {
@@ -290,6 +303,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 					return err
 				})
 			}
+
 			start("etcd",
 				"etcd --name m --data-dir /var/lib/etcd --listen-client-urls https://127.0.0.1:2379 "+
 					"--advertise-client-urls https://127.0.0.1:2379 --listen-peer-urls https://127.0.0.1:2380 "+
@@ -300,6 +314,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 					"etcd/peer.crt --peer-key-file "+pki+"etcd/peer.key")
 			waitHealthy("etcd", "etcdctl --endpoints https://127.0.0.1:2379 --cacert "+pki+"etcd/ca.crt --cert "+pki+
 				"etcd/healthcheck-client.crt --key "+pki+"etcd/healthcheck-client.key endpoint health")
+
 			start("kube-apiserver", "kube-apiserver --etcd-servers https://127.0.0.1:2379 --etcd-cafile "+pki+
 				"etcd/ca.crt --etcd-certfile "+pki+"apiserver-etcd-client.crt --etcd-keyfile "+pki+
 				"apiserver-etcd-client.key "+
@@ -310,6 +325,7 @@ func TestControlPlaneAnswers(t *testing.T) {
 			waitHealthy("kube-apiserver", "kubectl --kubeconfig /etc/kubernetes/super-admin.conf get --raw '/readyz?verbose'")
 			start("kube-controller-manager",
 				"kube-controller-manager --kubeconfig /etc/kubernetes/controller-manager.conf --bind-address 127.0.0.1")
+
 			waitHealthy("kube-controller-manager",
 				"kubectl --server https://127.0.0.1:10257 --insecure-skip-tls-verify --client-certificate "+pki+
 					"apiserver-kubelet-client.crt --client-key "+pki+"apiserver-kubelet-client.key get --raw /healthz")

@@ -68,6 +68,7 @@ func TestBundles(t *testing.T) {
 	if v := must(t, kubewright, "bundle", "verify"); !strings.Contains(v, " 0 missing or damaged") {
 		t.Errorf("verify: %s", v)
 	}
+
 	for _, v := range versions(t) {
 		if o := run(t, kubewright, "bundle", "build", "--kubernetes", v, "--distro", "../../distro"); o.code != 0 ||
 			!strings.Contains(o.stdout, ", 0 of ") {
@@ -78,6 +79,7 @@ func TestBundles(t *testing.T) {
 		if len(b.Parts) < 15 {
 			t.Errorf("%s has only %d parts", v, len(b.Parts))
 		}
+
 		for _, p := range b.Parts {
 			if p.Kind != bundle.Programs && !strings.Contains(shown, p.Name) {
 				t.Errorf("show does not name %s:\n%s", p.Name, shown)
@@ -92,6 +94,7 @@ func TestBundles(t *testing.T) {
 				}
 			}
 		}
+
 		// The bundle has every image that kubeadm of this version lists. If the tag differs, the bundle records
 		// kubeadm's tag.
 		root := t.TempDir()
@@ -125,12 +128,14 @@ func TestBundleIsReadByOthers(t *testing.T) {
 			if err := json.Unmarshal([]byte(must(t, "skopeo", "inspect", "oci:"+from+":"+p.Name)), &got); err != nil {
 				t.Fatal(err)
 			}
+
 			made := "Built by Kubewright from upstream's module"
 			if p.Component == "approver" {
 				made = "Kubewright's own"
 			} else if strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
 				made = "from packages"
 			}
+
 			says := got.Labels["org.opencontainers.image.description"]
 			if got.Labels["org.opencontainers.image.version"] != p.Version || !strings.Contains(says, made) {
 				t.Errorf("%s: labels are %v", p.Name, got.Labels)
@@ -148,6 +153,7 @@ func TestImagesRunAsUpstreams(t *testing.T) {
 		if p.Kind != bundle.Image {
 			continue
 		}
+
 		var got struct {
 			Config struct {
 				User       string
@@ -158,6 +164,7 @@ func TestImagesRunAsUpstreams(t *testing.T) {
 			&got); err != nil {
 			t.Fatal(err)
 		}
+
 		name := p.ShortName()
 		want := map[string]string{"pause": "65535:65535", "coredns": "65532:65532",
 			"kubewright-approver": "65532:65532", "metrics-server": "65534",
@@ -187,6 +194,7 @@ func smallDistro(t *testing.T, components ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	head, all, _ := strings.Cut(string(b), "components:\n")
 	if !slices.Contains(components, "distributions") {
 		head = regexp.MustCompile(`(?m)^distributions:.*\n`).ReplaceAllString(head, "")
@@ -197,6 +205,7 @@ func smallDistro(t *testing.T, components ...string) string {
 			kept += block
 		}
 	}
+
 	old, err := filepath.Glob(filepath.Join(dir, "v1.*.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -224,22 +233,26 @@ func TestBuildIsReproducible(t *testing.T) {
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
+
 		b := showJSON(t, "--store", to)
 		if len(b.Parts) != 8 {
 			t.Fatalf("unexpected parts: %+v", b.Parts)
 		}
 		digests = append(digests, b.Digest)
+
 		// The binaries are identical to those of the full build.
 		whole := map[string]string{}
 		for _, p := range showJSON(t).Parts {
 			whole[p.Name] = p.Digest
 		}
+
 		for _, p := range b.Parts {
 			if p.Kind == bundle.Programs && p.Digest != whole[p.Name] {
 				t.Errorf("%s is %s now, and was %s", p.Name, p.Digest, whole[p.Name])
 			}
 		}
 	}
+
 	if digests[0] != digests[1] {
 		t.Errorf("two builds gave %q", digests)
 	}
@@ -312,11 +325,13 @@ func TestBuildFailsWell(t *testing.T) {
 		if err == nil {
 			t.Errorf("with %q the build did not fail", env)
 		}
+
 		for _, w := range want {
 			if !strings.Contains(string(out), w) {
 				t.Errorf("with %q the output of the build lacks %q:\n%s", env, w, out)
 			}
 		}
+
 		if _, err := os.Stat(store); err == nil {
 			must(t, kubewright, "bundle", "verify", "--store", store)
 		}

@@ -157,6 +157,7 @@ func TestCalicoManifest(t *testing.T) {
 		s.on(t, m, "for i in $(ctr -n k8s.io images ls -q | grep ^docker.io/calico/); do "+
 			"ctr -n k8s.io images tag $i ${i/docker.io/registry.test}; done")
 	}
+
 	s.write(t, filepath.Join(s.dir, "release.yaml"),
 		strings.ReplaceAll(calicoManifest(t, "calico-typha.yaml"), "docker.io/", "registry.test/"))
 	s.applyWith(t, "network: {plugin: calico, calico: {manifest: release.yaml}}")

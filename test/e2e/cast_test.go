@@ -120,6 +120,7 @@ func (c *cast) startWebhook(t testing.TB) {
 		}
 		return text
 	}
+
 	ca := pki.KeyPair{Certificate: file("ca.crt"), Key: file("ca.key")}
 	key := made(pki.NewKey(pki.ECDSAP256))
 	certificate := made(pki.Sign(ca, pki.Request{CommonName: "cast", DNSNames: []string{"cast.default.svc"},
@@ -130,6 +131,7 @@ func (c *cast) startWebhook(t testing.TB) {
 		fmt.Sprintf(castWebhook, text(certificate), text(key), text(ca.Certificate)))
 	c.o.copyTo(t, "m1", dir, "/root/cast")
 	c.o.kube(t, "create -f /root/cast/cast.yaml && rm -r /root/cast")
+
 	// A request also succeeds if the webhook is not called, so check for the webhook's warning.
 	c.o.eventually(t, "the webhook to be called", kubectl+"create --dry-run=server -f - 2>&1 <<'EOF'\n"+
 		"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cast, namespace: default, labels: {cast: asked}}\nEOF",
@@ -167,6 +169,7 @@ func (c *cast) failures(t testing.TB) map[string][]string {
 	}); err != nil {
 		t.Error(err)
 	}
+
 	testlog.Printf(t, "requests of the cast: %v", c.made)
 	failed := c.failed
 	c.made = map[string]int{}
@@ -195,6 +198,7 @@ func (c *cast) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	lines := map[string]int{}
 	for line := range strings.Lines(r.Stdout) {
 		file, line, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -203,10 +207,12 @@ func (c *cast) collect(ctx context.Context) error {
 		if lines[file] <= c.read[file] || len(fields) < 5 {
 			continue
 		}
+
 		at, err := time.Parse(time.RFC3339Nano, fields[0])
 		if err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
+
 		c.read[file] = lines[file]
 		kind := fields[3]
 		outcome := fields[4]

@@ -62,6 +62,7 @@ func (o operator) faults(t *testing.T) []fault {
 	all := slices.Concat(planes, worker)
 	machines := func(verb string) func(string) { return func(host string) { o.machines(t, verb, host) } }
 	hand := func(command string) func(string) { return func(host string) { o.on(t, host, command) } }
+
 	// drop makes the switch drop traffic in one direction only, to or from the other machines and the outside host.
 	drop := func(way, hook string) func(string) {
 		return func(host string) {
@@ -73,6 +74,7 @@ func (o operator) faults(t *testing.T) []fault {
 					hook))
 		}
 	}
+
 	pass := func(string) { o.switched(t, "delete table bridge chaos\n") }
 	return []fault{
 		{"power failure", planes, machines("kill"), machines("start")},
@@ -168,6 +170,7 @@ func (o operator) inject(t *testing.T, x turn) (said string, well bool) {
 			t.Errorf("%s: %s; apply exited with %d:\n%s", x.host, x.name, r.code, r.stderr)
 		}
 	}
+
 	if x.heal != nil {
 		x.heal(x.host)
 	}

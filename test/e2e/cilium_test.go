@@ -84,6 +84,7 @@ func TestCilium(t *testing.T) {
 		return run(t, "sysctl", "net.core.bpf_jit_enable", "kernel.unprivileged_bpf_disabled",
 			"kernel.timer_migration").stdout
 	}
+
 	before := globalSysctls()
 	f := newFixture(t, "cilium")
 	f.machines(t, "up", "--count", "3")
@@ -99,6 +100,7 @@ func TestCilium(t *testing.T) {
 	if !c.runParts(t, part{"create", c.create}) && c.try(t, "m1", fetchBetweenPods).ExitCode != 0 {
 		return
 	}
+
 	c.runParts(t, part{"policy", c.enforcePolicy}, part{"dropped entry", c.dropEntry},
 		part{"wrong value", c.breakAndRepair}, part{"new worker", c.addWorker}, part{"reboot", c.rebootWorker},
 		part{"upstream", c.runPolicyCases})
@@ -183,6 +185,7 @@ func (c ciliumCluster) breakAndRepair(t *testing.T) {
 	if c.try(t, "m1", fetchBetweenPods).ExitCode == 0 {
 		t.Error("the wrong value did not break the network")
 	}
+
 	// New CoreDNS Pods cannot reach the API server, so they stay unready until the repair.
 	c.kube(t, "-n kube-system delete pods -l k8s-app=kube-dns --wait=false")
 	c.applyAndCheck(t)
@@ -235,6 +238,7 @@ kubeProxy: {disabled: true}
 	section, err := draft.Cilium.Section(parsed)
 	noError(t, err)
 	upstream := newOrigin(t)
+
 	// Under emulation, clang takes minutes for each BPF program.
 	o.writeFile(t, "cluster.yaml",
 		upstream.publishCilium(t, file+strings.Replace(section, "timeout: 10m", "timeout: 25m", 1)))
@@ -249,6 +253,7 @@ extraArgs: [--hive-start-timeout=25m]
 		testlog.Print(t, o.try(t, "m1", describeCilium).Stdout)
 		o.kube(t, "-n kube-system rollout status daemonset/cilium --timeout=5s")
 	}
+
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
 	vm.waitForWeb(t)

@@ -25,6 +25,7 @@ func (s origin) publishCilium(t *testing.T, file string) string {
 	noError(t, err)
 	var chart struct{ Version string }
 	noError(t, yaml.Unmarshal(metadata, &chart))
+
 	layers := map[string]v1.Layer{}
 	for repository, names := range map[string][]string{"cilium": {"tools", "agent"}, "operator-generic": {"operator"}} {
 		for _, name := range names {
@@ -34,6 +35,7 @@ func (s origin) publishCilium(t *testing.T, file string) string {
 		path := "cilium/" + repository + ":v" + chart.Version
 		noError(t, remote.Write(s.tag(t, path), substituteImage{layers: names}.assemble(t, "quay.io/"+path, layers)))
 	}
+
 	before, after, found := strings.Cut(file, "https://helm.cilium.io\n")
 	if !found {
 		t.Fatalf("the cluster file does not name Cilium's repository:\n%s", file)

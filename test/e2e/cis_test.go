@@ -26,6 +26,7 @@ func readCISPage(t *testing.T) cisPage {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := cisPage{excused: map[string]bool{}}
 	rows := regexp.MustCompile(`(?m)^\| ([\d., ]+) \|.+\| (yes|no) \|$`)
 	for _, row := range rows.FindAllStringSubmatch(string(b), -1) {
@@ -33,6 +34,7 @@ func readCISPage(t *testing.T) cisPage {
 			p.excused[id] = row[2] == "yes"
 		}
 	}
+
 	_, rest, _ := strings.Cut(string(b), "```yaml\n")
 	p.hardened, _, _ = strings.Cut(rest, "```")
 	return p
@@ -49,6 +51,7 @@ func buildKubeBench(t *testing.T) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building kube-bench: %v\n%s", err, out)
 	}
+
 	source := strings.TrimSpace(must(t, "go", "list", "-C", "../kubebench", "-m", "-f", "{{.Dir}}", module))
 	if err := os.CopyFS(filepath.Join(dir, "cfg"), os.DirFS(filepath.Join(source, "cfg"))); err != nil {
 		t.Fatal(err)
@@ -75,10 +78,12 @@ func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 				}
 			}
 		}
+
 		out := o.on(t, machine, "cd /root/bench && ./kube-bench run --json --benchmark cis-1.12 --targets "+targets)
 		if err := json.Unmarshal([]byte(out), &report); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
+
 		count := map[string]int{}
 		for _, control := range report.Controls {
 			for _, section := range control.Tests {
@@ -93,8 +98,10 @@ func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 				}
 			}
 		}
+
 		testlog.Printf(t, "%s, hardened %t: %v", machine, hardened, count)
 	}
+
 	for id := range page.excused {
 		if !seen[id] {
 			t.Errorf("kube-bench ran no check %s", id)

@@ -85,6 +85,7 @@ func (o operator) file(t testing.TB, more string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var b strings.Builder
 	b.WriteString(fileHeader)
 	for i, m := range list {
@@ -109,6 +110,7 @@ func (o operator) run(t testing.TB, args ...string) output {
 	if err := cmd.Run(); err != nil && cmd.ProcessState == nil {
 		t.Fatal(err)
 	}
+
 	testlog.Printf(t, "%5.1fs  kubewright %s: exit code %d", time.Since(start).Seconds(), strings.Join(args, " "),
 		cmd.ProcessState.ExitCode())
 	if cmd.ProcessState.Success() {
@@ -350,13 +352,16 @@ func (o operator) drift(t *testing.T) {
 		"m5": "systemctl disable -q containerd; sed -i 's/m1$/m1 m11/' /etc/hosts; chmod 600 " +
 			"/etc/containerd/config.toml",
 	}
+
 	for m, hand := range hands {
 		o.on(t, m, hand)
 	}
+
 	running := map[string]string{}
 	for _, m := range []string{"m1", "m2", "m3"} {
 		running[m] = o.running(t, m)
 	}
+
 	p := o.plan(t)
 	want := []string{
 		"m1 file /etc/welcome", "m1 sysctl-file /etc/sysctl.d/zz-kubewright.conf", "m2 sysctl net.ipv4.ip_forward",
@@ -368,6 +373,7 @@ func (o operator) drift(t *testing.T) {
 		t.Errorf("after manual changes, the plan lists\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
+
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after repairing manual changes")
 	o.on(t, "m3", "sed -i /sdz1/d /etc/fstab") // apply does not remove a line that the user added
@@ -376,6 +382,7 @@ func (o operator) drift(t *testing.T) {
 			t.Errorf("repairing files and kernel parameters restarted something on %s:\n%s\n%s", m, before, now)
 		}
 	}
+
 	if got := o.on(t, "m2", "cat /proc/sys/net/ipv4/ip_forward"); got != "1" {
 		t.Errorf("ip_forward is %s after it was repaired", got)
 	}
@@ -391,6 +398,7 @@ func (o operator) imagesAgain(t *testing.T) {
 	if got := o.plan(t).changes(); !slices.Equal(got, []string{"m4 images containerd"}) {
 		t.Errorf("with an image missing, the plan lists %q", got)
 	}
+
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after reloading an image")
 	if got := o.on(t, "m4", ctr+"leases ls --quiet"); strings.Contains(got, "kubewright") {
@@ -432,6 +440,7 @@ func (o operator) fullDisk(t *testing.T) {
 		!strings.Contains(r.stderr, "Free up disk space on the host") {
 		t.Errorf("apply with a full disk exited with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	o.diagnosed(t, map[string]string{"a disk is full, or takes nothing": "m4"})
 	if got := o.on(t, "m5", "cat /etc/welcome"); got != "Welcome." {
 		t.Errorf("the full disk on m4 kept m5 from being repaired: its file contains %q", got)
@@ -453,12 +462,14 @@ func (o operator) twoOperators(t *testing.T) {
 	if _, ok := first.until(func(v event.Event) bool { return v.Kind == event.LockTaken }); !ok {
 		t.Fatalf("the first operator got no lock:\n%s", first.stderr.String())
 	}
+
 	// A stopped process keeps its locks, provided that it resumes before its agents' heartbeat timeout.
 	if err := first.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	second := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = second.cmd.Process.Kill() }()
+
 	v, ok := second.until(func(v event.Event) bool { return v.Kind == event.LockWaiting })
 	if !ok || !strings.Contains(v.Message, "apply e2e") || !strings.Contains(v.Message, "root on ") {
 		t.Errorf("the second operator's lock message is %q\n%s", v.Message, second.stderr.String())
@@ -467,10 +478,12 @@ func (o operator) twoOperators(t *testing.T) {
 		!strings.Contains(r.stderr, "--lock-timeout") {
 		t.Errorf("a third operator with a short --lock-timeout exited with %d:\n%s", r.code, r.stderr)
 	}
+
 	o.must(t, "plan", "--output", "json") // takes no lock
 	if err := first.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
+
 	if code := first.end(); code != 0 {
 		t.Errorf("the first operator exits with %d:\n%s", code, first.stderr.String())
 	}
@@ -494,6 +507,7 @@ func (o operator) interrupted(t *testing.T) {
 	if err := s.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
+
 	if code := s.end(); code != 130 || !strings.Contains(s.stderr.String(), "run the command again") {
 		t.Errorf("the interrupted apply exited with %d:\n%s", code, s.stderr.String())
 	}
@@ -571,6 +585,7 @@ func difference(before, after []string) []string {
 			lines = append(lines, "gone: "+l)
 		}
 	}
+
 	for _, l := range after {
 		if _, ok := slices.BinarySearch(before, l); !ok {
 			lines = append(lines, "new: "+l)

@@ -31,6 +31,7 @@ func (o operator) built(t testing.TB) (ready, done time.Duration) {
 	}); ok {
 		o.answers(t)
 	}
+
 	ready = time.Since(start)
 	if code := s.end(); code != 0 {
 		t.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
@@ -63,6 +64,7 @@ func BenchmarkCluster(b *testing.B) {
 		done = append(done, d)
 		b.StopTimer()
 		testlog.Print(b, o.must(b, "runs", "show"))
+
 		start := time.Now()
 		o.must(b, "plan")
 		plan = append(plan, time.Since(start))
@@ -73,6 +75,7 @@ func BenchmarkCluster(b *testing.B) {
 		again = append(again, time.Since(start))
 		b.StartTimer()
 	}
+
 	reportMedians(b, map[string][]time.Duration{"ready": ready, "done": done, "plan-again": plan, "apply-again": again})
 }
 
@@ -86,6 +89,7 @@ func BenchmarkOneHost(b *testing.B) {
 		strings.Replace(o.file(b, ""), "[control-plane]", "[control-plane, worker]", 1))
 	image := b.TempDir()
 	o.write(b, filepath.Join(image, "testserver.tar"), must(b, buildProgram(b, "../testserver"), "image"))
+
 	var answers, done []time.Duration
 	for b.Loop() {
 		f.machines(b, "reset", "--all")
@@ -99,6 +103,7 @@ func BenchmarkOneHost(b *testing.B) {
 			o.eventually(b, "the application to answer", `timeout 1 bash -c 'exec 3<>/dev/tcp/`+address+
 				`/80 && printf "GET /healthz HTTP/1.0\r\n\r\n" >&3 && cat <&3'`, "200 OK")
 		}
+
 		answers = append(answers, time.Since(start))
 		if code := s.end(); code != 0 {
 			b.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
@@ -106,6 +111,7 @@ func BenchmarkOneHost(b *testing.B) {
 		done = append(done, time.Since(start))
 		testlog.Print(b, o.must(b, "runs", "show"))
 	}
+
 	reportMedians(b, map[string][]time.Duration{"answers": answers, "done": done})
 }
 

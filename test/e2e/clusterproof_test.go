@@ -57,6 +57,7 @@ func TestClusterProof(t *testing.T) {
 		o.writeFile(t, "cluster.yaml", bad)
 		expect(t, "apply --yes --rollback-on-failure", 1, "status reports 1 new problem",
 			"Pods cannot resolve external names", "was rolled back to")
+
 		if healthy := o.must(t, "recover-config", "--last-healthy"); healthy != good {
 			t.Errorf("the last healthy file is:\n%s", healthy)
 		}

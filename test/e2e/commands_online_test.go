@@ -64,12 +64,14 @@ func (o operator) runHistoryCommands(t *testing.T, original string) {
 		if err := json.Unmarshal([]byte(out), &revisions); err != nil || len(revisions) == 0 {
 			t.Fatalf("the history is %s: %v", out, err)
 		}
+
 		r := revisions[len(revisions)-1]
 		if r.User == "" || r.Command != "apply e2e" || r.Kubewright == "" || r.Result != "succeeded" {
 			t.Errorf("the latest revision is %+v", r)
 		}
 		return r.Revision
 	}
+
 	before := latest()
 	edited := filepath.Join(o.dir, "edited.yaml")
 	back := filepath.Join(o.dir, "back.yaml")
@@ -79,11 +81,13 @@ func (o operator) runHistoryCommands(t *testing.T, original string) {
 	if got := latest(); got != before+1 {
 		t.Fatalf("one change after revision %d led to revision %d", before, got)
 	}
+
 	o.prints(t, "+# a colleague's change", "history", "--revision", fmt.Sprint(before+1))
 	o.must(t, "recover-config", "--revision", fmt.Sprint(before), "--out", back)
 	if got := must(t, "cat", back); got != original {
 		t.Fatalf("revision %d is\n%s\nwant\n%s", before, got, original)
 	}
+
 	o.prints(t, fmt.Sprintf("equals revision %d and undoes revision %d", before, before+1), "apply", back, "--yes")
 	o.prints(t, "same as", "history")
 	for _, revision := range []int{before + 1, before} {
@@ -114,6 +118,7 @@ func (o operator) runMachineCommands(t *testing.T, machine string) {
 	if table := o.machines(t, "list"); strings.Contains(table, "cut") {
 		t.Errorf("a network is still cut:\n%s", table)
 	}
+
 	o.on(t, machine, "touch /run/marker /root/marker")
 	o.machines(t, "restart", machine)
 	o.on(t, machine, "test ! -e /run/marker && test -e /root/marker")

@@ -37,6 +37,7 @@ func (l *commandLog) add(args ...string) {
 func (l *commandLog) missing(commands []string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	ran := map[string]bool{}
 	for _, line := range l.lines {
 		longest := ""
@@ -63,6 +64,7 @@ func listCommands(t *testing.T, parent ...string) []string {
 			}
 		}
 	}
+
 	name := strings.Join(parent, " ")
 	if len(all) == 0 || name == "certificates" || name == "runs" {
 		all = append(all, name)
@@ -78,12 +80,14 @@ func (o operator) checkEveryCommandRan(t *testing.T) {
 	if len(commands) < 60 {
 		t.Fatalf("the help lists only these commands: %q", commands)
 	}
+
 	for _, c := range o.ran.missing(commands) {
 		if long[c] == "" {
 			t.Errorf("kubewright %s never succeeded; run it in TestCluster, or name its test in longCommands", c)
 		}
 		delete(long, c)
 	}
+
 	for c := range long {
 		t.Errorf("kubewright %s ran or does not exist; remove it from longCommands", c)
 	}

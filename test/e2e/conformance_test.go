@@ -66,6 +66,7 @@ func buildConformance(t *testing.T) conformanceSuite {
 	t.Helper()
 	s := conformanceSuite{runner: t.TempDir(), programs: t.TempDir()}
 	e2e := filepath.Join(s.runner, "e2e.test")
+
 	// Some cases choose their Pods' security settings by the version of the test binary.
 	major, rest, _ := strings.Cut(strings.TrimPrefix(upstreamModule(t, "Version"), "v"), ".")
 	minor, _, _ := strings.Cut(rest, ".")

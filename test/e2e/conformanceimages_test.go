@@ -80,6 +80,7 @@ func conformanceLayers(t *testing.T, programs string) map[string]v1.Layer {
 	noError(t, err)
 	dir := t.TempDir()
 	must(t, "env", "-C", dir, script, programs, filepath.Join(upstreamModule(t, "Dir"), "test/images"))
+
 	files, err := filepath.Glob(filepath.Join(dir, "*.tar"))
 	noError(t, err)
 	layers := map[string]v1.Layer{}

@@ -46,6 +46,7 @@ func (o operator) statusUntil(t *testing.T, what string, holds func(status.Statu
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	var s status.Status
 	var printed string
 	if err := machines.Wait(ctx, "status to report "+what, func(context.Context) error {

@@ -48,6 +48,7 @@ func TestFirstReference(t *testing.T) {
 		o.on(t, "m4", "crictl rmi"+approver)
 		o.on(t, "m1", "rm /etc/kubernetes/scheduler.conf")
 		o.on(t, "m4", "sed -i /api/d $(grep -l 'host network' /var/lib/kubelet/pods/*/etc-hosts)")
+
 		file += `- {host: far.test, mirrors: ["https://registry.example.com:5000"]}` + "\n"
 		wants(t, file)
 		o.staged(t)
@@ -57,6 +58,7 @@ func TestFirstReference(t *testing.T) {
 			mentions(t, o.on(t, m, "crictl inspecti"+approver), `"pinned": true`, "approver")
 			mentions(t, o.on(t, m, "crictl ps --state exited"), restarted)
 		}
+
 		if o.on(t, "m1", process) != was {
 			t.Error("CRI-O was restarted")
 		}
@@ -102,10 +104,12 @@ func (o operator) largeExample(t *testing.T) string {
 	o.write(t, filepath.Join(o.dir, "registry-ca.pem"),
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: same.Certificate().Raw})))
 	o.write(t, filepath.Join(o.dir, "registry-password"), loginPassword)
+
 	for _, m := range o.names(t) { // keep all pulls on the test machines
 		o.on(t, m, "echo "+o.address(t, "m1")+
 			" registry.example.com far.test docker.io registry-1.docker.io registry.k8s.io kubewright.dev >>/etc/hosts")
 	}
+
 	return o.example(t, "large.yaml", "{kind: external, address: 192.0.2.10}", "{kind: local}",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
 		"etcd[1-3]", "m2", "192.0.2.[21-23]", o.address(t, "m2"),
@@ -133,6 +137,7 @@ spec:
     args: [serve, "8080"]
     ports: [{containerPort: 8080, hostPort: 8088}]
     readinessProbe: {exec: {command: [/testserver, connect, "127.0.0.1:8080"]}, periodSeconds: 3, timeoutSeconds: 5}'`)
+
 	o.kube(t, "expose pod web")
 	o.kube(t, "wait pod --all --for=condition=Ready --timeout=90s || ! "+kubectl+"events")
 	o.eventually(t, "the Service to answer", kubectl+"exec team -- /testserver connect web:8080", "")

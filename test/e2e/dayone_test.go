@@ -73,6 +73,7 @@ func (d dayOne) follow(t *testing.T, s tutorialSection) {
 			c.line += " --max-time 3"
 			limit = 20 * time.Second
 		}
+
 		start := time.Now()
 		var r output
 		err := poll(t, limit, c.line, func() error {
@@ -198,9 +199,11 @@ func (d dayOne) losePower(t *testing.T) {
 			lastFailure = time.Since(start)
 			return err
 		}
+
 		if first == 0 {
 			first = time.Since(start)
 		}
+
 		// Some requests could still be sent to the lost node's Traefik.
 		successes++
 		if successes < 30 {

@@ -41,6 +41,7 @@ func TestDemoWithoutBuilding(t *testing.T) {
 		}
 		return showJSON(t, "--store", filepath.Join(dir, "data/kubewright/bundles")).Digest
 	}
+
 	t.Run("file", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "my bundle.tar.zst")
 		mentions(t, run(t, "make", "-C", "../..", "demo", "BUNDLE="+file).stderr, file+": no such file")
@@ -49,6 +50,7 @@ func TestDemoWithoutBuilding(t *testing.T) {
 			t.Errorf("the demo used the bundle %s, want the exported %s", got, built.Digest)
 		}
 	})
+
 	t.Run("pull", func(t *testing.T) {
 		u := pulltest.New(t, repacked(t, built))
 		flags := strings.Join(pullFlags(u, u.URL), " ")
@@ -72,6 +74,7 @@ func TestDemo(t *testing.T) {
 			exports = hint + "; "
 			continue
 		}
+
 		answer := ""
 		switch {
 		case strings.Contains(hint, " ssh "):
@@ -79,6 +82,7 @@ func TestDemo(t *testing.T) {
 		case strings.Contains(hint, " reset "):
 			answer = "demo\nno\n" // the cluster name, and no download of a backup
 		}
+
 		// script(1) provides the terminal.
 		shell := exec.Command("script", "--quiet", "--return", "--command", exports+hint, "/dev/null")
 		shell.Dir = "../.."
@@ -90,6 +94,7 @@ func TestDemo(t *testing.T) {
 		testlog.Printf(t, "%s\n%s", hint, out)
 		ran++
 	}
+
 	if exports == "" || ran < 8 {
 		t.Errorf("ran only %d suggested commands, with exports %q:\n%s", ran, exports, hints)
 	}

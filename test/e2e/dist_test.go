@@ -162,12 +162,14 @@ func checkDeb(t *testing.T, deb, arch, archive string) {
 		"kubewright "+testTag[1:]+"-1 "+arch; got != want {
 		t.Errorf("%s is %q, want %q", deb, got, want)
 	}
+
 	root := t.TempDir()
 	must(t, "dpkg-deb", "--extract", deb, root)
 	var got []string
 	for line := range strings.Lines(must(t, "find", root, "!", "-type", "d", "-printf", `/%P %M %u\n`)) {
 		got = append(got, strings.TrimSpace(line)+" "+sha256OfFile(t, root+strings.Fields(line)[0]))
 	}
+
 	slices.Sort(got)
 	want := packagedFiles(t, archive, "/usr/share/doc/kubewright/copyright", "/usr/share/zsh/vendor-completions")
 	if !slices.Equal(got, want) {
@@ -186,6 +188,7 @@ func checkRPM(t *testing.T, file, arch, archive string) {
 	if got := rpm("-qp", "--qf", "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH} %{BUILDHOST}"); got != name+" kubewright" {
 		t.Errorf("%s is %q, want %s from the build host kubewright", file, got, name)
 	}
+
 	got := strings.Split(rpm("-qp", "--qf", `[%{FILENAMES} %{FILEMODES:perms} %{FILEUSERNAME} %{FILEDIGESTS}\n]`), "\n")
 	slices.Sort(got)
 	want := packagedFiles(t, archive, "/usr/share/licenses/kubewright/LICENSE", "/usr/share/zsh/site-functions")

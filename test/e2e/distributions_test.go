@@ -103,6 +103,7 @@ func (o operator) replacesOldSet(t *testing.T, m string) {
 				o.on(t, m, "nft --version; nft list sets"))
 		}
 	}
+
 	nftExitsWith(0, "with the current set")
 	o.on(t, m, "sed -i 's/typeof udp dport/type inet_service/' /etc/kubewright/dns-cache.nft && "+
 		"systemctl reload kubewright-dns-rules")
@@ -122,6 +123,7 @@ func (o operator) reloadedWithinImages(t *testing.T, edit func()) {
 			"systemctl reload kubewright-endpoint kubewright-endpoint-address")
 		o.eventuallyOn(t, m, "HAProxy to read its new file", "ss -ltn", ":7777")
 	}
+
 	before := o.on(t, "m3", main)
 	edit()
 	o.must(t, "apply", "--yes")
@@ -147,6 +149,7 @@ func (o operator) heldByEach(t *testing.T) {
 		o.eventuallyOn(t, "m5", "the API to answer by "+m,
 			"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz", "ok")
 	}
+
 	o.on(t, "m3", "ip address del "+o.virtualIP(t)+"/32 dev eth0") // as a restarting network manager would
 	o.waitForVIP(t, "m3")
 	// VRRP advertisements for another virtual router, from a host that is not a peer, must still reach a user's own

@@ -63,11 +63,13 @@ func (o operator) toggleDNSCache(t *testing.T) {
 		}
 		o.must(t, "apply", "--yes")
 	}
+
 	o.checkLookupsDuring(t, "while the cache restarts and is turned off", func() {
 		o.on(t, "m2", "systemctl restart"+cacheUnit)
 		turn(false, "nodes keep the previous DNS cache address "+cacheAddress)
 		o.checkLookups(t, "with the cache off")
 	})
+
 	o.kube(t, "delete pod client")
 	o.must(t, "apply", "--yes")
 	if left := o.on(t, "m2", "{ ip address; nft list tables; ss -Hltn; sysctl net.ipv4.icmp_ratemask; } | "+
@@ -114,6 +116,7 @@ func (o operator) checkLookupsDuring(t *testing.T, when string, change func()) {
 	for library := range libraries {
 		o.hostProgram(t, library, `[/srv/`+library+`, kubernetes.default, "0"]`, "restartPolicy: Never")
 	}
+
 	change()
 	for library := range libraries {
 		last := "logs --tail=1 " + library
@@ -124,5 +127,6 @@ func (o operator) checkLookupsDuring(t *testing.T, when string, change func()) {
 			t.Errorf("%s, lookups of %s failed or were slow", when, library)
 		}
 	}
+
 	o.kube(t, "delete pod glibc musl")
 }

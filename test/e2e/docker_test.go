@@ -129,6 +129,7 @@ spec:
   - {name: usr, hostPath: {path: /usr}}
 END`)
 	o.kube(t, "expose pod web")
+
 	o.kube(t, "wait pod web --for=condition=Ready --timeout=90s || ! "+kubectl+"events")
 	o.succeedsSoon(t, "m1", kubectl+"exec web -- /testserver connect web:8080")
 	o.succeedsSoon(t, "m1", ": </dev/tcp/"+o.address(t, node)+"/8088")
@@ -139,6 +140,7 @@ END`)
 	if got := o.must(t, "logs", "m1", "etcd"); !strings.Contains(got, `"level":`) {
 		t.Errorf("the log of etcd is:\n%s", got)
 	}
+
 	o.succeedsSoon(t, "m1", kubectl+"top pod web")
 	tried := func(n status.NodeReachStatus) bool { return n.Node == node && n.State == status.Healthy }
 	if s := o.podNetwork(t); !s.Healthy || !slices.ContainsFunc(s.PodNetwork.From, tried) {

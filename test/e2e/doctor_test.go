@@ -34,6 +34,7 @@ func (o operator) checkInitLook(t *testing.T) {
 	if r.code != 1 || !strings.Contains(r.stderr, "unreachable hosts: localhost;") {
 		t.Errorf("init exits with %d and says:\n%s", r.code, r.stderr)
 	}
+
 	for _, want := range []string{
 		"\n# Debian GNU/Linux 12 (bookworm), Linux ", "\n- {name: m2, address: " + o.address(t, "m2") +
 			", roles: [control-plane, worker]}\n",
@@ -54,6 +55,7 @@ func (o operator) checkPreflight(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatalf("cannot parse the output of check: %v\n%s%s", err, r.stdout, r.stderr)
 	}
+
 	o.ran.add("check") // A slow disk changes its exit code.
 	passed := map[string]bool{}
 	for _, c := range s.Checks {
@@ -65,6 +67,7 @@ func (o operator) checkPreflight(t *testing.T) {
 			passed[c.Name] = true
 		}
 	}
+
 	for _, name := range []string{"reached", "system", "processors", "memory", "disk size", "room", "clock",
 		"name servers", "address", "packet size", "ports", "possible"} {
 		if !passed[name] {
@@ -82,6 +85,7 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) doctor.Diagn
 	if err := json.Unmarshal([]byte(r.stdout), &d); err != nil || r.code != 1 || d.Healthy {
 		t.Fatalf("doctor exits with %d: %v\n%s%s", r.code, err, r.stdout, r.stderr)
 	}
+
 	o.ran.add("doctor") // Its main use is to find a cause, which exits with 1.
 	for cause, host := range causes {
 		if !slices.ContainsFunc(slices.Concat(d.Causes, d.Observations), func(c doctor.Cause) bool {
@@ -142,11 +146,13 @@ func (o operator) checkDoctor(t *testing.T) {
 			"--quiet | grep metrics-server)")
 	o.on(t, "m5", "cp /etc/resolv.conf /root/was; echo 'nameserver 127.0.0.9' >/etc/resolv.conf; ip address add "+
 		address+"/32 dev eth0")
+
 	d := o.diagnosed(t, map[string]string{
 		"somebody else has a host's address": "m4", "long packets get lost between hosts": "m1",
 		"something was changed by hand, or is not as it was": "m2",
 		"images are missing": "m4", "no name server answers": "m5", "certificates ran out": "m3",
 	})
+
 	o.on(t, "m5", "ip address del "+address+"/32 dev eth0; cat /root/was >/etc/resolv.conf; rm /root/was")
 	o.on(t, "m4", "ip link set eth0 mtu 1500")
 	o.on(t, "m3", "rm "+certificate)
@@ -158,6 +164,7 @@ func (o operator) checkDoctor(t *testing.T) {
 	}) {
 		t.Errorf("doctor does not attribute the failure of the API server on m2 to drift: %+v", d)
 	}
+
 	// The previous container may still be shutting down.
 	wait(t, "the API server on m2 to log why it does not start", func(context.Context) error {
 		if r := o.run(t, "logs", "m2", "kube-apiserver"); !strings.Contains(r.stdout, "unknown flag: --no-such-flag") {
@@ -165,6 +172,7 @@ func (o operator) checkDoctor(t *testing.T) {
 		}
 		return nil
 	})
+
 	if got := o.must(t, "logs", "m2", "kube-apiserver", "--previous"); got == "" {
 		t.Error("the previous log of the API server on m2 is empty")
 	}
@@ -188,6 +196,7 @@ func (o operator) checkLogsFollow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil || line == "" {
 		t.Errorf("the kubelet log of m1 starts with %q, %v", line, err)
@@ -206,16 +215,19 @@ func (o operator) unpackSupportBundle(t *testing.T) {
 	if i, err := os.Stat(file); err != nil || i.Mode().Perm() != 0o600 {
 		t.Errorf("the support bundle is %v, %v", i, err)
 	}
+
 	dir := filepath.Join(o.dir, "told")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	must(t, "tar", "--extract", "--gzip", "--strip-components=1", "--directory="+dir, "--file="+file)
+
 	// Doctor says "appears" if it could not run a check, for example if it cannot read the kernel log.
 	if got := must(t, "cat", filepath.Join(dir, "doctor.txt")); !strings.HasPrefix(got, "e2e is healthy") &&
 		!strings.HasPrefix(got, "e2e appears healthy") {
 		t.Errorf("doctor.txt in the support bundle does not report a healthy cluster:\n%s", got)
 	}
+
 	for name, want := range map[string]string{
 		"cluster.yaml": "name: e2e", "diagnosis.json": `"cluster": "e2e"`, "status.txt": "Etcd: ",
 		"check.txt": "CHECK OUTCOME HOSTS FOUND", "plan.txt": "hosts: nothing to do",
@@ -223,6 +235,7 @@ func (o operator) unpackSupportBundle(t *testing.T) {
 	} {
 		mentions(t, must(t, "cat", filepath.Join(dir, name)), want)
 	}
+
 	for _, name := range []string{"hosts/m1/logs/etcd.log", "hosts/m1/logs/kube-apiserver.log",
 		"hosts/m4/logs/kubelet.service.log", "hosts/m5/logs/kubewright-endpoint.service.log"} {
 		// The first line names the source of the log, and is there even if the log is empty or unreadable.
@@ -231,6 +244,7 @@ func (o operator) unpackSupportBundle(t *testing.T) {
 			t.Errorf("%s in the support bundle is empty or incomplete:\n%s", name, lines)
 		}
 	}
+
 	if runs, err := filepath.Glob(dir + "/runs/*.jsonl"); err != nil || len(runs) == 0 {
 		t.Errorf("the support bundle has no run journal: %v", err)
 	}

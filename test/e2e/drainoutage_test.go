@@ -95,6 +95,7 @@ func (o operator) drainPoweredOffNode(t *testing.T) {
 	if r.code != 1 || strings.Count(said, "kubectl "+taint) != 1 {
 		t.Errorf("the drain exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	o.kube(t, taint)
 	o.must(t, "node", "drain", "m5", "--yes", "--timeout", "90s")
 	o.machines(t, "start", "m5")

@@ -51,6 +51,7 @@ func buildAndSupervise() error {
 	if os.Geteuid() != 0 {
 		return errors.New("the end-to-end tests create machines and need root: sudo make test-e2e")
 	}
+
 	// KUBEWRIGHT is set when the tests run on a computer without Go.
 	kubewright = os.Getenv("KUBEWRIGHT")
 	if kubewright == "" {
@@ -186,6 +187,7 @@ func newFixture(t testing.TB, name string, packages ...string) fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := fixture{set, &commandLog{}}
 	t.Cleanup(func() {
 		set.Close()

@@ -46,6 +46,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 		})
 		t.Run("renumber", c.renumber)
 	})
+
 	t.Run("calico", func(t *testing.T) {
 		const calico = "plugin: calico, calico: {encapsulation: "
 		changeSettings(t, "effectscalico", calico+"vxlan}", []settingsGroup{
@@ -73,6 +74,7 @@ func changeSettings(t *testing.T, name, network string, groups []settingsGroup) 
 	c.kube(t, "apply -f - <<'EOF'\n"+fmt.Sprintf(pinnedDeployment, "client", "m2")+
 		fmt.Sprintf(pinnedDeployment, "server", "m1")+serverService+"EOF")
 	c.awaitTraffic(t)
+
 	if fields := pendingFields(c.printed(t, "status")); len(fields) > 0 {
 		t.Errorf("a new cluster has the pending settings %v", fields)
 	}
@@ -96,6 +98,7 @@ func (c settingsCluster) renumber(t *testing.T) {
 	for _, cidr := range strings.Fields(c.kube(t, "get nodes -o jsonpath='{.items[*].spec.podCIDRs[*]}'")) {
 		ranges = append(ranges, netip.MustParsePrefix(cidr))
 	}
+
 	if len(ranges) != 4 || ranges[2].Bits() != 23 || ranges[0].Overlaps(ranges[2]) || ranges[1].Overlaps(ranges[3]) {
 		t.Errorf("m1 and m2 have the Pod CIDRs %v", ranges)
 	}
@@ -109,6 +112,7 @@ func (c settingsCluster) declineReboot(t *testing.T) (screen string) {
 		"stty cols 120 rows 40 && '"+c.program+"' node reboot --needed", "/dev/null")
 	keys, err := cmd.StdinPipe()
 	noError(t, err)
+
 	out, err := cmd.StdoutPipe()
 	noError(t, err)
 	noError(t, cmd.Start())
@@ -120,6 +124,7 @@ func (c settingsCluster) declineReboot(t *testing.T) (screen string) {
 			_, err = fmt.Fprintln(keys, "n")
 		}
 	}
+
 	noError(t, cmd.Wait())
 	testlog.Print(t, screen)
 	return screen
@@ -201,6 +206,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 		checkDNSWarning(t, plan)
 		mentions(t, c.printed(t, "node", "reboot", "--needed", "--yes"), "No host was rebooted", "not fully applied")
 	}
+
 	c.traffic.begin()
 	c.printed(t, "apply", "--yes")
 	c.awaitTraffic(t)
@@ -208,6 +214,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 	if done, failed := c.traffic.counts(); done == 0 || (failed > 0 && !interrupts.MatchString(plan)) {
 		t.Errorf("unannounced interruption: %s", c.traffic.end())
 	}
+
 	status := c.printed(t, "status")
 	pending := pendingFields(status)
 	testlog.Printf(t, "traffic: %s; pending in the plan: %v, in status: %v", c.traffic.end(),
@@ -216,6 +223,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 	if strings.Contains(g.network, "nodeMask") {
 		mentions(t, plan, "keep their /24", "keep their /64", "kubectl delete node")
 	}
+
 	if strings.Contains(g.more, "nodeLocalDNS") && !slices.Contains(pending, "addons.nodeLocalDNS") {
 		t.Errorf("status names no Pods with the old name server: %s", status)
 	}
@@ -224,6 +232,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 		c.kube(t, "delete deployment own-dns --cascade=foreground")
 		mentions(t, c.declineReboot(t), "m2", "Reboot these hosts?")
 	}
+
 	if g.tunnelMTU > 0 {
 		links := c.on(t, "m2", "ip -oneline link show type vxlan")
 		if strings.Count(links, fmt.Sprintf(" mtu %d ", g.tunnelMTU)) != 2 {
@@ -231,6 +240,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 		}
 		mentions(t, status, "network.mtu needs new Pods", "default/")
 	}
+
 	if g.newPods {
 		c.kube(t, "delete pods --all-namespaces --field-selector spec.nodeName=m2,spec.hostNetwork=false --timeout=90s")
 		c.awaitTraffic(t)
@@ -239,6 +249,7 @@ func (c settingsCluster) change(t *testing.T, g settingsGroup) {
 			return !slices.Contains(pendingFields(plan), field)
 		}))
 	}
+
 	if fields := pendingFields(c.printed(t, "status")); len(fields) > 0 {
 		t.Errorf("%v are still pending after the remedy", fields)
 	}
@@ -263,6 +274,7 @@ func (c settingsCluster) compareWithReboot(t *testing.T, g settingsGroup, announ
 	c.addRoutes(t, g)
 	c.awaitTraffic(t)
 	var all, unannounced []string
+
 	// The last Pods and rules may still be starting.
 	err := poll(t, 15*time.Second, "the worker's state", func() error {
 		all = difference(before, c.workerState(t))
@@ -276,6 +288,7 @@ func (c settingsCluster) compareWithReboot(t *testing.T, g settingsGroup, announ
 		}
 		return nil
 	})
+
 	testlog.Printf(t, "the reboot changed:\n%s", strings.Join(all, "\n"))
 	if err != nil {
 		t.Errorf("the warnings about %v do not cover these changes:\n%s", announced, strings.Join(unannounced, "\n"))

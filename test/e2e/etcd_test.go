@@ -55,9 +55,11 @@ func newLocalEtcd(t *testing.T) *localEtcd {
 	if err := os.WriteFile(filepath.Join(e.dir, "ca.crt"), ca.Certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	loopback := []netip.Addr{netip.MustParseAddr("127.0.0.1")}
 	signed(t, ca, filepath.Join(e.dir, "server"), pki.Request{CommonName: "member", Server: true, Client: true,
 		Addresses: loopback})
+
 	for range 6 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -78,6 +80,7 @@ func (e *localEtcd) start(t *testing.T, i int) {
 		t.Fatal(err)
 	}
 	defer func() { _ = log.Close() }()
+
 	c := exec.Command(file("etcd"), fmt.Sprintf("--name=m%d", i), "--data-dir="+file(fmt.Sprintf("data%d", i)),
 		"--listen-client-urls="+e.urls[i], "--advertise-client-urls="+e.urls[i], "--listen-peer-urls="+e.urls[3+i],
 		"--initial-advertise-peer-urls="+e.urls[3+i],
@@ -122,6 +125,7 @@ func TestEtcdElection(t *testing.T) {
 	for i := range 3 {
 		e.start(t, i)
 	}
+
 	config := e.as(t, "root")
 	ask := func(i int) (etcd.Status, error) { return etcd.GetStatus(t.Context(), config, e.urls[i]) }
 	for round := range 5 {
@@ -138,10 +142,12 @@ func TestEtcdElection(t *testing.T) {
 				return err
 			})
 		}
+
 		led, err := ask(leader)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		e.kill(leader)
 		start := time.Now()
 		for i := range 3 {
@@ -156,6 +162,7 @@ func TestEtcdElection(t *testing.T) {
 				elected = s.Leader != led.ID
 			}
 		}
+
 		testlog.Printf(t, "round %d: a new leader was elected within %v", round,
 			time.Since(start).Round(time.Millisecond))
 		e.start(t, leader)
@@ -168,6 +175,7 @@ func TestEtcdWithUsers(t *testing.T) {
 	for i := range 3 {
 		e.start(t, i)
 	}
+
 	root := e.as(t, "root")
 	wait(t, "etcd to be healthy", func(context.Context) error {
 		if s := etcd.QueryServer(t.Context(), root, e.urls[0], "/registry"); s.Unhealthy != "" {
@@ -175,6 +183,7 @@ func TestEtcdWithUsers(t *testing.T) {
 		}
 		return nil
 	})
+
 	for _, args := range []string{
 		"put /registry/x y", "user add root --no-password", "user grant-role root root", "user add api --no-password",
 		"user add other --no-password",
@@ -185,6 +194,7 @@ func TestEtcdWithUsers(t *testing.T) {
 		must(t, file("etcdctl"), append([]string{"--endpoints=" + e.urls[0], "--cacert=" + file("ca.crt"),
 			"--cert=" + file("root.crt"), "--key=" + file("root.key")}, strings.Fields(args)...)...)
 	}
+
 	if s := etcd.QueryServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" ||
 		s.Cluster == "" || s.ID == "" || s.Holds != 1 {
 		t.Errorf("with an API server's permissions: got %+v", s)
@@ -220,6 +230,7 @@ func signed(t *testing.T, ca pki.KeyPair, path string, r pki.Request) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	request, err := pki.NewRequest(key)
 	if err != nil {
 		t.Fatal(err)
@@ -228,6 +239,7 @@ func signed(t *testing.T, ca pki.KeyPair, path string, r pki.Request) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range map[string][]byte{path + ".crt": certificate, path + ".key": key} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)

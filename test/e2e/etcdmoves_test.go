@@ -38,6 +38,7 @@ func TestEtcdMoves(t *testing.T) {
 		if _, failed := writer.counts(); failed > 0 {
 			t.Errorf("%s: %d requests failed", what, failed)
 		}
+
 		o.planEmpty(t)
 		if lost := writer.missing(t); len(lost) > 0 {
 			t.Errorf("%s: %d of %d acknowledged writes are missing: %s", what, len(lost), writer.acknowledged,

@@ -15,12 +15,14 @@ func (o operator) example(t *testing.T, name string, changes ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	changes = append(changes, "~/.ssh", filepath.Dir(o.SSHConfig()))
 	for i := 0; i < len(changes); i += 2 {
 		if !strings.Contains(string(content), changes[i]) {
 			t.Fatalf("%s does not have %q", name, changes[i])
 		}
 	}
+
 	file := strings.NewReplacer(changes...).Replace(string(content))
 	if strings.Contains(file, "192.0.2.") {
 		t.Fatalf("%s has hosts without a corresponding machine:\n%s", name, file)

@@ -173,6 +173,7 @@ func newUserEtcd(t *testing.T, o operator, machine string) userEtcd {
 	if err := os.Mkdir(filepath.Join(dir, "etcd"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	etcdPrograms(t, filepath.Join(dir, "etcd"))
 	server := pki.Request{CommonName: "etcd", Server: true, Client: true,
 		Addresses: []netip.Addr{netip.MustParseAddr(e.address), netip.MustParseAddr("127.0.0.1")}}
@@ -182,6 +183,7 @@ func newUserEtcd(t *testing.T, o operator, machine string) userEtcd {
 	if err := os.Mkdir(filepath.Join(o.dir, "etcd"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	e.write(t, filepath.Join(o.dir, "etcd", "ca.crt"), ca.Certificate)
 	e.client(t)
 	return e
@@ -210,6 +212,7 @@ func (e userEtcd) start(t *testing.T, ports ...int) {
 	for _, p := range ports {
 		all = append(all, fmt.Sprintf("m%d=https://%s:%d", p, e.address, p+1))
 	}
+
 	for _, p := range ports {
 		const files = "--cert-file /opt/etcd/server.crt --key-file /opt/etcd/server.key --trusted-ca-file " +
 			"/opt/etcd/ca.crt --client-cert-auth " +
@@ -226,6 +229,7 @@ func (e userEtcd) start(t *testing.T, ports ...int) {
 				"cat >/etc/systemd/system/etcd-%d.service <<'END'\n%sEND\n"+
 					"systemctl daemon-reload; systemctl start --no-block etcd-%[1]d", p, unit))
 	}
+
 	for _, p := range ports {
 		e.o.eventuallyOn(t, e.machine, "etcd", fmt.Sprintf("systemctl is-active etcd-%d", p), "active")
 	}

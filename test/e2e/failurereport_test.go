@@ -19,6 +19,7 @@ func TestFailureIsReported(t *testing.T) {
 		endBadly(t, ending)
 		return
 	}
+
 	// The first case also builds the root file system, which takes longer than the timeout of the second.
 	for _, c := range []struct{ ending, timeout, want string }{
 		{"failure", "20m", "the first fault"},
@@ -35,6 +36,7 @@ func TestFailureIsReported(t *testing.T) {
 			if r.code != 1 || !strings.Contains(repeated, c.want) || strings.Contains(repeated, "second fault") {
 				t.Errorf("want exit code 1 and a log that ends with %q, got %+v", c.want, r)
 			}
+
 			sets, err := os.ReadDir(dir)
 			if err != nil || len(sets) != 1 {
 				t.Fatalf("the journals of %d sets were saved: %v\n%s", len(sets), err, r.stdout)
@@ -61,5 +63,6 @@ func endBadly(t *testing.T, ending string) {
 			t.Fatal(err)
 		}
 	}
+
 	f.on(t, "m1", "sleep infinity")
 }

@@ -70,6 +70,7 @@ func startFakeNodes(t testing.TB, o operator) *fakeNodes {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pair, err := tls.X509KeyPair(read("pki/apiserver-etcd-client.crt"), read("pki/apiserver-etcd-client.key"))
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +82,7 @@ func startFakeNodes(t testing.TB, o operator) *fakeNodes {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := &fakeNodes{api: api, etcd: pb.NewKVClient(connection)}
 	var renewing errgroup.Group
 	renewing.Go(func() error { return f.renewLeases(t.Context()) })
@@ -98,12 +100,14 @@ func (f *fakeNodes) renewLeases(ctx context.Context) error {
 	const shares = 100
 	tick := time.NewTicker(leaseRenewal / shares)
 	defer tick.Stop()
+
 	for share := 0; ; share = (share + 1) % shares {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
+
 		leases := map[string]runtime.Object{}
 		for i := share; i < int(f.count.Load()); i += shares {
 			name := fakeNodeName(i)
@@ -115,6 +119,7 @@ func (f *fakeNodes) renewLeases(ctx context.Context) error {
 					RenewTime: new(metav1.NowMicro())},
 			}
 		}
+
 		if err := f.store(ctx, leases); err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -167,11 +172,13 @@ func (f *fakeNodes) grow(t testing.TB, n int, version string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		pods := map[string]runtime.Object{}
 		for k := range podsPerFakeNode {
 			pod := f.pod(fmt.Sprintf("web-%02d-%04d", k, i), i, 2+k)
 			pods["/registry/pods/default/"+pod.Name] = pod
 		}
+
 		if err := f.store(t.Context(), pods); err != nil {
 			t.Fatal(err)
 		}
@@ -218,6 +225,7 @@ func (f *fakeNodes) startDaemonPods(ctx context.Context) error {
 		if err := callAPI(ctx, r, nil, &pending); err != nil {
 			return err
 		}
+
 		var g errgroup.Group
 		g.SetLimit(8)
 		for _, pod := range pending.Items {
@@ -229,6 +237,7 @@ func (f *fakeNodes) startDaemonPods(ctx context.Context) error {
 				return f.start(ctx, &pod, fakeNodeAddress(i))
 			})
 		}
+
 		if err := g.Wait(); err != nil {
 			return err
 		}
@@ -246,6 +255,7 @@ func runningStatus(pod *corev1.Pod, address string) corev1.PodStatus {
 		s.Conditions = append(s.Conditions,
 			corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: since})
 	}
+
 	for _, c := range pod.Spec.Containers {
 		s.ContainerStatuses = append(s.ContainerStatuses, corev1.ContainerStatus{
 			Name: c.Name, Image: c.Image, ImageID: fmt.Sprintf("%s@sha256:%064d", c.Image, 1), Ready: true,

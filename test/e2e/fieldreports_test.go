@@ -101,15 +101,18 @@ func (o operator) danglingResolvConf(t *testing.T) {
 func (o operator) wrongVtepMAC(t *testing.T) {
 	const annotate = "annotate --overwrite node m5 flannel.alpha.coreos.com/backend-data="
 	defer o.statusRecovers(t)
+
 	// status probes only from nodes that have a Pod, and a drain may have emptied m5.
 	o.kube(t, "run resident --image="+testImage+" --image-pull-policy=Never "+
 		`--overrides='{"apiVersion":"v1","spec":{"nodeName":"m5","terminationGracePeriodSeconds":1}}' -- serve 8080`)
 	defer o.kube(t, "delete pod resident --timeout=1m")
+
 	o.kube(t, "wait --for=condition=Ready pod/resident --timeout=1m")
 	defer func() {
 		mac := o.on(t, "m5", "cat /sys/class/net/flannel.1/address")
 		o.kube(t, annotate+`'{"VNI":1,"VtepMAC":"`+mac+`"}'`)
 	}()
+
 	o.kube(t, annotate+`'{"VNI":1,"VtepMAC":"02:00:00:00:00:05"}'`)
 	var advised []string
 	o.statusUntil(t, "a restart of the network Pod on m5", func(s status.Status) bool {

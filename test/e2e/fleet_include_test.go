@@ -28,6 +28,7 @@ func writeHostsWithTofu(t *testing.T, dir string, byName map[string]tofuMachine)
 		t.Fatal("the manual has no Terraform recipe")
 	}
 	noError(t, os.WriteFile(filepath.Join(dir, "main.tf"), recipe[1], 0o600))
+
 	variable, err := json.Marshal(byName)
 	noError(t, err)
 	bin, err := filepath.Abs("../../bin/opentofu/bin")

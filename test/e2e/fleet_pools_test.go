@@ -67,6 +67,7 @@ END`, kubectl, pause))
 	o.eventually(t, "the Pod to run with crun", kubectl+"get pod crun", "1/1")
 	mentions(t, o.kube(t, "get pod crun -o jsonpath={.spec.nodeSelector}"), "runtime.kubewright.dev/crun")
 	node, uid, _ := strings.Cut(o.kube(t, "get pod crun -o jsonpath='{.spec.nodeName} {.metadata.uid}'"), " ")
+
 	// crun knows only the containers that it has started.
 	mentions(t, o.on(t, node, "crun --root /run/containerd/runc/k8s.io state "+o.runningContainerID(t, node, "crun")),
 		`"running"`)

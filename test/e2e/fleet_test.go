@@ -101,6 +101,7 @@ func (o operator) checkTurns(t *testing.T, want ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var ended []string
 	zones := map[string]string{} // by host whose turn is open
 	for line := range strings.Lines(string(log)) {
@@ -111,6 +112,7 @@ func (o operator) checkTurns(t *testing.T, want ...string) {
 				t.Errorf("the turns of %s and %s overlap:\n%s", host, other, log)
 			}
 		}
+
 		if hook == "before" {
 			zones[host] = zone
 		} else if zones[host] != "" {
@@ -118,6 +120,7 @@ func (o operator) checkTurns(t *testing.T, want ...string) {
 			ended = append(ended, host)
 		}
 	}
+
 	if slices.Sort(ended); len(zones) > 0 || !slices.Equal(ended, want) {
 		t.Errorf("want one turn for each of %q, got:\n%s", want, log)
 	}

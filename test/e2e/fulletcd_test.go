@@ -91,6 +91,7 @@ func (o operator) freedByApply(t *testing.T) {
 		"disarmed") {
 		t.Error("the plan does not show the defragmentation and the disarming")
 	}
+
 	members := o.podNetwork(t).Etcd.Members
 	leader := members[slices.IndexFunc(members, func(m status.MemberStatus) bool { return m.Leader })].Host
 	const step = "etcd defragmented"
@@ -98,6 +99,7 @@ func (o operator) freedByApply(t *testing.T) {
 	if ended != nil {
 		t.Fatalf("apply ended with %d before it defragmented:\n%s", ended.code, ended.stderr)
 	}
+
 	start := time.Now()
 	order := o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {
 		return v.Host, v.Step == step && v.Kind == event.StepStarted, v.Step == step && v.Kind == event.StepDone
@@ -113,6 +115,7 @@ func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begi
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
+
 	at := ""
 	s.until(func(v event.Event) bool {
 		switch host, begins, ends := turn(v); {
@@ -126,6 +129,7 @@ func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begi
 		}
 		return false
 	})
+
 	if code := s.end(); code != 0 {
 		t.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
 	}

@@ -97,6 +97,7 @@ func (s hostServices) finding(t *testing.T, text string) plan.Finding {
 		t.Fatalf("cannot parse the plan: %v\n%s%s", err, r.stdout, r.stderr)
 	}
 	testlog.Printf(t, "the plan's findings: %q", p.Problems)
+
 	for _, f := range p.Problems {
 		if strings.Contains(f.Message, text) {
 			return f
@@ -110,6 +111,7 @@ func (s hostServices) fapolicydBlocks(t *testing.T) {
 	s.on(t, "m2", `printf '[Service]\nExecStart=/bin/sleep infinity\n' >/run/systemd/system/fapolicyd.service && `+
 		"systemctl daemon-reload && systemctl start fapolicyd && mkdir /etc/fapolicyd")
 	defer s.try(t, "m2", "systemctl stop fapolicyd")
+
 	compile := func(rules ...string) {
 		s.on(t, "m2", "cat >/etc/fapolicyd/compiled.rules <<'END'\n"+strings.Join(rules, "\n")+"\nEND")
 	}
@@ -196,6 +198,7 @@ func (s hostServices) resetUndoes(t *testing.T) {
 	const process = "systemctl show --property=InvocationID NetworkManager"
 	before := s.on(t, "m2", process)
 	s.must(t, "reset", "--all", "--yes")
+
 	for _, m := range s.names(t) {
 		if left := s.on(t, m, `set -e
 ip route show root 10.244.0.0/16
@@ -208,6 +211,7 @@ done`); left != "" {
 			t.Errorf("reset left on %s:\n%s", m, left)
 		}
 	}
+
 	if s.on(t, "m2", process) != before {
 		t.Error("reset restarted NetworkManager")
 	}
@@ -223,6 +227,7 @@ func (s hostServices) reconfigureNetworkd(t *testing.T) {
 		s.on(t, m, "systemctl restart systemd-networkd && networkctl reconfigure eth0")
 		s.await(t, m, "systemd-networkd to remove the route", "! { "+route+"; }")
 	}
+
 	s.await(t, "m1", "keepalived to restore the virtual IP", "ip -brief address | grep -F "+s.virtualIP(t)+"/32")
 	s.await(t, "m2", "the API to answer at the virtual IP",
 		"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz")
@@ -235,6 +240,7 @@ func (s hostServices) reconfigureNetworkd(t *testing.T) {
 		}
 		return !now.Healthy && hosts["m1"] && hosts["m2"]
 	})
+
 	s.must(t, "apply", "--yes")
 	for _, m := range s.names(t) {
 		s.await(t, m, "the route to return", route)

@@ -35,11 +35,13 @@ ip link set lan0 up
 ip route add 10.96.201.0/24 dev eth0
 cp /etc/resolv.conf /root/resolv.conf
 echo nameserver 10.244.200.1 >>/etc/resolv.conf`)
+
 	for _, command := range []string{"plan", "check"} {
 		r := o.run(t, command) // a slow disk changes the exit code of check
 		mentions(t, r.stdout+r.stderr, "m2: the Pod CIDR 10.244.0.0/16 overlaps the address 10.244.200.1/24 of "+
 			"interface lan0, the name server 10.244.200.1", "overlaps the route to 10.96.201.0/24 on eth0")
 	}
+
 	o.on(t, "m2", "cat /root/resolv.conf >/etc/resolv.conf")
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "ip link delete lan0 && ip route delete 10.96.201.0/24")

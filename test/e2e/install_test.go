@@ -63,6 +63,7 @@ func TestArm64Workstation(t *testing.T) {
 	if v := versionOf(t, emulated); v.Platform != "linux/arm64" {
 		t.Fatalf("the program is for %s", v.Platform)
 	}
+
 	o := createOneNode(t, "arm64program", emulated)
 	if got := o.kube(t, "get node m1 -o jsonpath={.status.nodeInfo.architecture}"); got != "amd64" {
 		t.Errorf("the node's architecture is %s, want amd64", got)
@@ -75,6 +76,7 @@ func TestGoInstall(t *testing.T) {
 	dir := t.TempDir()
 	gitConfig := filepath.Join(dir, "gitconfig")
 	must(t, "git", "config", "--file", gitConfig, "url.file://"+taggedClone(t)+".insteadOf", "https://"+module)
+
 	// The tag names another commit in each run, so it needs a new module cache. Other modules come from the usual
 	// cache if possible, and otherwise from the module proxy.
 	goEnv := func(name string) string { return strings.TrimSpace(must(t, "go", "env", name)) }
@@ -88,6 +90,7 @@ func TestGoInstall(t *testing.T) {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("go install: %v\n%s", err, out)
 	}
+
 	program := filepath.Join(dir, "kubewright")
 	if v := versionOf(t, program); v.Version != testTag {
 		t.Errorf("the program reports %s, want %s", v.Version, testTag)

@@ -139,6 +139,7 @@ func (c installedCluster) check(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil || len(report.Checks) == 0 {
 		t.Fatalf("check printed no checks (%v):\n%s%s", err, r.stdout, r.stderr)
 	}
+
 	for _, check := range report.Checks {
 		switch {
 		case check.Outcome == "pass":
@@ -183,6 +184,7 @@ func (c installedCluster) isServed(t *testing.T) {
 		}
 		return err
 	})
+
 	wait(t, "a Pod to reach a Service by its name", func(context.Context) error {
 		if r := c.shell.run(t, "-c", "kubectl exec deployment/served -- /testserver connect served:80"); r.code != 0 {
 			return errors.New(r.stdout + r.stderr)

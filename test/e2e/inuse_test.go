@@ -135,6 +135,7 @@ func (o operator) watchShop(t testing.TB, by, api string, deployments ...string)
 	config.ServerName = "kubernetes"
 	config.Timeout = 3 * time.Second
 	config.NextProtos = []string{"http/1.1"} // a timeout then closes a connection to a host that is down
+
 	w := &shopWatcher{fewest: map[string]int{}, evicted: map[types.UID]bool{}}
 	if w.api, err = dynamic.NewForConfig(config); err != nil {
 		t.Fatal(err)
@@ -166,6 +167,7 @@ func (w *shopWatcher) sample(deployments []string, elapsed time.Duration) {
 	if err != nil || runtime.DefaultUnstructuredConverter.FromUnstructured(list.UnstructuredContent(), &pods) != nil {
 		return // an API server is restarting
 	}
+
 	ready := map[string]int{}
 	for _, pod := range pods.Items {
 		if kube.IsPodReady(&pod) && pod.DeletionTimestamp == nil {
@@ -175,6 +177,7 @@ func (w *shopWatcher) sample(deployments []string, elapsed time.Duration) {
 			w.evicted[pod.UID] = true
 		}
 	}
+
 	for _, name := range deployments {
 		if w.samples == 0 || ready[name] < w.fewest[name] {
 			w.fewest[name] = ready[name]

@@ -97,6 +97,7 @@ spec:
   selector: {app: server}
   ports: [{port: 80, targetPort: 8080}]
 EOF`)
+
 	for _, address := range pool {
 		checkServed(t, address, "80")
 	}
@@ -112,10 +113,12 @@ func TestIPv6First(t *testing.T) {
 		c.applyFile(t, c.clusterFile(t, "plugin: calico, calico: {encapsulation: "+encapsulation+"}", balancedRoles...)+
 			c.endpoint()+"kubeProxy: {mode: iptables}\n")
 	}
+
 	before := c.snapshots(t)
 	if !c.create(t, func(t *testing.T) { apply(t, "vxlan") }) {
 		return
 	}
+
 	c.runChecks(t, append(c.commonChecks(vxlanOverhead), part{"VXLAN routes", func(t *testing.T) {
 		c.checkPodRoutes(t, "dev vxlan-v6.calico", "dev vxlan.calico")
 	}})...)

@@ -134,6 +134,7 @@ func (c ipCluster) checkStatusAndPlan(t *testing.T) {
 			t.Errorf("status probed %q, but not %s", s.PodNetwork.Families, f.name)
 		}
 	}
+
 	for _, m := range ipClusterNodes {
 		got := c.awaitAddresses(t, "node "+m, `.status.addresses[?(@.type=="InternalIP")].address`)
 		if !slices.Equal(got, c.internal[m]) {
@@ -152,12 +153,14 @@ func (c ipCluster) checkProbedFamilies(t *testing.T) {
 	}
 	c.on(t, "m2", "nft -f - <<'EOF'\n"+rules+"}\n}\nEOF")
 	defer c.on(t, "m2", "nft delete table inet site")
+
 	var missed []status.MissedTarget
 	for _, n := range c.podNetwork(t).PodNetwork.From {
 		if n.Node == "m2" {
 			missed = append(missed, n.Missed...)
 		}
 	}
+
 	for _, f := range c.families {
 		if !slices.ContainsFunc(missed, func(m status.MissedTarget) bool {
 			return m.Kind == status.PodTarget && familyOf(m.Address.Addr().String()) == f
@@ -181,6 +184,7 @@ func (c ipCluster) checkPackets(t *testing.T, overhead int) {
 		if podMTU < nodeMTU-overhead {
 			t.Errorf("the Pod on %s has the MTU %d; want at least %d", from, podMTU, nodeMTU-overhead)
 		}
+
 		for _, to := range c.podAddresses(t, app) {
 			ping := inTestPod + fmt.Sprintf("ping -M do -s %d -c 3 -i 0.1 -w 3 %s", podMTU-familyOf(to).pingHeaders, to)
 			const countFragments = "nstat -asz IpFragCreates Ip6FragCreates | awk '/Frag/ {print $1, $2}'"
@@ -269,6 +273,7 @@ func (c ipCluster) vipProbe(t *testing.T) func() error {
 	if want := "https://" + net.JoinHostPort(c.vip(), "6443"); config.Host != want {
 		t.Fatalf("the kubeconfig has the server %s; want %s", config.Host, want)
 	}
+
 	tlsConfig, err := rest.TLSConfigFor(config)
 	noError(t, err)
 	client := http.Client{Timeout: time.Second,

@@ -53,6 +53,7 @@ func newIPCluster(t *testing.T, name string, count int, families ...ipFamily) ip
 		mode = "dual"
 	}
 	f.machines(t, "up", "--count", fmt.Sprint(count), "--ip-family", mode)
+
 	c := ipCluster{newOperator(t, f, ""), families, map[string][]string{}}
 	for _, m := range ipClusterNodes {
 		for _, family := range families {
@@ -78,6 +79,7 @@ func (c ipCluster) clusterFile(t *testing.T, network string, roles ...string) st
 		}
 		file += fmt.Sprintf("- {name: %s, address: %q,%s roles: [%s]}\n", m, c.address(t, m), internal, roles[i])
 	}
+
 	var pods, services []string
 	for _, family := range c.families {
 		pods = append(pods, family.podRange)
@@ -120,6 +122,7 @@ func (c ipCluster) applyFile(t *testing.T, file string, observers ...func(event.
 	stop := func() { _ = s.cmd.Process.Kill() } // fails if apply has exited
 	defer stop()
 	defer time.AfterFunc(applyLimit, stop).Stop()
+
 	unfinished := map[string]string{} // the last message of each step
 	s.until(func(v event.Event) bool {
 		timeline(t, v)
@@ -134,6 +137,7 @@ func (c ipCluster) applyFile(t *testing.T, file string, observers ...func(event.
 		}
 		return false
 	})
+
 	if code := s.end(); code != 0 {
 		for _, step := range slices.Sorted(maps.Keys(unfinished)) {
 			testlog.Printf(t, "unfinished step: %s: %s", step, unfinished[step])
@@ -222,6 +226,7 @@ func (c ipCluster) checkReset(t *testing.T, before map[string][]string) {
 		// The first is kubectl's cache. A reset keeps the second, which holds the users' images.
 		c.on(t, m, "rm -rf /root/.kube /var/lib/kubewright-registry")
 	}
+
 	after := c.snapshots(t)
 	for _, m := range ipClusterNodes {
 		for _, line := range difference(before[m], after[m]) {

@@ -215,6 +215,7 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 				return err
 			}
 			defer handle.Close()
+
 			if err := netns.Set(handle); err != nil {
 				return err
 			}
@@ -225,9 +226,11 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 			return unix.SetsockoptTimeval(socket, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Usec: 50_000})
 		}()
 	}()
+
 	if err := <-opened; err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(must(t, "nsenter", "--net="+namespace, "ip", "-o", "link")) {
 		var index int
 		var name string
@@ -236,12 +239,14 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 		}
 		links[index] = strings.TrimSuffix(strings.Split(name, "@")[0], ":")
 	}
+
 	var mu sync.Mutex
 	var all []packet
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+
 		buffer := make([]byte, 2048)
 		for ctx.Err() == nil {
 			n, from, err := unix.Recvfrom(socket, buffer, 0)
@@ -260,11 +265,13 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 			default:
 				continue // ARP
 			}
+
 			mu.Lock()
 			all = append(all, p)
 			mu.Unlock()
 		}
 	}()
+
 	return func(complete func([]packet) error) []packet {
 		defer unix.Close(socket)
 		wait(t, "all packets", func(context.Context) error {

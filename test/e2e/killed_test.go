@@ -30,6 +30,7 @@ func (f fixture) killed(t *testing.T, after time.Duration, saying string, args .
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	if saying == "" {
 		time.AfterFunc(after, func() { _ = cmd.Process.Kill() })
 	}
@@ -41,6 +42,7 @@ func (f fixture) killed(t *testing.T, after time.Duration, saying string, args .
 			break
 		}
 	}
+
 	err = cmd.Wait()
 	var exit *exec.ExitError
 	return errors.As(err, &exit) && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
@@ -126,6 +128,7 @@ func TestKilledSupervisor(t *testing.T) {
 			}
 		}
 	}
+
 	wait(t, "the machine to stop", func(context.Context) error {
 		list, err := f.List()
 		if err != nil {
@@ -136,6 +139,7 @@ func TestKilledSupervisor(t *testing.T) {
 		}
 		return nil
 	})
+
 	f.machines(t, "start", "m1")
 	f.on(t, "m1", "true")
 	f.machines(t, "down", "--all")
@@ -155,12 +159,14 @@ func TestKilledBuild(t *testing.T) {
 		f.machines(t, "down", "--all")
 		noTraces(t, before)
 	}
+
 	f.machines(t, up...)
 	f.on(t, "m1", "systemctl is-system-running --wait")
 	left, err := filepath.Glob(filepath.Join(cache, "*"))
 	if err != nil || len(left) != 2 { // the root file system and its lock
 		t.Fatalf("the cache contains %q, %v", left, err)
 	}
+
 	// The root file system must not reveal the package sources of the computer that built it.
 	for _, leak := range sourceHosts(t) {
 		root := left[0]
@@ -180,6 +186,7 @@ func sourceHosts(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var hosts []string
 	for _, file := range append(files, "/etc/apt/sources.list") {
 		content, err := os.ReadFile(file)

@@ -41,6 +41,7 @@ func (o operator) applyWithKills(t *testing.T, random *rand.Rand, points int) {
 		if ended.code != 0 {
 			t.Fatalf("after %d kills, apply exits with %d:\n%s", kills, ended.code, ended.stderr)
 		}
+
 		testlog.Printf(t, "the change had %d points, and apply was killed %d times", p.points, kills)
 		if kills < seededKills-1 || p.points > 2*points {
 			t.Errorf("the kills were not spread over the change: it has %d points, not about %d", p.points, points)
@@ -68,6 +69,7 @@ func (p *progress) advances(v event.Event) bool {
 	if p.reached[point] || (v.Kind != event.StepStarted && v.Kind != event.ResourceDone && v.Kind != event.StepDone) {
 		return false
 	}
+
 	p.reached[point] = true
 	if step := v.Host + "|" + v.Step; v.Kind == event.ResourceDone {
 		p.resources[step]++

@@ -48,6 +48,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 			o.must(b, "runs", "show"))
 		k.copySettings(b)
 		f.machines(b, "reset", "--all")
+
 		start := time.Now()
 		k.run(b)
 		o.answers(b)
@@ -55,6 +56,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 		k.mark("all nodes ready, DNS works")
 		testlog.Printf(b, "kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(k.marks, "\n"))
 	}
+
 	slices.Sort(ours)
 	slices.Sort(theirs)
 	mine := ours[len(ours)/2].Seconds()
@@ -97,6 +99,7 @@ func newKubeadmScript(b *testing.B, o operator, version string) *kubeadmScript {
 		"control-plane": {"pause", "kube-proxy", "flannel", "coredns", "etcd", "kube-apiserver",
 			"kube-controller-manager", "kube-scheduler"},
 	}
+
 	for role, names := range need {
 		layout := filepath.Join(dir, role)
 		for _, p := range of.Parts {
@@ -149,6 +152,7 @@ func (k *kubeadmScript) run(b *testing.B) {
 	for m := range roles {
 		ready[m] = make(chan struct{})
 	}
+
 	for m, role := range roles {
 		prepared.Go(func() error {
 			if err := k.prepare(b.Context(), m, role, endpoint); err != nil {
@@ -158,6 +162,7 @@ func (k *kubeadmScript) run(b *testing.B) {
 			return nil
 		})
 	}
+
 	failed := make(chan error, 1)
 	go func() { failed <- prepared.Wait() }()
 	await := func(m string) {
@@ -173,6 +178,7 @@ func (k *kubeadmScript) run(b *testing.B) {
 			b.Fatal(b.Context().Err())
 		}
 	}
+
 	await("m1")
 	k.mark("m1 prepared: programs, runtime, images")
 	k.do(b, "m1", `cat >/root/kubeadm.yaml <<'END'
@@ -182,6 +188,7 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 	must(b, "sh", "-c", `ssh -F "$1" root@m1 "kubectl --kubeconfig=/etc/kubernetes/admin.conf apply -f -" <"$2"`, "sh",
 		k.o.SSHConfig(), k.network)
 	k.mark("Pod network applied")
+
 	join := func(ctx context.Context, m, more string) error {
 		r, err := k.o.Run(ctx, m, "kubeadm join api.e2e.internal:6443 --token "+benchToken+
 			" --discovery-token-unsafe-skip-ca-verification --ignore-preflight-errors=all "+more+" 2>&1")
@@ -190,11 +197,13 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 		}
 		return err
 	}
+
 	var workers errgroup.Group
 	for _, m := range []string{"m4", "m5"} {
 		await(m)
 		workers.Go(func() error { return join(b.Context(), m, "") })
 	}
+
 	for _, m := range []string{"m2", "m3"} {
 		await(m)
 		if err := join(b.Context(), m, "--control-plane --certificate-key "+benchKey+" --apiserver-advertise-address "+
@@ -203,6 +212,7 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 		}
 		k.mark(m + " joined")
 	}
+
 	if err := workers.Wait(); err != nil {
 		b.Fatal(err)
 	}
@@ -232,6 +242,7 @@ func (k *kubeadmScript) prepare(ctx context.Context, m, role, endpoint string) e
 	if err := k.pipe(ctx, m, k.settings, "tar -C / -x --no-same-owner"); err != nil {
 		return err
 	}
+
 	for _, command := range []string{
 		// kubeadm's CoreDNS does not start if resolv.conf lists no name server. An unreachable documentation address
 		// (RFC 5737) is enough.

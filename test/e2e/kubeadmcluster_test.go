@@ -232,6 +232,7 @@ func (k kubeadmCluster) installRuntime(t *testing.T, programs string, machines [
 	default:
 		packages += " containerd"
 	}
+
 	for _, m := range machines {
 		k.on(t, m, "rm -rf /root/packages")
 		k.copyTo(t, m, dir, "/root/runtime")
@@ -272,12 +273,14 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 	if !found {
 		t.Fatalf("the bundle has no image for %s", reference)
 	}
+
 	digest, err := v1.NewHash(part.Digest)
 	noError(t, err)
 	image, err := partsOf(t, b).Image(digest)
 	noError(t, err)
 	file, err := image.ConfigFile()
 	noError(t, err)
+
 	config := file.Config
 	if hasLayer {
 		layer, err := tarball.LayerFromFile(filepath.Join(layers, short+".tar"), tarball.WithCompressedCaching,
@@ -287,6 +290,7 @@ func (k kubeadmCluster) publish(t *testing.T, b bundle.Bundle, layers, reference
 		noError(t, err)
 		config = v1.Config{Env: []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}}
 	}
+
 	config.Labels = map[string]string{"replaces": reference}
 	image, err = mutate.Config(image, config)
 	noError(t, err)
@@ -360,6 +364,7 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 	if k.customized || k.externalEtcd || k.keepalived {
 		config += "controlPlaneEndpoint: " + endpoint + ":6443\n"
 	}
+
 	if k.externalEtcd {
 		config += k.startEtcds(t)
 	}
@@ -371,6 +376,7 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 				oldEncryptionConfig+"END")
 		}
 	}
+
 	k.on(t, "m1", "cat >kubeadm.yaml <<'END'\n"+config+"END")
 	k.on(t, "m1", "kubeadm init --config kubeadm.yaml"+flags+lenient)
 	k.on(t, k.site, "mkdir -p .kube; cat >.kube/config <<'END'\n"+
@@ -381,6 +387,7 @@ func (k kubeadmCluster) runKubeadm(t *testing.T) {
 	for _, m := range k.workers {
 		k.on(t, m, join+lenient)
 	}
+
 	for _, m := range k.planes[1:] {
 		k.on(t, m, join+" --control-plane --certificate-key "+benchKey+lenient)
 	}
@@ -422,6 +429,7 @@ func (k kubeadmCluster) deployWorkloads(t *testing.T) {
 		k.applyManifest(t, guarded)
 		k.awaitWorkloads(t)
 	}
+
 	k.kube(t, "exec ledger-0 -- sh -c 'echo balance=42 >/data/ledger'")
 	k.on(t, k.site, "kubectl create token deployer --duration=48h >bound.token && "+
 		"kubectl get secret deployer -o jsonpath={.data.token} | base64 -d >legacy.token && test -s legacy.token")
@@ -439,6 +447,7 @@ func (k kubeadmCluster) awaitWorkloads(t *testing.T) {
 		k.succeedsSoon(t, "m1", kubectl+"rollout status daemonsets,deployments,statefulsets --timeout=15s -n "+
 			namespace)
 	}
+
 	k.succeedsSoon(t, "m1", kubectl+"wait --for=condition=Ready pods -A --field-selector=status.phase=Running "+
 		"--timeout=15s")
 	if t.Failed() {

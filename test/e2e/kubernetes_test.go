@@ -182,6 +182,7 @@ func (o operator) checkUserAccess(t *testing.T) {
 	if got := o.must(t, "status"); !strings.Contains(got, "3 of 3 members are healthy; 1 may fail") {
 		t.Errorf("status says:\n%s", got)
 	}
+
 	o.checkLogsFollow(t)
 	o.must(t, "kubeconfig", "--merge")
 	mentions(t, must(t, "cat", filepath.Join(o.home, ".kube", "config")), "https://127.0.0.1:1") // the other cluster
@@ -190,6 +191,7 @@ func (o operator) checkUserAccess(t *testing.T) {
 		"kubectl --kubeconfig=/root/merged/config get nodes --output name && rm -r /root/merged /root/.kube"); strings.Count(got, "node/") != 5 {
 		t.Errorf("with the merged kubeconfig, the nodes are %s", got)
 	}
+
 	config := o.must(t, "kubeconfig", "--user", "jane", "--ttl", "1h")
 	dir := t.TempDir()
 	o.write(t, filepath.Join(dir, "jane"), config)
@@ -260,16 +262,19 @@ func (o operator) connected(t *testing.T, workers ...string) (pods []string) {
 		"apply -f /root/workload.yaml")
 	o.kube(t, "rollout status deployment/web --timeout=10m")
 	o.kube(t, "rollout status statefulset/numbered --timeout=10m")
+
 	// The EndpointSlice controller can publish a ready Pod a second after the rollout has ended.
 	for _, service := range []string{"web", "numbered"} {
 		o.eventually(t, "the endpoints of "+service, kubectl+"get endpointslices -l kubernetes.io/service-name="+
 			service+" -o jsonpath='{.items[*].endpoints[*].conditions.ready}'", "true true")
 	}
+
 	pods = strings.Fields(o.kube(t,
 		`get pods -l app=web -o jsonpath='{range .items[*]}{.metadata.name}{" "}{.status.podIP}{" "}{.spec.nodeName}{"\n"}{end}'`))
 	if len(pods) != 6 || pods[2] == pods[5] {
 		t.Fatalf("the Pods are %q; want two on different nodes", pods)
 	}
+
 	service := o.kube(t, "get service web -o jsonpath={.spec.clusterIP}")
 	from := func(pod, url string) string {
 		return o.kube(t, "exec "+pod+" -- /testserver connect "+url+" && echo reached")
@@ -304,6 +309,7 @@ func (o operator) workloads(t *testing.T, workers ...string) {
 				return err
 			}
 			defer func() { _ = reply.Body.Close() }()
+
 			if said, err := io.ReadAll(reply.Body); err != nil || !strings.HasPrefix(string(said), "web-") {
 				return fmt.Errorf("got %q, %v", said, err)
 			}
@@ -366,6 +372,7 @@ func (o operator) clusterDrift(t *testing.T) {
 	o.on(t, "m3", "rm /etc/kubernetes/scheduler.conf")
 	o.kube(t, "-n kube-system delete deployment coredns --wait=false")
 	o.kube(t, `-n kube-system patch configmap kube-proxy --type merge -p '{"data":{"config.conf":"broken"}}'`)
+
 	p := o.plan(t)
 	want := []string{
 		"m1 object ConfigMap kube-system/kube-proxy", "m1 object Deployment kube-system/coredns",
@@ -378,6 +385,7 @@ func (o operator) clusterDrift(t *testing.T) {
 			strings.Join(want, "\n"))
 	}
 	o.checkDoctor(t)
+
 	// Leave out CoreDNS: it was deleted, and may have run on m1.
 	const unhurt = "crictl ps -q --no-trunc --name '^(kube-|etcd)' | sort"
 	m1 := o.on(t, "m1", unhurt)
@@ -419,6 +427,7 @@ func (o operator) secrets(t *testing.T, said string) {
 			where[secret] = append(where[secret], m+" "+file)
 		}
 	}
+
 	leaves := 0
 	for _, files := range where {
 		_, first, _ := strings.Cut(files[0], " ")
@@ -431,6 +440,7 @@ func (o operator) secrets(t *testing.T, said string) {
 			leaves++
 		}
 	}
+
 	tokens := o.kube(t,
 		`-n kube-system get secrets -o jsonpath='{range .items[?(@.type=="bootstrap.kubernetes.io/token")]}{.data.token-secret}{"\n"}{end}' | base64 -d`)
 	if len(where)-leaves != len(sharedKeys) || leaves < 3*10+2 || len(tokens) < 16 {
@@ -440,6 +450,7 @@ func (o operator) secrets(t *testing.T, said string) {
 	for _, token := range strings.Fields(tokens) {
 		where[token] = nil
 	}
+
 	o.unpackSupportBundle(t)
 	patterns := t.TempDir() // use a file, so that the secrets do not appear in grep's arguments
 	o.write(t, filepath.Join(patterns, "patterns"), strings.Join(slices.Sorted(maps.Keys(where)), "\n")+"\n")
@@ -448,6 +459,7 @@ func (o operator) secrets(t *testing.T, said string) {
 		"--file="+filepath.Join(patterns, "patterns"), o.home, o.dir); r.code != 1 {
 		t.Errorf("secrets are on the workstation's disk:\n%s%s", r.stdout, r.stderr)
 	}
+
 	for _, m := range o.names(t) {
 		o.copyTo(t, m, patterns, "/root/looking")
 		found := o.on(t, m,
@@ -466,6 +478,7 @@ func (o operator) secrets(t *testing.T, said string) {
 			}
 		}
 	}
+
 	// Users' Secrets are encrypted in etcd.
 	o.kube(t, "create secret generic hidden --from-literal=word=xyzzyplugh")
 	mentions(t, o.etcdctl(t, "m1", "etcd", "get /registry/secrets/default/hidden"), "k8s:enc:")

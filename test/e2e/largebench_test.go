@@ -36,6 +36,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	o.write(b, file, strings.Replace(string(content), "[control-plane]", "[control-plane, worker]", 1))
 	o.must(b, "apply", "--yes")
 	version := o.on(b, "m1", kubectl+"get node m1 -o jsonpath={.status.nodeInfo.kubeletVersion}")
@@ -46,6 +47,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 		stuck := fakes.addStuckPod(b, nodes-1)
 		fakes.waitForDaemonSets(b)
 		testlog.Printf(b, "%5.1fs  until %d nodes run their Pods", time.Since(start).Seconds(), nodes)
+
 		unknown := fmt.Sprintf("%d more like this, on fake-", nodes-3)
 		for _, c := range []struct {
 			command string
@@ -57,6 +59,7 @@ func BenchmarkLargeCluster(b *testing.B) {
 		} {
 			b.Run(fmt.Sprintf("%s/nodes=%d", c.command, nodes), func(b *testing.B) { o.measure(b, c.command, c.says) })
 		}
+
 		// The fake nodes are not Kubewright's to remove.
 		o.must(b, "apply", "--yes")
 		o.hasHealthyNodes(b, 1+nodes)
@@ -73,6 +76,7 @@ func (f *fakeNodes) addStuckPod(t testing.TB, node int) string {
 	if err := f.store(t.Context(), map[string]runtime.Object{"/registry/pods/default/" + pod.Name: pod}); err != nil {
 		t.Fatal(err)
 	}
+
 	asJSON, err := json.Marshal(pod)
 	if err != nil {
 		t.Fatal(err)
@@ -92,6 +96,7 @@ func (f *fakeNodes) waitForDaemonSets(t testing.TB) {
 		if err := callAPI(ctx, f.api.Get().AbsPath("/apis/apps/v1/daemonsets"), nil, &sets); err != nil {
 			return err
 		}
+
 		for _, s := range sets.Items {
 			if int64(s.Status.NumberReady) != 1+f.count.Load() {
 				return fmt.Errorf("DaemonSet %s has %d ready Pods", s.Name, s.Status.NumberReady)
@@ -112,6 +117,7 @@ func (o operator) hasHealthyNodes(t testing.TB, n int) {
 	if len(healthy) != n {
 		t.Errorf("status reports %d healthy nodes, want %d", len(healthy), n)
 	}
+
 	for _, c := range s.Checks {
 		if c.State == status.Unknown {
 			t.Errorf("status could not check %s: %s", c.Name, c.Why)
@@ -133,6 +139,7 @@ func (o operator) measure(b *testing.B, command string, says []string) {
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
 		}
+
 		ended := make(chan error)
 		go func() { ended <- cmd.Wait() }()
 		err := peak.watch(cmd.Process.Pid, o.Name(), ended)
@@ -143,6 +150,7 @@ func (o operator) measure(b *testing.B, command string, says []string) {
 			b.Errorf("%s ends with %v; want at most 100 lines with %q:\n%s", command, err, says, got)
 		}
 	}
+
 	if peak.workstation == 0 || peak.agent == 0 {
 		b.Errorf("a process was not found: %+v", peak)
 	}
@@ -166,6 +174,7 @@ func (p *peakMemory) watch(pid int, set string, ended <-chan error) error {
 			return err
 		case <-tick.C:
 		}
+
 		p.workstation = max(p.workstation, peakRSS("/proc/"+strconv.Itoa(pid)))
 		// Processes can exit at any time, so errors are expected.
 		processes, _ := os.ReadDir("/proc")

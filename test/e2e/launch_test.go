@@ -43,6 +43,7 @@ func newLauncher(t *testing.T, f fixture) *launcher {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	home := t.TempDir()
 	dialer, err := ssh.NewDialer(ssh.Config{
 		Home: home, KnownHosts: []string{filepath.Join(home, "known_hosts")}, Agent: ssh.NoAgent,
@@ -52,6 +53,7 @@ func newLauncher(t *testing.T, f fixture) *launcher {
 		t.Fatal(err)
 	}
 	t.Cleanup(dialer.Close)
+
 	binary, err := agent.OpenBinary(buildAgent(t))
 	if err != nil {
 		t.Fatal(err)
@@ -84,6 +86,7 @@ func (l *launcher) launch(user, password string) launched {
 		Progress:     func(m string) { r.progress = append(r.progress, m) },
 		SudoPassword: func(context.Context, string) ([]byte, error) { r.asked++; return []byte(password), nil },
 	})
+
 	r.took = time.Since(start)
 	testlog.Printf(l.t, "%5.2fs  launch as %s: %q, %v", r.took.Seconds(), user, r.progress, r.err)
 	if r.err != nil && password != "" && strings.Contains(r.err.Error(), password) {
@@ -101,6 +104,7 @@ func (l *launcher) stop(r launched) {
 	if err := r.stream.Close(); err != nil {
 		l.t.Error(err)
 	}
+
 	wait(l.t, "the agent to exit", func(context.Context) error {
 		select {
 		case <-r.stream.Ended():
@@ -124,6 +128,7 @@ func (l *launcher) works(user, password string) launched {
 		owner, "root") || strings.Contains(owner, "\n") {
 		l.t.Errorf("the agent runs as %q", owner)
 	}
+
 	client, err := agent.Connect(l.t.Context(), l.machine, r.stream, nil, nil)
 	if err != nil {
 		l.t.Fatal(err)
@@ -162,6 +167,7 @@ func (l *launcher) fails(user, password string, reason agent.Reason, says ...str
 	case !errors.As(r.err, &e) || e.Reason != reason:
 		l.t.Errorf("as %s: %v; want %s", user, r.err, reason)
 	}
+
 	for _, s := range says {
 		if !strings.Contains(r.err.Error(), s) {
 			l.t.Errorf("as %s: %v; want it to contain %q", user, r.err, s)
@@ -199,6 +205,7 @@ func TestLaunch(t *testing.T) {
 					l.binary.Digest {
 				t.Errorf("%s: the agent cache contains %s", u.name, seen)
 			}
+
 			second := l.works(u.name, u.password)
 			if second.uploaded() || second.took > 10*time.Second {
 				t.Errorf("%s: the second launch takes %s: %q", u.name, second.took, second.progress)
@@ -251,6 +258,7 @@ func TestLaunch(t *testing.T) {
 				l.uncache()
 			}
 		}
+
 		on("echo yes >/home/admin/.bashrc")
 		l.fails("admin", "", agent.NoShell, "the host printed too much output")
 		on("echo 'sleep 1000' >/home/admin/.bashrc")
@@ -268,6 +276,7 @@ func TestLaunch(t *testing.T) {
 		on("usermod --shell /bin/dash admin")
 		l.works("admin", "")
 		on(`printf '#!/bin/bash\nexec script --quiet --return --command "$2" /dev/null\n' >/usr/local/bin/odd`)
+
 		if on("command -v script || true") != "" {
 			on("usermod --shell /usr/local/bin/odd admin")
 			r := l.launch("admin", "")
@@ -275,6 +284,7 @@ func TestLaunch(t *testing.T) {
 				t.Error("the agent started although the session has a terminal")
 			}
 		}
+
 		// script busy-loops once the connection is gone
 		on("usermod --shell /bin/bash admin; pkill -u admin || true")
 	})
@@ -304,6 +314,7 @@ func TestLaunch(t *testing.T) {
 			slices.Reverse(there)
 			return func() { t.Helper(); on("umount --lazy " + strings.Join(there, " ")) }
 		}
+
 		l.uncache()
 		undo := mount("noexec", "/var/tmp", "/tmp")
 		if r := l.works("admin", ""); !slices.ContainsFunc(r.progress,
@@ -317,6 +328,7 @@ func TestLaunch(t *testing.T) {
 		if r := l.works("root", ""); !r.uploaded() {
 			t.Error("nothing uploaded")
 		}
+
 		l.works("admin", "") // the binary is now cached
 		undo()
 		undo = mount("noexec", "/var/lib")
@@ -324,11 +336,13 @@ func TestLaunch(t *testing.T) {
 			t.Error("the cached binary was used although its file system is noexec")
 		}
 		l.uncache()
+
 		for range 2 {
 			if r := l.works("ops", "ops"); !r.uploaded() {
 				t.Error("no upload, although nothing can be cached on a noexec file system")
 			}
 		}
+
 		undo()
 		l.uncache()
 		undo = mount("size=3m", "/var/tmp", "/tmp", "/dev/shm")
@@ -360,6 +374,7 @@ func TestLaunch(t *testing.T) {
 				t.Errorf("%s: the cached binary was not repaired", what)
 			}
 		}
+
 		on("mv /var/lib/kubewright /opt/ && ln -s /opt/kubewright /var/lib/")
 		if r := l.works("admin", ""); r.uploaded() {
 			t.Error("the cached binary was not used through a symbolic link to its directory")
@@ -384,6 +399,7 @@ func TestLaunch(t *testing.T) {
 					agent.LaunchOptions{Host: l.machine, Binaries: agent.BinariesOf(l.binary)})
 				done <- err
 			}()
+
 			wait(t, "the upload to begin", func(context.Context) error {
 				if r := f.try(t, l.machine, uploading); r.ExitCode != 0 {
 					return errors.New(r.Stderr)
@@ -392,6 +408,7 @@ func TestLaunch(t *testing.T) {
 			})
 			return done, c
 		}
+
 		// The client closes the connection, and the remote shell sees the end of its input.
 		done, c := start("5mbit")
 		c.Close()
@@ -403,6 +420,7 @@ func TestLaunch(t *testing.T) {
 			}
 			testlog.Print(t, err)
 		}
+
 		cut(<-done)
 		l.leavesNothing()
 		// The remote shell is killed and cannot clean up, so the next one must.

@@ -111,12 +111,14 @@ func testList(t *testing.T, f fixture) {
 	if len(list.Machines) != fleetSize() || list.Set != f.Name() {
 		t.Fatalf("%+v", list)
 	}
+
 	for i, m := range list.Machines {
 		if m.Name != fmt.Sprintf("m%d", i+1) || m.State != machines.Running || m.Memory != 1<<30 || m.CPUs != 2 ||
 			m.DiskUsed == 0 {
 			t.Errorf("%+v", m)
 		}
 	}
+
 	if table := f.machines(t, "list"); strings.Count(table, "running") != fleetSize() ||
 		!strings.HasPrefix(table, "NAME") {
 		t.Error(table)
@@ -138,10 +140,12 @@ func testFresh(t *testing.T, f fixture) {
 			}
 			seen[what+value] = m
 		}
+
 		if name := f.on(t, m, "hostname; cat /etc/hostname"); name != m+"\n"+m {
 			t.Errorf("%s has hostname %q", m, name)
 		}
 	}
+
 	for _, c := range []struct{ what, command, want string }{
 		{"init process", "cat /proc/1/comm", "systemd"},
 		{"failed units", "systemctl --failed --no-legend", ""},
@@ -166,6 +170,7 @@ func testFresh(t *testing.T, f fixture) {
 			t.Errorf("%s: %q, want %q", c.what, got, c.want)
 		}
 	}
+
 	// Check the users through ssh(1).
 	ssh := func(login, command string) output {
 		return run(t, kubewright, "machines", "--set", f.Name(), "ssh", "--login", login, "m1", "--", command)
@@ -176,6 +181,7 @@ func testFresh(t *testing.T, f fixture) {
 	if o := ssh("ops", "sudo -n id -u"); o.code == 0 {
 		t.Errorf("ops can use sudo without a password: %+v", o)
 	}
+
 	if o := ssh("ops", "echo ops | sudo -S -p '' id -u"); strings.TrimSpace(o.stdout) != "0" {
 		t.Errorf("ops cannot use sudo with a password: %+v", o)
 	}
@@ -239,22 +245,26 @@ func testKernelOutside(t *testing.T, f fixture) {
 			t.Errorf("the attempt to %s failed for an unexpected reason: %s%s", c.what, r.Stdout, r.Stderr)
 		}
 	}
+
 	// Without these capabilities, a machine cannot load modules, set the clock or access hardware. The numbers are from
 	// linux/capability.h.
 	bounding, err := strconv.ParseUint(f.on(t, "m1", "awk '/CapBnd/ {print $2}' /proc/1/status"), 16, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, bit := range map[string]int{"CAP_SYS_MODULE": 16, "CAP_SYS_RAWIO": 17, "CAP_SYS_TIME": 25,
 		"CAP_WAKE_ALARM": 35, "CAP_BLOCK_SUSPEND": 36} {
 		if bounding&(1<<bit) != 0 {
 			t.Errorf("a machine has %s", name)
 		}
 	}
+
 	testForeignCalls(t, f)
 	if moved := time.Now().Round(0).Sub(clockWas); moved < 0 || moved > time.Hour {
 		t.Fatalf("the container host's clock moved by %s", moved)
 	}
+
 	// A machine's sysctl changes, made directly or from its files, take effect on that machine and nowhere else.
 	f.on(t, "m1",
 		"sysctl -q -w vm.swappiness=1 kernel.panic=99 vm.overcommit_memory=1 net.ipv4.ip_forward=1 "+
@@ -268,6 +278,7 @@ func testKernelOutside(t *testing.T, f fixture) {
 		"sysctl -n vm.swappiness kernel.panic vm.overcommit_memory net.ipv4.ip_forward vm.max_map_count"); got != "60\n0\n0\n0\n65530" {
 		t.Errorf("sysctls of another machine: %q", got)
 	}
+
 	// Each machine has its own firewall.
 	f.on(t, "m1",
 		"nft add table inet test && nft add chain inet test input '{ type filter hook input priority 0; }' && nft "+
@@ -285,6 +296,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 	if runtime.GOARCH != "amd64" {
 		return // the test program is for i386
 	}
+
 	// A minimal ELF file with one segment. It calls swapoff(path) and exits with the negated result.
 	code := []byte{
 		0xb8, 115, 0, 0, 0, // mov eax, 115
@@ -295,6 +307,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 		0xb8, 1, 0, 0, 0, // mov eax, 1 (exit)
 		0xcd, 0x80, // int 0x80
 	}
+
 	const base, entry, path = 0x08048000, 0x54, 0x90
 	image := make([]byte, 0xa0)
 	le := binary.LittleEndian
@@ -307,6 +320,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 	le.PutUint16(image[40:], 52)
 	le.PutUint16(image[42:], 32)
 	le.PutUint16(image[44:], 1)
+
 	le.PutUint32(image[52:], 1) // load
 	le.PutUint32(image[60:], base)
 	le.PutUint32(image[64:], base)
@@ -318,6 +332,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 	copy(image[path:], "/none\x00")
 	f.on(t, "m1", fmt.Sprintf("echo %s | base64 -d >/root/foreign && chmod +x /root/foreign",
 		base64.StdEncoding.EncodeToString(image)))
+
 	r := f.try(t, "m1", "/root/foreign")
 	// With every call denied, the program cannot even exit and is killed by a signal. A kernel without 32-bit support
 	// does not start it.
@@ -422,6 +437,7 @@ func testLimit(t *testing.T, f fixture) {
 				"systemd-run --quiet --unit=source systemd-socket-activate --accept --inetd --listen=9000 head -c %d "+
 					"/dev/zero", bytes))
 	}
+
 	serve("m1")
 	serve("m2")
 	measure := func(from, to string) float64 {
@@ -433,6 +449,7 @@ func testLimit(t *testing.T, f fixture) {
 					"sleep 0.1; done; exit 1", f.address(t, from), bytes))
 		return bytes * 8 / time.Since(start).Seconds() / 1e6
 	}
+
 	free := measure("m1", "m2")
 	f.machines(t, "limit", "m2", "8mbit")
 	in := measure("m1", "m2")
@@ -444,12 +461,14 @@ func testLimit(t *testing.T, f fixture) {
 	testlog.Printf(t, "without a limit %.0f Mbit/s; at 8 Mbit/s %.1f in, %.1f out, %.1f after a restart; then %.0f",
 		free, in, out,
 		again, freed)
+
 	// The kernel enforces the exact rate. The order of magnitude is enough to show that both directions are limited.
 	for name, rate := range map[string]float64{"in": in, "out": out, "after a restart": again} {
 		if rate > 12 {
 			t.Errorf("%s: got %.1f Mbit/s on a link limited to 8", name, rate)
 		}
 	}
+
 	if freed < 2*in {
 		t.Errorf("the limit is still there: %.1f Mbit/s", freed)
 	}
@@ -559,6 +578,7 @@ func testReset(t *testing.T, f fixture) {
 	for _, m := range fleetNames() {
 		f.on(t, m, "touch /root/mine /var/lib/mine; useradd mine; hostname mine; sysctl -q -w vm.swappiness=7")
 	}
+
 	id := f.on(t, "m1", "cat /etc/machine-id")
 	f.machines(t, "cut", "m1", "m2")
 	f.machines(t, "limit", "m1", "1mbit")
@@ -570,12 +590,14 @@ func testReset(t *testing.T, f fixture) {
 	testlog.Printf(t, "reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond),
 		fleetSize(),
 		time.Since(start).Round(10*time.Millisecond))
+
 	for _, m := range fleetNames() {
 		if got := f.on(t, m,
 			"ls /root /var/lib | grep mine; id mine 2>/dev/null; hostname; sysctl -n vm.swappiness"); got != m+"\n60" {
 			t.Errorf("%s is not fresh: %q", m, got)
 		}
 	}
+
 	if again := f.on(t, "m1", "cat /etc/machine-id"); again == id {
 		t.Error("a reset machine kept its machine ID")
 	}
@@ -593,6 +615,7 @@ func testDownOne(t *testing.T, f fixture) {
 		strings.Count(table, "running") != fleetSize()-1 {
 		t.Error(table)
 	}
+
 	f.machines(t, "up", "--count", "2", "--memory", "1G")
 	if got := f.address(t, "m2"); got != address {
 		t.Errorf("the free address %s was not used again: %s", address, got)
@@ -612,6 +635,7 @@ func TestDiskIsFull(t *testing.T) {
 			t.Fatalf("%s: %+v", file, r)
 		}
 	}
+
 	if used := f.machines(t, "list"); !strings.Contains(used, "of 1G") {
 		t.Error(used)
 	}
@@ -637,11 +661,13 @@ func testTwoSets(t *testing.T, family string) {
 				"--ip-family", family)
 		}()
 	}
+
 	for range 2 {
 		if o := <-done; o.code != 0 {
 			t.Fatalf("%+v", o)
 		}
 	}
+
 	if a.address(t, "m1") == b.address(t, "m1") {
 		t.Error("two sets have the same addresses")
 	}
@@ -650,6 +676,7 @@ func testTwoSets(t *testing.T, family string) {
 	if a.reaches(t, "m1", b.address(t, "m1")) {
 		t.Error("machines of different sets reach each other")
 	}
+
 	a.machines(t, "down", "--all")
 	b.on(t, "m2", "true")
 	if !b.reaches(t, "m1", b.address(t, "m2")) {

@@ -158,6 +158,7 @@ ip -6 route add default via 2001:db8::2`)
 				expected = append(expected, packet{"m0", netip.MustParseAddr(source), netip.MustParseAddr(target)})
 			}
 		}
+
 		script.WriteString("wait\n")
 		if source != m1.String() {
 			fmt.Fprintf(&script, "ip address delete %s/128 dev lo\n", source)

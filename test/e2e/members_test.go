@@ -215,6 +215,7 @@ func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
+
 	done := []string{}
 	at := ""
 	for {
@@ -224,6 +225,7 @@ func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 		if !more {
 			break
 		}
+
 		switch v.Kind {
 		case event.StepStarted:
 			if at != "" {
@@ -235,6 +237,7 @@ func (o operator) applyOneAtATime(t *testing.T, step string, hosts int) {
 			at = ""
 		}
 	}
+
 	if code := s.end(); code != 0 {
 		t.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
 	}
@@ -255,6 +258,7 @@ func (o operator) checkNewWorkerPlan(t *testing.T, newcomer string, planes []str
 	for _, s := range p.Steps {
 		changes[s.ID.Host] += len(s.Changes)
 	}
+
 	testlog.Printf(t, "changes per host for a new worker: %v", changes)
 	if changes[newcomer] == 0 {
 		t.Errorf("the plan has no changes for the new host %s", newcomer)
@@ -277,6 +281,7 @@ func (o operator) checkRecoverConfig(t *testing.T, plane string) {
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
+
 	o.must(t, "recover-config", "--from", "admin@"+o.address(t, plane))
 	if is, err := os.ReadFile(file); err != nil || string(is) != string(was) {
 		t.Errorf("the recovered cluster file is\n%s\nwant\n%s\n%v", is, was, err)
@@ -339,6 +344,7 @@ func (o operator) leader(t *testing.T, planes ...string) string {
 				leader = value
 			}
 		}
+
 		if member != "" && member == leader {
 			return m
 		}
@@ -420,6 +426,7 @@ func (c *client) run(ctx context.Context, every, within time.Duration) {
 					c.note(n, time.Since(start), err)
 				}
 			})
+
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
@@ -442,6 +449,7 @@ func (c *client) note(n int, took time.Duration, err error) {
 		}
 		return
 	}
+
 	c.done++
 	c.acknowledged++
 	if c.name != nil {
@@ -528,6 +536,7 @@ func startWriter(t testing.TB, config *rest.Config, by string) *writer {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := &writer{maps: all.Resource(schema.GroupVersionResource{Version: "v1", Resource: "configmaps"}).Namespace(
 		"default")}
 	w.name = func(n int) string { return fmt.Sprintf("write-%s-%06d", by, n) }
@@ -540,6 +549,7 @@ func startWriter(t testing.TB, config *rest.Config, by string) *writer {
 		_, err := w.maps.Get(ctx, w.name(n), metav1.GetOptions{})
 		return err
 	}
+
 	w.run(t.Context(), 500*time.Millisecond, writeTimeout)
 	t.Cleanup(w.stop)
 	return w
@@ -555,6 +565,7 @@ func (w *writer) missing(t testing.TB) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	there := map[string]bool{}
 	for _, m := range list.Items {
 		there[m.GetName()] = true
@@ -595,6 +606,7 @@ func queriesServiceAt(t testing.TB, node func() string) *client {
 			return err
 		}
 		defer func() { _ = reply.Body.Close() }()
+
 		if _, err := io.Copy(io.Discard, reply.Body); err != nil || reply.StatusCode == http.StatusOK {
 			return err
 		}
@@ -616,6 +628,7 @@ func (o operator) tunnel(t testing.TB, machine, to string) string {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.Command("ssh", "-F", o.SSHConfig(), "-N", "-o", "ExitOnForwardFailure=yes", "-L", at+":"+to, machine)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -624,6 +637,7 @@ func (o operator) tunnel(t testing.TB, machine, to string) string {
 		_ = cmd.Process.Kill() // ssh forwards until it is killed
 		_ = cmd.Wait()
 	})
+
 	wait(t, "the tunnel to "+machine, func(ctx context.Context) error {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", at)
 		if err != nil {

@@ -113,6 +113,7 @@ func TestTwoMinors(t *testing.T) {
 	if said := o.must(t, "plan", "--to", newest); !strings.Contains(said, "→ "+between+" → "+newest) {
 		t.Errorf("plan --to %s says:\n%s", newest, said)
 	}
+
 	l := o.loaded(t)
 	o.setVersion(t, oldest, newest)
 	for _, at := range []struct {
@@ -137,6 +138,7 @@ func TestTwoMinors(t *testing.T) {
 		}
 		l.unnoticed(t, "killed at "+at.what)
 	}
+
 	if said := o.kube(t, "get --raw /version"); !strings.Contains(said, between) {
 		t.Errorf("the workers are still at %s, but the API server reports %s", oldest, said)
 	}

@@ -15,6 +15,7 @@ func (o operator) refuseCopiedFile(t *testing.T) {
 		t.Fatalf("cannot rename the cluster in its file: %v", err)
 	}
 	o.writeFile(t, "staging.yaml", copied)
+
 	for _, command := range []string{"reset --all --yes --file", "backup now --file", "apply --yes"} {
 		r := o.run(t, append(strings.Fields(command), "staging.yaml")...)
 		if r.code != 1 {

@@ -84,6 +84,7 @@ func (o operator) refusesOutsiders(t *testing.T) {
 			t.Errorf("%+v: %d %.200s", c, got, said)
 		}
 	}
+
 	for port, m := range map[string]string{"2381": "m3", "2384": "m1", "10249": "m2", "10257": "m1", "10259": "m1",
 		"10274": "m2"} {
 		if c, err := net.DialTimeout("tcp", net.JoinHostPort(o.address(t, m), port), time.Minute); err == nil {
@@ -103,11 +104,13 @@ func (o operator) scrape(t *testing.T, method, machine, path, password string) (
 	if password != "" {
 		request.SetBasicAuth("prometheus", password)
 	}
+
 	reply, err := (&http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = reply.Body.Close() }()
+
 	said, err := io.ReadAll(reply.Body)
 	if err != nil {
 		t.Fatal(err)

@@ -49,6 +49,7 @@ func (o operator) checkDrain(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &nodes); err != nil || len(nodes) != len(o.names(t)) {
 			t.Fatalf("node list printed %s, %v", out, err)
 		}
+
 		for _, n := range nodes {
 			if n.Cordoned && n.Name != "m4" {
 				t.Errorf("%s is cordoned", n.Name)

@@ -35,6 +35,7 @@ func (o operator) changeNodesByHand(t *testing.T) {
 		if now == was {
 			t.Fatalf("the node got the Pod CIDR %s again, so the test proves nothing", now)
 		}
+
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 		o.reached(t)

@@ -50,6 +50,7 @@ func (o operator) awaitHealth(t *testing.T, healthy bool, texts ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	what := fmt.Sprintf("status to report healthy=%t and %q", healthy, texts)
 	if err := machines.Wait(ctx, what, func(context.Context) error {
 		r := o.run(t, "status")
@@ -117,6 +118,7 @@ func (o operator) loseLeases(t *testing.T) {
 	if got := o.addressOfPod(t, "newer"); got != shared {
 		t.Fatalf("the new Pod has the address %s; want %s", got, shared)
 	}
+
 	o.awaitHealth(t, false, "default/older", "default/newer", "have lost their address leases")
 	o.planAnnounces(t, "restart of default/newer", shared+", as the older Pod default/older")
 	o.must(t, "apply", "--yes")
@@ -185,6 +187,7 @@ func (o operator) corruptWorkerStore(t *testing.T) {
 	if r := o.run(t, "apply", "--yes"); r.code == 0 || !mentionsAll(r, "CorruptStore", "invalid database", aside) {
 		t.Fatalf("apply without --allow exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	o.on(t, "m2", "! test -e "+aside+" && kill -0 "+strings.Join(orphans, " "))
 	o.must(t, "apply", "--yes", "--allow", "CorruptStore", "--cluster", "e2e")
 	o.on(t, "m2", "test -s "+aside+database+" && ! pgrep -x testserver && ! grep -r "+sandbox+" "+leaseDir)

@@ -34,6 +34,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 		block(followers[1], "10259")
 		set("10002")
 		writes.begin()
+
 		s := o.start(t, "apply", "--yes", "--output", "json")
 		restarting := ""
 		restarted := 0
@@ -54,6 +55,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 			}
 			return false
 		})
+
 		if code := s.end(); code != 0 || restarted != 3 {
 			t.Fatalf("apply exits with %d after restarting %d members: %s", code, restarted, s.stderr.String())
 		}
@@ -75,6 +77,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 			return v.Kind == event.StepFailed ||
 				(v.Kind == event.StepWaiting && strings.Contains(v.Message, "stopping it on"))
 		})
+
 		testlog.Printf(t, "%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
 		if !refused || !strings.Contains(refusal.Message, failing+": ") ||
 			etcdOf(refusal.Host) != before[refusal.Host] {

@@ -70,6 +70,7 @@ func (s origin) publishImage(t *testing.T, shortName, as string) {
 	noError(t, err)
 	files, err := io.ReadAll(mutate.Extract(original))
 	noError(t, err)
+
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(files)), nil
 	}, tarball.WithCompressedCaching)
@@ -79,6 +80,7 @@ func (s origin) publishImage(t *testing.T, shortName, as string) {
 		OS: "linux", Architecture: runtime.GOARCH, Config: config.Config, RootFS: v1.RootFS{Type: "layers"},
 	})
 	noError(t, err)
+
 	image, err = mutate.AppendLayers(image, layer)
 	noError(t, err)
 	noError(t, remote.WriteIndex(s.tag(t, as), mutate.AppendManifests(
@@ -110,6 +112,7 @@ func (s origin) publishInRegistry(t *testing.T, dir, chart, version string) stri
 		noError(t, err)
 		return v1.Descriptor{MediaType: kind, Size: int64(len(content)), Digest: digest}
 	}
+
 	manifest, err := json.Marshal(v1.Manifest{
 		SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
 		Config: upload(fmt.Appendf(nil, `{"apiVersion":"v2","name":%q,"version":%q}`, chart, version),

@@ -126,6 +126,7 @@ func (n ipipNode) start(t *testing.T, service string) (kill func()) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	kill = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -161,12 +162,14 @@ func (n ipipNode) configureBIRD(t *testing.T, peer ipipNode, hasBlock bool) {
 		"/bgp/v1/global/node_mesh":       `{"enabled": true}`,
 		"/v1/ipam/v4/pool/10.244.0.0-16": `{"cidr": "10.244.0.0/16", "ipip": "tunl0", "ipip_mode": "` + n.mode + `"}`,
 	}
+
 	for _, node := range []ipipNode{n, peer} {
 		host := "/bgp/v1/host/" + node.name
 		keys[host+"/ip_addr_v4"] = node.address()
 		keys[host+"/network_v4"] = node.subnet + ".0/24"
 		keys[host+"/rr_cluster_id"] = ""
 	}
+
 	if hasBlock {
 		keys["/ipam/v2/host/"+n.name+"/ipv4/block/"+n.block+".0-26"] = `{"state": "confirmed"}`
 	}
@@ -199,6 +202,7 @@ func confdFunctions(node string, keys map[string]string) template.FuncMap {
 		}
 		return slices.Compact(names)
 	}
+
 	none := func(...any) []string { return nil }
 	return template.FuncMap{
 		"ls": list, "lsdir": list,

@@ -211,6 +211,7 @@ ufw allow 22/tcp
 ufw allow proto tcp from 198.18.0.0/15 to any port 9100 comment 'metrics for us'
 ufw allow 10250/tcp
 ufw --force enable`)
+
 	for port, want := range map[string]bool{"22": true, "9100": true, "10250": true, "6443": false} {
 		if got := firewallAllows(t, port); got != want {
 			t.Fatalf("port %s is open: %t", port, got)
@@ -277,6 +278,7 @@ func checkKernelSettings(t *testing.T, when string) {
 			}
 		}
 	}
+
 	text := shell(t, "grep = /etc/sysctl.d/zz-kubewright.conf | grep -v '^#'")
 	set := 0
 	for line := range strings.Lines(text) {
@@ -287,6 +289,7 @@ func checkKernelSettings(t *testing.T, when string) {
 		}
 		set++
 	}
+
 	if wanted < 5 || set < 20 {
 		t.Errorf("%s: only %d modules and %d parameters are configured for boot", when, wanted, set)
 	}
@@ -302,6 +305,7 @@ func checkFirewallPorts(t *testing.T, when, before string) {
 			t.Errorf("%s: port %s is open: %t", when, port, got)
 		}
 	}
+
 	var others []string
 	for line := range strings.Lines(firewallRules(t)) {
 		line = strings.TrimSpace(line)
@@ -309,6 +313,7 @@ func checkFirewallPorts(t *testing.T, when, before string) {
 			others = append(others, line)
 		}
 	}
+
 	if got := strings.Join(others, "\n"); got != before {
 		t.Errorf("%s: the user's rules are\n%s\nwant\n%s", when, got, before)
 	}
@@ -321,6 +326,7 @@ func checkClockSynced(t *testing.T, offset func() time.Duration) {
 	} else {
 		testlog.Printf(t, "the clock was off by 10 s, and is now off by %s", off)
 	}
+
 	expect(t, "time daemons", "active enabled inactive",
 		"systemctl is-active kubewright-chrony; systemctl is-enabled kubewright-chrony; "+
 			"systemctl is-active systemd-timesyncd || true")
@@ -357,6 +363,7 @@ func checkContainerConfinement(t *testing.T, o operator) {
 		len(all) == 0 {
 		t.Fatalf("bundles: %d, %v", len(all), err)
 	}
+
 	pause := ""
 	for _, p := range showJSON(t, all[0].Kubernetes).Parts { // the newest bundle, which apply uses
 		if p.Kind != bundle.Image || p.Test || strings.Contains(p.Name, "metrics-server") ||
@@ -371,6 +378,7 @@ func checkContainerConfinement(t *testing.T, o operator) {
 			t.Errorf("%s is missing or not pinned:\n%s", p.Name, list)
 		}
 	}
+
 	dir := t.TempDir()
 	write := func(name string, v any) string {
 		t.Helper()
@@ -381,16 +389,19 @@ func checkContainerConfinement(t *testing.T, o operator) {
 		o.write(t, filepath.Join(dir, name), string(content))
 		return filepath.Join(dir, name)
 	}
+
 	type object = map[string]any
 	network := object{"namespace_options": object{"network": 2}} // host network
 	pod := write("pod.json", object{
 		"metadata": object{"name": "p", "namespace": "default", "uid": "1", "attempt": 0},
 		"linux":    object{"cgroup_parent": "test.slice", "security_context": network},
 	})
+
 	container := write("container.json", object{
 		"metadata": object{"name": "c", "attempt": 0}, "image": object{"image": pause},
 		"linux": object{"resources": object{"memory_limit_in_bytes": 64 << 20}, "security_context": network},
 	})
+
 	sandbox := shell(t, "crictl runp "+pod)
 	id := shell(t, fmt.Sprintf("crictl create --no-pull %s %s %s", sandbox, container, pod))
 	shell(t, "crictl start "+id)
@@ -403,6 +414,7 @@ func checkContainerConfinement(t *testing.T, o operator) {
 	}) {
 		t.Errorf("the container is in cgroups %q", groups)
 	}
+
 	// Query the memory limit from systemd, under its cgroup v2 and v1 property names.
 	if got := shell(t, "systemctl show --value --property=MemoryMax,MemoryLimit cri-containerd-"+id+
 		".scope"); !strings.Contains(got, fmt.Sprint(64<<20)) {

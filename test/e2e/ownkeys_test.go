@@ -90,6 +90,7 @@ func TestEncryptionChanges(t *testing.T) {
 	s.applyWith(t, "encryption: {provider: none}")
 	s.kube(t, "create secret generic x --from-literal=a=b")
 	s.kube(t, "create configmap x")
+
 	for _, c := range []struct{ file, secret, configMap string }{
 		{`{provider: aescbc, resources: ["*.*"]}`, "k8s:enc:aescbc", "k8s:enc:aescbc"},
 		{"{provider: secretbox, generation: 2}", "k8s:enc:secretbox", ""},
@@ -104,6 +105,7 @@ func TestEncryptionChanges(t *testing.T) {
 		}
 		s.kube(t, "get secrets,configmaps,all -A")
 	}
+
 	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
 }
 
@@ -138,11 +140,13 @@ func (s small) recoverExpiredCAs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, m := range s.names(t) {
 			s.on(t, m, fmt.Sprintf("[ ! -e %s ] || printf %%s '%s' >%[1]s", pkiDir+name+".crt",
 				pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 		}
 	}
+
 	s.machines(t, "restart", "--all")
 	mentions(t, s.run(t, "status").stdout, "kubewright certificates rotate")
 	s.run(t, "certificates", "rotate", "--ca", "kubernetes", "--ca", "etcd", "--ca", "front-proxy")

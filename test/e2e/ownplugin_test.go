@@ -130,10 +130,12 @@ func (s small) installCalico(t *testing.T) {
 	for _, image := range slices.Compact(images) {
 		must(t, "skopeo", "copy", "--quiet", "oci:"+store(t)+":"+image, "oci:"+filepath.Join(dir, "images")+":"+image)
 	}
+
 	for _, m := range s.names(t) {
 		s.copyTo(t, m, dir, "/root/calico")
 		s.on(t, m, "tar -C /root/calico/images -c . | ctr --namespace k8s.io images import -")
 	}
+
 	s.kube(t, "apply -f /root/calico/calico.yaml")
 	start := time.Now()
 	const system = kubectl + "-n kube-system "

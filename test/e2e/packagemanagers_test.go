@@ -36,6 +36,7 @@ func packageManagers() []packageManager {
 				"/own.repo",
 			list: `rpm -qa --qf '%{NAME}\n'`, theirs: "rpm -i /srv/rpm/noarch/kw-theirs-*", erase: "rpm -e"}
 	}
+
 	return []packageManager{
 		{name: "apt", path: "/flat", only: "true", lock: "/var/lib/dpkg/lock-frontend",
 			// The second source is deliberately broken.
@@ -119,6 +120,7 @@ func TestPackageManagers(t *testing.T) {
 	for _, key := range []string{"right.asc", "wrong.asc"} {
 		o.write(t, filepath.Join(o.dir, key), f.on(t, "m1", "cat /srv/"+key)+"\n")
 	}
+
 	list, err := f.List()
 	if err != nil {
 		t.Fatal(err)
@@ -141,6 +143,7 @@ func (h packageHost) fromBundle(t *testing.T) {
 		names += ", open-iscsi, nfs-common"
 		works += " && systemctl is-active iscsid.socket && systemctl is-enabled iscsid.socket && rpcinfo -p"
 	}
+
 	h.requestPackages(t, names, "")
 	h.applyAndCheck(t, "kw-old")
 	h.on(t, "m1", works)

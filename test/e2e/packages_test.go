@@ -81,6 +81,7 @@ func TestPackagesReplace(t *testing.T) {
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
 		data = filepath.Join(home, ".local", "share") // where make stores the bundles
 	}
+
 	store, err := bundle.Open(filepath.Join(data, "kubewright", "bundles"))
 	if err != nil {
 		t.Fatal(err)
@@ -89,6 +90,7 @@ func TestPackagesReplace(t *testing.T) {
 	if err != nil || len(all) == 0 {
 		t.Fatal(err, "there is no bundle: make bundles")
 	}
+
 	packages := ospackage.Packages{Names: []string{"chrony"}, Dir: bundle.PackagesDir, Replace: timesync.Replaces()}
 	for _, p := range all[0].Parts {
 		for _, b := range p.Blobs {
@@ -97,20 +99,24 @@ func TestPackagesReplace(t *testing.T) {
 			}
 		}
 	}
+
 	r := newLauncher(t, f).launch("root", "")
 	if r.err != nil {
 		t.Fatal(r.err)
 	}
+
 	config := files.NewFile("/etc/chrony/chrony.conf", "server 198.51.100.1\n")
 	client, err := agent.Connect(t.Context(), "m1", r.stream, withFile{blobsOf{store}, config}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
+
 	if busy, err := client.Lock(t.Context(), agent.Holder{Run: "test", Who: "somebody", From: "here", Since: time.Now(),
 		Doing: "apply"}); busy != nil || err != nil {
 		t.Fatal(busy, err)
 	}
+
 	// Snapshot the state of dpkg, apt, systemd and the configuration, and all files except those that programs update
 	// on their own.
 	const look = `dpkg-query --show --showformat '${Package} ${Version} ${db:Status-Abbrev}\n'; apt-mark showauto; dpkg --verify --verify-format rpm | grep -v /var/log/apt || true
@@ -119,6 +125,7 @@ dpkg-query --show --showformat '${Conffiles}\n' systemd-timesyncd | grep same; d
 find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld.so.cache' -not -path '*/random-seed' -not -path '/var/lib/systemd/timers*' -printf '%p %m %u %g\n' | sort; cat /etc/passwd /etc/group`
 	before := f.on(t, "m1", look+" || true")
 	step := plan.Step{StepID: plan.StepID{Host: "m1", Name: "packages"}, Resources: []resource.Resource{packages}}
+
 	// A step that depends on the package, as in the timesync component.
 	later := plan.Step{StepID: plan.StepID{Host: "m1", Name: "clock"}, Resources: []resource.Resource{config,
 		systemd.Unit{Name: "chrony.service", Enabled: true}}}
@@ -131,6 +138,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 			}
 		}
 	}
+
 	o, err := client.Observe(t.Context(), []plan.Step{step})
 	if err != nil {
 		t.Fatal(err)
@@ -139,6 +147,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		got[1].String() != "systemd-timesyncd: installed → removed (chrony replaces it)" {
 		t.Errorf("the plan is %v", got)
 	}
+
 	apply(step, later)
 	if got := f.on(t, "m1",
 		"dpkg-query --show --showformat '${db:Status-Status} ' chrony systemd-timesyncd; systemctl is-active "+
@@ -146,9 +155,11 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		"NTP=a\nNTP=mine" {
 		t.Errorf("got state %q", got)
 	}
+
 	// The package database must be consistent for ordinary updates.
 	f.on(t, "m1", "apt-get check && dpkg --audit")
 	apply(step, later)
+
 	// chrony is no longer wanted. It is removed either before its dependent resources, as in a plan, or after them.
 	fewer := step
 	less := ospackage.Packages{Names: []string{"tar"}, Dir: packages.Dir, Repository: packages.Repository}
@@ -162,18 +173,21 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		for _, c := range less.Diff(o.Resources[less.ID().String()]) {
 			changes = append(changes, c.String())
 		}
+
 		for _, want := range []string{"chrony: installed → removed (no longer needed)",
 			"systemd-timesyncd: removed → installed (chrony is removed)"} {
 			if !slices.Contains(changes, want) {
 				t.Errorf("the plan is %q", changes)
 			}
 		}
+
 		if first {
 			apply(fewer)
 		}
 		if err := client.Remove(t.Context(), o.Removals, progress); err != nil {
 			t.Fatal(err)
 		}
+
 		if !first {
 			apply(fewer)
 		}
@@ -181,6 +195,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 			t.Errorf("without chrony (package removed first: %t), the state differs from the original:\n%s", first,
 				strings.Join(resource.DiffLines(before, after), "\n"))
 		}
+
 		o, err = client.Observe(t.Context(), []plan.Step{fewer})
 		if err != nil || len(o.Resources)+len(o.Removals) > 0 {
 			t.Errorf("changes remain: %+v, %v", o, err)
@@ -188,6 +203,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		f.on(t, "m1", "apt-get check && dpkg --audit")
 		apply(step, later)
 	}
+
 	// Simulate a host set up by the first Kubewright release, which did not record the names of the requested packages
 	// in packages.json.
 	f.on(t, "m1", `cd /var/lib/kubewright && sed -i 's/"names":[^]]*],//' packages.json && mkdir replaced &&
@@ -198,6 +214,7 @@ mv /srv/keeper.deb replaced/systemd-timesyncd.deb && : >/srv/Packages`)
 	if after := f.on(t, "m1", look+" || true"); after != before {
 		t.Errorf("after a reset, the state differs from the original:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
 	}
+
 	// With neither a source nor a stored file, the first reset fails and the second one succeeds.
 	apply(step, later)
 	if err := client.Reset(t.Context(), progress); err == nil ||

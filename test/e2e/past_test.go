@@ -220,6 +220,7 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 		if got := o.on(t, "m2", "ps -C containerd -o args="); got != "/usr/local/bin/containerd" {
 			t.Errorf("the running containerd processes are %s", got)
 		}
+
 		o.on(t, "m2", "dpkg --purge containerd runc")
 		o.must(t, "apply", "--yes")
 		works(t)

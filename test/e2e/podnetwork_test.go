@@ -25,6 +25,7 @@ func (o operator) podNetwork(t *testing.T) status.Status {
 	for _, f := range s.Findings {
 		testlog.Printf(t, "%s %s: %s\n%s", f.Kind, f.Host, f.Message, f.Remedy)
 	}
+
 	if s.Healthy != (r.code == 0) {
 		t.Errorf("status exits with %d, but Healthy is %t", r.code, s.Healthy)
 	}

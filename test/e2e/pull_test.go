@@ -39,16 +39,19 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 		}
 		return content
 	}
+
 	r := pulltest.Release{Versions: map[string]string{}}
 	for _, p := range b.Parts {
 		if !slices.Contains(b.Optional, p.Component) {
 			r.Versions[p.Component] = p.Version
 		}
 	}
+
 	r.Binary = func(name string) []byte {
 		files, _ := filepath.Glob(root + "/*/*/bin/" + name)
 		return append(got(os.ReadFile(files[0])), name...) // give each binary a distinct digest
 	}
+
 	r.Image = func(name string) (any, [][]byte) {
 		part, _ := b.Image(path.Base(name))
 		var m v1.Manifest
@@ -59,6 +62,7 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 		if part.Component == "kubernetes" || part.Component == "etcd" {
 			c.Config.Entrypoint = nil // upstream's images do not start the binary
 		}
+
 		var layers [][]byte
 		for _, l := range part.Blobs {
 			switch l.Title {
@@ -161,6 +165,7 @@ func TestPulledBundle(t *testing.T) {
 	if !t.Run("pull", func(t *testing.T) { pullInto(t, pulled+"/kubewright/bundles") }) {
 		return
 	}
+
 	t.Run("cluster", func(t *testing.T) {
 		t.Setenv("XDG_DATA_HOME", pulled)
 		must(t, kubewright, "bundle", "prune", "--yes")

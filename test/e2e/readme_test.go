@@ -67,6 +67,7 @@ func (c cloud) readmeCommands(t *testing.T, names ...string) map[string]string {
 			lines = append(lines, public.Replace(line))
 		}
 	}
+
 	if !slices.EqualFunc(lines, names, strings.Contains) {
 		t.Fatalf("the README has the commands %q; want %q", lines, names)
 	}
@@ -89,6 +90,7 @@ func (c cloud) enter(t *testing.T, line string, questions int) (screen string, c
 	out, err := cmd.StdoutPipe()
 	noError(t, err)
 	noError(t, cmd.Start())
+
 	var shown strings.Builder
 	asked := 0
 	for display := bufio.NewReader(out); err == nil; {
@@ -101,6 +103,7 @@ func (c cloud) enter(t *testing.T, line string, questions int) (screen string, c
 			_, err = io.WriteString(keys, "y\n")
 		}
 	}
+
 	_ = cmd.Wait() // the caller checks the exit code
 	testlog.Printf(t, "%5.1fs  $ %s\n%s", time.Since(start).Seconds(), line, lastLines(shown.String(), 30))
 	if asked != questions {

@@ -153,6 +153,7 @@ func (o operator) rebootWithFailingCommand(t *testing.T) {
 	if r.code != 1 || !strings.Contains(r.stderr, "exit code 7") || !strings.Contains(r.stderr, "no space left") {
 		t.Fatalf("the command exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	o.checkLines(t, "/root/failures", "00010")
 	o.checkLines(t, "/root/boots", "11112")
 	for _, args := range [][]string{{"apply", "--yes"}, {"status"}} {
@@ -161,6 +162,7 @@ func (o operator) rebootWithFailingCommand(t *testing.T) {
 			t.Errorf("%s does not name the unfinished reboot:\n%s%s", args[0], r.stdout, r.stderr)
 		}
 	}
+
 	if got := o.kube(t, "get node m4 -o jsonpath={.spec.unschedulable}"); got != "true" {
 		t.Error("m4 is not cordoned")
 	}

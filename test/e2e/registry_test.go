@@ -109,6 +109,7 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 	var done atomic.Int64
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	running.Go(func() {
@@ -128,8 +129,10 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 			last = time.Now()
 			done.Add(1)
 		}
+
 		testlog.Printf(t, "%d of %d pushes with their pulls succeeded, at most %s apart", done.Load(), n, longest)
 	})
+
 	more := func() {
 		enough := done.Load() + 2
 		wait(t, "pushes and pulls", func(context.Context) error {
@@ -139,6 +142,7 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 			return nil
 		})
 	}
+
 	more()
 	happen()
 	more()

@@ -29,6 +29,7 @@ func BenchmarkAgainstRelease(b *testing.B) {
 				name := turn.name + "-" + what
 				series[name] = append(series[name], took.Round(time.Millisecond))
 			}
+
 			o.program = turn.program
 			f.machines(b, "reset", "--all")
 			o.write(b, path, file)
@@ -36,11 +37,13 @@ func BenchmarkAgainstRelease(b *testing.B) {
 			record("ready", ready)
 			record("done", done)
 			testlog.Print(b, o.must(b, "runs", "show"))
+
 			for range plansPerTurn {
 				start := time.Now()
 				o.nothing(b, "after apply")
 				record("plan", time.Since(start))
 			}
+
 			o.write(b, path, file+morePods)
 			start := time.Now()
 			o.staged(b)
@@ -50,5 +53,6 @@ func BenchmarkAgainstRelease(b *testing.B) {
 		testlog.Print(b, series)
 		slices.Reverse(turns) // a machine whose speed drifts must favor neither program
 	}
+
 	reportMedians(b, series)
 }

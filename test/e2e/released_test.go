@@ -38,6 +38,7 @@ func releasedProgram(t testing.TB, release string) (program, source string) {
 	if _, err := os.Stat(program); err == nil {
 		return program, source
 	}
+
 	unfinished := source + ".unfinished"
 	noError(t, errors.Join(os.RemoveAll(source), os.RemoveAll(unfinished), os.MkdirAll(unfinished, 0o755)))
 	must(t, "sh", "-c", `git -C ../.. archive "$0" | tar -x -C "$1"`, release, unfinished)
@@ -55,6 +56,7 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // Operators have a separate home directory.
 		t.Setenv(name, strings.TrimSpace(must(t, "go", "env", name)))
 	}
+
 	cached := filepath.Join(source, "bin", "data")
 	data := t.TempDir()
 	t.Setenv("XDG_DATA_HOME", data)
@@ -63,6 +65,7 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	current = newOperator(t, f, "")
 	old = current.withKeyFile(t).withoutProxy() // these releases lose an idle ssh-agent
 	old.program = program
+
 	// Only the release writes to the cached store, and it reuses the components that it has built.
 	old.withEnv("XDG_DATA_HOME="+cached).must(t,
 		append([]string{"bundle", "build", "--distro", filepath.Join(source, "distro")}, buildFlags...)...)
@@ -203,17 +206,20 @@ func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 	for _, m := range hosts {
 		before[m] = o.processes(t, m)
 	}
+
 	planned := o.plan(t)
 	for _, s := range planned.Steps {
 		if strings.HasPrefix(s.ID.Name, "drain ") && len(s.Changes) > 0 {
 			t.Errorf("the update would run the step %q", s.ID.Name)
 		}
 	}
+
 	old.must(t, "plan", "-o", "old.plan")
 	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 0 && !strings.Contains(r.stderr, replanAdvice) {
 		t.Errorf("the release's saved plan is neither applied nor refused with advice: %+v", r)
 	}
 	o.must(t, "apply", "--yes")
+
 	for _, m := range hosts {
 		after := o.processes(t, m)
 		for name, id := range before[m] {
@@ -249,6 +255,7 @@ func (p planned) names(host, process string) bool {
 		pod = pod[:strings.LastIndex(pod, "-")]
 		names = append(names, pod) // "kube-proxy-x7g2k"
 	}
+
 	return slices.ContainsFunc(p.changes(), func(change string) bool {
 		of, what, _ := strings.Cut(change, " ")
 		if strings.HasPrefix(what, "objects ") || strings.HasPrefix(what, "object-record ") {

@@ -44,6 +44,7 @@ func TestRenewal(t *testing.T) {
 		o.healthyAgain(t)
 		o.planEmpty(t)
 	})
+
 	t.Run("dedicated etcd", func(t *testing.T) {
 		o := renewalMachines(t, "signer", 3)
 		before := map[string][]string{"m1": o.snapshot(t, "m1"), "m2": o.snapshot(t, "m2")}
@@ -58,6 +59,7 @@ func TestRenewal(t *testing.T) {
 		o.must(t, "apply", "--yes")
 		o.healthyAgain(t)
 		o.must(t, "reset", "--all", "--yes")
+
 		for m, was := range before {
 			for _, line := range difference(was, o.snapshot(t, m)) {
 				if !strings.Contains(line, "network-online.target") && !strings.Contains(line, "/root/.kube") {
@@ -82,6 +84,7 @@ func TestUntouched(t *testing.T) {
 	before := o.on(t, "m1", neverRestart)
 	tick := time.NewTicker(15 * time.Second)
 	defer tick.Stop()
+
 	for start := time.Now(); time.Since(start) < *untouched; <-tick.C {
 		for _, m := range o.names(t) {
 			o.validFor(t, m, ourLeaves, time.Minute)
@@ -95,6 +98,7 @@ func TestUntouched(t *testing.T) {
 			}
 		}
 	}
+
 	if o.on(t, "m1", neverRestart) != before {
 		t.Error("the API server, etcd or the kubelet of m1 was restarted")
 	}
@@ -134,9 +138,11 @@ func (o operator) renewedInTime(t *testing.T, hosts ...string) {
 		o.age(t, m, ourLeaves, 18*time.Minute)
 		before[m] = o.on(t, m, neverRestart)
 	}
+
 	for _, m := range hosts {
 		o.on(t, m, renewNow+" --no-block")
 	}
+
 	for _, m := range hosts {
 		if r := o.try(t, m, renewNow); r.ExitCode != 0 {
 			t.Errorf("renewal fails on %s", m)
@@ -157,11 +163,13 @@ func (o operator) tookTurns(t *testing.T, planes ...string) {
 		lines = append(lines, strings.Split(o.on(t, m, "journalctl -q -o short-unix -t kubewright-renewal | "+
 			"awk '/restarting|is healthy/ {print $1, $NF}'"), "\n")...)
 	}
+
 	slices.Sort(lines)
 	for _, line := range lines {
 		_, what, _ := strings.Cut(line, " ")
 		order = append(order, what)
 	}
+
 	if !slices.Equal(order, slices.Repeat([]string{"kube-controller-manager", "kube-scheduler", "healthy"},
 		len(planes))) {
 		t.Errorf("control plane nodes did not renew one at a time: %q", lines)
@@ -220,6 +228,7 @@ func (o operator) leafFiles(t *testing.T, machine, patterns string) (list []leaf
 			inner, _ = base64.StdEncoding.DecodeString(m[1])
 			wrap = func(b []byte) string { return strings.Replace(text, m[1], base64.StdEncoding.EncodeToString(b), 1) }
 		}
+
 		block, rest := pem.Decode(inner)
 		if block == nil {
 			continue
@@ -228,12 +237,14 @@ func (o operator) leafFiles(t *testing.T, machine, patterns string) (list []leaf
 		if err != nil {
 			t.Fatalf("%s %s: %v", machine, path, err)
 		}
+
 		if !c.IsCA {
 			list = append(list, leafFile{c, path, func(der []byte) string {
 				return wrap(append(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), rest...))
 			}})
 		}
 	}
+
 	if len(list) == 0 {
 		t.Fatalf("%s has no certificates in %s", machine, patterns)
 	}
@@ -261,6 +272,7 @@ func (o operator) age(t *testing.T, machine, patterns string, left time.Duration
 		}
 		cas[ca.Leaf.Subject.CommonName] = ca
 	}
+
 	dir := t.TempDir()
 	script := ""
 	for i, l := range o.leafFiles(t, machine, patterns) {

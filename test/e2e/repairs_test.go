@@ -99,6 +99,7 @@ func (o operator) repairedByApply(t *testing.T, all []damage) {
 	for _, d := range all {
 		o.on(t, d.machine, d.command)
 	}
+
 	if all[0].finding != "" {
 		o.statusTextUntil(t, "status to report the damage and its remedy", func(text string, _ int) bool {
 			return !slices.ContainsFunc(all, func(d damage) bool {
@@ -106,10 +107,12 @@ func (o operator) repairedByApply(t *testing.T, all []damage) {
 			})
 		})
 	}
+
 	r := o.run(t, "apply", "--yes")
 	if r.code != 0 {
 		t.Fatalf("apply exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
+
 	for _, d := range all {
 		if _, restart, hangs := strings.Cut(d.remedy, " to restart "); hangs { // the plan must announce the restart
 			mentions(t, r.stdout+r.stderr, "if it is still unhealthy after", ": restart "+restart)
@@ -126,6 +129,7 @@ func (o operator) passUnknownKubeletFlag(t *testing.T) {
 		return code != 0 && strings.Contains(text, cause) &&
 			strings.Contains(text, "Remove or correct --network-plugin in /etc/default/kubelet")
 	})
+
 	for _, args := range [][]string{{"doctor"}, {"apply", "--yes"}} {
 		r := o.run(t, args...)
 		if mentions(t, r.stdout+r.stderr, cause); r.code == 0 {
@@ -150,10 +154,12 @@ func (o operator) changeInputs(t *testing.T) {
 	if got := o.plan(t).changes(); !slices.Equal(got, want) {
 		t.Errorf("the plan changes %q; want %q", got, want)
 	}
+
 	before := map[string]string{}
 	for _, m := range []string{"m1", "m2", "m3"} {
 		before[m] = o.on(t, m, server)
 	}
+
 	o.must(t, "apply", "--yes")
 	for m, was := range before {
 		if restarted := o.on(t, m, server) != was; restarted != (m != "m3") {

@@ -19,10 +19,12 @@ func TestFifthReference(t *testing.T) {
 			"192.0.2.10", o.address(t, "m3"),
 			"cpu: 1,", "cpu: 250m,", "[pods, kube-reserved, system-reserved]", "["+enforced+"]"))
 	}
+
 	apply := func(enforced string) {
 		write(enforced)
 		o.must(t, "apply", "--yes")
 	}
+
 	// This script prints the slices of the kubelet and the runtime, and the memory limits of slices in GiB. It works
 	// with cgroup v1 and v2.
 	const found = `
@@ -36,6 +38,7 @@ done; true`
 			t.Errorf("%s: got %q, want %q", when, got, want)
 		}
 	}
+
 	const both = "runtime.slice runtime.slice runtime.slice runtime=2 system=1"
 	write("pods")
 	o.installHAProxy(t, "m3")
@@ -49,12 +52,14 @@ done; true`
 		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // through the worker's local load balancer
 	o.must(t, "backup", "now")
 	mentions(t, o.on(t, "m1", "ls /srv/snapshots"), "-m1.backup")
+
 	before := o.containers(t, "m1")
 	apply("pods, kube-reserved, system-reserved")
 	has("with both enforced", both)
 	if now := o.containers(t, "m1"); now != before {
 		t.Errorf("containers were restarted:\n%s\n%s", before, now)
 	}
+
 	f.machines(t, "kill", "m1")
 	f.machines(t, "start", "m1")
 	o.eventually(t, "the API", kubectl+"get --raw /readyz", "ok")

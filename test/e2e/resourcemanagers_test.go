@@ -90,6 +90,7 @@ func (o operator) checkRollingDrain(t *testing.T, policies string, minDrains int
 		time.Since(start).Round(time.Second)); drains < minDrains {
 		t.Errorf("want %d drains", minDrains)
 	}
+
 	for _, m := range o.names(t) {
 		got := o.on(t, m, `grep -ho '"policyName":"[a-zA-Z]*' /var/lib/kubelet/{cpu,memory}_manager_state |
 cut -d'"' -f4`)
@@ -97,6 +98,7 @@ cut -d'"' -f4`)
 			t.Errorf("the checkpoints of %s have the policies %q", m, got)
 		}
 	}
+
 	if nodes := o.kube(t, "get nodes"); strings.Contains(nodes, "SchedulingDisabled") {
 		t.Errorf("nodes are still cordoned:\n%s", nodes)
 	}
@@ -122,6 +124,7 @@ func (o operator) capacityHints(t *testing.T, image string) {
 	if _, err := fmt.Sscan(o.kube(t, "get node m2 -o jsonpath={.status.allocatable.cpu}"), &cpus); err != nil {
 		t.Fatal(err)
 	}
+
 	says := func(want ...string) {
 		t.Helper()
 		var r output
@@ -136,6 +139,7 @@ func (o operator) capacityHints(t *testing.T, image string) {
 		})
 		testlog.Print(t, r.stdout[strings.Index(r.stdout, "Capacity:"):])
 	}
+
 	// One Pod fits on each worker, and none on the control plane node.
 	o.pods(t, "web", image, 5, "", fmt.Sprintf("requests: {cpu: %dm}", cpus*1000-500))
 	o.pods(t, "huge", image, 1, "", "requests: {memory: 100Ti}")

@@ -55,6 +55,7 @@ func (o operator) expectRotation(t *testing.T, names ...string) (check func()) {
 		}
 		want = append(want, fmt.Sprintf("%s %d done", k.Name, k.Generation))
 	}
+
 	return func() {
 		t.Helper()
 		if got := o.unfinished(t, 0); !slices.Equal(got, want) {
@@ -161,6 +162,7 @@ func TestRotationKilled(t *testing.T) {
 	stolen := o.stealKeys(t)
 	o.must(t, "certificates", "rotate", "--all", "--distrust-old")
 	f.machines(t, "stop", "m5")
+
 	kills := 0
 	died := false
 	for step := "key record"; ; kills++ {
@@ -175,6 +177,7 @@ func TestRotationKilled(t *testing.T) {
 		if ended != nil {
 			break
 		}
+
 		if !died && step == "" && slices.Contains(o.unfinished(t, 2), "etcd 2 issuing") {
 			died = true
 			f.machines(t, "kill", "m2")
@@ -184,6 +187,7 @@ func TestRotationKilled(t *testing.T) {
 			f.machines(t, "start", "m2")
 		}
 	}
+
 	if testlog.Printf(t, "killed %d times", kills); kills < 12 || !died {
 		t.Errorf("too few kills, or the control plane node was never powered off")
 	}
@@ -224,6 +228,7 @@ func (o operator) restoreRotationStages(t *testing.T) {
 			return v.Kind == event.ResourceDone && v.Step == "key record"
 		})
 	}
+
 	checkRotated()
 	restore := func(i int, more ...string) {
 		t.Helper()
@@ -234,9 +239,11 @@ func (o operator) restoreRotationStages(t *testing.T) {
 		checkRotated()
 		stolen.checkAccess(t)
 	}
+
 	for i := range saved {
 		restore(i)
 	}
+
 	// Hosts that have lost all their state resume the rotation from the stage in the backup.
 	o.write(t, filepath.Join(o.dir, "key"), o.on(t, "m1", "cat /etc/kubernetes/backup.key"))
 	o.must(t, "reset", "--all", "--yes")

@@ -75,6 +75,7 @@ systemctl --quiet enable --now static-network.service
 sysctl -q -w net.ipv6.conf.eth0.accept_ra=1`)
 	ctx, cancel := context.WithTimeout(t.Context(), routerLifetime)
 	defer cancel()
+
 	err := machines.Wait(ctx, "a default route from router advertisements", func(ctx context.Context) error {
 		r, err := f.Run(ctx, machine, "ip -6 route show default")
 		if err == nil && !strings.Contains(r.Stdout, "proto ra") {
@@ -103,6 +104,7 @@ func (f fixture) advertiseRouter(t testing.TB) {
 	if err := <-opened; err != nil {
 		t.Fatalf("opening a socket for router advertisements: %v", err)
 	}
+
 	advert := make([]byte, 16) // RFC 4861, section 4.2; the kernel fills in the checksum
 	advert[0] = 134
 	binary.BigEndian.PutUint16(advert[6:], uint16(routerLifetime/time.Second))
@@ -112,6 +114,7 @@ func (f fixture) advertiseRouter(t testing.TB) {
 		defer close(done)
 		ticker := time.NewTicker(advertInterval)
 		defer ticker.Stop()
+
 		for {
 			// Sending can fail while all machines are off, so continue after an error.
 			if err := unix.Sendto(socket, advert, 0, allNodes); err != nil {
@@ -138,6 +141,7 @@ func openAdvertSocket(namespace string) (int, error) {
 		return 0, err
 	}
 	defer handle.Close()
+
 	if err := netns.Set(handle); err != nil {
 		return 0, err
 	}
@@ -145,10 +149,12 @@ func openAdvertSocket(namespace string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	socket, err := unix.Socket(unix.AF_INET6, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_ICMPV6)
 	if err != nil {
 		return 0, err
 	}
+
 	gateway := &unix.SockaddrInet6{Addr: netip.MustParseAddr("fe80::1").As16(), ZoneId: uint32(bridge.Attrs().Index)}
 	if err := errors.Join(
 		unix.Bind(socket, gateway), // a link-local address also binds the socket to its link

@@ -93,6 +93,7 @@ func TestRuntime(t *testing.T) {
 		if got := environment(t, "containerd") + environment(t, "kubelet"); strings.Contains(got, "MINE") {
 			t.Errorf("a removed drop-in is still in effect:\n%s", got)
 		}
+
 		o.on(t, "m2", "crictl pull far.test/node/token && crictl pull "+m1+":5000/node/basic")
 		if got := o.on(t, "m1", "journalctl -o cat -u proxy | grep CONNECT | sort -u"); got != "CONNECT far.test:443" {
 			t.Errorf("requests to the proxy:\n%s", got)
@@ -153,6 +154,7 @@ func (o operator) logins(t *testing.T, m1 string) {
 		o.kube(t, fmt.Sprintf(`run %s --image=%s --image-pull-policy=%s `+
 			`--overrides='{"spec":{"imagePullSecrets":[{"name":"team%d"}]}}' -- serve 8080`, name, image, policy, port))
 	}
+
 	o.on(t, "m1", "crictl pull localhost:5000/node/basic")
 	for _, port := range []int{5000, 5001} {
 		host := fmt.Sprint(m1, ":", port)
@@ -163,6 +165,7 @@ func (o operator) logins(t *testing.T, m1 string) {
 			pod(fmt.Sprint(way, port), host+"/team/"+way, "Always", port)
 		}
 	}
+
 	// Wait before the node pulls, so that the layers are also fetched with the Pod's credentials.
 	const ready = "wait pod --all --for=condition=Ready --timeout=90s || ! " + kubectl + "events"
 	o.kube(t, ready)
@@ -170,6 +173,7 @@ func (o operator) logins(t *testing.T, m1 string) {
 	for _, image := range []string{":5000/node/basic", ":5000/node/token", ":5001/node/basic", ":5001/node/token"} {
 		o.on(t, "m2", "crictl pull "+m1+image)
 	}
+
 	// the Pod's own secret is not valid for this image
 	pod("stays", m1+":5000/node/basic:1", "IfNotPresent", 5000)
 	o.kube(t, ready)
@@ -192,6 +196,7 @@ func (o operator) cniDelegation(t *testing.T) {
 	o.copyTo(t, "m2", dir, "/root/cni")
 	o.on(t, "m2", "ip netns add test")
 	defer o.on(t, "m2", "ip netns delete test; ip link delete test0")
+
 	call := func(command, plugin string) string {
 		// The bridge plugin fails at the route, after it has created the interface.
 		return o.try(t, "m2", `echo '{"cniVersion": "1.1.0", "name": "test", "cni.dev/valid-attachments": [],
@@ -200,6 +205,7 @@ func (o operator) cniDelegation(t *testing.T) {
 			" CNI_CONTAINERID=test CNI_NETNS=/run/netns/test CNI_IFNAME=eth0 CNI_PATH=/opt/cni/bin "+
 			"/root/cni/flannel && echo succeeded").Stdout
 	}
+
 	mentions(t, call("ADD", "bridge"), "failed to add route")
 	o.on(t, "m2", "! ip link show master test0 | grep veth && ! ls /var/lib/cni/flannel/test")
 	mentions(t, call("GC", "bridge"), "succeeded")
@@ -213,6 +219,7 @@ func servingRequest(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject:  pkix.Name{CommonName: "system:node:m2", Organization: []string{"system:nodes"}},
 		DNSNames: []string{"m2", "m2.cloud.test"}, IPAddresses: []net.IP{{192, 0, 2, 7}},
@@ -220,6 +227,7 @@ func servingRequest(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	request := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})
 	return `kubectl --kubeconfig /etc/kubernetes/kubelet.conf create --validate=false -f - <<END
 apiVersion: certificates.k8s.io/v1

@@ -35,6 +35,7 @@ func TestSecondReference(t *testing.T) {
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.staged(t)
 	o.planEmpty(t)
+
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
 		t.Errorf("a second apply was not a no-op:\n%s", got)
 	}
@@ -44,6 +45,7 @@ func TestSecondReference(t *testing.T) {
 	if got := o.must(t, "status"); !strings.Contains(got, " is healthy.") {
 		t.Errorf("status is not healthy:\n%s", got)
 	}
+
 	o.eventually(t, "kubectl top to list all nodes", kubectl+"top nodes --no-headers | wc -l", "2")
 	o.connected(t, "m4", "m5")
 	mentions(t, o.kube(t, "get ippools -o yaml"), "cidr: 172.18.0.0/16", "vxlanMode: CrossSubnet")
@@ -53,6 +55,7 @@ func TestSecondReference(t *testing.T) {
 	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
 	mentions(t, o.kube(t, "-n kube-system get service kube-dns"), " 10.96.128.2 ")
 	mentions(t, o.on(t, "m4", "pgrep -ax kubelet"), " --v=2")
+
 	mentions(t, o.fetch(t, "m4", "m1", "2381", "/metrics"), "etcd_server_has_leader 1")
 	mentions(t, o.fetch(t, "m1", "m4", "10249", "/metrics"), "kubeproxy_sync_proxy_rules")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "10.96.128.2", "10.96.128.3", 1))
@@ -63,6 +66,7 @@ func TestSecondReference(t *testing.T) {
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
 		t.Error("no logs for the API server on m1")
 	}
+
 	// The virtual IP fails over, and a standalone kubelet is still standalone after a reboot.
 	holder := o.holder(t, "m1", "m2", "m3")
 	f.machines(t, "kill", holder)
@@ -72,6 +76,7 @@ func TestSecondReference(t *testing.T) {
 	o.eventuallyOn(t, holder, "the API server of "+holder, kubectl+"--server=https://"+o.address(t, holder)+
 		":7443 get --raw /readyz", "ok")
 	o.planEmpty(t)
+
 	// Turning standalone off makes the control plane hosts nodes.
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "controlPlane: {standalone: true}\n", "", 1))
 	o.must(t, "apply", "--yes")
@@ -80,6 +85,7 @@ func TestSecondReference(t *testing.T) {
 		t.Errorf("the nodes are %q; want all five", got)
 	}
 	o.must(t, "reset", "--all", "--yes")
+
 	for _, m := range o.names(t) {
 		if got := o.on(t, m, "ls /etc/kubernetes /var/lib/etcd /var/lib/kubelet 2>/dev/null; true"); got != "" {
 			t.Errorf("reset left on %s:\n%s", m, got)
@@ -96,12 +102,14 @@ func (o operator) checkWebhook(t *testing.T, on string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
+
 	raw, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +118,7 @@ func (o operator) checkWebhook(t *testing.T, on string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	encode := func(kind string, der []byte) string {
 		return base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -269,6 +278,7 @@ func (o operator) checkMemberLoss(t *testing.T, w *writer, role, member string) 
 	w.begin()
 	start := time.Now()
 	noError(t, o.Kill(t.Context(), member)) // the command's startup would count as an outage
+
 	// API servers use the members in turn, so successful writes prove nothing while an earlier one may still hang.
 	const quiet = writeTimeout + 5*time.Second
 	noError(t, poll(t, time.Minute+quiet, "all writes to succeed", func() error {
@@ -297,6 +307,7 @@ func TestFourthReference(t *testing.T) {
 			"; echo 0 > /proc/sys/net/ipv4/conf/all/accept_redirects; echo 0 > "+
 			"/proc/sys/net/ipv4/conf/eth0/accept_redirects")
 	}
+
 	o.on(t, "m4",
 		"sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
 	// CoreDNS becomes healthy only when the router has routes to the Pods, and apply waits for it.
@@ -307,6 +318,7 @@ func TestFourthReference(t *testing.T) {
 	}); !more {
 		t.Fatalf("apply exited before the CoreDNS step:\n%s", s.stderr.String())
 	}
+
 	wait(t, "the routes", func(context.Context) error {
 		r := o.run(t, "network", "routes", "--format", "ip")
 		if r.code != 0 || strings.Count(r.stdout, "ip route replace") < 3 {
@@ -315,9 +327,11 @@ func TestFourthReference(t *testing.T) {
 		o.on(t, "m4", r.stdout)
 		return nil
 	})
+
 	if code := s.end(); code != 0 {
 		t.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
 	}
+
 	o.planEmpty(t)
 	pods := o.connected(t, "m2", "m3")
 	if got := o.kube(t, "exec "+pods[0]+" -- /testserver connect "+pods[4]+":8080 && echo reached"); !strings.Contains(
@@ -328,6 +342,7 @@ func TestFourthReference(t *testing.T) {
 		strings.Contains(got, "/26 via") {
 		t.Errorf("unexpected overlay interface or Pod routes:\n%s", got)
 	}
+
 	mentions(t, o.on(t, "m2", "ip link"), "mtu 1460")
 	mentions(t, o.on(t, "m4", "ip route"), "10.244.0.0/26 via", "10.244.0.64/26 via", "10.244.0.128/26 via")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "masquerade: false", "masquerade: true", 1))

@@ -40,6 +40,7 @@ func (o operator) traffic(t testing.TB) traffic {
 		}
 		return n
 	}
+
 	now := traffic{number(must(t, "cat", "/sys/class/net/"+o.uplink(t)+"/statistics/tx_bytes")), map[string]int64{}}
 	for _, m := range o.names(t) {
 		now.received[m] = number(o.on(t, m, "cat /sys/class/net/eth0/statistics/rx_bytes"))
@@ -95,6 +96,7 @@ func BenchmarkUplink(b *testing.B) {
 			if r.code != 0 {
 				b.Fatalf("apply exits with %d:\n%s", r.code, r.stderr)
 			}
+
 			sent, share := o.trafficSince(b, before)
 			testlog.Printf(b, "%s: %.0f s, %.0f MB from the workstation", name, took.Seconds(), float64(sent)/1e6)
 			times[name] = append(times[name], took)
@@ -102,6 +104,7 @@ func BenchmarkUplink(b *testing.B) {
 			megabytes[name+"-host-MB"] += float64(share) / 1e6
 		}
 	}
+
 	reportMedians(b, times)
 	for unit, total := range megabytes {
 		b.ReportMetric(total/float64(b.N), unit)

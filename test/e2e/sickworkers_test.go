@@ -123,6 +123,7 @@ func (f *sickFleet) follow(t *testing.T, handle func(event.Event), args ...strin
 	start := time.Now()
 	listed := false
 	defer func() { _ = s.cmd.Process.Kill() }() // if handle ends the part, the next one needs the locks
+
 	for object := (json.RawMessage{}); s.events.Decode(&object) == nil; {
 		listed = listed || listsSickWorkers(object)
 		var v event.Event
@@ -136,6 +137,7 @@ func (f *sickFleet) follow(t *testing.T, handle func(event.Event), args ...strin
 		}
 		handle(v)
 	}
+
 	code := s.end()
 	testlog.Printf(t, "%5.1fs  %s: exit code %d\n%s", time.Since(start).Seconds(), args, code, &s.stderr)
 	if code != 0 || !listed {
@@ -166,6 +168,7 @@ func (f *sickFleet) changeKubelets(t *testing.T) {
 	if t.Failed() {
 		f.expect(t, 0, "apply", "--yes") // an unfinished rollout would fail the later parts too
 	}
+
 	mentions(t, messages, "paused for up to 10 minutes", "resuming")
 	for _, m := range f.healthy {
 		if strings.Contains(messages, m+" cannot be fully tested") {
@@ -221,6 +224,7 @@ func (f *sickFleet) watchBoots(t *testing.T, machines ...string) (check func(reb
 	for _, m := range machines {
 		before[m] = f.on(t, m, boot)
 	}
+
 	return func(want bool) {
 		t.Helper()
 		for _, m := range machines {
@@ -239,6 +243,7 @@ func (f *sickFleet) rebootAll(t *testing.T) {
 	sickRebooted := f.watchBoots(t, notReadyWorker)
 	shop := f.watchShop(t, f.bastion, f.address(t, "m1")+":6443", "slow", "busy")
 	shop.every(30*time.Second, shop.edit)
+
 	lastDrained := "" // of the nodes that had to go first: one whose Pods were still starting may be postponed too
 	wasPostponed := map[string]bool{}
 	messages := f.follow(t, func(v event.Event) {
@@ -255,6 +260,7 @@ func (f *sickFleet) rebootAll(t *testing.T) {
 			f.kube(t, inShop+"delete pdb database --ignore-not-found")
 		}
 	}, "node", "reboot", "--all", "--timeout", "5m")
+
 	if t.Failed() {
 		f.run(t, "node", "reboot", "--cancel", "--yes") // an unfinished reboot would fail the last part too
 	}

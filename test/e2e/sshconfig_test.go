@@ -124,6 +124,7 @@ func TestLikeSSH(t *testing.T) {
 			if (err == nil) != (c.fails == "") || (err != nil && !strings.Contains(err.Error(), c.fails)) {
 				t.Errorf("expected the error %q: %v", c.fails, err)
 			}
+
 			theirs := run(t, "env", h.command("SSH_ASKPASS=./askpass", "SSH_ASKPASS_REQUIRE=force", "ssh", "-Fconfig",
 				"-oGlobalKnownHostsFile=ssh_known_hosts", "-oStrictHostKeyChecking=yes",
 				"-oPreferredAuthentications=publickey", "db_1", whoAndWhere)...)
@@ -159,11 +160,13 @@ func (h sshHome) whoAndWhere(t *testing.T, target ssh.Target) (string, error) {
 		return "", err
 	}
 	defer d.Close()
+
 	c, err := d.Dial(t.Context(), target)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
+
 	out, err := c.Run(t.Context(), whoAndWhere, nil)
 	return string(out.Stdout), err
 }

@@ -48,6 +48,7 @@ func TestManyLogins(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 		testlog.Printf(t, "%5.1fs  %d logins", time.Since(start).Seconds(), n)
 		return errors.Join(errs...)

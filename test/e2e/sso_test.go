@@ -63,11 +63,13 @@ func newIssuer(t *testing.T, address string) issuer {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l, err := net.Listen("tcp", address+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	url := fmt.Sprint("https://login.example.com:", l.Addr().(*net.TCPAddr).Port)
+
 	// One document serves as both the discovery document and the key set.
 	document := fmt.Sprintf(`{"issuer": %q, "jwks_uri": "%[1]s/keys", "keys": [{"kty": "RSA", "e": "AQAB", "n": %q}]}`,
 		url, base64.RawURLEncoding.EncodeToString(key.N.Bytes()))

@@ -35,6 +35,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 			}
 			return nil
 		})
+
 		if said := o.run(t, "doctor").stdout; !strings.Contains(said, "an etcd member has stale data") {
 			t.Errorf("doctor says:\n%s", said)
 		}
@@ -42,6 +43,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 		if !strings.Contains(said, evidence) || !strings.Contains(said, "/var/lib/etcd/member will be set aside") {
 			t.Errorf("the plan does not announce the replacement: %s", said)
 		}
+
 		for _, resource := range killAt {
 			if ended := o.killedAt(t, func(v event.Event) bool {
 				return v.Kind == event.ResourceStarted && strings.HasPrefix(v.Resource, resource)
@@ -49,6 +51,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 				t.Fatalf("apply ended before %s: %s", resource, ended.stderr)
 			}
 		}
+
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 		if is, now := o.member(t, host); is != cluster || now == before {

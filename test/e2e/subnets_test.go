@@ -51,6 +51,7 @@ func newSubnets(t *testing.T, name string) subnets {
 			}
 		}
 	}
+
 	s.on(t, "m4", "sysctl -qw net.ipv4.ip_forward=1")
 	return s
 }

@@ -33,6 +33,7 @@ func supervise() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP,
 		syscall.SIGQUIT, syscall.SIGPIPE)
 	defer stop()
+
 	var log bytes.Buffer
 	cmd := exec.CommandContext(ctx, os.Args[0], os.Args[1:]...)
 	cmd.Env = append(os.Environ(), supervisedEnv+"=1", "KUBEWRIGHT="+kubewright)
@@ -43,11 +44,13 @@ func supervise() error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	failure := cmd.Wait()
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // It fails if the test left no program running.
 	if cmd.ProcessState.Success() {
 		return nil
 	}
+
 	dirs, err := filepath.Glob(filepath.Join(machines.DefaultStateDir, setName("*", cmd.Process.Pid)))
 	for _, dir := range dirs {
 		err = errors.Join(err, tearDown(os.Stdout, filepath.Base(dir), true))
@@ -67,6 +70,7 @@ func tearDown(out io.Writer, name string, failed bool) error {
 		return err
 	}
 	defer set.Close()
+
 	if failed {
 		if err := saveJournals(out, set); err != nil {
 			fmt.Fprintln(out, "some journals were not saved:", err)
@@ -82,6 +86,7 @@ func saveJournals(out io.Writer, set *machines.Set) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
+
 	dir, err := filepath.Abs(filepath.Join(*journals, set.Name()))
 	if err != nil {
 		return err
@@ -89,6 +94,7 @@ func saveJournals(out io.Writer, set *machines.Set) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	fmt.Fprintln(out, "saving the machines' journals in", dir)
 	for _, m := range list {
 		err = errors.Join(err, saveJournal(set, m, dir))
@@ -105,6 +111,7 @@ func saveJournal(set *machines.Set, m machines.Status, dir string) error {
 			return err
 		}
 	}
+
 	for suffix, command := range map[string]string{
 		"-journal.log": "journalctl --utc --output=short-precise --lines=200000",
 		"-pods.log":    "tail --verbose --lines=2000 /var/log/pods/*/*/*.log",

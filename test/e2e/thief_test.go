@@ -31,6 +31,7 @@ func (o operator) stealKeys(t *testing.T) thief {
 		return "kubectl --kubeconfig=/dev/null --insecure-skip-tls-verify --server=https://" + server + " " +
 			credentials + " get --raw " + path
 	}
+
 	const certificate = "--client-certificate=/root/stolen/pki/apiserver-kubelet-client.crt " +
 		"--client-key=/root/stolen/pki/apiserver-kubelet-client.key"
 	m1 := o.address(t, "m1")
@@ -69,11 +70,13 @@ func (h thief) asFrontProxy(t *testing.T) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	url := "https://" + h.o.address(t, "m1") + ":6443/api"
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	request.Header.Set("X-Remote-User", "thief")
 	reply, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },

@@ -35,9 +35,11 @@ func serveTime(t *testing.T, namespace, address string, now func() time.Time) {
 			return unix.Bind(socket, &unix.SockaddrInet4{Port: 123, Addr: netip.MustParseAddr(address).As4()})
 		}()
 	}()
+
 	if err := <-opened; err != nil {
 		t.Fatal(err)
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -70,9 +72,11 @@ func timeAnswer(question []byte, now func() time.Time) []byte {
 		}
 		return b
 	}
+
 	received := stamp()
 	a := make([]byte, 48)
 	a[0] = question[0]&0o70 | 4 // the request's version; server mode
+
 	// stratum 1; the request's poll interval; 1 µs precision
 	a[1] = 1
 	a[2] = question[2]

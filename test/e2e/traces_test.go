@@ -79,6 +79,7 @@ func ourProcesses(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, dir := range dirs {
 		groups, _ := os.ReadFile(dir + "/cgroup") // empty if the process has exited
 		cmdline, _ := os.ReadFile(dir + "/cmdline")
@@ -106,11 +107,13 @@ func noTraces(t *testing.T, before []string) {
 				differences = append(differences, "left: "+line)
 			}
 		}
+
 		for _, line := range before {
 			if !slices.Contains(after, line) {
 				differences = append(differences, "lost: "+line)
 			}
 		}
+
 		if len(differences) > 0 {
 			return fmt.Errorf("\n%s", strings.Join(differences, "\n"))
 		}

@@ -57,6 +57,7 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 				}
 			}
 		}
+
 		if len(s.commands) > 0 {
 			result.sections = append(result.sections, s)
 		}

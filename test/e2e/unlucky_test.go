@@ -98,6 +98,7 @@ func (o operator) killedWhen(t *testing.T, wanted func(event.Event) bool, args .
 	if err := s.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
+
 	_ = s.cmd.Wait() // it was killed
 	testlog.Printf(t, "killed at %s: %s: %s: %s", v.Kind, v.Host, v.Step, v.Resource)
 	return nil
@@ -120,6 +121,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
+
 	start := time.Now()
 	agents := 0
 	connections := 0
@@ -130,6 +132,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 	for _, m := range o.names(t) {
 		stuck[m] = map[string]int{}
 	}
+
 	for {
 		v, more := s.until(func(v event.Event) bool {
 			switch v.Kind {
@@ -143,6 +146,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 		if !more {
 			break
 		}
+
 		if v.Kind == event.StepStarted {
 			if !dead {
 				o.machines(t, "kill", dying)
@@ -150,6 +154,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			}
 			continue
 		}
+
 		where := v.Host + " " + v.Step
 		done[where]++
 		if done[where]%2 != 0 ||
@@ -158,6 +163,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			slices.Max(slices.Collect(maps.Values(stuck[v.Host]))) == 3 {
 			continue
 		}
+
 		command := killAgent
 		n := &agents
 		if connections < agents {
@@ -172,6 +178,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 			}
 		}
 	}
+
 	code := s.end()
 	testlog.Printf(t, "%d agents and %d connections were killed in a run of %.0f s", agents, connections,
 		time.Since(start).Seconds())
@@ -181,11 +188,13 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 	if !dead {
 		t.Fatalf("%s never reached the step %s:\n%s", dying, step, s.stderr.String())
 	}
+
 	left := output{stderr: s.stderr.String()}.lastError()
 	if code != 1 || !strings.Contains(left, dying+" (") {
 		t.Errorf("with agents and connections killed and %s down, apply exited with %d:\n%s", dying, code,
 			s.stderr.String())
 	}
+
 	for _, m := range o.names(t) {
 		if strings.Contains(left, ", for example "+m+" (") {
 			t.Errorf("apply reports several hosts as unreachable, although only %s is down:\n%s", dying, left)

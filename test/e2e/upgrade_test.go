@@ -55,6 +55,7 @@ func (o operator) changePatch(t *testing.T, from, to string) {
 		" \n") != strings.TrimSpace(strings.Repeat(to+" ", len(strings.Fields(got)))) {
 		t.Errorf("kubelets are at %s; want %s", got, to)
 	}
+
 	o.ready(t)
 	o.planEmpty(t)
 	if after := pods(); after != before {

@@ -45,6 +45,7 @@ func BenchmarkUpgrade(b *testing.B) {
 		after.mark("all nodes ready")
 		testlog.Printf(b, "kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(after.marks, "\n"))
 	}
+
 	slices.Sort(ours)
 	slices.Sort(theirs)
 	mine := ours[len(ours)/2].Seconds()
@@ -70,6 +71,7 @@ func BenchmarkMinorUpgrade(b *testing.B) {
 		{"kubeadm", script.upgradeMinor},
 		{"kubewright", func(b *testing.B) { o.must(b, "apply", "--yes", "--kubernetes", newer) }},
 	}
+
 	times := map[string][]time.Duration{}
 	failed := map[string]int{}
 	for b.Loop() {
@@ -85,6 +87,7 @@ func BenchmarkMinorUpgrade(b *testing.B) {
 			l.end(b)
 		}
 	}
+
 	reportMedians(b, times)
 	for name, total := range failed {
 		b.ReportMetric(float64(total)/float64(b.N), name+"-failed-requests/op")
@@ -98,6 +101,7 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 	k.do(b, "m1", kubectl+"-n kube-system get configmap kubeadm-config -o yaml | "+
 		`sed -E 's/imageTag: 3\.[0-9.-]+/imageTag: `+k.etcd+`/; s/imageTag: v[0-9.]+/imageTag: `+k.coredns+`/' | `+
 		kubectl+"replace -f -")
+
 	command := "apply " + k.version + " --yes"
 	for _, m := range []string{"m1", "m2", "m3", "m4", "m5"} {
 		// Keep each kubelet's configuration, which has the settings that local test machines need.
@@ -126,6 +130,7 @@ func (k *kubeadmScript) distribute(b *testing.B) {
 			return k.pipe(b.Context(), m, k.images[role], "ctr --namespace k8s.io images import - >/dev/null")
 		})
 	}
+
 	if err := all.Wait(); err != nil {
 		b.Fatal(err)
 	}
@@ -144,9 +149,11 @@ func (k *kubeadmScript) upgrade(b *testing.B) {
 		k.do(b, m, "kubeadm upgrade node"+restart)
 		k.mark(m + " upgraded")
 	}
+
 	for _, m := range []string{"m4", "m5"} {
 		all.Go(func() error { return k.try(b.Context(), m, "kubeadm upgrade node"+restart) })
 	}
+
 	if err := all.Wait(); err != nil {
 		b.Fatal(err)
 	}

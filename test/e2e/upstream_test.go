@@ -36,6 +36,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	if err != nil {
 		t.Fatalf("-upstream-cases: %v", err)
 	}
+
 	bin := buildUpstream(t)
 	cases := upstreamCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
 	reasons := knownFailures(t, "Known network failures", cases)
@@ -43,6 +44,7 @@ func TestUpstreamNetwork(t *testing.T) {
 	if len(cases) == 0 {
 		t.Fatalf("-upstream-cases: no case matches %s", only)
 	}
+
 	_, o := newHosts(t, "upstream", 3)
 	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
 	testlog.Printf(t, "network: %s", *upstreamNetwork)
@@ -83,6 +85,7 @@ func (o operator) runUpstreamCases(t *testing.T, cases []string, reasons map[str
 			})
 		})
 	}
+
 	running.Wait()
 	testlog.Printf(t, "%5.1fs  %d cases passed, %d failed", time.Since(start).Seconds(), passed.Load(), failed.Load())
 	if ran := int(passed.Load() + failed.Load()); ran != len(cases) {
@@ -142,6 +145,7 @@ func knownFailures(t *testing.T, heading string, cases []string) map[string]stri
 	if !found {
 		t.Fatalf("%s has no section %q", upstreamPage, heading)
 	}
+
 	section, _, _ = strings.Cut(section, "\n## ")
 	reasons := map[string]string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|(.*)\\|$").FindAllStringSubmatch(section, -1) {

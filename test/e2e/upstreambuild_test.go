@@ -41,6 +41,7 @@ func compileUpstream(t *testing.T, command string, args ...string) {
 		&places); err != nil {
 		t.Fatal(err)
 	}
+
 	start := time.Now()
 	build := exec.CommandContext(t.Context(), "go", append([]string{command, "-C", "../upstream", "-trimpath",
 		"-buildvcs=false", "-mod=readonly", noDWARF, "-ldflags=-s -w -buildid="}, args...)...)
@@ -49,6 +50,7 @@ func compileUpstream(t *testing.T, command string, args ...string) {
 	for setting, value := range places {
 		build.Env = append(build.Env, setting+"="+value)
 	}
+
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("compiling in test/upstream: %v\n%s", err, out)
 	}
@@ -86,6 +88,7 @@ func upstreamImages(t *testing.T, bin string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	used := regexp.MustCompile(`/e2e-test-images/(agnhost|glibc-dns-testing):`)
 	images := map[name.Tag]v1.Image{}
 	for _, reference := range strings.Fields(must(t, filepath.Join(bin, "upstream"), "-list-images")) {
@@ -97,6 +100,7 @@ func upstreamImages(t *testing.T, bin string) string {
 			images[tag] = image
 		}
 	}
+
 	if err := tarball.MultiWriteToFile(filepath.Join(dir, "images.tar"), images); err != nil {
 		t.Fatal(err)
 	}

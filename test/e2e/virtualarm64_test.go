@@ -133,6 +133,7 @@ func dataWithBothPlatforms(t *testing.T) string {
 		must(t, kubewright, "bundle", "export", version, "--platform", platform, "--store", from, "--file", file)
 		must(t, kubewright, "bundle", "import", file, "--store", filepath.Join(data, "kubewright", "bundles"))
 	}
+
 	s, err := bundle.Open(store(t) + "-arm64")
 	if err != nil {
 		t.Fatal(err)
@@ -141,6 +142,7 @@ func dataWithBothPlatforms(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !slices.ContainsFunc(b.Parts, func(p bundle.Part) bool {
 		return p.Settings != nil && len(p.Settings.Flags["kubelet"]) > 0
 	}) {

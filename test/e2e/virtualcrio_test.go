@@ -21,6 +21,7 @@ timeSync: {servers: [`+vm.gateway+`]}
 `))
 	o.applyWithVM(t)
 	vm.must(t, "crio-import docker-archive:/work-in/testserver.tar "+testImage)
+
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+strings.Replace(confinedWorkload,
 		"{requests: {memory: 512Mi}}", "{limits: {memory: 512Mi, cpu: 1}}", 1)+"END")
 	vm.waitForWeb(t)

@@ -128,6 +128,7 @@ func (vm virtualMachine) checkNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	vm.checkFacts(t, []fact{
 		{"swap", "swapon --show=NAME --noheadings", "/swap"},
 		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + webProcess + "/cgroup)/memory.swap.max) >> 20))",
@@ -144,6 +145,7 @@ func (vm virtualMachine) checkNode(t *testing.T) {
 		{"chrony's source", chronyc + " -n waitsync 60 1 0 1 >&2; " + chronyc +
 			" -nc tracking | cut -d, -f2", vm.gateway},
 	})
+
 	got := vm.o.kube(t, "get node vm -o jsonpath='{.status.allocatable.cpu} {.status.allocatable.memory}'")
 	if want := fmt.Sprintf("2 %dKi", memory-3<<20-500<<10); got != want {
 		t.Errorf("allocatable resources are %s, want %s", got, want)

@@ -31,6 +31,7 @@ func TestOtherControlGroups(t *testing.T) {
 		t.Fatalf("no root file system in the cache: %v", err)
 	}
 	must(t, "cp", append([]string{"--archive", "--target-directory=" + dir}, rootfs...)...)
+
 	// Run only the tests that depend on cgroups and the kernel. The rest is slow under emulation.
 	tests := "-test.short -test.run " +
 		"'^TestMachines$/^(list|fresh_servers|limits|the_kernel_outside_is_out_of_reach)$|^TestKilledSupervisor$'"
@@ -70,6 +71,7 @@ func TestVirtualIPIP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, b := range all {
 		image, found := b.Image("calico/node")
 		if !found {
@@ -82,6 +84,7 @@ func TestVirtualIPIP(t *testing.T) {
 		testInVM(t, dir, "./e2e.test -test.v -test.run '^TestOwnIPIP$'", "TestOwnIPIP")
 		return
 	}
+
 	t.Fatal("no bundle contains Calico: make bundles WITH=calico")
 }
 
@@ -97,6 +100,7 @@ func extractLayer(t *testing.T, blob, dir string) {
 		t.Fatal(err)
 	}
 	defer archive.Close()
+
 	must(t, "mkdir", "-p", dir)
 	tar := exec.CommandContext(t.Context(), "tar", "--extract", "--keep-directory-symlink", "--directory", dir)
 	tar.Stdin = archive
@@ -149,9 +153,11 @@ func smallBundle(t *testing.T, dir string) {
 	if err != nil || len(all) == 0 {
 		t.Fatalf("%d bundles, %v", len(all), err)
 	}
+
 	for _, b := range all[1:] {
 		must(t, kubewright, "bundle", "prune", b.Kubernetes, "--yes", "--store", dir)
 	}
+
 	digest, err := v1.NewHash(all[0].Digest)
 	if err != nil {
 		t.Fatal(err)
@@ -164,6 +170,7 @@ func smallBundle(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	parts := all[0].Parts // in the order of the manifests
 	var kept []v1.Descriptor
 	for i, m := range index.Manifests {
@@ -172,6 +179,7 @@ func smallBundle(t *testing.T, dir string) {
 			kept = append(kept, m)
 		}
 	}
+
 	index.Manifests = kept
 	if content, err = json.Marshal(index); err != nil {
 		t.Fatal(err)
@@ -181,6 +189,7 @@ func smallBundle(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	defer release()
+
 	small, size, err := s.Put(bytes.NewReader(content))
 	if err == nil {
 		_, err = s.Publish(t.Context(), v1.Descriptor{Digest: small, Size: size})

@@ -35,6 +35,7 @@ func workflowScripts(t *testing.T, workflow, job string) (steps []workflowStep) 
 	if err := yaml.Unmarshal([]byte(must(t, "cat", "../../.github/workflows/"+workflow+".yaml")), &w); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, s := range w.Jobs[job].Steps {
 		if strings.HasPrefix(s.Run, "hack/ci/") {
 			env := map[string]string{}
@@ -44,6 +45,7 @@ func workflowScripts(t *testing.T, workflow, job string) (steps []workflowStep) 
 			steps = append(steps, workflowStep{s.Run, env})
 		}
 	}
+
 	if len(steps) == 0 {
 		t.Fatalf("the job %s of the workflow %s runs no script", job, workflow)
 	}
@@ -126,13 +128,16 @@ func (r workflowRunner) step(t *testing.T, s workflowStep, env ...string) output
 		}
 		ssh = append(ssh, "-R", address.Host+":"+address.Host)
 	}
+
 	script := "cd " + runnerWorkspace + "\n"
 	for name, value := range s.Env {
 		script += "export '" + name + "=" + value + "'\n"
 	}
+
 	for _, variable := range env {
 		script += "export '" + variable + "'\n"
 	}
+
 	start := time.Now()
 	o := runWith(t, script+"{ "+s.Run+"\n} </dev/null", "ssh",
 		append(ssh, "root@m1", "runuser --login runner --command 'bash -e'")...)

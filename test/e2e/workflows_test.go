@@ -109,6 +109,7 @@ func serveReleaseAPI(t *testing.T) (url string, writes func() string) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
+
 		body, _ := io.ReadAll(r.Body) // gh reports a broken connection
 		w.Header().Set("Content-Type", "application/json")
 		switch r.Method + " " + r.URL.Path {
@@ -142,11 +143,13 @@ func (r workflowRunner) testPublish(t *testing.T) {
 	publish.Env["HTTP_PROXY"] = api
 	publish.Env["GH_REPO"] = "example/kubewright"
 	publish.Env["GH_TOKEN"] = "test"
+
 	for tag, prerelease := range map[string]string{"v1.0.0": "false", "v1.0.0-rc.1": "true"} {
 		r.passes(t, publish, "GITHUB_REF_NAME="+tag)
 		mentions(t, writes(), `"tag_name":"`+tag+`"`, `"prerelease":`+prerelease, workflowArchive, "SHA256SUMS",
 			`"draft":false`)
 	}
+
 	r.shell(t, "echo >>dist/"+workflowArchive)
 	r.fails(t, publish, "did NOT match", "GITHUB_REF_NAME=v1.0.0")
 	if got := writes(); got != "" {
@@ -201,6 +204,7 @@ func agnhostArchive(t *testing.T, reference string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{Architecture: runtime.GOARCH, OS: "linux",
 		RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{Entrypoint: []string{"/agnhost"}}})
 	if err == nil {

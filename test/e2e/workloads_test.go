@@ -20,6 +20,7 @@ func TestDrainsKeepWorkloads(t *testing.T) {
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
 	o.must(t, "apply", "--yes")
 	o.testserver(t, "m2", "m3")
+
 	for _, p := range append(o.outcomeParts(), []part{{"slow starters and an OS update", o.rebootSlowStarters},
 		{"image on one node", o.rebootWithoutImage}, {"rejected Pods", o.drainRejectedPods},
 		{"NoExecute taint", o.taintWorkers}}...) {
@@ -30,6 +31,7 @@ func TestDrainsKeepWorkloads(t *testing.T) {
 		o.must(t, "node", "reboot", "--cancel", "--yes")
 		o.closeShop(t)
 	}
+
 	o.checkRebootEnded(t)
 }
 
@@ -62,6 +64,7 @@ func (o operator) rebootSlowStarters(t *testing.T) {
 	if update == nil {
 		t.Fatal("the manual has no command for updates: ", err)
 	}
+
 	o.on(t, "m2", pendingUpdate)
 	o.on(t, "m3", pendingUpdate)
 	o.openShop(t, shopDeployment("slow", testImage, 2, 15)+shopDeployment("single", testImage, 1, 0),
@@ -71,6 +74,7 @@ func (o operator) rebootSlowStarters(t *testing.T) {
 	testlog.Print(t, shown)
 	w.requireReady(t, 1)
 	mentions(t, strings.Join(strings.Fields(shown), " "), "workloads with one ready replica", "Deployment shop/single")
+
 	if got := o.kube(t, "-n shop get deployment slow -o jsonpath={.status.readyReplicas}"); got != "2" {
 		t.Errorf("the command ended with %q replicas ready", got)
 	}
@@ -136,6 +140,7 @@ func BenchmarkRebootInUse(b *testing.B) {
 	o.write(b, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(b, "m1", strings.Join(workers, " ")))
 	o.must(b, "apply", "--yes")
 	o.testserver(b, workers...)
+
 	totals := map[string]float64{}
 	measure := func(tool string, reboot func()) {
 		w := o.putInUse(b, "m4", "m1", "127.0.0.1:6443")
@@ -148,6 +153,7 @@ func BenchmarkRebootInUse(b *testing.B) {
 		totals[tool+"-s-without-replica"] += w.outage.Seconds()
 		o.closeShop(b)
 	}
+
 	for b.Loop() {
 		measure("kubewright", func() { o.must(b, append([]string{"node", "reboot", "--yes"}, workers...)...) })
 		measure("kubectl", func() {
@@ -156,6 +162,7 @@ func BenchmarkRebootInUse(b *testing.B) {
 			}
 		})
 	}
+
 	for unit, total := range totals {
 		b.ReportMetric(total/float64(b.N), unit)
 	}

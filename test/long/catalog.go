@@ -58,6 +58,7 @@ func parseCatalog(data []byte) (catalog, error) {
 	if err := decoder.Decode(&c); err != nil {
 		return c, err
 	}
+
 	validName := regexp.MustCompile(`^[A-Za-z][-\w]*$`)
 	for i := range c.Tests {
 		t := &c.Tests[i]
@@ -67,6 +68,7 @@ func parseCatalog(data []byte) (catalog, error) {
 		case slices.ContainsFunc(c.Tests[:i], func(other test) bool { return other.Name == t.Name }):
 			return c, fmt.Errorf("test %s is listed twice", t.Name)
 		}
+
 		for _, setup := range t.setups() {
 			if c.Setups[setup] == "" {
 				return c, fmt.Errorf("test %s needs %q, which is not under setups", t.Name, setup)

@@ -19,6 +19,7 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found %d test files: %v", len(files), err)
 	}
+
 	declared := map[string]bool{}
 	for _, file := range files {
 		source, err := os.ReadFile(file)
@@ -29,26 +30,31 @@ func TestCatalogListsEveryEndToEndTest(t *testing.T) {
 			declared[string(m[1])] = true
 		}
 	}
+
 	// "make test-e2e" runs the first two. The others run inside a virtual machine or a benchmark, and the last only
 	// creates a cluster for developers.
 	for _, name := range []string{"TestApply", "TestCluster", "TestOwnKernel", "TestOwnSELinux", "TestOwnIPIP",
 		"TestPrepareHosts", "TestKubeadmFixture"} {
 		delete(declared, name)
 	}
+
 	for _, test := range c.Tests {
 		if test.Run == "" && !declared[test.Name] {
 			t.Errorf("%s is not in test/e2e", test.Name)
 		}
 		delete(declared, test.Name)
 	}
+
 	for name := range declared {
 		t.Errorf("%s never runs; add it to %s", name, catalogFile)
 	}
+
 	for _, setup := range []string{e2eSetup, programSetup, quickProgramSetup} {
 		if c.Setups[setup] == "" {
 			t.Errorf("setup %s is missing", setup)
 		}
 	}
+
 	if _, err := readRecord(filepath.Join(root, recordFile)); err != nil {
 		t.Error(err)
 	}

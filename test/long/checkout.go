@@ -38,6 +38,7 @@ func newCheckout(ctx context.Context, repo repository, setups map[string]string)
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "kubewright-long-")
 	if err != nil {
 		return nil, err

@@ -18,11 +18,13 @@ func checkEvidence(t test, output string) error {
 	if len(passes) == 0 {
 		return errors.New(`the output shows no passed test; check the pattern, and that "go test" has the flag -v`)
 	}
+
 	expected := []string{t.Name + " "}
 	if t.Run != "" {
 		selecting := regexp.MustCompile(`[-.](run|bench)[ =]\S+`).FindAllString(t.Run, -1)
 		expected = regexp.MustCompile(`(Test|Benchmark)\w+`).FindAllString(strings.Join(selecting, " "), -1)
 	}
+
 	for _, name := range expected {
 		if !strings.Contains(strings.Join(passes, "\n"), name) {
 			return fmt.Errorf("no passed test matches %s", strings.TrimSpace(name))

@@ -20,6 +20,7 @@ tests:
 - {name: nothing, run: ./t -test.v -test.run none, needs: [build]}
 - {name: half, run: "./t -test.v -test.run 'TestPasses|TestRenamed'", needs: [build]}`)
 	p.write("go.mod", "module example.com/a\n")
+
 	p.write("a_test.go", `package a
 import "testing"
 func TestPasses(t *testing.T) {}
@@ -41,6 +42,7 @@ func TestManualCitesOnlyPassedTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cited := map[string]string{}
 	for _, pattern := range []string{"README*.md", "docs/*.md", "docs/*/*.md"} {
 		pages, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
@@ -56,9 +58,11 @@ func TestManualCitesOnlyPassedTests(t *testing.T) {
 			}
 		}
 	}
+
 	if len(cited) == 0 {
 		t.Fatal("no page cites a test")
 	}
+
 	for _, test := range c.Tests {
 		if page := cited[test.Name]; page != "" && !rows.row(test.Name).passed() {
 			t.Errorf("%s cites %s, which has no pass in %s", page, test.Name, recordFile)

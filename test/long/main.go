@@ -41,6 +41,7 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 	if err != nil {
 		return err
 	}
+
 	rows, err := readRecord(repo.path(recordFile))
 	if err != nil {
 		return err
@@ -49,6 +50,7 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 	if err != nil {
 		return err
 	}
+
 	tests := assess(list.Tests, rows, commits)
 	r := runner{repo: repo, catalog: list, out: out}
 	switch {

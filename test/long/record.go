@@ -86,6 +86,7 @@ func updateRecord(path string, tests []test, name string, result row) error {
 	if err != nil {
 		return err
 	}
+
 	if !result.passed() {
 		// Neither an early failure nor a timeout tells how long the test needs to pass.
 		result.duration = r.row(name).duration

@@ -49,10 +49,12 @@ func (r repository) describeCommits(ctx context.Context, rows record) (map[strin
 		if date == "" {
 			continue
 		}
+
 		committed, err := time.Parse(time.RFC3339, date)
 		if err != nil {
 			return nil, fmt.Errorf("reading the date of commit %s: %w", row.commit, err)
 		}
+
 		files, err := r.git(ctx, "diff", "--name-only", "--no-renames", row.commit, "HEAD", "--",
 			":!"+recordFile, ":!*.md", ":!docs/pictures")
 		if err != nil {

@@ -81,6 +81,7 @@ func (r runner) buildBundles(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.remove()) }()
+
 	for _, t := range r.catalog.Tests {
 		if t.Bundle != "" && (t.Gate || t.Weekly) {
 			if err := c.setUp(ctx, t.Bundle, r.out); err != nil {
@@ -102,11 +103,13 @@ func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summar
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(r.out, "%s RUN   %s\n", time.Now().Format(time.TimeOnly), t.Name)
 	took, failure := c.run(ctx, t, log)
 	if err := log.Close(); err != nil {
 		return err
 	}
+
 	now := time.Now().Format(time.TimeOnly)
 	result := row{c.commit, max(took.Round(time.Second), time.Second)}
 	switch {

@@ -20,6 +20,7 @@ func selectShard(ctx context.Context, repo repository, tests []assessment, shard
 		return nil, fmt.Errorf("SHARD is %q; use 2/4 for the second of four computers, and at most %d computers", shard,
 			len(tests))
 	}
+
 	text, err := repo.git(ctx, "show", "HEAD:"+recordFile)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ func TestWorkflowRunsEachGateTestOnceInBalancedShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	workflow, err := os.ReadFile(filepath.Join(root, ".github/workflows/weekly.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -27,6 +28,7 @@ func TestWorkflowRunsEachGateTestOnceInBalancedShards(t *testing.T) {
 	if len(jobs) == 0 {
 		t.Fatal("the workflow does not run the gate")
 	}
+
 	_, gate := selectGate(assess(c.Tests, rows, nil))
 	shards := divide(gate, rows, len(jobs))
 	runs := map[string]int{}
@@ -41,11 +43,13 @@ func TestWorkflowRunsEachGateTestOnceInBalancedShards(t *testing.T) {
 			runs[a.Name]++
 		}
 	}
+
 	for _, a := range gate {
 		if runs[a.Name] != 1 {
 			t.Errorf("%s runs %d times", a.Name, runs[a.Name])
 		}
 	}
+
 	if slices.Reverse(gate); !reflect.DeepEqual(divide(gate, rows, len(jobs)), shards) {
 		t.Error("the shards depend on the order of the tests")
 	}
@@ -63,6 +67,7 @@ func TestShardsIgnoreLocalResults(t *testing.T) {
 		p.expect("gate 1/2", true, "PASS  new.*1 passed")
 		p.expect("gate 2/2", true, "PASS  b.*PASS  a.*2 passed")
 	}
+
 	for _, shard := range []string{"0/2", "3/2", "1/4", "1", "a/b", "1/2/3", "1/99999999999999999999"} {
 		p.expect("gate "+shard, false, "use 2/4.*at most 3")
 	}

@@ -59,6 +59,7 @@ func printStatus(out io.Writer, tests []assessment, now time.Time) error {
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", a.Name, cmp.Or(gate, "-"), cmp.Or(took, "-"), a.commit, a.age(now))
 	}
+
 	fmt.Fprintf(table, "\n%d failed, %d never run, %d passed. All tests take %s.\n", marks[failedMark],
 		marks[neverMark], len(tests)-marks[failedMark]-marks[neverMark], totalTime(tests))
 	fmt.Fprintln(table, gateProgress(selectGate(tests)))

@@ -67,6 +67,7 @@ func TestImportsPointDown(t *testing.T) {
 	if !slices.ContainsFunc(files, func(f sourceFile) bool { return len(f.imports) >= 3 }) {
 		t.Fatalf("found almost no imports; is the module still called %s?", path.Clean(module))
 	}
+
 	var messages []string
 	for _, file := range files {
 		for _, imported := range file.imports {
@@ -75,6 +76,7 @@ func TestImportsPointDown(t *testing.T) {
 			}
 		}
 	}
+
 	slices.Sort(messages)
 	for _, message := range slices.Compact(messages) {
 		t.Error(message)
@@ -87,11 +89,13 @@ func TestMapListsExactlyTheFoldersWithCode(t *testing.T) {
 	for _, file := range sourceFiles(t) {
 		hasCode[folderOf(file.dir)] = true
 	}
+
 	for folder := range hasCode {
 		if _, listed := order[folder]; !listed {
 			t.Errorf("add %s to the map of CONTRIBUTING.md, above the folders that it imports", folder)
 		}
 	}
+
 	for folder := range order {
 		if !hasCode[folder] {
 			t.Errorf("%s has no Go code: remove it from the map of CONTRIBUTING.md", folder)

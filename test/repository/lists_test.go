@@ -25,6 +25,7 @@ func TestListsArePaged(t *testing.T) {
 		// typed.go reads single objects, and refuses an empty name.
 		{regexp.MustCompile(`\bc\.request\(ctx, \w+\)`), []string{client + "list.go", client + "typed.go"}},
 	}
+
 	// The programs in bundle/own run in the cluster, and do not use this client.
 	exempt := regexp.MustCompile(`_test\.go$|test/|/testdata/|^internal/bundle/own/`)
 	for _, file := range trackedFiles(t, "cmd/*.go", "internal/*.go") {

@@ -38,6 +38,7 @@ func productSyntax(t *testing.T, positions *token.FileSet) (files []*ast.File) {
 		names = slices.DeleteFunc(names,
 			func(name string) bool { return slices.Contains(readers, strings.TrimPrefix(name, "internal/")) })
 	}
+
 	for _, name := range names {
 		f, err := parser.ParseFile(positions, name, readFile(t, name), parser.SkipObjectResolution)
 		if err != nil {
@@ -115,6 +116,7 @@ func TestNoCodeMatchesOwnMessages(t *testing.T) {
 	for _, f := range files {
 		constants.add(f)
 	}
+
 	for _, f := range files {
 		for n := range ast.Preorder(f) {
 			if constants.matchesWording(f, n) {
@@ -140,12 +142,14 @@ func TestMatchesOfWordingAreRecognized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		constants := stringConstants{}
 		got := false
 		constants.add(f)
 		for n := range ast.Preorder(f) {
 			got = got || constants.matchesWording(f, n)
 		}
+
 		if got != want {
 			t.Errorf("%s is reported: %t, want %t", code, got, want)
 		}

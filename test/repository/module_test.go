@@ -24,6 +24,7 @@ func TestModuleIsInstallable(t *testing.T) {
 	for _, name := range trackedFiles(t) {
 		files = append(files, moduleFile(name))
 	}
+
 	if _, err := zip.CheckFiles(files); err != nil {
 		t.Errorf("the repository is not a valid module: %v", err)
 	}

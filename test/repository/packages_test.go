@@ -55,11 +55,13 @@ func parseSourceFile(t *testing.T, name string) sourceFile {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := sourceFile{
 		dir:    path.Dir(name),
 		isTest: strings.HasSuffix(name, "_test.go"),
 		lines:  bytes.Count(content, []byte("\n")),
 	}
+
 	for _, spec := range syntax.Imports {
 		if dir, ok := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module); ok {
 			file.imports = append(file.imports, dir)

@@ -16,6 +16,7 @@ func TestFilesAreReadWithALimit(t *testing.T) {
 		// These read the sources that they compile, and what their own tools wrote.
 		"internal/bundle/build/", "internal/bundle/own/",
 	}
+
 	forTests := regexp.MustCompile(`_test\.go$|test/|/testdata/`)
 	for _, file := range trackedFiles(t, "api/*.go", "cmd/*.go", "internal/*.go") {
 		if forTests.MatchString(file) ||

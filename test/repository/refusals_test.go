@@ -22,6 +22,7 @@ func TestOverridableFindingsHaveAnAllowableReason(t *testing.T) {
 			holdsTestHelpers(path.Dir(name)) {
 			return err
 		}
+
 		source, err := fs.ReadFile(tree, name)
 		for function := range strings.SplitSeq(string(source), "\nfunc ") {
 			if !strings.Contains(function, "Loss") || !setsLoss.MatchString(function) {

@@ -32,6 +32,7 @@ func moduleVersions(t *testing.T, path string) map[string]string {
 	for _, r := range file.Require {
 		versions[r.Mod.Path] = r.Mod.Version
 	}
+
 	for _, r := range file.Replace {
 		if r.Old.Version == "" || r.Old.Version == versions[r.Old.Path] {
 			versions[r.Old.Path] = r.New.Version

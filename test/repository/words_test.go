@@ -16,6 +16,7 @@ func TestWords(t *testing.T) {
 		regexp.MustCompile(`\bshall\b`):                            `write "must" or "should"`,
 		regexp.MustCompile(`\banew\b`):                             `write "again"`,
 	}
+
 	// The excluded folders are compiled into bundles, so any edit would change those.
 	files := trackedFiles(t, "*.go", "*.md", ":!distro", ":!internal/bundle/own/*/*", ":!internal/bundle/build/ask")
 	comment := regexp.MustCompile(`(^\s*|\s)// .*`)

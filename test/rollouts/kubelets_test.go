@@ -317,6 +317,7 @@ func setReady(status *corev1.PodStatus, ready bool) {
 	if ready {
 		value = corev1.ConditionTrue
 	}
+
 	for _, name := range []corev1.PodConditionType{corev1.ContainersReady, corev1.PodReady} {
 		changed := corev1.PodCondition{Type: name, Status: value, LastTransitionTime: metav1.Now()}
 		i := slices.IndexFunc(status.Conditions, func(c corev1.PodCondition) bool { return c.Type == name })

@@ -49,6 +49,7 @@ func judge(s scenario, h history) []string {
 		o.checkOnlyResidentsLeave(r)
 		o.checkBlockedDrainCostsNothing(r)
 	}
+
 	o.checkSuccessLeavesWorkloadsReady()
 	o.checkBrokenDaemonSetStopsTheRollout()
 	o.checkExpectation()
@@ -149,6 +150,7 @@ func (o *oracle) checkSuccessLeavesWorkloadsReady() {
 		if w.Kind == job || isReplacedByUser {
 			continue
 		}
+
 		for _, node := range o.rebooted() {
 			isBack := last.end.count(w.Name, isReady) > 0
 			if w.Kind == daemonSet {

@@ -50,6 +50,7 @@ func asker(pod string) {
 			})
 		})
 	}
+
 	all.Wait()
 }
 
@@ -109,6 +110,7 @@ func (c apiClient) once(method, path, body string) (status int, err error) {
 		return 0, err
 	}
 	defer func() { _ = reply.Body.Close() }()
+
 	said, err := io.ReadAll(reply.Body)
 	if reply.StatusCode >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s: %.600s", reply.Status, said)

@@ -30,6 +30,7 @@ func TestRetries(t *testing.T) {
 				connections.Add(1)
 			}
 		}
+
 		server.StartTLS()
 		roots := x509.NewCertPool()
 		if c.trusted {

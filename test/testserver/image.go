@@ -36,6 +36,7 @@ func ownImage() (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var files bytes.Buffer
 	t := tar.NewWriter(&files)
 	if err := t.WriteHeader(&tar.Header{Name: "testserver", Mode: 0o755, Size: int64(len(program))}); err != nil {
@@ -47,12 +48,14 @@ func ownImage() (v1.Image, error) {
 	if err := t.Close(); err != nil {
 		return nil, err
 	}
+
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(files.Bytes())), nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		Architecture: runtime.GOARCH, OS: "linux",
 		Config: v1.Config{Entrypoint: []string{"/testserver"}}, RootFS: v1.RootFS{Type: "layers"},

@@ -107,12 +107,14 @@ func judge(w http.ResponseWriter, r *http.Request, allowed bool) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	response := map[string]any{"uid": review.Request.UID, "allowed": allowed}
 	if allowed {
 		response["warnings"] = []string{"admitted by the test"}
 	} else {
 		response["status"] = map[string]any{"message": "refused by the test"}
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"apiVersion": review.APIVersion, "kind": review.Kind, "response": response,

@@ -28,16 +28,19 @@ func serveRegistry(port, password string) error {
 	if err != nil {
 		return err
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /token", func(w http.ResponseWriter, r *http.Request) {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
 		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
 	})
+
 	// Docker and CRI-O discover the scheme here
 	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token"`)
 		w.WriteHeader(http.StatusUnauthorized)
 	})
+
 	mux.HandleFunc("GET /v2/{owner}/{way}/", func(w http.ResponseWriter, r *http.Request) {
 		scheme := map[string]string{"basic": "Basic", "library": "Bearer", "token": "Bearer"}[r.PathValue("way")]
 		user := userOf(r.Header.Get("Authorization"), scheme, password)
@@ -58,6 +61,7 @@ func serveRegistry(port, password string) error {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	})
+
 	listener, err := net.Listen("tcp", ":"+port)
 	if err != nil {
 		return err
@@ -72,6 +76,7 @@ func contentOf(image v1.Image) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	content := map[string][]byte{}
 	for _, d := range append(m.Layers, m.Config) {
 		blob, err := image.LayerByDigest(d.Digest)
@@ -112,12 +117,14 @@ func serveProxy(port, to, password string) error {
 			(&httputil.ReverseProxy{Rewrite: rewrite}).ServeHTTP(w, r)
 			return
 		}
+
 		server, err := net.Dial("tcp", "127.0.0.1:"+to)
 		if err != nil {
 			w.WriteHeader(http.StatusBadGateway)
 			return
 		}
 		defer func() { _ = server.Close() }()
+
 		client, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return

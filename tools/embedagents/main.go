@@ -35,6 +35,7 @@ func run(args []string) error {
 	if len(args) < 2 {
 		return errors.New("usage: embedagents OVERLAY AGENT [AGENT...]")
 	}
+
 	replace := map[string]string{}
 	for _, agent := range args[1:] {
 		platform, err := platformOf(agent)
@@ -44,6 +45,7 @@ func run(args []string) error {
 		if err := pack(platform, agent); err != nil {
 			return fmt.Errorf("packing %s: %w", agent, err)
 		}
+
 		// The overlay is also used from other directories, so its paths are absolute.
 		from, fromErr := filepath.Abs(filepath.Join(embeddedDir, strings.ReplaceAll(platform, "/", "-")))
 		to, toErr := filepath.Abs(agent)
@@ -52,6 +54,7 @@ func run(args []string) error {
 		}
 		replace[from+packed.Extension] = to + packed.Extension
 	}
+
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return err
@@ -79,6 +82,7 @@ func pack(platform, agent string) error {
 	if err != nil {
 		return err
 	}
+
 	if old, err := os.Open(agent + packed.Extension); err == nil {
 		header, err := packed.ReadHeader(old)
 		_ = old.Close()
@@ -86,6 +90,7 @@ func pack(platform, agent string) error {
 			return nil
 		}
 	}
+
 	data, err := packed.Pack(platform, executable)
 	if err != nil {
 		return err

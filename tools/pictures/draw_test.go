@@ -91,6 +91,7 @@ func TestDraw(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		want, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatalf("%v; go test -update writes it", err)
@@ -98,6 +99,7 @@ func TestDraw(t *testing.T) {
 		if !bytes.Equal(got, want) {
 			t.Errorf("%s differs; go test -update rewrites it", file)
 		}
+
 		for d := xml.NewDecoder(bytes.NewReader(got)); ; {
 			_, err := d.Token()
 			if errors.Is(err, io.EOF) {

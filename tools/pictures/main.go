@@ -22,6 +22,7 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
+
 	written, err := io.ReadAll(os.Stdin)
 	if err == nil && len(written) == 0 {
 		err = fmt.Errorf("standard input is empty")

@@ -51,6 +51,7 @@ func play(written []byte, s Shown) [][]cell {
 	for text != "" && (t.stopAt == 0 || t.frames < t.stopAt) {
 		text = text[t.take(text):]
 	}
+
 	lines := slices.Concat(t.history, t.rows)
 	if s.Frame > 0 {
 		lines = t.rows
@@ -58,6 +59,7 @@ func play(written []byte, s Shown) [][]cell {
 	for i := range lines {
 		lines[i] = trimmed(lines[i])
 	}
+
 	for len(lines) > 0 && len(lines[len(lines)-1]) == 0 {
 		lines = lines[:len(lines)-1]
 	}
@@ -102,6 +104,7 @@ func (s *screen) put(r rune) {
 		}
 		return
 	}
+
 	if s.x+n > s.width {
 		if s.nowrap {
 			s.x = max(0, s.width-n)
@@ -110,10 +113,12 @@ func (s *screen) put(r rune) {
 			s.down()
 		}
 	}
+
 	row := s.rows[s.y]
 	for len(row) < s.x+n {
 		row = append(row, cell{text: " "})
 	}
+
 	row[s.x] = cell{string(r), s.style}
 	if n == 2 {
 		row[s.x+1] = cell{"", s.style}
@@ -144,6 +149,7 @@ func (s *screen) escape(text string) int {
 		}
 		s.control(text[2:end], text[end])
 		return end + 1
+
 	case strings.HasPrefix(text, "\x1b]"): // Skip a sequence that sets the window title; it ends with BEL or ST.
 		title, end, found := strings.Cut(text[2:], "\a")
 		if before, _, escapes := strings.Cut(title, "\x1b"); escapes {
@@ -153,9 +159,11 @@ func (s *screen) escape(text string) int {
 			return len(text)
 		}
 		return len(text) - len(end)
+
 	case strings.HasPrefix(text, "\x1b7"):
 		s.savedX = s.x
 		s.savedY = s.y
+
 	case strings.HasPrefix(text, "\x1b8"):
 		s.x = s.savedX
 		s.y = s.savedY
@@ -172,12 +180,14 @@ func (s *screen) control(arguments string, command byte) {
 		}
 		n = append(n, i)
 	}
+
 	first := 0
 	steps := 1
 	if len(n) > 0 {
 		first = n[0]
 		steps = max(1, n[0])
 	}
+
 	switch command {
 	case 'm':
 		s.setStyle(n)
@@ -224,6 +234,7 @@ func (s *screen) clear(command byte, what int) {
 	default:
 		s.rows[s.y] = nil
 	}
+
 	for y := range s.rows {
 		if command == 'J' && ((what == 0 && y > s.y) || (what == 1 && y < s.y) || what == 2) {
 			s.rows[y] = nil
@@ -239,6 +250,7 @@ func (s *screen) setStyle(n []int) {
 	if len(n) == 0 {
 		s.style = style{}
 	}
+
 	for i := 0; i < len(n); i++ {
 		switch v := n[i]; {
 		case v == 0:

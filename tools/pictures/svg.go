@@ -34,6 +34,7 @@ func svg(lines [][]cell, more int, s Shown) []byte {
 	if more > 0 {
 		rows++
 	}
+
 	width := float64(s.Width)*charWidth + 2*margin
 	height := titleBar + rows*lineHeight + margin
 	var b bytes.Buffer
@@ -47,6 +48,7 @@ func svg(lines [][]cell, more int, s Shown) []byte {
 		drawLine(&b, line, y)
 		y += lineHeight
 	}
+
 	if more > 0 {
 		drawRun(&b, fmt.Sprintf("… %d more lines", more), style{faint: true}, 0,
 			len(fmt.Sprintf(". %d more lines", more)), y)
@@ -82,6 +84,7 @@ func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 	if text == "" {
 		return
 	}
+
 	var classes []string
 	if s.color != "" && s.color != "black" && s.color != "white" {
 		classes = append(classes, s.color)
@@ -92,6 +95,7 @@ func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 	if s.faint {
 		classes = append(classes, "faint")
 	}
+
 	class := ""
 	if len(classes) > 0 {
 		class = ` class="` + strings.Join(classes, " ") + `"`

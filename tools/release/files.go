@@ -35,6 +35,7 @@ func sharedFiles(repository fs.FS) ([]file, error) {
 		root.GenFishCompletion(&fish, true), root.GenZshCompletion(&zsh)); err != nil {
 		return nil, err
 	}
+
 	const (
 		bashPath = "/usr/share/bash-completion/completions/kubewright"
 		fishPath = "/usr/share/fish/vendor_completions.d/kubewright.fish"
@@ -64,6 +65,7 @@ func archive(files []file, modified time.Time) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	err := errors.Join(w.Close(), compressor.Close())
 	return out.Bytes(), err
 }

@@ -37,6 +37,7 @@ func main() {
 		o.agents = append(o.agents, path)
 		return nil
 	})
+
 	flag.Parse()
 	o.programs = flag.Args()
 	if err := run(o); err != nil {
@@ -53,6 +54,7 @@ func run(o options) error {
 	if err != nil {
 		return err
 	}
+
 	shared, err := sharedFiles(os.DirFS("."))
 	if err != nil {
 		return err
@@ -61,11 +63,13 @@ func run(o options) error {
 	if err := os.Mkdir(o.out, 0o755); err != nil {
 		return err
 	}
+
 	for _, p := range r.programs {
 		if err := r.writeDownloads(o, p, shared); err != nil {
 			return fmt.Errorf("packaging %s: %w", p.path, err)
 		}
 	}
+
 	sbom, err := r.sbom()
 	if err != nil {
 		return err
@@ -73,6 +77,7 @@ func run(o options) error {
 	if err := os.WriteFile(filepath.Join(o.out, r.fileName(".cdx.json")), sbom, 0o644); err != nil {
 		return err
 	}
+
 	// The checksums come last, so a directory without them is incomplete.
 	sums, err := checksums(o.out)
 	if err != nil {
@@ -105,6 +110,7 @@ func checksums(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var sums []byte
 	for _, entry := range entries {
 		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))

@@ -18,16 +18,19 @@ func (r release) writePackages(nfpm, arch string, files []file, base string) err
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	config, err := json.Marshal(r.nfpmConfig(arch, files, dir)) // nFPM reads YAML, which includes JSON
 	if err != nil {
 		return err
 	}
+
 	const configName = "nfpm.json"
 	for _, f := range append([]file{{name: configName, content: config}}, files...) {
 		if err := os.WriteFile(filepath.Join(dir, filepath.Base(f.name)), f.content, 0o600); err != nil {
 			return err
 		}
 	}
+
 	for _, format := range []string{"deb", "rpm"} {
 		cmd := exec.Command(nfpm, "package", "--config", filepath.Join(dir, configName), "--packager", format,
 			"--target", base+"."+format)
@@ -50,6 +53,7 @@ func (r release) nfpmConfig(arch string, files []file, dir string) object {
 			}
 		}
 	}
+
 	return object{
 		"name": project, "version": r.version, "release": "1", "arch": arch, "section": "admin", "priority": "optional",
 		"maintainer": "Kubewright maintainers", "homepage": homepage, "license": license,

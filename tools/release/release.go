@@ -87,12 +87,14 @@ func newRelease(programs, agents []executable) (release, error) {
 		return release{}, fmt.Errorf("%s has no version from Git. Run make release in a clone of the repository: Go "+
 			"records no version in a linked worktree or an unpacked archive", first.path)
 	}
+
 	for _, e := range slices.Concat(programs, agents) {
 		if e.info.Main.Version != first.info.Main.Version {
 			return release{}, fmt.Errorf("%s has version %s, but %s has %s. Run make release again, and do not change "+
 				"the repository while it runs", e.path, e.info.Main.Version, first.path, first.info.Main.Version)
 		}
 	}
+
 	for _, agent := range agents {
 		header := []byte(packed.Describe(agent.platform(), agent.content).Line())
 		for _, p := range programs {

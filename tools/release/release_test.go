@@ -33,6 +33,7 @@ func tinyExecutables() (programs, agents []executable) {
 				{Key: "vcs.time", Value: "2026-01-02T03:04:05Z"}},
 		}}
 	}
+
 	shared := &debug.Module{Path: "example.com/shared", Version: "v2.0.0+incompatible"}
 	replaced := &debug.Module{Path: "example.com/old", Version: "v1.0.0",
 		Replace: &debug.Module{Path: "example.com/agentonly", Version: "v1.0.1"}}
@@ -83,6 +84,7 @@ func TestSBOM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const golden = "testdata/sbom.cdx.json"
 	if *update {
 		if err := os.WriteFile(golden, got, 0o644); err != nil {
@@ -109,6 +111,7 @@ func TestArchive(t *testing.T) {
 	if err != nil || !plain.ModTime.IsZero() {
 		t.Fatalf("the gzip header is invalid or has a time: %v", err)
 	}
+
 	var got []string
 	for r := tar.NewReader(plain); ; {
 		h, err := r.Next()
@@ -123,6 +126,7 @@ func TestArchive(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%o %s", h.Mode, h.Name))
 	}
+
 	if want := []string{"755 kubewright", "644 LICENSE", "644 README.md", "644 completions/kubewright.bash",
 		"644 completions/kubewright.fish", "644 completions/kubewright.zsh"}; !slices.Equal(got, want) {
 		t.Errorf("the archive holds %q, want %q", got, want)

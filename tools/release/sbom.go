@@ -20,6 +20,7 @@ func (r release) sbom() ([]byte, error) {
 		}
 		return added
 	}
+
 	agents := add(r.agents, nil)
 	programs := add(r.programs, agents)
 	main := r.programs[0].info.Main

@@ -54,6 +54,7 @@ func (n *Node) MarshalJSON() ([]byte, error) {
 	} else if n.Type != "" {
 		types = n.Type
 	}
+
 	return json.Marshal(struct {
 		Schema string `json:"$schema,omitempty"`
 		Title  string `json:"title,omitempty"`
@@ -74,6 +75,7 @@ func (n *Node) UnmarshalJSON(content []byte) error {
 	if err := json.Unmarshal(content, &all); err != nil || all.Type == nil {
 		return err
 	}
+
 	var types []string
 	if json.Unmarshal(all.Type, &types) == nil && len(types) > 0 {
 		n.Type = types[0]
@@ -159,12 +161,14 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	if err := g.define(root); err != nil {
 		return nil, err
 	}
+
 	top := g.defs[root]
 	delete(g.defs, root)
 	top.Defs = g.defs
 	if err := errors.Join(g.addEnums(top), g.addBounds(top), addDefaults(top, top, defaults)); err != nil {
 		return nil, err
 	}
+
 	top.Schema = "https://json-schema.org/draft/2020-12/schema"
 	top.Title = "Kubewright cluster file"
 	top.Defs = g.defs
@@ -189,6 +193,7 @@ func (g generator) read(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	set := token.NewFileSet()
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
@@ -198,6 +203,7 @@ func (g generator) read(dir string) error {
 		if err != nil {
 			return err
 		}
+
 		for _, d := range f.Decls {
 			switch d := d.(type) {
 			case *ast.GenDecl:
@@ -225,6 +231,7 @@ func (g generator) collectDeclarations(d *ast.GenDecl) {
 				}
 				g.docs[s.Name.Name] = commentText(d.Doc)
 			}
+
 		case *ast.ValueSpec:
 			for i, v := range s.Values {
 				l, ok := v.(*ast.BasicLit)
@@ -238,6 +245,7 @@ func (g generator) collectDeclarations(d *ast.GenDecl) {
 				if err != nil {
 					continue
 				}
+
 				if t, typed := s.Type.(*ast.Ident); typed {
 					g.stringTypes[t.Name] = append(g.stringTypes[t.Name], value)
 					g.typed[s.Names[i].Name] = value
@@ -276,6 +284,7 @@ func (g generator) collectRules(n ast.Node, local map[string]string) bool {
 	if !ok || len(call.Args) < 4 {
 		return true
 	}
+
 	switch f := call.Fun.(type) {
 	case *ast.Ident:
 		if path := pathOf(call.Args[1], local); f.Name == "oneOf" && path != "" {
@@ -328,6 +337,7 @@ func (g generator) addEnums(top *Node) error {
 			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not a string field", path))
 			continue
 		}
+
 		n.Enum = nil
 		n.alsoTypes = nil
 		for _, v := range values {
@@ -357,6 +367,7 @@ func (g generator) addBounds(top *Node) error {
 			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not an integer field", path))
 			continue
 		}
+
 		low, errLow := g.number(of[0])
 		high, errHigh := g.number(of[1])
 		if err := errors.Join(errLow, errHigh); err != nil {
@@ -420,11 +431,13 @@ func (g generator) define(name string) error {
 	if spec == nil {
 		return fmt.Errorf("there is no struct type %s", name)
 	}
+
 	n := &Node{Type: "object", Description: g.docs[name], Properties: map[string]*Node{}, Additional: false}
 	if name == "Taint" { // key=value:effect
 		n.alsoTypes = []string{"string"}
 	}
 	g.defs[name] = n
+
 	var wrong []error
 	for _, f := range spec.Type.(*ast.StructType).Fields.List {
 		tag := ""
@@ -440,11 +453,13 @@ func (g generator) define(name string) error {
 			wrong = append(wrong, fmt.Errorf("%s: a field has no JSON name", name))
 			continue
 		}
+
 		field, err := g.schemaFor(f.Type)
 		if err != nil {
 			wrong = append(wrong, fmt.Errorf("%s.%s: %w", name, key, err))
 			continue
 		}
+
 		// A top-level field named like a constant, such as Kind, must have that constant's value.
 		if value, ok := g.consts[f.Names[0].Name]; ok && name == "Cluster" && field.Type == "string" &&
 			field.Enum == nil {
@@ -455,6 +470,7 @@ func (g generator) define(name string) error {
 			key == "beforeDrain" || key == "afterReady" {
 			field.acceptBooleans()
 		}
+
 		if key == "include" || key == "patch" { // see expandShorthand
 			field.alsoTypes = []string{"string"}
 		}
@@ -462,6 +478,7 @@ func (g generator) define(name string) error {
 		if field.Description == "" {
 			wrong = append(wrong, fmt.Errorf("%s.%s: missing doc comment", name, key))
 		}
+
 		n.Properties[key] = field
 		n.order = append(n.order, key)
 		if !strings.HasPrefix(options, "omitempty") {
@@ -483,9 +500,11 @@ func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 			n.Examples = nil // a pointer's default is not the zero value
 		}
 		return n, err
+
 	case *ast.ArrayType:
 		items, err := g.schemaFor(t.Elt)
 		return &Node{Type: "array", Items: items}, err
+
 	case *ast.MapType:
 		if value, ok := t.Value.(*ast.Ident); ok && value.Name == "any" {
 			return &Node{Type: "object", Additional: true}, nil
@@ -496,6 +515,7 @@ func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 		}
 		values.acceptBooleans()
 		return &Node{Type: "object", Additional: values}, nil
+
 	case *ast.Ident:
 		switch t.Name {
 		case "string":

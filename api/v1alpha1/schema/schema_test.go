@@ -62,6 +62,7 @@ func defaults(t *testing.T) map[string]any {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var values, said map[string]any
 		if err := errors.Join(json.Unmarshal(content, &values), yaml.Unmarshal([]byte(file), &said)); err != nil {
 			t.Fatal(err)
@@ -93,6 +94,7 @@ func commonValue(values []any) any {
 		}
 		return values[0]
 	}
+
 	fields := map[string][]any{}
 	object := map[string]any{}
 	for _, v := range values {
@@ -100,6 +102,7 @@ func commonValue(values []any) any {
 			fields[name] = append(fields[name], value)
 		}
 	}
+
 	for name, of := range fields {
 		object[name] = commonValue(of)
 	}
@@ -112,6 +115,7 @@ func TestSchemaValidates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := jsonschema.NewCompiler()
 	if err := c.AddResource("cluster.json", document); err != nil {
 		t.Fatal(err)
@@ -120,6 +124,7 @@ func TestSchemaValidates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	validate := func(content []byte) error {
 		b, err := yaml.YAMLToJSON(content)
 		if err != nil {
@@ -131,10 +136,12 @@ func TestSchemaValidates(t *testing.T) {
 		}
 		return compiled.Validate(withoutEmpty(v))
 	}
+
 	files, err := filepath.Glob("../testdata/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no cluster files: %v", err)
 	}
+
 	taken := 0
 	for _, file := range files {
 		content, err := os.ReadFile(file)
@@ -149,9 +156,11 @@ func TestSchemaValidates(t *testing.T) {
 			t.Errorf("%s is valid, but the schema rejects it: %v", file, err)
 		}
 	}
+
 	if taken == 0 {
 		t.Error("no cluster file is valid")
 	}
+
 	const minimal = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
 		"hosts: [{name: m1, address: 10.0.0.1, roles: [control-plane]}]\n"
 	for name, more := range map[string]string{
@@ -175,6 +184,7 @@ func TestSchemaValidates(t *testing.T) {
 			t.Errorf("Parse accepts %s", name)
 		}
 	}
+
 	if err := validate([]byte(minimal)); err != nil {
 		t.Errorf("the schema rejects a minimal file: %v", err)
 	}
@@ -182,12 +192,14 @@ func TestSchemaValidates(t *testing.T) {
 		"patches: [{target: {kind: a, name: b}, patch: 'a: b'}]")); err != nil {
 		t.Errorf("the schema rejects shorthands: %v", err)
 	}
+
 	for from, to := range map[string]string{"name: c\n": "", "[control-plane]": "[]",
 		"roles:": "taints: [{key: a, effect: Never}], roles:", "hosts: [": "hosts: []\nfiles: ["} {
 		if err := validate([]byte(strings.Replace(minimal, from, to, 1))); err == nil {
 			t.Errorf("the schema accepts a file with %q instead of %q", to, from)
 		}
 	}
+
 	if err := json.Unmarshal(v1alpha1.Schema(), &schema.Node{}); err != nil {
 		t.Error(err)
 	}

@@ -54,6 +54,7 @@ func DebianPackage(name, version, release, source string) Component {
 	if release != "" {
 		qualifiers.Set("distro", "debian-"+release)
 	}
+
 	if sourceName, sourceVersion, known := strings.Cut(source, " "); known {
 		// There is no standard for the source package. Grype reads the qualifier, and Trivy the properties.
 		qualifiers.Set("upstream", sourceName+"@"+sourceVersion)
@@ -94,6 +95,7 @@ func (d *Document) Add(parent Component, contents ...Component) {
 	if d.components == nil {
 		d.components = map[string]Component{}
 	}
+
 	refs := []string{}
 	for _, c := range contents {
 		d.components[c.Ref] = c

@@ -63,6 +63,7 @@ func group(names []string) (all [][]numbered) {
 			shared[n.pattern]++
 		}
 	}
+
 	all = lists.Group(lists.Map(names, func(name string) numbered {
 		best := numbered{pattern: pattern{prefix: name}}
 		for _, n := range splits(name) {

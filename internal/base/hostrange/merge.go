@@ -53,6 +53,7 @@ func Merge(messages []Message) (lines []string) {
 			texts = append(texts, m.Text)
 			identical = identical && m.Text == m.Host+": "+rest
 		}
+
 		switch {
 		case identical:
 			lines = append(lines, Format(hosts)+": "+rest)

@@ -27,6 +27,7 @@ func Documents(text string) ([]*yaml.Node, error) {
 	if documents, isJSON := jsonDocuments(text); isJSON {
 		return documents, nil
 	}
+
 	var documents []*yaml.Node
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var n yaml.Node
@@ -54,6 +55,7 @@ func checkText(text string) error {
 			return Error{lineAt(text, at), fmt.Sprintf("the line has a control character (%U); remove it", r)}
 		}
 	}
+
 	if separators > maxSeparators {
 		return Error{0, fmt.Sprintf("the file has more than %d lines and values; split it", maxSeparators)}
 	}
@@ -85,6 +87,7 @@ func SplitError(err error) (line int, message string) {
 	if notLine != nil {
 		return 0, message
 	}
+
 	// The library's parser, which reports these errors, numbers lines from 0. Its scanner numbers them from 1.
 	for _, expected := range []string{"key", "node content", "'-' indicator", "',' or ", "<document start>"} {
 		if strings.HasPrefix(rest, "did not find expected "+expected) {

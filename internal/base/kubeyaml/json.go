@@ -15,6 +15,7 @@ func jsonDocuments(text string) ([]*yaml.Node, bool) {
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return nil, false
 	}
+
 	p := jsonParser{decoder: json.NewDecoder(strings.NewReader(text)), text: text, line: 1}
 	p.decoder.UseNumber()
 	var documents []*yaml.Node
@@ -44,6 +45,7 @@ func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	end := int(p.decoder.InputOffset())
 	p.offset, p.line = end, p.line+strings.Count(p.text[p.offset:end], "\n")
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}
@@ -55,6 +57,7 @@ func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 			n.Kind = yaml.MappingNode
 			n.Tag = "!!map"
 		}
+
 		for p.decoder.More() {
 			child, err := p.node(depth + 1)
 			if err != nil {

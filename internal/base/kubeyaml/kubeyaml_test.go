@@ -16,6 +16,7 @@ func toJSON(t *testing.T, text string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var c Converter
 	values := make([]any, len(documents))
 	for i, n := range documents {
@@ -23,6 +24,7 @@ func toJSON(t *testing.T, text string) string {
 			return err.Error()
 		}
 	}
+
 	content, err := json.Marshal(values)
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +72,7 @@ func TestErrorsHaveLinesAndNoContent(t *testing.T) {
 	for i := range 9 {
 		fmt.Fprintf(&bomb, "a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 9))
 	}
+
 	for _, c := range [][2]string{
 		{"a: 1\n---\ntiger: 1\nb: 2\ntiger: 3", "line 5: the key is already in line 3"},
 		{"{\n\"a\": 1,\n\"a\": 2}", "line 3: the key is already in line 2"},

@@ -42,6 +42,7 @@ func (c *Converter) value(n *yaml.Node, depth int) (any, error) {
 	if err := c.count(n, depth); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case n.Kind == yaml.AliasNode:
 		return c.value(n.Alias, depth+1)
@@ -92,6 +93,7 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		if first, twice := lines[key.Value]; twice && key.Tag != "!!merge" {
 			return nil, errorAt(at, "the key is already in line %d; remove one, or separate objects with ---", first)
 		}
+
 		lines[key.Value] = at.Line
 		if err := c.count(key, depth); err != nil {
 			return nil, err
@@ -100,6 +102,7 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if key.Tag != "!!merge" {
 			own[key.Value] = value
 		} else if sources := mergeSources(value); sources != nil {
@@ -108,6 +111,7 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 			return nil, errorAt(at, "<< needs a map or a list of maps")
 		}
 	}
+
 	if len(merged) == 0 {
 		return own, nil
 	}
@@ -122,6 +126,7 @@ func mergeSources(value any) map[string]any {
 	if !isList {
 		sources = []any{value}
 	}
+
 	merged := map[string]any{}
 	for i := len(sources) - 1; i >= 0; i-- {
 		source, ok := sources[i].(map[string]any)

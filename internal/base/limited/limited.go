@@ -55,6 +55,7 @@ func ReadFile(path string, limit Size) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // only read
+
 	tooLarge := &fs.PathError{Op: "read", Path: path, Err: TooLargeError{limit}}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && Size(info.Size()) > limit {
 		return nil, tooLarge

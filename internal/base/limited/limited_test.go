@@ -21,6 +21,7 @@ func TestReadFile(t *testing.T) {
 	if content, err := ReadFile(sparse("full", KiB), KiB); err != nil || len(content) != 1024 {
 		t.Errorf("a file at the limit gave %d bytes and %v", len(content), err)
 	}
+
 	for _, path := range []string{sparse("over", KiB+1), sparse("huge", 64*GiB), "/dev/zero"} {
 		content, err := ReadFile(path, KiB)
 		if want := "read " + path + ": larger than the limit of 1 KiB"; content != nil || err == nil ||
@@ -28,6 +29,7 @@ func TestReadFile(t *testing.T) {
 			t.Errorf("got %d bytes and %v, want %s", len(content), err, want)
 		}
 	}
+
 	if _, err := ReadFile(filepath.Join(dir, "absent"), KiB); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing file gave %v", err)
 	}

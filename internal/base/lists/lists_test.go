@@ -27,6 +27,7 @@ func TestResultsKeepOrderAndLeaveTheInputUnchanged(t *testing.T) {
 			t.Errorf("%s: got %#v, want %#v", name, c.got, c.want)
 		}
 	}
+
 	if !slices.Equal(items, before) {
 		t.Errorf("the input changed to %v", items)
 	}

@@ -41,6 +41,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 			remove()
 		}
 	}()
+
 	releases, err := readReleases(distro)
 	if err != nil {
 		return nil, err
@@ -54,6 +55,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 		return nil, err
 	}
 	a := &Assembly{Release: declared, Components: w.components, Platform: w.platform, w: w}
+
 	// A newer patch has no pinned Go module, so its version is set only after the recipes are loaded.
 	for i, c := range a.Components {
 		if declared.untested && c.name == "kubernetes" {
@@ -61,6 +63,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 				Source: "requested with --kubernetes; the newest tested patch is " + c.version.Version}
 		}
 	}
+
 	w.components = nil // nothing is compiled, so no build tools or layers are needed
 	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
@@ -94,6 +97,7 @@ func (a *Assembly) Collect(ctx context.Context, from DebianSource, update bool) 
 	if err := a.b.checkRequirements(ctx, a.w, update); err != nil {
 		return nil, err
 	}
+
 	var all []v1.Descriptor
 	for _, d := range a.w.distributions {
 		got, _, err := a.b.collect(ctx, d, update, func(string) {})

@@ -71,6 +71,7 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 		return nil, err
 	}
 	defer release()
+
 	w, err := load(ctx, store, distro, o)
 	if err != nil {
 		return nil, err
@@ -80,6 +81,7 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 		b.report = func(Progress) {}
 	}
 	result, err := b.run(ctx, w, o.UpdatePackages)
+
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("interrupted (%w): finished components are kept, and the next build resumes from there",
 			ctx.Err())
@@ -129,11 +131,13 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 	if w.optional, err = w.release.chooseOptional(held, o.With, o.Without); err != nil {
 		return nil, err
 	}
+
 	w.release = w.release.with(w.optional)
 	tested := func(name string) string { return r.Components[name].Version }
 	if w.untested, err = o.Patches.Untested(r.Kubernetes, tested); err != nil {
 		return nil, InvalidError{err}
 	}
+
 	layers := map[string]bool{}
 	for _, name := range w.release.Distributions {
 		d, err := readDistribution(distro, name)
@@ -145,6 +149,7 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 		}
 		w.distributions = append(w.distributions, d)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(w.release.Components)) {
 		c, err := readComponent(distro, name, w.release)
 		if err != nil {
@@ -223,6 +228,7 @@ func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task
 			return unchanged, err
 		}})
 	}
+
 	for i, c := range w.components {
 		tasks = append(tasks, task{c.name, func(ctx context.Context, r *taskRun) (bool, error) {
 			built, unchanged, err := b.component(ctx, c, update, r)
@@ -251,6 +257,7 @@ func (p products) parts(store *bundle.Store, w *bundleSpec) (parts []v1.Descript
 		}
 		parts = append(parts, more...)
 	}
+
 	for i, c := range w.components {
 		built := p.components[i]
 		part, err := programs(store, c, w.platform, built.record, built.settings)
@@ -260,6 +267,7 @@ func (p products) parts(store *bundle.Store, w *bundleSpec) (parts []v1.Descript
 		if part != nil {
 			parts = append(parts, *part)
 		}
+
 		for _, recipe := range c.Images {
 			part, err := image(store, c, recipe, w.platform, built.record, layers)
 			if err != nil {
@@ -298,9 +306,11 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 			missing = append(missing, c)
 		}
 	}
+
 	if len(missing) > 0 && b.tools.machine != "" {
 		missing = append(missing, b.tools.emulatorRequirement())
 	}
+
 	for _, d := range w.distributions {
 		key, err := d.key(b.tools)
 		if err != nil {
@@ -312,6 +322,7 @@ func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update b
 			tools = append(tools, d.tools()...)
 		}
 	}
+
 	if len(missing)+len(tools) == 0 {
 		return nil
 	}
@@ -330,6 +341,7 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
 		return cached, err
 	}
+
 	start := time.Now()
 	lock := flock.New(filepath.Join(b.store.Builds(), name+".lock"))
 	held, err := lock.TryLock()
@@ -345,9 +357,11 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 		return false, fmt.Errorf("locking: %w", err)
 	}
 	defer func() { _ = lock.Close() }()
+
 	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
 		return cached, err
 	}
+
 	dir, err := b.store.TempDir()
 	if err != nil {
 		return false, err
@@ -378,6 +392,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 	if err != nil {
 		return record{}, false, err
 	}
+
 	again := update && len(c.sysrootPackages) > 0
 	say := task.say
 	unchanged, err = b.once(ctx, c.name, key, again, &r, say, func(dir string) error {
@@ -385,6 +400,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 		if err != nil {
 			return err
 		}
+
 		tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), say)
 		if err != nil {
 			return err
@@ -393,6 +409,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 		if err := os.Mkdir(tools.temp, 0o755); err != nil {
 			return err
 		}
+
 		say("resolving Go modules")
 		upstream, err := tools.download(ctx, c)
 		if err != nil {
@@ -402,6 +419,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 		if err != nil {
 			return err
 		}
+
 		built, err := tools.compile(ctx, c, upstream, dir, task)
 		if err != nil {
 			return err
@@ -410,6 +428,7 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 		if err := tools.checkVersions(ctx, c, built, dir); err != nil {
 			return err
 		}
+
 		say("storing its binaries")
 		r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
 			Programs: map[string]programRecord{}, Files: files}

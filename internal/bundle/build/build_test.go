@@ -55,6 +55,7 @@ func (u *upstream) publish(mod, version string, files map[string]string) {
 	for name, content := range files {
 		write(u.t, filepath.Join(src, name), content)
 	}
+
 	at := filepath.Join(u.dir, mod, "@v")
 	write(u.t, filepath.Join(at, version+".mod"), "module "+mod+"\n\ngo 1.26\n")
 	write(u.t, filepath.Join(at, version+".info"), fmt.Sprintf(`{"Version":%q,"Time":"2026-01-02T03:04:05Z"}`, version))
@@ -63,6 +64,7 @@ func (u *upstream) publish(mod, version string, files map[string]string) {
 		u.t.Fatal(err)
 	}
 	defer f.Close()
+
 	if err := zip.CreateFromDir(f, module.Version{Path: mod, Version: version}, src); err != nil {
 		u.t.Fatal(err)
 	}
@@ -94,6 +96,7 @@ func (u *upstream) distro(dir, version string) {
 		"  - {name: first, package: example.com/thing/first, version: []}\n"+
 		"  - {name: second, package: example.com/thing/second, version: []}\n"+
 		"images:\n- {name: registry.example/first, tag: \"${number}\", programs: [many], links: {usr/bin/first: many}}\n")
+
 	for name, tools := range map[string]string{"one": "tool example.com/thing/one\n",
 		"many": "tool (\n\texample.com/thing/first\n\texample.com/thing/second\n)\n"} {
 		mod := filepath.Join(dir, name)
@@ -127,6 +130,7 @@ func build(t *testing.T, dir, distro string) (built []string, digest string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, b := range r.Built {
 		if !b.Unchanged {
 			built = append(built, b.Name)
@@ -321,6 +325,7 @@ func TestBuildOlder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		builds := filepath.Join(store, "builds")
 		if err := os.Rename(filepath.Join(builds, recordFileName(c.name, now)),
 			filepath.Join(builds, recordFileName(c.name, then))); err != nil {
@@ -361,6 +366,7 @@ func TestBuildSaysWhichModuleIsMissing(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "example.com/thing") {
 		t.Errorf("building: %v", err)
 	}
+
 	t.Setenv("PATH", "/nowhere")
 	if _, err := Build(t.Context(), testStore(t), Options{Distro: u.work, Platform: platform()}); err == nil ||
 		!strings.Contains(err.Error(), "install Go") {
@@ -379,6 +385,7 @@ func TestBuildInterrupted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		_, err = Build(ctx, s, Options{Distro: u.work, Platform: platform(), Progress: func(p Progress) {
 			if p.Component == "many" && p.Done == finished {
@@ -389,6 +396,7 @@ func TestBuildInterrupted(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Fatalf("an interrupted build: %v", err)
 		}
+
 		checkStore(t, store)
 		if built, _ := build(t, store, u.work); slices.Contains(built, "many") == finished {
 			t.Errorf("the next build built %q; finished before: %t", built, finished)
@@ -420,6 +428,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
+
 			digests[r.Bundle.Digest] = true
 			for _, b := range r.Built {
 				if !b.Unchanged {
@@ -428,6 +437,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if len(digests) != 1 || built["one"] != 1 || built["many"] != 1 {
 		t.Errorf("build counts are %v and digests are %v", built, digests)
@@ -445,6 +455,7 @@ func TestCheckRequirements(t *testing.T) {
 	if err == nil {
 		t.Fatal("no missing requirement was reported")
 	}
+
 	for _, want := range []string{"the program no-such-compiler, needed for thing", "the static library no-such-library",
 		"apt-get install --no-install-recommends thing-dev tool-dev"} {
 		if !strings.Contains(err.Error(), want) {
@@ -457,12 +468,14 @@ func TestCheckRequirements(t *testing.T) {
 func TestRunEndsAllThatItStarted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
+
 	file := filepath.Join(t.TempDir(), "pid")
 	err := (toolchain{}).run(ctx, "/", false, nil, nil, "sh", "-c", `sleep 1000 & echo $! >"$0"; wait`, file)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("running: %v", err)
 	}
 	pid := strings.TrimSpace(read(t, file))
+
 	// A signalled process may not exit until it is next scheduled.
 	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		b, err := os.ReadFile("/proc/" + pid + "/stat")

@@ -29,6 +29,7 @@ func importable(name string, source []byte, pkg string, without []string) ([]byt
 	if f.Name.Name != "main" {
 		return nil, nil, fmt.Errorf("%s is in package %s, not main", name, f.Name.Name)
 	}
+
 	f.Name.Name = pkg
 	var found []string
 	for _, d := range f.Decls {
@@ -52,6 +53,7 @@ func importable(name string, source []byte, pkg string, without []string) ([]byt
 			})
 		}
 	}
+
 	var out bytes.Buffer
 	if err := format.Node(&out, files, f); err != nil {
 		return nil, nil, err
@@ -126,6 +128,7 @@ func combinedSource(p Program, below string) ([]byte, error) {
 		list = append(list, combined{Name: c.Name, Identifier: identifier(c.Name),
 			Import: path.Join(below, identifier(c.Name))})
 	}
+
 	text := combinedMain
 	if len(list) == 1 && list[0].Name == p.Name {
 		text = onlyMain

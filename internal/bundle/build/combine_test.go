@@ -26,6 +26,7 @@ func (main2) main() {}
 
 func main() { fmt.Println("main") }
 `
+
 	const want = `//go:build linux
 
 // Package comment.
@@ -44,11 +45,13 @@ func (main2) main() {}
 
 func Main() { fmt.Println("main") }
 `
+
 	got, found, err := importable("thing.go", []byte(source), "main_thing", []string{"example.com/cloud",
 		"example.com/gone"})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// The comment on a removed import remains.
 	if string(got) != want {
 		t.Errorf("the copy is\n%s", got)
@@ -56,6 +59,7 @@ func Main() { fmt.Println("main") }
 	if !slices.Equal(found, []string{"example.com/cloud"}) {
 		t.Errorf("found %q", found)
 	}
+
 	for _, bad := range []string{"package other\n", "no Go at all"} {
 		if _, _, err := importable("x.go", []byte(bad), "p", nil); err == nil {
 			t.Errorf("%q was accepted", bad)
@@ -76,6 +80,7 @@ func TestCombinedSource(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, source)
 		}
+
 		for _, c := range p.Commands {
 			path := `"example.com/generated/` + p.Name + "/" + identifier(c.Name) + `"`
 			found := false

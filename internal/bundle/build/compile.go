@@ -59,6 +59,7 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
+
 	if ctx.Err() != nil {
 		return t, ctx.Err()
 	}
@@ -68,6 +69,7 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 	if err := json.Unmarshal(out, &t.settings); err != nil {
 		return t, fmt.Errorf("go env: %w", err)
 	}
+
 	t.version = t.settings["GOVERSION"]
 	delete(t.settings, "GOVERSION")
 	if out, err := exec.CommandContext(ctx, t.compiler(), "--version").Output(); err == nil {
@@ -92,6 +94,7 @@ func (t toolchain) env(cgo bool) []string {
 		return slices.Contains([]string{"AR", "CC", "CXX", "CPATH", "C_INCLUDE_PATH", "COMPILER_PATH",
 			"GCC_EXEC_PREFIX", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "LIBRARY_PATH", "SOURCE_DATE_EPOCH"}, name)
 	})
+
 	enabled := "0"
 	if cgo {
 		enabled = "1"
@@ -101,10 +104,12 @@ func (t toolchain) env(cgo bool) []string {
 			env = append(env, name+"="+value)
 		}
 	}
+
 	if t.temp != "" {
 		env = append(env, "TMPDIR="+t.temp)
 	}
 	env = append(env, t.crossEnv()...)
+
 	// Pin the toolchain to the version that newToolchain found. A development version cannot be downloaded, so use the
 	// local one.
 	toolchain := "local"
@@ -136,6 +141,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 	stderr, w := io.Pipe()
 	cmd.Stderr = w
 	var last []string
+
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -149,6 +155,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 		}
 		_, _ = io.Copy(io.Discard, stderr)
 	}()
+
 	// The kernel sends Pdeathsig when the thread that started the command exits, so keep that thread alive.
 	runtime.LockOSThread()
 	err := cmd.Run()
@@ -174,6 +181,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	if err := c.checkDeclared(upstream); err != nil {
 		return nil, err
 	}
+
 	built := map[string]string{}
 	var packages []string
 	overlay := map[string]string{}
@@ -202,6 +210,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 			built[prog.Name] = filepath.Join(bin, prog.Name)
 		}
 	}
+
 	if len(packages) == 0 {
 		return built, nil
 	}
@@ -209,6 +218,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	if err != nil {
 		return nil, err
 	}
+
 	overlayFile := filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(overlayFile, replaced, 0o600); err != nil {
 		return nil, err
@@ -219,10 +229,12 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	if err != nil {
 		return nil, err
 	}
+
 	ldflags := []string{linkFlags}
 	for _, f := range c.Build.Ldflags {
 		ldflags = append(ldflags, c.expand(f))
 	}
+
 	args := slices.Concat([]string{"build", "-v"}, flags, []string{"-ldflags=" + strings.Join(ldflags, " "), "-o",
 		bin + "/"}, packages)
 	count := 0
@@ -289,6 +301,7 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 		overlay[filepath.Join(c.pin.dir, "generated", prog.Name, name)] = file
 		return os.WriteFile(file, content, 0o600)
 	}
+
 	main, err := combinedSource(prog, below)
 	if err != nil {
 		return "", err
@@ -296,6 +309,7 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 	if err := place("main.go", main); err != nil {
 		return "", err
 	}
+
 	for _, cmd := range prog.Commands {
 		out, err := t.output(ctx, c.pin.dir, "go", "list", "-find", "-modfile="+c.pin.mod, "-mod=readonly",
 			"-tags="+strings.Join(c.Build.Tags, ","),
@@ -303,6 +317,7 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 		if err != nil {
 			return "", err
 		}
+
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		missing := slices.Clone(cmd.Without)
 		for _, name := range lines[1:] {
@@ -320,6 +335,7 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 				return "", err
 			}
 		}
+
 		if len(missing) > 0 {
 			return "", fmt.Errorf("%s: %s no longer imports %s: remove it from \"without\"",
 				filepath.Join(c.dir, "component.yaml"), cmd.Package, strings.Join(missing, ", "))
@@ -363,6 +379,7 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 		if len(commands) == 0 {
 			commands = []Command{{Name: p.Name, Version: p.Version, NoVersion: p.NoVersion}}
 		}
+
 		for _, cmd := range commands {
 			if cmd.NoVersion {
 				continue
@@ -372,6 +389,7 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 				return err
 			}
 			out, err := t.query(ctx, dir, link, cmd.Version...)
+
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

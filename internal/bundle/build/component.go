@@ -112,12 +112,14 @@ func readComponent(distro, name string, r Release) (Component, error) {
 	if err := c.check(); err != nil {
 		return c, invalid("%s: %w", file, err)
 	}
+
 	for i, p := range c.Programs {
 		if without := c.version.Without; len(without) > 0 && p.Package != "" { // only commands can drop imports
 			c.Programs[i].Package, c.Programs[i].Version = "", nil
 			c.Programs[i].Commands = []Command{{Name: p.Name, Package: p.Package, Without: without, Version: p.Version}}
 		}
 	}
+
 	var err error
 	c.pin, err = findPin(distro, c, r)
 	return c, err
@@ -134,6 +136,7 @@ func (c Component) check() error {
 	if c.Declared == nil && (!strings.HasPrefix(c.version.Version, "v") || c.version.ModuleVersion != "") {
 		addError("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
 	}
+
 	names := map[string]bool{}
 	for _, p := range c.Programs {
 		kinds := 0
@@ -142,6 +145,7 @@ func (c Component) check() error {
 				kinds++
 			}
 		}
+
 		if kinds != 1 {
 			addError("program %s: expected exactly one of package, commands and c", p.Name)
 		}
@@ -149,6 +153,7 @@ func (c Component) check() error {
 			addError("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
 				p.Name, p.Path)
 		}
+
 		if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
 			addError("program %s: unknown capability %q", p.Name, p.Capability)
 		}
@@ -157,6 +162,7 @@ func (c Component) check() error {
 		}
 		names[p.Name] = true
 	}
+
 	for _, i := range c.Images {
 		if i.Name == "" || i.Tag == "" {
 			addError("image %q: expected name and tag", i.Name)
@@ -166,11 +172,13 @@ func (c Component) check() error {
 				addError("image %s: unknown program %s", i.Name, p)
 			}
 		}
+
 		for _, f := range i.Files {
 			if err := f.check(); err != nil {
 				addError("image %s: file %q: %w", i.Name, f.Path, err)
 			}
 		}
+
 		for link, to := range i.Links {
 			if !placeName.MatchString(link) || !slices.Contains(i.Programs, to) {
 				addError("image %s: link %s: expected a path relative to the root directory that points to one of the image's programs",
@@ -249,6 +257,7 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 				r.Kubernetes)
 		}
 	}
+
 	want := cmp.Or(v.ModuleVersion, v.Version)
 	dir := filepath.Join(distro, owner)
 	for _, name := range []string{v.Version + ".mod", "go.mod"} {
@@ -260,6 +269,7 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 		if err != nil {
 			return pin{}, err
 		}
+
 		m, err := modfile.ParseLax(file, b, nil)
 		if err != nil {
 			return pin{}, invalid("%w", err)
@@ -267,6 +277,7 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 		if m.Module != nil && m.Module.Mod.Path == c.Module {
 			return pin{dir: dir, mod: file, version: want, own: true}, nil
 		}
+
 		for _, req := range m.Require {
 			if req.Mod.Path == c.Module && req.Mod.Version == want {
 				return pin{dir: dir, mod: file, version: want}, nil

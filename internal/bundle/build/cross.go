@@ -77,6 +77,7 @@ func (t toolchain) forTarget(c Component) Component {
 	if t.machine == "" {
 		return c
 	}
+
 	native := c.Requires
 	c.Requires = Requirements{}
 	for _, p := range native.Programs {
@@ -85,9 +86,11 @@ func (t toolchain) forTarget(c Component) Component {
 		}
 		c.Requires.Programs = append(c.Requires.Programs, p)
 	}
+
 	if slices.Contains(native.Libraries, "c") {
 		c.Requires.Libraries = []string{"c"}
 	}
+
 	for _, p := range native.Packages {
 		switch {
 		case p == "gcc":

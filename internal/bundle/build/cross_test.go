@@ -53,10 +53,12 @@ func TestCrossRequirements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path, err := exec.LookPath("go")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	onlyGo := t.TempDir()
 	if err := os.Symlink(path, filepath.Join(onlyGo, "go")); err != nil {
 		t.Fatal(err)
@@ -64,6 +66,7 @@ func TestCrossRequirements(t *testing.T) {
 	t.Setenv("PATH", onlyGo)
 	_, err = Build(t.Context(), testStore(t), Options{Distro: distro, Platform: "linux/" + otherArch(),
 		Progress: func(p Progress) { t.Errorf("the build started: %+v", p) }})
+
 	for _, want := range []string{
 		"the program " + tools.compiler() + ", needed for thing", "libc6-dev-" + otherArch() + "-cross",
 		"the program qemu-" + tools.machine + "-static, needed for checking", "qemu-user-static",
@@ -95,6 +98,7 @@ programs:
 - {name: thing, package: ., path: usr/bin/thing, version: [--version], host: true}
 - {name: plain, c: c/plain.c, path: usr/bin/plain, version: [--version], host: true}
 `)
+
 	write(u.t, filepath.Join(dir, "thing", "main.go"), `package main
 
 // #cgo pkg-config: libseccomp

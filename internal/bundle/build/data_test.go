@@ -24,6 +24,7 @@ func TestDeclared(t *testing.T) {
 	if len(releases) < 2 {
 		t.Errorf("only %d releases are declared", len(releases))
 	}
+
 	used := map[string]bool{}
 	newest := "" // highest Go version required; 1.2x.y sorts as a string
 	minor := ""
@@ -39,6 +40,7 @@ func TestDeclared(t *testing.T) {
 			is.Kubernetes != r.Kubernetes {
 			t.Errorf("%s.yaml should declare %s, but declares %q: %v", name, r.Kubernetes, is.Kubernetes, err)
 		}
+
 		r = r.with(r.offered())
 		layers := map[string]bool{}
 		for _, name := range r.Distributions {
@@ -50,12 +52,14 @@ func TestDeclared(t *testing.T) {
 				layers[l] = true
 			}
 		}
+
 		for name := range r.Components {
 			c, err := readComponent(realDistro, name, r)
 			if err != nil {
 				t.Error(err)
 				continue
 			}
+
 			p := c.pin
 			used[p.mod] = true
 			if _, err := c.sourceSum(); err != nil {
@@ -66,6 +70,7 @@ func TestDeclared(t *testing.T) {
 			}
 			newest = max(newest, goLine(t, p.mod))
 		}
+
 		// kubeadm checks the versions of these components against each other.
 		for _, name := range []string{"kubernetes", "etcd", "coredns", "pause"} {
 			if _, ok := r.Components[name]; !ok {
@@ -73,10 +78,12 @@ func TestDeclared(t *testing.T) {
 			}
 		}
 	}
+
 	mods, err := filepath.Glob(filepath.Join(realDistro, "*", "*.mod"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if asked := goLine(t, filepath.Join(realDistro, "go.mod")); asked != newest {
 		t.Errorf("distro/go.mod requires Go %s, but the components require %s", asked, newest)
 	}
@@ -133,6 +140,7 @@ func TestInvalidData(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			write("v1.2.yaml", c.release)
 			write("thing/component.yaml", c.component)
 			write("thing/go.mod", c.mod)
@@ -155,10 +163,12 @@ func TestChoose(t *testing.T) {
 		write(t, filepath.Join(dir, name+".yaml"), "kubernetes: "+version+"\nplatforms: [linux/amd64]\n"+
 			"components:\n  thing: {version: v1.0.0, date: 2026-01-02T03:04:05Z, source: so it is}\n")
 	}
+
 	releases, err := Releases(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct{ version, platform, want, says string }{
 		{"", "linux/amd64", "v1.37.10", ""},
 		{"v1.37.10", "linux/amd64", "v1.37.10", ""},
@@ -225,6 +235,7 @@ func TestAddMade(t *testing.T) {
 		"usr/share/ca-certificates/b.crt": {content: []byte("B\n\n")},
 		"usr/share/ca-certificates/a.crt": {content: []byte("A")},
 	}
+
 	addGeneratedFiles(entries, []string{"usr/share/ca-certificates/b.crt", "usr/share/ca-certificates/a.crt"})
 	if got := string(entries["etc/ssl/certs/ca-certificates.crt"].content); got != "A\nB\n" {
 		t.Errorf("CAs: %q", got)
@@ -250,6 +261,7 @@ func TestVersionWithoutAnImport(t *testing.T) {
 	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {
 		t.Fatal("the build succeeded with an import that upstream lacks")
 	}
+
 	write(t, release, strings.Replace(read(t, release), "one: {", "one: {without: [example.com/thing/later], ", 1))
 	if built, _ := build(t, t.TempDir(), distro); !slices.Contains(built, "one") {
 		t.Errorf("only %q were built", built)

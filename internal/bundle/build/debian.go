@@ -53,6 +53,7 @@ func (b *builder) collectPackages(ctx context.Context, d *Distribution, dir stri
 	if err != nil {
 		return got, err
 	}
+
 	if a, isApt := from.(*apt); !isApt {
 		got.Verified = b.debian.Verified
 	} else if len(d.Hosts) > 0 && installed("apt-ftparchive") {
@@ -60,6 +61,7 @@ func (b *builder) collectPackages(ctx context.Context, d *Distribution, dir stri
 			return got, err
 		}
 	}
+
 	for _, name := range d.layerNames() {
 		say("unpacking packages for " + name)
 		if got.Layers[name], err = b.packageLayer(ctx, from, d, name, dir); err != nil {
@@ -83,6 +85,7 @@ func withDeb(ctx context.Context, file string, read func(*debian.Deb) error) err
 		return err
 	}
 	defer f.Close()
+
 	d, err := debian.ReadDeb(f)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", file, err)

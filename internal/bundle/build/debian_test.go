@@ -20,6 +20,7 @@ func realDistributions(t *testing.T) (list []*Distribution) {
 			list = append(list, d)
 		}
 	}
+
 	if len(list) == 0 {
 		t.Fatal("no distributions found")
 	}
@@ -33,12 +34,14 @@ func TestEveryLayerHasADependencyList(t *testing.T) {
 		if err := readYAML(d.dependenciesFile(), &lists); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, layer := range d.layerNames() {
 			if _, listed := lists[layer]; listed != (len(d.recipe(layer).Packages) > 0) {
 				t.Errorf("%s does not match the recipe of %s", d.dependenciesFile(), layer)
 			}
 			delete(lists, layer)
 		}
+
 		if len(lists) > 0 {
 			t.Errorf("%s has lists for unknown layers: %v", d.dependenciesFile(), lists)
 		}

@@ -92,6 +92,7 @@ func (a apt) prepare() error {
 			return err
 		}
 	}
+
 	config := fmt.Sprintf(`Dir::State "%[1]s/state";
 Dir::State::status "%[1]s/state/status";
 Dir::Cache "%[1]s/cache";

@@ -43,6 +43,7 @@ func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch st
 	if a.Client == nil {
 		return nil, errors.New("apt has no Debian sources on this machine, and no other source is configured")
 	}
+
 	r := &archiveReader{archive: a, arch: arch}
 	var names []string
 	for _, layer := range d.layerNames() {
@@ -57,6 +58,7 @@ func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch st
 		}
 		names = slices.Concat(names, recipe.Alone, recipe.Packages, r.dependencies.of(layer, arch))
 	}
+
 	var err error
 	r.packages, err = a.Find(ctx, d.Release, arch, names)
 	return r, err

@@ -29,6 +29,7 @@ func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribu
 			return osLayer{}, err
 		}
 	}
+
 	l, err := putLayer(b.store, entries)
 	origins := bundle.PackageOrigins{}
 	for _, p := range packages {
@@ -46,6 +47,7 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if len(r.Packages) > 0 {
 		more, err := from.fetch(ctx, name, r.Packages)
 		if err != nil {
@@ -53,6 +55,7 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 		}
 		files = append(files, more...)
 	}
+
 	entries, packages, err := unpack(ctx, files)
 	if err != nil {
 		return nil, nil, err
@@ -60,6 +63,7 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 	if err := linkCommands(entries, r.Commands); err != nil {
 		return nil, nil, err
 	}
+
 	switch host, isHostImage := d.hostImage(name); {
 	case isHostImage:
 		entries, err = host.choose(entries)
@@ -105,6 +109,7 @@ func checkLibraries(entries map[string]entry) error {
 	for name := range entries {
 		present[path.Base(name)] = true
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		content := entries[name].content
 		if !bytes.HasPrefix(content, []byte(elf.ELFMAG)) {
@@ -118,6 +123,7 @@ func checkLibraries(entries map[string]entry) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+
 		for _, l := range libraries {
 			if !present[l] {
 				return fmt.Errorf("%s: %w", name, missingFileError(l))
@@ -150,6 +156,7 @@ func unpack(ctx context.Context, files []string) (map[string]entry, []layerPacka
 			return nil, nil, err
 		}
 	}
+
 	addGeneratedFiles(entries, caFiles)
 	return entries, packages, nil
 }
@@ -160,6 +167,7 @@ func addEntry(entries map[string]entry, from string, h *tar.Header, content io.R
 	if name == "." || excludedFromImage(name, h.Typeflag) {
 		return nil
 	}
+
 	switch h.Typeflag {
 	case tar.TypeDir:
 		if _, linked := mergedDirs[name]; !linked {
@@ -209,6 +217,7 @@ func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 		entries[dir] = entry{link: to}
 		entries[to] = entry{dir: true, mode: 0o755}
 	}
+
 	if len(caFiles) > 0 { // update-ca-certificates
 		slices.Sort(caFiles)
 		var all []byte
@@ -217,6 +226,7 @@ func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 		}
 		entries["etc/ssl/certs/ca-certificates.crt"] = entry{mode: 0o644, content: all}
 	}
+
 	if _, ok := entries["etc/debian_version"]; ok { // base-files and base-passwd
 		for _, f := range []struct{ name, content string }{
 			{"etc/passwd",
@@ -229,6 +239,7 @@ func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 		}
 		entries["tmp"] = entry{dir: true, mode: 0o1777}
 	}
+
 	// As update-alternatives does on a host, select the nftables variants of iptables.
 	const multi = "usr/sbin/xtables-nft-multi"
 	if _, ok := entries[multi]; ok {

@@ -39,6 +39,7 @@ func TestRealDebian(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	archive := debian.Archive{URL: url, Keyring: keyring, Client: plainClient{t.TempDir()}}
 	apts := map[string]*apt{}
 	dir := t.TempDir()
@@ -54,6 +55,7 @@ func TestRealDebian(t *testing.T) {
 		}
 		return apts[key]
 	}
+
 	for _, d := range realDistributions(t) {
 		t.Run(d.name, func(t *testing.T) {
 			want := map[string]map[string]layerContent{}
@@ -136,6 +138,7 @@ func writeDependencies(t *testing.T, d *Distribution, layers map[string]map[stri
 		if len(r.Packages) == 0 {
 			continue
 		}
+
 		for _, arch := range debianArchitectures {
 			for _, p := range layers[arch][layer].packages {
 				if name := strings.Fields(p)[0]; !slices.Contains(slices.Concat(r.Packages, r.Alone), name) {
@@ -143,6 +146,7 @@ func writeDependencies(t *testing.T, d *Distribution, layers map[string]map[stri
 				}
 			}
 		}
+
 		text += layer + ":\n"
 		for _, name := range slices.Sorted(maps.Keys(neededOn)) {
 			if len(neededOn[name]) == 1 {
@@ -151,6 +155,7 @@ func writeDependencies(t *testing.T, d *Distribution, layers map[string]map[stri
 			text += "- " + name + "\n"
 		}
 	}
+
 	if err := os.WriteFile(d.dependenciesFile(), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

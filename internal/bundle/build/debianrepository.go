@@ -21,6 +21,7 @@ func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distributio
 	if err != nil {
 		return nil, Layer{}, err
 	}
+
 	repository := filepath.Join(a.dir, "repository")
 	var stored []hostPackage
 	for i, f := range files {
@@ -31,6 +32,7 @@ func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distributio
 		}
 		stored = append(stored, p)
 	}
+
 	say("generating the repository metadata")
 	lists, err := a.describe(ctx, store, d, repository)
 	return stored, lists, err
@@ -51,17 +53,20 @@ func storePackage(ctx context.Context, store *bundle.Store, file, pool string) (
 	if err != nil {
 		return p, err
 	}
+
 	if err := os.MkdirAll(pool, 0o755); err != nil {
 		return p, err
 	}
 	if err := os.Link(file, filepath.Join(pool, p.File)); err != nil {
 		return p, err
 	}
+
 	r, err := os.Open(file)
 	if err != nil {
 		return p, err
 	}
 	defer r.Close()
+
 	p.Digest, p.Size, err = store.Put(r)
 	return p, err
 }
@@ -101,6 +106,7 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d *Distribution,
 	if err := os.WriteFile(filepath.Join(repository, "Packages"), packages, 0o600); err != nil {
 		return Layer{}, err
 	}
+
 	release, err := a.run(ctx, repository, "apt-ftparchive", "-o", "APT::FTPArchive::Release::Origin=Kubewright", "-o",
 		"APT::FTPArchive::Release::Label="+d.name,
 		"-o", "APT::FTPArchive::Release::Codename="+d.Release, "-o", "APT::FTPArchive::Release::Architectures="+
@@ -108,6 +114,7 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d *Distribution,
 	if err != nil {
 		return Layer{}, err
 	}
+
 	// Keep the build time out of the result. Debian's tools require a date, so use the Unix epoch.
 	release = regexp.MustCompile(`(?m)^Date: .*$`).ReplaceAll(release, []byte("Date: Thu, 01 Jan 1970 00:00:00 UTC"))
 	in := func(name string) string { return strings.TrimPrefix(path.Join(bundle.PackagesDir, name), "/") }

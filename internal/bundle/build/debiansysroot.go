@@ -20,6 +20,7 @@ func (b *builder) unpackPackages(ctx context.Context, release string, names []st
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
+
 	const layer = "sysroot"
 	d := &Distribution{Release: release, Layers: map[string]LayerRecipe{layer: {Alone: names}}}
 	from, err := b.downloader(ctx, d, temp)
@@ -43,6 +44,7 @@ func writeTree(dir string, entries map[string]entry) error {
 		return err
 	}
 	defer func() { _ = root.Close() }()
+
 	entries = withParents(entries)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		switch e := entries[name]; {

@@ -86,6 +86,7 @@ func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, got coll
 		}
 		parts = append(parts, part)
 	}
+
 	for name := range d.HostImages {
 		part, err := hostImage(store, d, name, platform, got)
 		if err != nil {
@@ -150,6 +151,7 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	if d.Collector != "debian" || d.Release == "" || len(d.Hosts)+len(d.Layers)+len(d.HostImages) == 0 {
 		return nil, invalid("%s: expected collector: debian, release, and hosts, layers or hostImages", d.file)
 	}
+
 	for name, r := range d.HostImages {
 		if len(r.Packages) == 0 {
 			return nil, invalid("%s: expected packages for host image %s", d.file, name)

@@ -54,10 +54,12 @@ func explain(err error, output []string) error {
 		}
 		return fmt.Errorf("%w: install it, or add it to PATH", err)
 	}
+
 	text := strings.Join(output, "\n")
 	if isNoSpace(text) {
 		return fmt.Errorf("%w: %w\n%s", err, syscall.ENOSPC, text)
 	}
+
 	for _, r := range fixes {
 		if regexp.MustCompile(r.says).MatchString(text) {
 			return fmt.Errorf("%w\n%s\nWhat to do: %s", err, text, r.fix)

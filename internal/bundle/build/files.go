@@ -54,6 +54,7 @@ func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]L
 				return nil, invalid("image %s: %s: %w; update component.yaml for this version", i.Name, f.Path, err)
 			}
 		}
+
 		var err error
 		if layers[i.Name], err = putLayer(store, entries); err != nil {
 			return nil, err
@@ -71,6 +72,7 @@ func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 		entries[f.Path] = e
 		return nil
 	}
+
 	return fs.WalkDir(upstream, f.Upstream, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -78,6 +80,7 @@ func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 		if e.content, err = fs.ReadFile(upstream, name); err != nil {
 			return err
 		}
+
 		for _, edit := range f.Edits {
 			if edit.Old == "" || !bytes.Contains(e.content, []byte(edit.Old)) {
 				return fmt.Errorf("upstream file %s does not contain %q", name, edit.Old)

@@ -19,6 +19,7 @@ func TestFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if !reflect.DeepEqual(got, map[string]entry{
 		"etc/sv/run": {mode: 0o755, content: []byte("run")},
 		"etc/conf":   {mode: 0o644, content: []byte("d c")},
@@ -26,6 +27,7 @@ func TestFiles(t *testing.T) {
 	}) {
 		t.Errorf("files: %+v", got)
 	}
+
 	for says, f := range map[string]File{
 		`root/conf does not contain "x"`: {Path: "a", Upstream: "root/conf", Edits: []Edit{{"x", "y"}}},
 		"does not exist":                 {Path: "a", Upstream: "moved"},

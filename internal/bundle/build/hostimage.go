@@ -75,11 +75,13 @@ func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 			}
 		}
 	}
+
 	for _, e := range slices.Collect(maps.Values(s.taken)) {
 		if e.from != "" { // a package may share another package's doc directory, so ignore errors
 			_, _ = s.take(path.Join("usr/share/doc", e.from, "copyright"))
 		}
 	}
+
 	for dir, to := range mergedDirs {
 		s.taken[dir] = entry{link: to}
 	}
@@ -101,6 +103,7 @@ func (s *selection) take(name string) (string, error) {
 		if !found {
 			return "", missingFileError(name)
 		}
+
 		_, known := s.taken[name]
 		s.taken[name] = e
 		switch {
@@ -126,6 +129,7 @@ func (s *selection) takeLinked(content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if section := f.Section(".interp"); section != nil {
 		loader, err := io.ReadAll(section.Open())
 		if err != nil {
@@ -135,10 +139,12 @@ func (s *selection) takeLinked(content []byte) error {
 			return err
 		}
 	}
+
 	libraries, err := f.ImportedLibraries()
 	if err != nil {
 		return err
 	}
+
 	for _, l := range libraries {
 		if _, err := s.take(path.Join(path.Dir(s.loader), l)); err != nil {
 			return err
@@ -159,6 +165,7 @@ func (s *selection) launch(program string, environment map[string]string) {
 			fmt.Fprintf(&script, "export %s=\"$root/%s\"\n", variable, dir)
 		}
 	}
+
 	fmt.Fprintf(&script, `exec "$root/%s" --inhibit-cache --library-path "$root/%s" "$root/%s" "$@"`+"\n", loader,
 		path.Dir(s.loader), program)
 	s.taken[loader] = entry{link: "../../" + s.loader}

@@ -33,6 +33,7 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	root := t.TempDir()
 	for name, e := range chosen {
 		if strings.Contains(name, "libm.so") {
@@ -49,15 +50,18 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	out, err := exec.Command(root+"/host/bin/cat", "/proc/self/comm", "/proc/self/maps").CombinedOutput()
 	if err != nil || !strings.HasPrefix(string(out), "cat\n") {
 		t.Fatalf("the launcher printed %s: %v", out, err)
 	}
+
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, ".so") && !strings.Contains(line, root) {
 			t.Errorf("the binary loaded a library from the host: %s", line)
 		}
 	}
+
 	_, err = recipe.choose(localFiles(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*"))
 	if err == nil || !strings.Contains(err.Error(), "libc.so.6") {
 		t.Errorf("without a library: %v", err)

@@ -101,17 +101,20 @@ func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Pl
 			version = v
 		}
 	}
+
 	about := map[string]string{
 		bundle.TitleAnnotation: title, bundle.ComponentAnnotation: d.name, bundle.VersionAnnotation: version,
 		bundle.LicencesAnnotation: "LicenseRef-see-usr-share-doc-of-the-image", bundle.VendorAnnotation: "Kubewright",
 		bundle.SourceAnnotation: d.Collector + " " + d.Release, bundle.ChoiceAnnotation: newestPackages,
 		bundle.AboutAnnotation: "Built by Kubewright from packages of the distribution, for systemd to run",
 	}
+
 	epoch := v1.Time{Time: time.Unix(0, 0).UTC()}
 	add := mutate.Addendum{
 		Layer: storedLayer{layer.Layer, store}, MediaType: types.OCILayerZStd, Annotations: layer.annotations(title),
 		History: v1.History{Created: epoch, CreatedBy: "kubewright bundle build"},
 	}
+
 	part, err := putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, add)
 	if err == nil {
 		err = layer.Origins.Annotate(part)
@@ -147,11 +150,13 @@ func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platf
 	if img, err = mutate.Append(img, adds...); err != nil {
 		return v1.Descriptor{}, err
 	}
+
 	img = mutate.Annotations(img, about).(v1.Image)
 	config, err := img.RawConfigFile()
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
+
 	manifest, err := img.RawManifest()
 	if err != nil {
 		return v1.Descriptor{}, err
@@ -214,6 +219,7 @@ func programs(store *bundle.Store, c Component, platform v1.Platform, built reco
 		layers = append(layers, v1.Descriptor{MediaType: bundle.ProgramLayer, Digest: l.Digest, Size: l.Size,
 			Annotations: a})
 	}
+
 	if len(layers) == 0 {
 		return nil, nil
 	}
@@ -240,6 +246,7 @@ func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got co
 			},
 		})
 	}
+
 	return putArtifact(store, bundle.PackagesType, nil, layers, v1.Descriptor{Platform: &platform,
 		Annotations: map[string]string{
 			bundle.TitleAnnotation: d.name, bundle.ComponentAnnotation: d.name, bundle.DistributionAnnotation: d.name,
@@ -261,6 +268,7 @@ func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor
 		}
 		config = &v1.Descriptor{MediaType: bundle.EmptyConfig, Digest: h, Size: n, Data: empty}
 	}
+
 	manifest, err := json.Marshal(v1.Manifest{
 		SchemaVersion: 2, MediaType: types.OCIManifestSchema1, ArtifactType: artifactType, Layers: layers,
 		Annotations: d.Annotations,
@@ -269,6 +277,7 @@ func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
+
 	d.MediaType = types.OCIManifestSchema1
 	d.ArtifactType = artifactType
 	return putManifest(store, manifest, d)
@@ -296,6 +305,7 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 		return strings.Compare(a.Annotations[bundle.ComponentAnnotation]+a.Annotations[bundle.RefNameAnnotation],
 			b.Annotations[bundle.ComponentAnnotation]+b.Annotations[bundle.RefNameAnnotation])
 	})
+
 	r := w.release
 	platform := w.platform.String()
 	about := map[string]string{
@@ -313,6 +323,7 @@ func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.D
 	if len(w.optional) > 0 {
 		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")
 	}
+
 	index, err := json.Marshal(v1.IndexManifest{
 		SchemaVersion: 2, MediaType: types.OCIImageIndex, ArtifactType: bundle.BundleType, Manifests: parts,
 		Annotations: about,

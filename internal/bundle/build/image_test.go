@@ -16,11 +16,13 @@ func TestPackageOriginsDoNotChangeAnImage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	store, err := bundle.Open(t.TempDir())
 	check(err)
 	release, err := store.Add(t.Context())
 	check(err)
 	defer release()
+
 	layer, err := putLayer(store, map[string]entry{"file": {mode: 0o644}})
 	check(err)
 	imageWith := func(origins bundle.PackageOrigins) v1.Descriptor {
@@ -29,6 +31,7 @@ func TestPackageOriginsDoNotChangeAnImage(t *testing.T) {
 		check(err)
 		return d
 	}
+
 	before := imageWith(nil)
 	after := imageWith(bundle.PackageOrigins{"libc6 2": {Source: "glibc 2"}})
 	if before.Digest != after.Digest || !strings.Contains(after.Annotations[bundle.OriginsAnnotation], "glibc 2") {

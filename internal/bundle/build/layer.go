@@ -72,6 +72,7 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 			return errors.Join(t.Close(), z.Close())
 		}())
 	}()
+
 	digest, size, err := store.Put(r)
 	// Unblock the writer if Put failed. After a successful Put, the writer has already finished.
 	_ = r.CloseWithError(err)
@@ -124,6 +125,7 @@ func writeEntry(t *tar.Writer, name string, e entry) error {
 		h.Size = int64(len(e.content))
 		content = strings.NewReader(string(e.content))
 	}
+
 	if e.capability != "" {
 		h.PAXRecords = map[string]string{"SCHILY.xattr.security.capability": fileCapability(capabilities[e.capability])}
 	}

@@ -55,6 +55,7 @@ func (r Release) with(names []string) Release {
 			}
 		}
 	}
+
 	r.Components = components
 	r.Distributions = distributions
 	return r

@@ -25,6 +25,7 @@ func TestOptional(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, b := range r.Built {
 			if b.Unchanged == slices.Contains(built, b.Name) {
 				t.Errorf("%+v, expected only %q to be built", b, built)

@@ -19,16 +19,19 @@ func (c Component) withOwnSource(temp string) (Component, error) {
 	if existing, err := sources(c.dir); err != nil || len(existing) > 0 {
 		return c, err
 	}
+
 	dir := filepath.Join(temp, c.name)
 	if err := os.CopyFS(dir, os.DirFS(c.dir)); err != nil {
 		return c, err
 	}
+
 	for name, content := range files {
 		file := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, content, 0o644)); err != nil {
 			return c, err
 		}
 	}
+
 	c.dir = dir
 	c.pin.dir = dir
 	c.pin.mod = filepath.Join(dir, filepath.Base(c.pin.mod))

@@ -28,6 +28,7 @@ func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err
 		err := t.run(ctx, p.Dir, c.Build.Cgo, &out, nil, "go", args...)
 		return out.Bytes(), err
 	}
+
 	for _, program := range c.Programs {
 		if program.Package != "" {
 			p.Mains[program.Package] = nil
@@ -36,6 +37,7 @@ func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err
 			p.Mains[command.Package] = command.Without
 		}
 	}
+
 	c.pin.version = p.To
 	c.pin.mod = filepath.Join(temp, c.name+".mod")
 	c.version.Date, err = p.Write(c.pin.mod)

@@ -38,6 +38,7 @@ func TestPatchRebuildsOnlyItsComponent(t *testing.T) {
 		if b := r.Bundle; b.Versions().String() != c.versions || b.UntestedVersions.String() != c.patched+"=v1.0.1" {
 			t.Errorf("%+v: the bundle has %s, of which %s is untested", c, b.Versions(), b.UntestedVersions)
 		}
+
 		for _, b := range r.Built {
 			if b.Unchanged == (b.Name == c.rebuilt) {
 				t.Errorf("%+v: got %+v", c, b)

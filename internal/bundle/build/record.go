@@ -66,6 +66,7 @@ func loadRecord(store *bundle.Store, name, key string, n cacheEntry) (bool, erro
 	if err := json.Unmarshal(b, n); err != nil {
 		return false, nil // a corrupt record causes a rebuild
 	}
+
 	for h, size := range n.blobs() {
 		if store.Check(h, size) != nil {
 			return false, nil
@@ -117,6 +118,7 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 	for _, pkg := range c.version.Without {
 		fmt.Fprintln(sum, "without", pkg)
 	}
+
 	if len(c.Requires.Programs) > 0 {
 		fmt.Fprintln(sum, t.cc, libraryVersions(c.Requires.Packages))
 	}
@@ -129,15 +131,18 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 		sum.Write(b)
 		return nil
 	}
+
 	sources, err := sources(c.dir)
 	if err != nil {
 		return "", err
 	}
+
 	for _, name := range sources {
 		if err := add(name, filepath.Join(c.dir, name)); err != nil {
 			return "", err
 		}
 	}
+
 	err = errors.Join(add("component.yaml", filepath.Join(c.dir, "component.yaml")), add(pinned+".mod", c.pin.mod),
 		add(pinned+".sum", c.pin.sum()))
 	if err != nil {
@@ -167,6 +172,7 @@ func libraryVersions(packages []string) string {
 		return ""
 	}
 	defer f.Close()
+
 	var found []string
 	current := ""
 	for lines := bufio.NewScanner(f); lines.Scan(); {
@@ -192,6 +198,7 @@ func (c Component) sourceSum() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	for line := range strings.Lines(string(b)) {
 		if f := strings.Fields(line); len(f) == 3 && f[0] == c.Module && f[1] == c.pin.version {
 			return f[2], nil

@@ -81,6 +81,7 @@ func readReleases(distro string) ([]Release, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []Release
 	for _, f := range files {
 		r, err := readRelease(f)
@@ -89,6 +90,7 @@ func readReleases(distro string) ([]Release, error) {
 		}
 		list = append(list, r)
 	}
+
 	if len(list) == 0 {
 		return nil,
 			invalid(
@@ -103,6 +105,7 @@ func readRelease(file string) (Release, error) {
 	if err := readYAML(file, &r); err != nil {
 		return r, err
 	}
+
 	var wrong []error
 	if !releaseVersion.MatchString(r.Kubernetes) {
 		wrong = append(wrong, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
@@ -113,10 +116,12 @@ func readRelease(file string) (Release, error) {
 	if len(r.Components) == 0 {
 		wrong = append(wrong, errors.New("components: expected at least one"))
 	}
+
 	all := r.with(r.offered()).Components
 	if len(all) != len(r.Components)+len(r.Optional) {
 		wrong = append(wrong, errors.New("optional: a component must not also be listed in components"))
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
 		if v.Version == "" || v.Source == "" || v.Date.IsZero() {
@@ -127,6 +132,7 @@ func readRelease(file string) (Release, error) {
 				fmt.Errorf("components.%s.commit: %q: expected 40 hexadecimal digits", name, v.Commit))
 		}
 	}
+
 	if err := errors.Join(wrong...); err != nil {
 		return r, invalid("%s: %w", file, err)
 	}
@@ -146,10 +152,12 @@ func choose(releases []Release, version, platform string) (Release, error) {
 		}
 		return r, nil
 	}
+
 	var declared []string
 	for _, r := range releases {
 		declared = append(declared, r.Kubernetes)
 	}
+
 	advice := ""
 	if _, newer := baseOfNewerPatch(releases, version); newer {
 		advice = fmt.Sprintf(". To use this newer patch, which is untested, run \"kubewright bundle pull "+

@@ -22,6 +22,7 @@ func (r HostImageRecipe) relink(ctx context.Context, t toolchain, dir string, en
 		if err := os.WriteFile(file, e.content, 0o600); err != nil {
 			return err
 		}
+
 		// Unlike RUNPATH, RPATH also applies to indirect dependencies.
 		if _, err := t.output(ctx, dir, "patchelf", "--set-interpreter", loader,
 			"--force-rpath", "--set-rpath", path.Dir(loader), file); err != nil {

@@ -27,6 +27,7 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 			}
 		}
 	}
+
 	for _, c := range components {
 		compiler := "gcc" // or the cross compiler
 		for _, p := range c.Requires.Programs {
@@ -37,23 +38,27 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 				lack("the program "+p, c.name, c.Requires.Packages)
 			}
 		}
+
 		for _, l := range c.Requires.Libraries {
 			if installed(compiler) && !canLink(ctx, dir, compiler, l) {
 				lack("the static library "+l+" with its headers", c.name, c.Requires.Packages)
 			}
 		}
 	}
+
 	for _, t := range tools {
 		if !installed(t.program) {
 			lack("the program "+t.program, "host packages", []string{t.debianPackage})
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if len(missing) == 0 {
 		return nil
 	}
+
 	slices.Sort(packages)
 	return errors.New("missing build requirements on this machine:\n" + strings.Join(missing, "\n") +
 		"\nOn Debian: apt-get install --no-install-recommends " + strings.Join(packages, " ") +

@@ -49,10 +49,12 @@ func (b *builder) settings(ctx context.Context, c Component, built record, say f
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := c.key(b.tools, "go")
 	if err != nil {
 		return nil, err
 	}
+
 	sum := sha256.Sum256(append(source, key+settingsVersion...))
 	name := c.name + "-settings"
 	key = hex.EncodeToString(sum[:])[:16]
@@ -69,6 +71,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record, say f
 		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
+
 		content, err := json.Marshal(s)
 		if err != nil {
 			return nil, err
@@ -99,6 +102,7 @@ func (b *builder) querySettings(
 	if err := os.WriteFile(main, source, 0o600); err != nil {
 		return nil, err
 	}
+
 	// Use the component's own build flags so that all dependencies are already in the build cache.
 	flags := slices.Concat(compileFlags, []string{
 		"-modfile=" + c.pin.mod, "-tags=" + strings.Join(c.Build.Tags, ","), "-ldflags=" + linkFlags,
@@ -107,6 +111,7 @@ func (b *builder) querySettings(
 	if err := tools.run(ctx, c.pin.dir, c.Build.Cgo, nil, nil, "go", args...); err != nil {
 		return nil, err
 	}
+
 	line := tools.commandLine(program, "settings")
 	output, err := tools.output(ctx, dir, line[0], line[1:]...)
 	if err != nil {
@@ -116,6 +121,7 @@ func (b *builder) querySettings(
 	if err := json.Unmarshal(output, s); err != nil {
 		return nil, err
 	}
+
 	deprecated, err := tools.hiddenFlags(ctx, c, flags)
 	if err != nil {
 		return nil, err
@@ -124,6 +130,7 @@ func (b *builder) querySettings(
 	if err := b.store.Unpack(ctx, binaries, bundle.Programs, dir); err != nil {
 		return nil, err
 	}
+
 	for _, p := range c.Programs {
 		for _, name := range append(p.commands(), p.Name) {
 			if !slices.Contains(queriedBinaries[c.name], name) {
@@ -148,11 +155,13 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 	if len(flags) == 0 {
 		return fmt.Errorf("%s --help lists no flags: %s", program, lastLine([]byte(help)))
 	}
+
 	for name, why := range hidden {
 		if _, shown := flags[name]; !shown {
 			flags[name] = bundle.Flag{Deprecated: why}
 		}
 	}
+
 	s.Flags[program] = flags
 	for name, gate := range parseGates(help) {
 		if _, known := s.Gates[name]; !known { // specific to this program, or a group such as AllAlpha
@@ -207,6 +216,7 @@ func parseFlags(help string) map[string]bundle.Flag {
 		name = ""
 		text = ""
 	}
+
 	for line := range strings.Lines(help) {
 		line = strings.TrimRight(line, " \n")
 		if m := flagLine.FindStringSubmatch(line); m != nil {
@@ -234,6 +244,7 @@ func parseFlag(text string) bundle.Flag {
 		value, text, _ = strings.Cut(text, "  ")
 		f.Type, _, _ = strings.Cut(strings.TrimSpace(value), "[")
 	}
+
 	text = strings.TrimSpace(text)
 	if i := strings.LastIndex(text, "(DEPRECATED: "); i >= 0 {
 		text, f.Deprecated = strings.TrimSpace(text[:i]), strings.TrimSuffix(text[i+len("(DEPRECATED: "):], ")")
@@ -242,6 +253,7 @@ func parseFlag(text string) bundle.Flag {
 	} else if i := strings.Index(text, ". Deprecated "); i >= 0 {
 		f.Deprecated = text[i+2:]
 	}
+
 	f.Deprecated = strings.Join(strings.Fields(f.Deprecated), " ")
 	if i := strings.LastIndex(text, "(default "); i >= 0 && strings.HasSuffix(text, ")") {
 		f.Default = strings.Trim(text[i+len("(default "):len(text)-1], `"`)
@@ -282,6 +294,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 			}
 		}
 	}
+
 	if len(packages) == 0 {
 		return nil, nil
 	}
@@ -291,6 +304,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &out, nil, "go", args...); err != nil {
 		return nil, err
 	}
+
 	marked := map[string][][]string{} // by package
 	found := hidden{}
 	for line := range strings.Lines(out.String()) {
@@ -298,6 +312,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 		if len(f) != 4 || !strings.HasPrefix(f[0], "k8s.io/") {
 			continue
 		}
+
 		for name := range strings.FieldsSeq(f[2]) {
 			source, err := os.ReadFile(filepath.Join(f[1], name))
 			if err != nil {
@@ -305,6 +320,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 			}
 			marked[f[0]] = append(marked[f[0]], markHiddenCall.FindAllStringSubmatch(string(source), -1)...)
 		}
+
 		// go list prints dependencies before the packages that import them.
 		if program := commands[f[0]]; program != "" {
 			found[program] = map[string]string{}

@@ -102,6 +102,7 @@ func TestAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range releases {
 		for name, binaries := range queriedBinaries {
 			c, err := readComponent(distro, name, r)
@@ -112,11 +113,13 @@ func TestAsked(t *testing.T) {
 			for _, p := range c.Programs {
 				built = append(append(built, p.Name), p.commands()...)
 			}
+
 			for _, p := range binaries {
 				if !slices.Contains(built, p) {
 					t.Errorf("%s, component %s: no program named %s", r.Kubernetes, name, p)
 				}
 			}
+
 			if _, err := ask.ReadFile("ask/" + name + ".go"); err != nil {
 				t.Error(err)
 			}

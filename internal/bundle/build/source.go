@@ -23,6 +23,7 @@ func source(named string) (dir string, release func(), err error) {
 		dir, err = filepath.Abs(named)
 		return dir, func() {}, err
 	}
+
 	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
 	if err != nil {
 		return "", nil, fmt.Errorf("reading the built-in distro directory: %w", err)
@@ -30,6 +31,7 @@ func source(named string) (dir string, release func(), err error) {
 	if dir, err = os.MkdirTemp("", "kubewright-distro-"); err != nil {
 		return "", nil, err
 	}
+
 	release = func() { _ = os.RemoveAll(dir) }
 	if err := os.CopyFS(dir, files); err != nil {
 		release()

@@ -46,6 +46,7 @@ func TestArchive(t *testing.T) {
 		}
 		archive = b.Bytes()
 	}
+
 	dir, release, err := source("")
 	if err != nil {
 		t.Fatal(err)
@@ -58,9 +59,11 @@ func TestArchive(t *testing.T) {
 		}
 		delete(is, path)
 	}
+
 	for path := range is {
 		t.Errorf("%s is in distro.zip but not in distro/", path)
 	}
+
 	release()
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("%s was not removed: %v", dir, err)

@@ -46,6 +46,7 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 			if err != nil {
 				return err
 			}
+
 			r.progress.Done = true
 			r.progress.Unchanged = unchanged
 			r.say("")
@@ -88,6 +89,7 @@ type inOrder struct {
 func (o *inOrder) update(p Progress) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	o.held[p.Number] = p
 	for {
 		next, ok := o.held[o.current]

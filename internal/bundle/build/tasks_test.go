@@ -36,12 +36,14 @@ func TestTasksOverlapButCompileInTurn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		// b finishes at 15 s, before a, and c compiles from 16 s.
 		if want := []string{"1s 1/3 a waiting for the compiler", "1s 1/3 a compiling", "11s 1/3 a storing",
 			"19s 1/3 a ", "19s 2/3 b ", "19s 3/3 c compiling", "21s 3/3 c storing", "22s 3/3 c ",
 		}; !slices.Equal(said, want) {
 			t.Errorf("progress is %q, want %q", said, want)
 		}
+
 		// The 9 s that b waited are not its own.
 		if want := []Built{{"a", 19 * time.Second, false}, {"b", 6 * time.Second, false},
 			{"c", 7 * time.Second, false}}; !slices.Equal(built, want) {

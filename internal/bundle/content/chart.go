@@ -64,6 +64,7 @@ func (a Access) fromRegistry(ctx context.Context, address, version string) ([]by
 	if err != nil {
 		return nil, err
 	}
+
 	var m v1.Manifest
 	if err := json.Unmarshal(found.Manifest, &m); err != nil {
 		return nil, fmt.Errorf("parsing the manifest: %w", err)
@@ -74,6 +75,7 @@ func (a Access) fromRegistry(ctx context.Context, address, version string) ([]by
 	if i < 0 {
 		return nil, errors.New("the artifact is not a Helm chart")
 	}
+
 	blob, err := r.blob(ctx, m.Layers[i].Digest)
 	if err != nil {
 		return nil, err
@@ -91,6 +93,7 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+
 	entry, err := index.findVersion(c.Chart, c.Version)
 	if err != nil {
 		return nil, err
@@ -99,6 +102,7 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	if err != nil {
 		return nil, fmt.Errorf("index.yaml has an invalid URL: %w", err)
 	}
+
 	want := strings.ToLower(strings.TrimPrefix(entry.Digest, "sha256:"))
 	var archive []byte
 	switch {
@@ -109,6 +113,7 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	case want == "" && base.Scheme == "https" && address.Scheme != "https":
 		return nil, errors.New("index.yaml has no digest for the chart, and its URL uses plain HTTP")
 	}
+
 	if archive, err = a.download(ctx, address, maxChart); err != nil {
 		return nil, err
 	}
@@ -161,6 +166,7 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 	if err := node.Decode(&entries); err != nil {
 		return indexEntry{}, fmt.Errorf("parsing index.yaml: %w", err)
 	}
+
 	var others []string
 	for _, e := range entries {
 		if strings.TrimPrefix(e.Version, "v") != strings.TrimPrefix(version, "v") {
@@ -169,6 +175,7 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 			return e, nil
 		}
 	}
+
 	for _, other := range others {
 		if strings.HasPrefix(strings.TrimPrefix(other, "v"), strings.TrimPrefix(version, "v")+"+") {
 			return indexEntry{}, fmt.Errorf("the repository has %s only with build metadata; set version: %s", version,
@@ -190,18 +197,21 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 		moved.RawQuery = address.RawQuery
 		address = &moved
 	}
+
 	authorize := func(r *http.Request) {
 		r.Header.Del("Authorization")
 		if login := a.login(r.URL.Host); login != nil && (r.URL.Scheme == "https" || isLoopback(r.URL.Host)) {
 			r.SetBasicAuth(login.Username, login.Password)
 		}
 	}
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("User-Agent", "kubewright")
 	authorize(request)
+
 	client := http.Client{Transport: a.transport(origin, address.Scheme == "http"),
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if len(via) >= 10 {
@@ -215,6 +225,7 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	switch status := response.StatusCode; status {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
@@ -223,6 +234,7 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 	default:
 		return nil, fmt.Errorf("%s returned HTTP %d %s", address.Redacted(), status, http.StatusText(status))
 	}
+
 	content, err := limited.ReadAll(response.Body, limit)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", address.Redacted(), err)

@@ -109,6 +109,7 @@ func (a Access) transport(origin string, plainHTTP bool) *guardedTransport {
 	for _, pem := range [][]byte{a.CAs, a.settings(origin).CAs, a.settings(server).CAs} {
 		roots.AppendCertsFromPEM(pem)
 	}
+
 	return &guardedTransport{plainHTTP: plainHTTP, stall: stallTimeout, next: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 		TLSClientConfig: &tls.Config{RootCAs: roots, InsecureSkipVerify: a.settings(server).Insecure},
@@ -127,6 +128,7 @@ func (t *guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" && !t.plainHTTP {
 		return nil, errors.New("plain HTTP is disabled")
 	}
+
 	ctx, cancel := context.WithCancelCause(r.Context())
 	timer := time.AfterFunc(t.stall, func() { cancel(fmt.Errorf("no data for %s", t.stall)) })
 	stop := func() { timer.Stop(); cancel(nil) }
@@ -176,6 +178,7 @@ func (a Access) repository(fullName string) (*repository, error) {
 		plainHTTP = mirror.Scheme == "http"
 		path = strings.TrimPrefix(mirror.Path+"/"+path, "/")
 	}
+
 	var options []name.Option
 	if plainHTTP {
 		options = append(options, name.Insecure)
@@ -184,6 +187,7 @@ func (a Access) repository(fullName string) (*repository, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	auth := remote.WithAuthFromKeychain(authn.DefaultKeychain)
 	if login := a.login(server); login != nil {
 		auth = remote.WithAuth(login)

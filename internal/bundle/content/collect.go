@@ -55,12 +55,14 @@ func Collect(ctx context.Context, store *bundle.Store, o Options) (*bundle.Colle
 		return nil, err
 	}
 	defer release()
+
 	o.Applications.Charts = slices.Clone(o.Applications.Charts)
 	o.indexes = &sync.Map{}
 	contents := bundle.Contents{Cluster: o.Cluster}
 	if contents.Charts, err = o.collectCharts(ctx, store); err != nil {
 		return nil, err
 	}
+
 	uses, err := o.findUses(ctx, store)
 	if err != nil {
 		return nil, err
@@ -82,6 +84,7 @@ func (o Options) collectCharts(ctx context.Context, store *bundle.Store) (list [
 		if !c.IsRemote() || c.Err != nil {
 			continue
 		}
+
 		chart := bundle.CollectedChart{Source: chartSource(c.Chart), Version: c.Version}
 		c.Archive = store.Chart(ctx, o.Cluster, chart.Source, chart.Version)
 		if c.Archive == nil {
@@ -111,6 +114,7 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 			errs = append(errs, fmt.Errorf("manifest %s: %w", m.Name, m.Err))
 		}
 	}
+
 	if len(o.Applications.Charts) == 0 {
 		return uses, errors.Join(errs...)
 	}
@@ -119,10 +123,12 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	r := renderer{dir: dir, kubernetes: o.Kubernetes, apiVersions: o.APIVersions, hideValues: o.HideValues}
 	if r.helm, err = findHelm(ctx, store, o.Bundles, dir); err != nil {
 		return nil, errors.Join(append(errs, err)...)
 	}
+
 	for _, c := range o.Applications.Charts {
 		if err = c.Err; err == nil {
 			o.Progress("rendering chart " + c.Name)
@@ -145,6 +151,7 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 		}
 		excluded[ref.String()] = true
 	}
+
 	images := map[string]bundle.CollectedImage{}
 	warnings := map[string]bool{}
 	for _, entry := range slices.Sorted(maps.Keys(uses)) {
@@ -164,6 +171,7 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 				warnings[fmt.Sprintf("%s: nodes always pull %s, which fails without a registry, because its tag is "+
 					"latest; use another tag, or set imagePullPolicy: IfNotPresent", entry, name)] = true
 			}
+
 			image := images[name]
 			image.Name = name
 			image.InBundle = o.inBundles(name)
@@ -172,9 +180,11 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 			images[name] = image
 		}
 	}
+
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		o.Warn(warning)
 	}
+
 	if len(images) > maxImages {
 		return nil, fmt.Errorf("the manifests and charts use %d images, and the limit is %d", len(images), maxImages)
 	}
@@ -202,6 +212,7 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 		if image.InBundle {
 			continue
 		}
+
 		group.Go(func() error {
 			o.Progress(fmt.Sprintf("downloading image %d of %d, %s", i+1, len(images), image.Name))
 			ref, err := parseReference(image.Name)
@@ -215,6 +226,7 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 			return nil
 		})
 	}
+
 	_ = group.Wait() // errs has the failures
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -223,6 +235,7 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 		return fmt.Errorf("cannot download all images, so the collection is unchanged:\n%w\nCheck the names, logins "+
 			"and HTTPS_PROXY, or pass --mirror, --ca-file or --exclude. The next run resumes the download", err)
 	}
+
 	for _, image := range images {
 		if has := image.Platforms(); !image.InBundle && len(has) < len(o.Platforms) {
 			o.Warn(fmt.Sprintf("%s exists only for %s, so other nodes cannot run it", image.Name,

@@ -123,6 +123,7 @@ func helmRepository(t *testing.T) (string, cluster.Registry, *atomic.Int32) {
 		fmt.Fprint(w, archive)
 	}))
 	t.Cleanup(elsewhere.Close)
+
 	index := fmt.Sprintf(`entries:
   web:
   - {version: v1.0.0, digest: %x, urls: [files/web.tgz]}
@@ -134,6 +135,7 @@ func helmRepository(t *testing.T) (string, cluster.Registry, *atomic.Int32) {
   - {version: 7.0.0, urls: ["files/missing.tgz?signature=secret"]}
   - {version: 8.0.0+up4, urls: [files/web.tgz]}
 `, sha256.Sum256([]byte(archive)))
+
 	var requests atomic.Int32
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
@@ -141,6 +143,7 @@ func helmRepository(t *testing.T) (string, cluster.Registry, *atomic.Int32) {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
+
 		switch r.URL.Path {
 		case "/charts/index.yaml":
 			fmt.Fprint(w, index)
@@ -189,11 +192,13 @@ func TestFetchFromRepository(t *testing.T) {
 		got.Err != nil || requests.Load() > 0 {
 		t.Errorf("without fetching: %v after %d requests", got, requests.Load())
 	}
+
 	anonymous := settings
 	anonymous.Credentials = nil
 	if got, _ := prepareChart(t, p, web("1.0.0"), anonymous); !strings.Contains(fmt.Sprint(got.Err), "credentials") {
 		t.Errorf("without a login: %v", got.Err)
 	}
+
 	for version, want := range map[string]string{"1.0.0": "", "2.0.0": "verification failed", "3.0.0": "16 MiB",
 		"4.0.0": "", "6.0.0": "not a gzipped archive", "7.0.0": "HTTP 404", "9.0.0": "other versions: v1.0.0",
 		"v2.0.0": "set chart to its path", "8.0.0": "set version: 8.0.0+up4"} {
@@ -206,6 +211,7 @@ func TestFetchFromRepository(t *testing.T) {
 			t.Errorf("%s: %d bytes, %v; want %q", version, len(got.Archive), got.Err, want)
 		}
 	}
+
 	before := requests.Load()
 	if got, _ := prepareChart(t, p, web("1.0.0")); string(got.Archive) != archive || requests.Load() != before {
 		t.Errorf("the chart did not come from the store: %v", got.Err)
@@ -223,10 +229,12 @@ func TestChartsShareTheirIndex(t *testing.T) {
 		c.Applications.Charts = append(c.Applications.Charts,
 			application.Chart{Chart: v1alpha1.Chart{Chart: "web", Repository: address, Version: version}})
 	}
+
 	Preparation{Store: newStore(t), Fetch: FetchTimeout, Warn: func(m string) { t.Error(m) }}.Prepare(t.Context(), c)
 	for _, chart := range c.Applications.Charts {
 		check(t, chart.Err)
 	}
+
 	if got := requests.Load(); got != 3 {
 		t.Errorf("got %d requests, want one for the index and one for each archive", got)
 	}
@@ -256,6 +264,7 @@ func TestFetchFromRegistry(t *testing.T) {
 		next.ServeHTTP(w, r)
 	}))
 	defer s.Close()
+
 	host := s.Listener.Addr().String()
 	artifact, err := mutate.AppendLayers(empty.Image, static.NewLayer([]byte(archive), bundle.ChartArchive))
 	check(t, err)
@@ -268,6 +277,7 @@ func TestFetchFromRegistry(t *testing.T) {
 	if got, _ := prepareChart(t, p, chart); !strings.Contains(fmt.Sprint(got.Err), "401") {
 		t.Errorf("without a login: %v", got.Err)
 	}
+
 	logins, err := json.Marshal(map[string]any{
 		"auths": map[string]any{host: map[string][]byte{"auth": []byte("u:secret")}}})
 	check(t, err)
@@ -283,6 +293,7 @@ func TestStalledDownload(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer s.Close()
+
 	transport := Access{}.transport("", true)
 	transport.stall = 100 * time.Millisecond
 	response, err := (&http.Client{Transport: transport}).Get(s.URL)
@@ -304,6 +315,7 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 	for _, user := range []string{"same", "changed", "broken", "removed"} {
 		contents.Images = append(contents.Images, bundle.CollectedImage{Name: user, Users: []string{user}})
 	}
+
 	got := collected(contents, application.Set{Manifests: []application.Manifest{entry("same", "a", nil),
 		entry("changed", "x", nil), entry("broken", "", errors.New("typo")), entry("added", "e", nil)}})
 	if len(got.Images) != 3 || got.Images[2].Name != "broken" ||

@@ -36,11 +36,13 @@ func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference,
 	if err != nil {
 		return err
 	}
+
 	if top.MediaType.IsIndex() {
 		image.Manifests, err = d.fromIndex(ctx, top, platforms)
 	} else {
 		image.Manifests, err = d.single(ctx, top, platforms)
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -60,6 +62,7 @@ func (d imageDownload) fromIndex(ctx context.Context, top *remote.Descriptor, pl
 	if err := json.Unmarshal(top.Manifest, &index); err != nil {
 		return nil, fmt.Errorf("parsing the index: %w", err)
 	}
+
 	for _, platform := range platforms {
 		entry, found := choosePlatform(index.Manifests, platform)
 		if !found {
@@ -69,6 +72,7 @@ func (d imageDownload) fromIndex(ctx context.Context, top *remote.Descriptor, pl
 		if err != nil {
 			return nil, err
 		}
+
 		m, err := parseManifest(manifest)
 		if err != nil {
 			return nil, err
@@ -104,10 +108,12 @@ func (d imageDownload) single(ctx context.Context, manifest *remote.Descriptor, 
 	if err := d.putBlob(ctx, m.Config); err != nil {
 		return nil, err
 	}
+
 	content, err := limited.ReadFile(d.to.BlobPath(m.Config.Digest), maxManifest)
 	if err != nil {
 		return nil, err
 	}
+
 	var config struct{ OS, Architecture string }
 	if err := json.Unmarshal(content, &config); err != nil {
 		return nil, fmt.Errorf("parsing the image configuration: %w", err)
@@ -131,6 +137,7 @@ func parseManifest(d *remote.Descriptor) (m v1.Manifest, err error) {
 	if !m.Config.MediaType.IsConfig() || m.Config.Size > maxManifest {
 		return m, errors.New("the artifact is not a container image")
 	}
+
 	supported := []types.MediaType{types.DockerLayer, types.DockerUncompressedLayer, types.OCILayer, types.OCILayerZStd,
 		types.OCIUncompressedLayer}
 	for _, l := range m.Layers {

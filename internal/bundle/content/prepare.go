@@ -37,6 +37,7 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return
 	}
+
 	missing := map[[2]string][]*application.Chart{} // by source and version
 	for i := range set.Charts {
 		if chart := &set.Charts[i]; chart.IsRemote() && chart.Err == nil {
@@ -47,6 +48,7 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 			}
 		}
 	}
+
 	if p.Fetch > 0 {
 		p.fetchAll(ctx, Access{Registries: c.Registries, indexes: &sync.Map{}}, missing)
 	}
@@ -62,6 +64,7 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2]string][]*application.Chart) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.Fetch, fmt.Errorf("timed out after %s", p.Fetch))
 	defer cancel()
+
 	var group sync.WaitGroup
 	var warning sync.Once
 	for key, charts := range missing {
@@ -76,12 +79,14 @@ func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2
 					p.Warn("cannot keep charts in the store, so every run fetches them: " + err.Error())
 				})
 			}
+
 			for _, chart := range charts {
 				chart.Archive = archive
 				chart.Err = err
 			}
 		})
 	}
+
 	group.Wait()
 }
 
@@ -97,6 +102,7 @@ func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, erro
 		archive, err := a.fetchChart(ctx, c)
 		done <- result{archive, err}
 	}()
+
 	select {
 	case r := <-done:
 		return r.archive, r.err
@@ -114,6 +120,7 @@ func collected(contents bundle.Contents, set application.Set) *application.Colle
 			result.Outdated = append(result.Outdated, entry)
 		}
 	}
+
 	for _, image := range contents.Images {
 		users := slices.DeleteFunc(slices.Clone(image.Users), func(entry string) bool {
 			_, listed := current[entry]
@@ -122,6 +129,7 @@ func collected(contents bundle.Contents, set application.Set) *application.Colle
 		if len(users) == 0 {
 			continue
 		}
+
 		manifests := map[string]string{}
 		for _, m := range image.Manifests {
 			manifests[m.Platform.String()] = m.Digest.String()
@@ -142,6 +150,7 @@ func inputs(set application.Set) map[string]string {
 			digests[entry] = fmt.Sprintf("sha256:%x", sha256.Sum256(encoded))
 		}
 	}
+
 	for _, m := range set.Manifests {
 		var uses []string
 		for _, use := range manifestUses(m) {
@@ -150,6 +159,7 @@ func inputs(set application.Set) map[string]string {
 		slices.Sort(uses)
 		add(m.Name, m.Err == nil, slices.Compact(uses))
 	}
+
 	for _, c := range set.Charts {
 		add(c.Name, c.Err == nil && c.Archive != nil, sha256.Sum256(c.Archive), string(c.ValuesForDigest()),
 			c.Images)

@@ -33,6 +33,7 @@ func parseReference(image string) (reference, error) {
 	if m == nil || len(image) > maxReference || !hostPattern.MatchString(host) {
 		return reference{}, fmt.Errorf("%.100q is not a valid image name", image)
 	}
+
 	if host == "index.docker.io" {
 		host = "docker.io"
 	}

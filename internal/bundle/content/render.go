@@ -36,9 +36,11 @@ func findHelm(ctx context.Context, store *bundle.Store, bundles []*bundle.Bundle
 			return store.UnpackProgram(ctx, program, dir)
 		}
 	}
+
 	if path, err := exec.LookPath("helm"); err == nil {
 		return path, nil
 	}
+
 	advice := "install Helm on this workstation"
 	for _, b := range bundles {
 		if b.Platform == platform {
@@ -62,6 +64,7 @@ type renderer struct {
 func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, error) {
 	ctx, cancel := context.WithTimeout(ctx, renderTimeout)
 	defer cancel()
+
 	archive := filepath.Join(r.dir, "chart.tgz")
 	if err := os.WriteFile(archive, c.Archive, 0o600); err != nil {
 		return nil, err
@@ -74,6 +77,7 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 	for _, api := range r.apiVersions {
 		args = append(args, "--api-versions="+api)
 	}
+
 	// Hooks and jobs often differ between an installation and an upgrade.
 	uses := listedUses(c.Images)
 	for _, upgrade := range []bool{false, true} {
@@ -84,6 +88,7 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 		if err != nil {
 			return nil, fmt.Errorf("%w (if the chart requires a CRD, pass --api-versions GROUP/VERSION)", err)
 		}
+
 		found, err := renderedUses(rendered)
 		if err != nil {
 			return nil, remoteError{errors.New("parsing the output of helm template: " +
@@ -106,6 +111,7 @@ func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 	cmd.WaitDelay = time.Second
+
 	err := cmd.Run()
 	switch {
 	case stdout.Full:

@@ -60,11 +60,13 @@ func podUses(spec map[string]any) (uses []imageUse) {
 			uses = append(uses, imageUse{Image: image, Policy: policy, ControlPlanes: runsOnControlPlanes(spec)})
 		}
 	}
+
 	for _, field := range []string{"initContainers", "containers", "ephemeralContainers"} {
 		for _, container := range objects(spec[field]) {
 			add(container, "image", "imagePullPolicy")
 		}
 	}
+
 	for _, volume := range objects(spec["volumes"]) {
 		source, _ := volume["image"].(map[string]any)
 		add(source, "reference", "pullPolicy")

@@ -60,6 +60,7 @@ func (a Archive) Find(ctx context.Context, release, arch string, names []string)
 	for _, name := range names {
 		newest[name] = Package{}
 	}
+
 	for _, s := range []suite{
 		{a.URL + "/debian/", release},
 		{a.URL + "/debian/", release + "-updates"},
@@ -69,6 +70,7 @@ func (a Archive) Find(ctx context.Context, release, arch string, names []string)
 			return nil, err
 		}
 	}
+
 	if missing := newest.missing(); len(missing) > 0 {
 		return nil, fmt.Errorf("no such packages in Debian %s for %s: %s; upgrade Kubewright, or correct the "+
 			"lists in distro/ and pass --distro", release, arch, strings.Join(missing, ", "))
@@ -86,6 +88,7 @@ func (a Archive) readSuite(ctx context.Context, s suite, arch string, newest new
 	if err != nil {
 		return fmt.Errorf("verification failed for %s: %w", s.url("InRelease"), err)
 	}
+
 	file, err := a.downloadIndex(ctx, s, index)
 	if err != nil {
 		return err
@@ -95,6 +98,7 @@ func (a Archive) readSuite(ctx context.Context, s suite, arch string, newest new
 		return err
 	}
 	defer f.Close()
+
 	text, err := decompress(f, index.name, maxIndex)
 	if err == nil {
 		err = newest.add(text, s.root)
@@ -142,6 +146,7 @@ func (a Archive) download(ctx context.Context, url string, want checksum) (strin
 		return "", err
 	}
 	defer f.Close()
+
 	var got checksum
 	if got.digest, got.size, err = v1.SHA256(io.LimitReader(f, want.size+1)); err != nil {
 		return "", err

@@ -66,6 +66,7 @@ func fetch(t *testing.T, files map[string][]byte, keyring []byte, arch string, n
 	if err != nil {
 		return nil, err
 	}
+
 	var got []string
 	for _, name := range names {
 		paths, err := a.Download(t.Context(), []Package{found[name]})
@@ -189,6 +190,7 @@ func TestParseKeyring(t *testing.T) {
 	if len(builtIn.keys) != 9 {
 		t.Errorf("the built-in keyring has %d usable keys, want 3 for each of 3 releases", len(builtIn.keys))
 	}
+
 	var text strings.Builder
 	for range 2 {
 		w, err := armor.Encode(&text, openpgp.PublicKeyType, nil)
@@ -198,6 +200,7 @@ func TestParseKeyring(t *testing.T) {
 		checkError(t, w.Close(), "")
 		text.WriteString("\n")
 	}
+
 	if k, err := ParseKeyring(text.String()); err != nil || len(k.keys) != 2 {
 		t.Errorf("two armored keys: %v, %v", k, err)
 	}

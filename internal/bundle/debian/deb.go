@@ -34,6 +34,7 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 	if err != nil {
 		return nil, fmt.Errorf("not a Debian package: %w", err)
 	}
+
 	var members [3]*deb.ArEntry
 	for i, name := range []string{"debian-binary", "control.tar", "data.tar"} {
 		if members[i], err = archive.Next(); err != nil {
@@ -44,6 +45,7 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 				name)
 		}
 	}
+
 	d := &Deb{data: members[2]}
 	err = eachFile(members[1], maxControl, func(h *tar.Header, content io.Reader) error {
 		if h.Name != "control" {
@@ -88,6 +90,7 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 	if err != nil {
 		return err
 	}
+
 	for files, left := tar.NewReader(content), limit; ; {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {
@@ -96,10 +99,12 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 		if err != nil {
 			return fmt.Errorf("%s: %w", member.Name, err)
 		}
+
 		h.Name = path.Clean(h.Name)
 		if !fs.ValidPath(h.Name) {
 			return fmt.Errorf("%s: invalid file name %.200q", member.Name, h.Name)
 		}
+
 		left -= max(h.Size, 0)
 		if left < 0 { // sparse files are larger than the archive
 			return fmt.Errorf("%s: its files are larger than %d bytes", member.Name, limit)

@@ -34,6 +34,7 @@ func (n newestPackages) add(index io.Reader, root string) error {
 	if err != nil {
 		return err
 	}
+
 	for {
 		entry, err := paragraphs.Next()
 		if errors.Is(err, io.EOF) {
@@ -42,11 +43,13 @@ func (n newestPackages) add(index io.Reader, root string) error {
 		if err != nil {
 			return err
 		}
+
 		name := entry.Values["Package"]
 		before, wanted := n[name]
 		if !wanted {
 			continue
 		}
+
 		p, err := parsePackage(entry.Values, root)
 		if err != nil {
 			return fmt.Errorf("package %s: %w", name, err)

@@ -48,6 +48,7 @@ func (k *Keyring) verify(file []byte, now time.Time) ([]byte, error) {
 	}
 	config := &packet.Config{Time: func() time.Time { return now }}
 	failure := pgperrors.ErrUnknownIssuer
+
 	// The library checks only the first signature by a known key, so it receives one signature at a time.
 	packets := packet.NewOpaqueReader(block.ArmoredSignature.Body)
 	for range maxSignatures {
@@ -55,6 +56,7 @@ func (k *Keyring) verify(file []byte, now time.Time) ([]byte, error) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
+
 		var signature bytes.Buffer
 		if err == nil {
 			err = p.Serialize(&signature)
@@ -62,6 +64,7 @@ func (k *Keyring) verify(file []byte, now time.Time) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("its signature is malformed (%w); check the mirror or proxy", err)
 		}
+
 		made, _, err := openpgp.VerifyDetachedSignature(k.keys, bytes.NewReader(block.Bytes), &signature, config)
 		switch {
 		case err == nil && slices.Contains([]crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512}, made.Hash):

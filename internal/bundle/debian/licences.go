@@ -25,6 +25,7 @@ func (d *Deb) Licences() (string, error) {
 		if !format.Match(b) {
 			return nil
 		}
+
 		for _, m := range line.FindAllStringSubmatch(string(b), -1) {
 			if l := strings.TrimSpace(m[1]); !slices.Contains(found, l) {
 				found = append(found, l)
@@ -32,6 +33,7 @@ func (d *Deb) Licences() (string, error) {
 		}
 		return nil
 	})
+
 	slices.Sort(found)
 	if len(found) == 0 {
 		return "see " + want + " in it", err

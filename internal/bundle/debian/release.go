@@ -64,11 +64,13 @@ func parseRelease(text []byte, codename, arch string, now time.Time) (indexFile,
 	if fields["Codename"] != codename {
 		return indexFile{}, fmt.Errorf("it is for %.40q, expected %s; check the mirror", fields["Codename"], codename)
 	}
+
 	if date, expires := fields["Valid-Until"]; expires {
 		if err := checkValidUntil(date, now); err != nil {
 			return indexFile{}, err
 		}
 	}
+
 	for _, extension := range []string{".xz", ".gz"} {
 		index := indexFile{name: "main/binary-" + arch + "/Packages" + extension,
 			byHash: fields["Acquire-By-Hash"] == "yes"}

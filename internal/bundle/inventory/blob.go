@@ -28,6 +28,7 @@ func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratc
 	if blob.MediaType == bundle.DebianPackageLayer || blob.MediaType == bundle.RepositoryLayer {
 		return c, nil
 	}
+
 	left := maxLayer
 	err := store.WalkLayer(ctx, blob, func(h *tar.Header, content io.Reader) error {
 		left -= limited.Size(max(h.Size, 512))
@@ -54,10 +55,12 @@ func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File)
 		c.osRelease = cmp.Or(parseOSRelease(string(text)), c.osRelease)
 		return err
 	}
+
 	// If the archive is broken, reading its next entry fails.
 	if magic, _ := content.Peek(len(elf.ELFMAG)); string(magic) != elf.ELFMAG {
 		return nil
 	}
+
 	sum := sha256.New()
 	size, err := io.Copy(io.MultiWriter(io.NewOffsetWriter(scratch, 0), sum), content)
 	if err != nil {

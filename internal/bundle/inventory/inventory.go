@@ -51,12 +51,14 @@ func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventor
 	if err := os.Remove(scratch.Name()); err != nil { // so that a killed command leaves nothing behind
 		return nil, err
 	}
+
 	inventory := &Inventory{Bundle: b}
 	blobs := map[v1.Hash]Contents{}
 	for _, p := range b.Parts {
 		if p.Test {
 			continue
 		}
+
 		part := Part{Part: p}
 		for _, blob := range p.Blobs {
 			contents, cached := blobs[blob.Digest]
@@ -70,6 +72,7 @@ func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventor
 			part.Packages = append(part.Packages, contents.Packages...)
 			part.osRelease = cmp.Or(contents.osRelease, part.osRelease)
 		}
+
 		if err := part.completePackages(); err != nil {
 			return nil, fmt.Errorf("reading %s in the bundle: %w", p.Name, err)
 		}

@@ -68,6 +68,7 @@ func TestEveryUpstreamComponentHasAProjectModule(t *testing.T) {
 	if len(recipes) < len(projectModules) {
 		t.Fatalf("found only %q", recipes)
 	}
+
 	for _, file := range recipes {
 		recipe, err := os.ReadFile(file)
 		if err != nil {
@@ -104,10 +105,12 @@ func TestSBOMListsBinariesAndPackagesOfAllKindsOfBlobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := contents.SBOM()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var document struct {
 		Components   []struct{}
 		Dependencies []struct {
@@ -118,6 +121,7 @@ func TestSBOMListsBinariesAndPackagesOfAllKindsOfBlobs(t *testing.T) {
 	if err := json.Unmarshal(regexp.MustCompile(`@sha256:\w{64}`).ReplaceAll(text, nil), &document); err != nil {
 		t.Fatal(err)
 	}
+
 	const project, libc = "pkg:golang/github.com/opencontainers/runc@v1.5.3", "pkg:deb/debian/libc6@2.36-9"
 	const image = "image:example.com/"
 	want := fmt.Sprint([]string{

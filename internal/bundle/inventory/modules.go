@@ -75,11 +75,13 @@ func (c Component) Modules(b Binary) []Module {
 	if b.Info == nil {
 		return nil
 	}
+
 	modules := []Module{{Path: StandardLibrary, Version: GoVersion(b.Info.GoVersion)}}
 	for i, linked := range append([]*debug.Module{&b.Info.Main}, b.Info.Deps...) {
 		if linked.Path == "" { // a binary that was built from a list of files has no main module
 			continue
 		}
+
 		m := Module{Path: linked.Path, Version: knownVersion(linked.Version)}
 		if r := linked.Replace; r != nil {
 			m.Version = knownVersion(r.Version)

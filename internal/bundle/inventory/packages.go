@@ -91,6 +91,7 @@ func annotatedPackages(blob bundle.Blob) (packages []Package) {
 		return []Package{{Name: name, Version: blob.Version,
 			Source: strings.TrimPrefix(blob.Source, bundle.DebianSource)}}
 	}
+
 	if list, annotated := strings.CutPrefix(blob.Source, bundle.PackagesSource); annotated {
 		for item := range strings.SplitSeq(list, ", ") {
 			if name, version, complete := strings.Cut(item, " "); complete {

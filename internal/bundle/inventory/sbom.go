@@ -32,6 +32,7 @@ func (p Part) addTo(document *cyclonedx.Document) cyclonedx.Component {
 	if p.Kind == bundle.Image {
 		part.Type = "container"
 	}
+
 	contents := lists.Map(p.Packages,
 		func(d Package) cyclonedx.Component {
 			return cyclonedx.DebianPackage(d.Name, d.Version, d.Release, d.Source)
@@ -39,6 +40,7 @@ func (p Part) addTo(document *cyclonedx.Document) cyclonedx.Component {
 	if project, exists := p.Project(); exists {
 		contents = append(contents, project.entry())
 	}
+
 	for _, b := range p.Binaries {
 		owner := p.ComponentOf(b)
 		name := path.Base(b.Path)

@@ -42,6 +42,7 @@ func TestPinRaisesTheModulesOfAllPrograms(t *testing.T) {
 	if err := p.copyWithNewVersion(file); err != nil {
 		t.Fatal(err)
 	}
+
 	content, err := os.ReadFile(file)
 	for _, want := range []string{"server/v3 v3.7.99", "etcdctl/v3 v3.7.99", "etcdutl/v3 v3.7.3"} {
 		if !strings.Contains(string(content), want) {

@@ -40,6 +40,7 @@ func (p Pin) Write(file string) (date time.Time, err error) {
 	if err := p.copyWithNewVersion(file); err != nil {
 		return date, err
 	}
+
 	flag := "-modfile=" + file
 	query := p.Module + "@" + p.To
 	list := []string{"list", "-mod=mod", flag}
@@ -50,6 +51,7 @@ func (p Pin) Write(file string) (date time.Time, err error) {
 	if err != nil {
 		return date, err
 	}
+
 	packages, err := p.packages(module.Dir)
 	if err != nil {
 		return date, err
@@ -93,6 +95,7 @@ func (p Pin) copyWithNewVersion(file string) error {
 	if err != nil {
 		return err
 	}
+
 	paths := append(slices.Collect(maps.Keys(p.Mains)), p.Module)
 	for _, r := range mod.Require {
 		provides := func(path string) bool { return strings.HasPrefix(path+"/", r.Mod.Path+"/") }
@@ -112,11 +115,13 @@ func (p Pin) packages(upstream string) (packages []string, err error) {
 	target.GOOS = "linux"
 	target.GOARCH = p.Arch
 	target.BuildTags = p.Tags
+
 	for _, main := range slices.Sorted(maps.Keys(p.Mains)) {
 		if len(p.Mains[main]) == 0 {
 			packages = append(packages, main)
 			continue
 		}
+
 		dir := filepath.Join(upstream, strings.TrimPrefix(main, p.Module))
 		if build.IsLocalImport(main) {
 			dir = filepath.Join(p.Dir, main)

@@ -18,6 +18,7 @@ func Parse(content string) (openpgp.EntityList, error) {
 			return keys, err
 		}
 	}
+
 	var all openpgp.EntityList
 	for _, block := range blocks {
 		keys, err := openpgp.ReadArmoredKeyRing(strings.NewReader(begin + block))
@@ -26,6 +27,7 @@ func Parse(content string) (openpgp.EntityList, error) {
 		}
 		all = append(all, keys...)
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("no keys found")
 	}

@@ -86,6 +86,7 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
+
 		failed++
 		if further {
 			failed = 0
@@ -94,6 +95,7 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 		if advice, passing := advise(err); !passing || failed == tries || asked.wait > maxRetryAfter {
 			return fmt.Errorf("downloading %s: %w%s", address, err, advice)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(max(asked.wait, c.pause*time.Duration(failed*failed))):
@@ -130,6 +132,7 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 	defer cancel(nil)
 	timer := time.AfterFunc(c.stall, func() { cancel(fmt.Errorf("no data for %s (--stall-timeout)", c.stall)) })
 	defer timer.Stop()
+
 	r, err := c.send(ctx, address, h)
 	if err == nil && r.StatusCode == http.StatusUnauthorized {
 		_ = r.Body.Close()
@@ -141,6 +144,7 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 		return err
 	}
 	defer func() { _ = r.Body.Close() }()
+
 	if r.StatusCode != http.StatusOK && r.StatusCode != http.StatusPartialContent {
 		return responseError(r, time.Now())
 	}
@@ -167,6 +171,7 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 	if err != nil {
 		return nil, finalError{err}
 	}
+
 	prepare := func(r *http.Request) {
 		r.Header = h.Clone()
 		r.Header.Set("User-Agent", "kubewright")
@@ -174,6 +179,7 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 			r.Header.Set("Authorization", "Bearer "+c.token)
 		}
 	}
+
 	prepare(request)
 	r, err := (&http.Client{Transport: c.transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > 10 || (request.URL.Scheme == "https" && r.URL.Scheme != "https") {
@@ -200,6 +206,7 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) {
 		query.Set(m[1], m[2])
 	}
+
 	realm, err := url.Parse(query.Get("realm"))
 	if err != nil || !strings.HasPrefix(strings.ToLower(challenge), "bearer ") {
 		return statusError(refusal.StatusCode)
@@ -209,15 +216,18 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	ask["scope"] = query["scope"]
 	realm.RawQuery = ask.Encode()
 	c.tokenHost = ""
+
 	r, err := c.send(ctx, realm.String(), http.Header{})
 	if err != nil {
 		return fmt.Errorf("getting a token from %s: %w", realm.Host, err)
 	}
 	defer func() { _ = r.Body.Close() }()
+
 	var answer struct {
 		Token       string
 		AccessToken string `json:"access_token"`
 	}
+
 	err = responseError(r, time.Now())
 	if r.StatusCode == http.StatusOK {
 		err = json.NewDecoder(io.LimitReader(r.Body, maxDocument)).Decode(&answer)

@@ -26,6 +26,7 @@ func DebianSource(store *bundle.Store, o Options) (_ build.DebianSource, err err
 			return build.DebianSource{}, err
 		}
 	}
+
 	m, err := parseMirrors(o.Mirrors, nil)
 	if err != nil {
 		return build.DebianSource{}, err
@@ -40,12 +41,14 @@ func debianSource(store *bundle.Store, c client, m mirrors, keyringFile string) 
 	if err != nil {
 		return build.DebianSource{}, err
 	}
+
 	s := build.DebianSource{
 		Archive: debian.Archive{Keyring: keyring, Client: debianClient{c, store},
 			URL: strings.TrimSuffix(m.file("https://"+debian.Origin), "/")},
 		Preferred: m[debian.Origin] != nil || keyringFile != "",
 		Verified:  "checksums, and OpenPGP signature of InRelease by a key in Debian's archive keyring",
 	}
+
 	if m[debian.Origin] == nil {
 		s.Archive.SecurityURL = "https://" + debian.SecurityOrigin
 	}

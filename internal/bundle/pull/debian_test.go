@@ -85,6 +85,7 @@ func layerFiles(t *testing.T, store *bundle.Store, layer bundle.Blob) map[string
 	checkError(t, err, "")
 	content, err = zstd.DecodeTo(nil, content)
 	checkError(t, err, "")
+
 	files := map[string]string{}
 	for r := tar.NewReader(bytes.NewReader(content)); ; {
 		h, err := r.Next()

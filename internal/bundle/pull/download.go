@@ -42,6 +42,7 @@ func (c *client) download(ctx context.Context, store *bundle.Store, address stri
 		return err
 	}
 	defer func() { _ = lock.Close() }()
+
 	if i, err := os.Stat(store.BlobPath(want)); err != nil || store.Check(want, i.Size()) != nil {
 		f, err := os.OpenFile(partial, os.O_RDWR|os.O_APPEND, 0)
 		if err != nil {
@@ -75,6 +76,7 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	if err != nil {
 		return err
 	}
+
 	got, _, err := v1.SHA256(io.NewSectionReader(f, 0, maxFile))
 	if err != nil || got == want {
 		return err
@@ -94,6 +96,7 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, h
 	if has > 0 {
 		h.Set("Range", fmt.Sprintf("bytes=%d-", has))
 	}
+
 	err := c.get(ctx, address, h, func(r *http.Response, body io.Reader) error {
 		var from, to, total int64 // all 0 if the server ignores Range and resends the whole file
 		if r.StatusCode == http.StatusPartialContent {
@@ -103,6 +106,7 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, h
 		if err := f.Truncate(has); err != nil {
 			return err
 		}
+
 		n, err := io.Copy(f, io.LimitReader(body, maxFile-has))
 		has += n
 		if err == nil && has < min(total, maxFile) {

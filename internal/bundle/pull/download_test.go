@@ -30,11 +30,13 @@ func downloadSample(t *testing.T, store *bundle.Store, wantError string, handler
 		handlers[min(int(asked.Add(1)), len(handlers))-1](w, r)
 	}))
 	defer s.Close()
+
 	c := newClient(s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, 10*time.Second)
 	c.pause = 0
 	if strings.Contains(t.Name(), "Stall") {
 		c.stall = 200 * time.Millisecond
 	}
+
 	err := c.download(t.Context(), store, s.URL, sampleDigest())
 	if checkError(t, err, wantError); err == nil {
 		checkError(t, store.Check(sampleDigest(), int64(len(sample))), "")
@@ -131,6 +133,7 @@ func TestRateLimit(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
 	}
+
 	start := time.Now()
 	downloadSample(t, newStore(t), "", limited("1"), withRanges)
 	if waited := time.Since(start); waited < time.Second {

@@ -35,6 +35,7 @@ func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descript
 			return fmt.Errorf("unpacking %s: %w", of, err)
 		}
 	}
+
 	if len(wanted) > 0 {
 		return fmt.Errorf("%s does not contain %s; use \"kubewright bundle build\"", of, strings.Join(wanted, ", "))
 	}
@@ -53,6 +54,7 @@ func extract(archive io.Reader, wanted []string, dir string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		i := slices.Index(wanted, strings.TrimPrefix(path.Clean(h.Name), "/"))
 		if i < 0 {
 			continue

@@ -26,6 +26,7 @@ func FuzzExtract(f *testing.F) {
 		}
 		f.Add(b.Bytes())
 	}
+
 	f.Fuzz(func(t *testing.T, archive []byte) {
 		outer := t.TempDir()
 		dir := filepath.Join(outer, "in")
@@ -35,6 +36,7 @@ func FuzzExtract(f *testing.F) {
 		if (err == nil && info.Mode() != 0o700) || (failed == nil && (err == nil) != (len(lacks) == 0)) {
 			t.Errorf("extracted file: %v, %v; reported as missing: %q", info, err, lacks)
 		}
+
 		checkError(t, fs.WalkDir(os.DirFS(outer), ".", func(name string, _ fs.DirEntry, err error) error {
 			if name != "." && name != "in" && name != "in/a" {
 				t.Errorf("unexpected file %s was written", name)

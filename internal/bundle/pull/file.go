@@ -25,6 +25,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	if err != nil {
 		return "", verificationError(beside+f.Checksum, err)
 	}
+
 	if f.Signatures != "" {
 		beside = p.mirrors.file(f.Signatures)
 	}
@@ -36,6 +37,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 		}
 		signatures = append(signatures, b)
 	}
+
 	if err := c.download(ctx, p.store, address, digest); err != nil {
 		return "", err
 	}
@@ -44,6 +46,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 		return "", err
 	}
 	defer blob.Close()
+
 	verified, err := p.trust.file(f, digest, io.NewSectionReader(blob, 0, maxFile), signatures)
 	if err != nil {
 		return "", verificationError(address, err)

@@ -30,6 +30,7 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	if err != nil {
 		return d, err
 	}
+
 	m, err := r.forPlatform(ctx, top, p.assembly.Platform)
 	if err != nil {
 		return d, err
@@ -38,6 +39,7 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	if err != nil {
 		return d, verificationError(i.Name, err)
 	}
+
 	for _, b := range append([]v1.Descriptor{m.Config}, m.Layers...) {
 		if err := r.download(ctx, p.store, r.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
 			return d, err
@@ -46,6 +48,7 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 			return d, cmp.Or(err, verificationError(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest)))
 		}
 	}
+
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
 		Annotations: c.ForImage(name).About(name+"@"+top.digest.String(), verified)}
 	d.Annotations[bundle.RefNameAnnotation] = i.Name
@@ -79,12 +82,14 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 		}
 		return "no signature, but a digest pinned in " + sourcesFile, nil
 	}
+
 	what := "digests, and cosign signature"
 	find := r.signatures
 	by := cmp.Or(i.Cosign, i.Provenance)
 	if by == nil {
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
+
 	if i.Cosign == nil {
 		what = "digests, and build provenance"
 		find = r.attestations
@@ -93,6 +98,7 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	if err != nil {
 		return "", signatureDownloadError(i.Name, err)
 	}
+
 	why := errors.New("upstream signs it, but the signature is missing")
 	for _, l := range layers {
 		content, err := r.readSignature(ctx, l)

@@ -27,6 +27,7 @@ func checkBinary(file io.ReaderAt, arch, version string) error {
 	if version == "" {
 		return nil
 	}
+
 	versions, err := versionVariables(f)
 	if err != nil {
 		return fmt.Errorf("reading its version: %w", err)
@@ -100,6 +101,7 @@ func versionVariables(f *elf.File) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for i := int(-segment.Vaddr % word); i+2*word <= len(data); i += word {
 			address := f.ByteOrder.Uint64(data[i:])
 			length := f.ByteOrder.Uint64(data[i+word:])

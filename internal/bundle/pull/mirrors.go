@@ -24,6 +24,7 @@ func parseMirrors(list, known []string) (mirrors, error) {
 			name = debian.MirrorName
 			origin = debian.Origin
 		}
+
 		u, err := url.Parse(strings.TrimRight(to, "/"))
 		switch {
 		case !slices.Contains(known, name):

@@ -28,6 +28,7 @@ func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor
 	if len(files) > 0 {
 		i.Env = append(slices.Clone(i.Env), "LD_LIBRARY_PATH=/lib")
 	}
+
 	files[i.Entrypoint[0]] = p.agent
 	layer, err := p.assembly.Layer(files)
 	if err != nil {
@@ -45,6 +46,7 @@ func addLibraries(files map[string]string, binary, dir string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	if section := f.Section(".interp"); section != nil {
 		text, err := io.ReadAll(section.Open())
 		if err != nil {
@@ -56,6 +58,7 @@ func addLibraries(files map[string]string, binary, dir string) error {
 		}
 		dir = filepath.Dir(files[loader])
 	}
+
 	libraries, err := f.ImportedLibraries()
 	for _, l := range libraries {
 		if err == nil && files["/lib/"+l] == "" {

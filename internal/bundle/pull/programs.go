@@ -40,6 +40,7 @@ func (p *puller) binaries(c component, names []string, from, verified string) (g
 		if c.from.Program != "" {
 			name = bundle.MemberName(c.from.Program, name)
 		}
+
 		layer, err := p.program(c, name, file, from)
 		if err != nil {
 			return got, err
@@ -59,6 +60,7 @@ func (p *puller) inspect(c component, name string) error {
 		return err
 	}
 	defer f.Close()
+
 	err = checkBinary(f, p.assembly.Platform.Architecture, c.linkedVersion())
 	if err == nil && c.Untested && (c.Name() == "runc" || c.Name() == "coredns") { // their signatures state no version
 		err = checkVersionText(f, c.Expand("${number}"))
@@ -98,6 +100,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		from = append(from, origin)
 		verified = append(verified, b.verified)
 	}
+
 	if c.linkedVersion() != "" {
 		verified = append(verified, "version in each binary")
 	}
@@ -105,6 +108,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
+
 	kind := bundle.ProgramsType
 	if name := c.from.Program; name != "" {
 		if err := writeBinary(c.dir, name, strings.NewReader(dispatcher(name, layers))); err != nil {
@@ -132,12 +136,14 @@ func (p *puller) settings(ctx context.Context, c component) (*bundle.Settings, e
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
+
 	s := &bundle.Settings{Partial: true, Flags: map[string]map[string]bundle.Flag{}, Gates: map[string]bundle.Gate{}}
 	for _, name := range c.QueriedBinaries() {
 		if err := build.QuerySettings(ctx, filepath.Join(c.dir, name), s); err != nil && !cannotStart(err) {
 			return nil, fmt.Errorf("recording the flags of %s: %w", name, err)
 		}
 	}
+
 	if len(s.Flags) == 0 {
 		return nil, nil
 	}

@@ -116,12 +116,14 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if p.trust, err = readTrust(p.Options); err != nil {
 		return nil, err
 	}
+
 	p.client = newClient(p.trust.cas, p.Stall)
 	defer p.client.transport.CloseIdleConnections()
 	if p.assembly, err = build.NewAssembly(ctx, p.store, p.Options.Options); err != nil {
 		return nil, err
 	}
 	defer p.assembly.Close()
+
 	if err := checkBinary(strings.NewReader(p.Agent), p.assembly.Platform.Architecture, ""); err != nil {
 		return nil, fmt.Errorf("the agent cannot be used for %s: %w", p.Platform, err)
 	}
@@ -130,6 +132,7 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
+
 	p.agent = filepath.Join(temp, "kubewright-agent")
 	if err := os.WriteFile(p.agent, []byte(p.Agent), 0o600); err != nil {
 		return nil, err
@@ -138,6 +141,7 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	before, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // usually not found
 	r := &Result{Downloaded: p.client.received.Load()}
 	if r.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
@@ -155,6 +159,7 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 	if err != nil {
 		return nil, err
 	}
+
 	tasks := []task{{name: "packages and host images", do: p.packages}}
 	for _, c := range components {
 		if err := os.Mkdir(c.dir, 0o700); err != nil {
@@ -162,6 +167,7 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 		}
 		tasks = append(tasks, p.tasks(c)...)
 	}
+
 	got, err := p.runTasks(ctx, tasks)
 	if err != nil {
 		return nil, err
@@ -171,6 +177,7 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 		parts = append(parts, got[i].parts...)
 		binaries[t.component] = append(binaries[t.component], got[i].binaries...)
 	}
+
 	for _, c := range components {
 		if list := binaries[c.Name()]; len(list) > 0 {
 			part, err := p.programs(ctx, c, list)
@@ -193,6 +200,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 	if p.mirrors, err = parseMirrors(p.Mirrors, origins(sources)); err != nil {
 		return nil, nil, err
 	}
+
 	release := p.assembly.Release
 	for _, c := range p.assembly.Components {
 		s, known := sources[c.Name()]
@@ -206,6 +214,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				return nil, nil, fmt.Errorf("%s is damaged in the store: %w; build it again, or pull the upstream release with --with %[1]s", c.Name(), err)
 			}
 		}
+
 		if !known && p.assembly.Untested() {
 			return nil, nil, build.Invalid("%s cannot be pulled, and the untested Kubernetes %s cannot be built: use "+
 				"a version that \"kubewright version\" lists", c.Name(), release.Kubernetes)
@@ -217,6 +226,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err
 		}
+
 		if c.Untested && c.Name() == "coredns" && len(s.Images) > 0 {
 			s.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
 		}
@@ -279,6 +289,7 @@ func (p *puller) tasks(c component) (list []task) {
 			return p.binaries(c, f.Binaries, f.URL, verified)
 		})
 	}
+
 	for _, i := range c.from.Images {
 		add(i.Name, func(ctx context.Context) (pulled, error) {
 			d, err := p.image(ctx, c.Component, i, c.dir)
@@ -294,11 +305,13 @@ func (p *puller) tasks(c component) (list []task) {
 			return pulled{[]v1.Descriptor{d}, got.binaries}, err
 		})
 	}
+
 	for _, name := range c.from.Own {
 		add(c.Name()+" "+name, func(context.Context) (pulled, error) {
 			return p.binaries(c, []string{name}, ownSource, name+" is "+ownVerified)
 		})
 	}
+
 	if c.from.OwnImage {
 		for _, i := range c.Images {
 			add(i.Name, func(context.Context) (pulled, error) {
@@ -323,6 +336,7 @@ func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 		}
 		done++
 	}
+
 	tell("")
 	got := make([]pulled, len(tasks))
 	group, ctx := errgroup.WithContext(ctx)

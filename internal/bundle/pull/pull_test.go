@@ -110,6 +110,7 @@ func TestLikeBuilt(t *testing.T) {
 				}
 			}
 		}
+
 		if cni, _ := b.Program("cni"); len(b.Members("cni")) != len(cni.Commands) {
 			t.Errorf("%s has only the plugins %q", b.Name(), b.Members("cni"))
 		}
@@ -232,6 +233,7 @@ func TestNewerPatch(t *testing.T) {
 	store := newStore(t)
 	o.With = []string{"calico"}
 	runPull(t, store, o, "")
+
 	o.With = nil
 	b := runPull(t, store, o, "").Bundle
 	server, _ := b.Image("kube-apiserver")
@@ -240,6 +242,7 @@ func TestNewerPatch(t *testing.T) {
 		etcd.Version != r.Components["etcd"].Version || !slices.Equal(b.Optional, []string{"calico"}) {
 		t.Errorf("got %s (untested: %t) with %s, %s and %q", b.Name(), b.Untested, server.Name, etcd.Name, b.Optional)
 	}
+
 	o.With = []string{"cri-o"}
 	runPull(t, store, o, "cannot be built")
 	o.Kubernetes = minor + ".98"
@@ -251,6 +254,7 @@ func TestNewerPatch(t *testing.T) {
 	for _, o.Kubernetes = range []string{minor + ".0", minor + ".99-rc.1", minor + ".099", "v1.99.1"} {
 		runPull(t, store, o, "is not supported; available versions: "+all[0].Kubernetes)
 	}
+
 	o.Kubernetes = tested
 	a, err := build.NewAssembly(t.Context(), store, o.Options)
 	checkError(t, err, "")
@@ -293,6 +297,7 @@ func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
 	if s != nil {
 		files[".sig"], files[".cert"] = s.Blob(pulltest.Staging, []byte(content))
 	}
+
 	return func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
 		if other := files[path.Ext(r.URL.Path)]; other != nil && paths.MatchString(r.URL.Path) {
 			return other
@@ -305,6 +310,7 @@ func TestRefusals(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	u, o := serve(t, releases(t)[0])
 	stranger := pulltest.NewSigstore()
 	older := string(pulltest.Executable(runtime.GOARCH, "v1.30.0", ""))
@@ -355,6 +361,7 @@ func TestRefusals(t *testing.T) {
 			}
 		})
 	}
+
 	u.Set(nil)
 	edit(t, o.Distro+"/upstream.yaml", `flannel-io/flannel/\.github`, "other/flannel/.github")
 	runPull(t, newStore(t), o, "is signed by")
@@ -374,6 +381,7 @@ func TestSignaturesInOneRegion(t *testing.T) {
 			return nil
 		}
 	}
+
 	store := newStore(t)
 	u.Set(inCentralRegion(flipped))
 	runPull(t, store, o, "its digest is")
@@ -409,6 +417,7 @@ func TestMirrors(t *testing.T) {
 			t.Errorf("%s: %v", list, err)
 		}
 	}
+
 	m, err := parseMirrors([]string{"a=http://m:1/"}, []string{"a"})
 	checkError(t, err, "")
 	for got, want := range map[string]string{
@@ -432,6 +441,7 @@ func TestWrongSize(t *testing.T) {
 		return b
 	}))
 	runPull(t, newStore(t), o, "")
+
 	sum := func(b []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(b)) }
 	u.Set(func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
 		if strings.HasSuffix(r.URL.Path, string(sum(wrong))) {
@@ -455,6 +465,7 @@ func TestOptional(t *testing.T) {
 	if !kept {
 		t.Fatal("Calico was dropped from the bundle")
 	}
+
 	checkError(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
 	runPull(t, store, o, "no intact build")
 	edit(t, o.Distro+"/upstream.yaml", `(?m)^other:`, "calico:")
@@ -470,6 +481,7 @@ func TestOwnImageHasLibraries(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("chroot needs root")
 	}
+
 	_, o := serve(t, releases(t)[0])
 	dynamic, err := os.ReadFile("/bin/true")
 	checkError(t, err, "")

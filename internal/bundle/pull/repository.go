@@ -103,6 +103,7 @@ func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]signatureL
 	if errors.Is(err, errNotFound) {
 		index, err = r.manifest(ctx, "referrers", of.String())
 	}
+
 	var layers []signatureLayer
 	for _, d := range index.Manifests {
 		m, err := r.manifest(ctx, "manifests", d.Digest.String())

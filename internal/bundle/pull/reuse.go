@@ -19,6 +19,7 @@ func (p *puller) reuse(ctx context.Context, kubernetes string, components []stri
 	if err != nil {
 		return nil, err
 	}
+
 	var parts []v1.Descriptor
 	for _, part := range b.Parts {
 		if !slices.Contains(components, part.Component) {
@@ -31,6 +32,7 @@ func (p *puller) reuse(ctx context.Context, kubernetes string, components []stri
 		d.Annotations[bundle.VerifiedAnnotation] = cmp.Or(part.Verified, "not downloaded, taken from a built bundle")
 		parts = append(parts, d)
 	}
+
 	if len(parts) == 0 {
 		return nil, fmt.Errorf("the bundle for Kubernetes %s does not contain %s", kubernetes, strings.Join(components, ", "))
 	}
@@ -62,6 +64,7 @@ func (p *puller) packages(ctx context.Context) (pulled, error) {
 		}
 		return pulled{parts: parts}, err
 	}
+
 	from, err := debianSource(p.store, p.client, p.mirrors, p.DebianKeyring)
 	if err != nil {
 		return pulled{}, err

@@ -71,6 +71,7 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 	if err := json.Unmarshal([]byte(strings.ReplaceAll(c.Expand(string(text)), "${arch}", arch)), &e); err != nil {
 		return s, err
 	}
+
 	var files []file
 	for _, f := range e.Files {
 		if !strings.HasPrefix(f.URL, "https://") || f.Checksum == "" || len(f.Binaries) == 0 {
@@ -80,12 +81,14 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 		if builtInKeyrings()[f.Keyring] == "" {
 			return s, build.Invalid("%s: %s: unknown keyring %q", sourcesFile, c.Name(), f.Keyring)
 		}
+
 		f.Checksum = strings.ReplaceAll(f.Checksum, "${file}", path.Base(f.URL))
 		f.plain = strings.Contains(f.URL, "${binary}")
 		if !f.plain {
 			files = append(files, f)
 			continue
 		}
+
 		for _, b := range f.Binaries {
 			one := f
 			r := strings.NewReplacer("${binary}", b)
@@ -116,6 +119,7 @@ func origins(sources map[string]source) []string {
 			list = append(list, i.Name)
 		}
 	}
+
 	for i, name := range list {
 		list[i], _ = splitOrigin(name)
 	}

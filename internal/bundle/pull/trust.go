@@ -52,6 +52,7 @@ func readTrust(o Options) (t trust, err error) {
 		signature.ParseRoot); err != nil {
 		return t, err
 	}
+
 	t.keyrings = map[string]*signature.Keyring{}
 	t.keyringFiles = keyringFiles(o.Keyrings)
 	for name, keys := range builtInKeyrings() {
@@ -60,6 +61,7 @@ func readTrust(o Options) (t trust, err error) {
 			return t, err
 		}
 	}
+
 	if o.TrustedRoot != "" {
 		t.rootNote = ", against --trusted-root"
 	}

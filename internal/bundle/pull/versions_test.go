@@ -36,12 +36,14 @@ func TestPatchChangesOnlyItsComponent(t *testing.T) {
 		if b.Versions()[name] != o.Patches.Versions[name] || !maps.Equal(b.UntestedVersions, o.Patches.Versions) {
 			t.Errorf("%s: the bundle has %s, of which %s is untested", name, b.Versions(), b.UntestedVersions)
 		}
+
 		for i, p := range b.Parts {
 			same := func(a, b bundle.Blob) bool { return a.Digest == b.Digest }
 			if p.Component != name && !slices.EqualFunc(p.Blobs, tested.Parts[i].Blobs, same) {
 				t.Errorf("a patch of %s changed %s", name, p.Name)
 			}
 		}
+
 		if dns, _ := b.Image("coredns"); name == "coredns" && dns.KubeadmTag == "" {
 			t.Error("kubeadm's configuration would not name the patched CoreDNS")
 		}

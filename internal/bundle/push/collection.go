@@ -30,6 +30,7 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 	for _, image := range pushed {
 		sources[image.Target] = image.Source
 	}
+
 	for _, c := range list {
 		for _, image := range c.Downloaded() {
 			u, err := to.collectedUpload(store, c, image, platform)
@@ -37,6 +38,7 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 				return fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", image.Name,
 					store.Dir(), err)
 			}
+
 			var result Image
 			_, digest, byDigest := strings.Cut(image.Name, "@")
 			switch other := sources[u.tag.String()]; {
@@ -51,6 +53,7 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 				sources[u.tag.String()] = image.Name
 				result, err = r.push(ctx, u)
 			}
+
 			switch {
 			case errors.Is(err, errPartialIndex):
 				warn(fmt.Sprintf("nodes cannot pull %s from the registry: %v. To push it, name it by its tag",
@@ -76,10 +79,12 @@ func (t Target) collectedUpload(store *bundle.Store, c *bundle.Collection, image
 	if u.tag, err = t.tag(within); err != nil {
 		return u, err
 	}
+
 	digest, err := v1.NewHash(c.Digest)
 	if err != nil {
 		return u, err
 	}
+
 	index, err := layout.ImageIndexFromPath(store.Collected().Dir())
 	if err == nil {
 		index, err = index.ImageIndex(digest)
@@ -87,6 +92,7 @@ func (t Target) collectedUpload(store *bundle.Store, c *bundle.Collection, image
 	if err != nil {
 		return u, err
 	}
+
 	for _, entry := range image.Manifests {
 		if platform != "" && platformOf(entry) != platform {
 			continue
@@ -116,9 +122,11 @@ func (r *registry) pushByDigest(ctx context.Context, store *bundle.Store, u uplo
 		}
 		pushed.Platforms = append(pushed.Platforms, platformOf(u.entries[i]))
 	}
+
 	if index == nil {
 		return pushed, nil
 	}
+
 	content, err := limited.ReadFile(store.Collected().BlobPath(index.Digest), limited.Settings)
 	if err != nil {
 		return pushed, err

@@ -30,6 +30,7 @@ func (t Target) explain(err error, uploads []upload) error {
 			"is named by the same address and port. Push to %s, or set the registry's external URL (hostname in "+
 			"harbor.yml) to %s", err, m[1], t.atAddress(m[1]), t.Host)
 	}
+
 	e, is := errors.AsType[*transport.Error](err)
 	if !is || !slices.ContainsFunc(e.Errors, isNameUnknown) {
 		return err

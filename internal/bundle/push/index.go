@@ -31,6 +31,7 @@ func tagEntries(ctx context.Context, puller *remote.Puller, tag name.Tag) ([]v1.
 		err := json.Unmarshal(found.Manifest, &index)
 		return index.Manifests, err
 	}
+
 	image, err := found.Image()
 	if err != nil {
 		return nil, err

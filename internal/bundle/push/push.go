@@ -103,6 +103,7 @@ func Bundles(ctx context.Context, store *bundle.Store, bundles []*bundle.Bundle,
 	if err != nil {
 		return err
 	}
+
 	for _, u := range uploads {
 		image, err := r.push(ctx, u)
 		if err != nil {
@@ -131,6 +132,7 @@ func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload
 			if p.Kind != bundle.Image || p.Test || strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
 				continue
 			}
+
 			i := slices.IndexFunc(list, func(u upload) bool { return u.source == p.Name })
 			if i < 0 {
 				_, within, _ := strings.Cut(p.Name, "/")
@@ -141,6 +143,7 @@ func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload
 				i = len(list)
 				list = append(list, upload{source: p.Name, tag: tag})
 			}
+
 			if err := list[i].add(store, b, p); err != nil {
 				return nil, fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", p.Name, store.Dir(),
 					err)
@@ -182,6 +185,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 			return pushed, err
 		}
 	}
+
 	existing, err := tagEntries(ctx, r.puller, u.tag)
 	// Earlier releases pushed only linux/amd64 and needed no permission to pull, so that push must still work.
 	pushed.Overwritten = Denied(err) && len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
@@ -193,6 +197,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	case err != nil:
 		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms: %w", err)
 	}
+
 	entries := merge(existing, u.entries)
 	var content remote.Taggable = u.images[0]
 	if len(entries) > 1 || u.mislabeled {
@@ -205,6 +210,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 		return pushed, err
 	}
 	pushed.Digest = digest.String()
+
 	for _, e := range entries {
 		pushed.Platforms = append(pushed.Platforms, platformOf(e))
 	}
@@ -239,6 +245,7 @@ func (t Target) connect() (*registry, error) {
 	if !t.PlainHTTP {
 		web.RegisterProtocol("http", noPlainHTTP{})
 	}
+
 	login := remote.WithAuthFromKeychain(authn.DefaultKeychain)
 	if t.Username != "" {
 		login = remote.WithAuth(&authn.Basic{Username: t.Username, Password: t.Password})

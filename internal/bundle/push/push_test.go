@@ -31,6 +31,7 @@ func TestPlainHTTPOnlyOnRequest(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer server.Close()
+
 	for _, plain := range []bool{false, true} {
 		to := Target{Host: server.Listener.Addr().String(), PlainHTTP: plain, Username: "me"}
 		tag, _ := to.tag("image:1")

@@ -66,6 +66,7 @@ func parseEntry(content []byte) (*entry, error) {
 	if e.ID == "" {
 		return nil, errors.New("the advisory has no ID")
 	}
+
 	for _, a := range e.Affected {
 		for _, r := range a.Ranges {
 			for _, event := range r.Events {

@@ -43,6 +43,7 @@ func Load(ctx context.Context, source string) (*Database, error) {
 	} else {
 		files, err = openLocal(source)
 	}
+
 	db := &Database{Source: source}
 	if err == nil {
 		err = db.read(files)
@@ -81,6 +82,7 @@ func (db *Database) read(files fs.FS) error {
 		if left < 0 {
 			return limited.TooLargeError{Limit: maxDatabase}
 		}
+
 		e, err := parseEntry(content)
 		if err != nil {
 			return fmt.Errorf("%q: %w", name, err)
@@ -92,6 +94,7 @@ func (db *Database) read(files fs.FS) error {
 			db.entries = append(db.entries, e)
 		}
 	}
+
 	db.Advisories = len(db.entries)
 	return nil
 }
@@ -111,6 +114,7 @@ func advisoryFiles(files fs.FS) ([]string, error) {
 	if len(index) > 0 {
 		return lists.Map(index, func(a Advisory) string { return "ID/" + a.ID + ".json" }), nil
 	}
+
 	for _, dir := range []string{"ID/", "data/osv/", "golang.org/x/vulndb@*/data/osv/", ""} {
 		if names, err := fs.Glob(files, dir+"GO-*.json"); err != nil || len(names) > 0 {
 			return names, err

@@ -23,6 +23,7 @@ func directoryOf(t *testing.T, contents map[string]string) string {
 	for name, content := range contents {
 		files[name] = &fstest.MapFile{Data: []byte(content)}
 	}
+
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	err := errors.Join(w.AddFS(files), w.Close())

@@ -31,6 +31,7 @@ func download(ctx context.Context, address string) (fs.FS, error) {
 	if u := request.URL; !strings.HasSuffix(u.Path, ".zip") {
 		u.Path = strings.TrimSuffix(u.Path, "/") + "/" + archiveName
 	}
+
 	response, err := (&http.Client{Timeout: 5 * time.Minute, CheckRedirect: checkRedirect}).Do(request)
 	if withURL, is := errors.AsType[*url.Error](err); is {
 		err = withURL.Err // the URL may contain a token
@@ -39,6 +40,7 @@ func download(ctx context.Context, address string) (fs.FS, error) {
 		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("HTTP %d %s", response.StatusCode, http.StatusText(response.StatusCode))
 	}

@@ -45,6 +45,7 @@ func TestRealAdvisoryMatchesABinaryUntilItIsFixed(t *testing.T) {
 	if db.Advisories < 4000 || db.Modified.Format(time.DateOnly) != "2026-11-05" {
 		t.Errorf("the database has %d advisories of %s", db.Advisories, db.Modified)
 	}
+
 	for requirement, affected := range map[string]bool{
 		"v0.3.7": true,
 		"v0.3.8": false,
@@ -55,6 +56,7 @@ func TestRealAdvisoryMatchesABinaryUntilItIsFixed(t *testing.T) {
 			"main.go": `package main; import "golang.org/x/text/language"
 func main() { language.ParseAcceptLanguage("en") }`,
 		})
+
 		runGo(t, dir, "build", "-mod=mod", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", "program")
 		binary, err := os.ReadFile(filepath.Join(dir, "program"))
 		if err != nil {
@@ -77,6 +79,7 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 	if err != nil || len(stored) == 0 {
 		t.Fatalf("the store has no usable bundle (%v); run make bundles", err)
 	}
+
 	contents, err := inventory.Read(t.Context(), store, stored[0])
 	if err != nil {
 		t.Fatal(err)
@@ -87,6 +90,7 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 			t.Errorf("the SBOM lacks %s (%v)", want, err)
 		}
 	}
+
 	result := load(t, realDatabase(t).Zip).Scan(contents)
 	for _, name := range strings.Fields("cni containerd coredns crictl etcd flannel kubernetes metrics-server runc") {
 		c, found := lists.Find(result.Components, func(c *Component) bool { return c.Name == name })
@@ -98,6 +102,7 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 		for m, binaries := range c.binaries {
 			recognized = recognized || (m.Own && len(binaries) > 0)
 		}
+
 		if !recognized || len(c.Unchecked) > 0 {
 			t.Errorf("%s: own module found in a binary: %t; unchecked: %q", name, recognized, c.Unchecked)
 		}

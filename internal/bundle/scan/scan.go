@@ -94,10 +94,12 @@ func groupByComponent(parts []inventory.Part) []*Component {
 		}
 		return c
 	}
+
 	for _, p := range parts {
 		if project, exists := p.Project(); exists {
 			component(inventory.Component{Name: p.Component, Version: p.Version}).addModule(project)
 		}
+
 		for _, b := range p.Binaries {
 			c := component(p.ComponentOf(b))
 			modules := c.Modules(b)
@@ -129,6 +131,7 @@ func (c *Component) match(byModule map[string][]*entry, platform string) {
 			}
 		}
 	}
+
 	for e, modules := range matches {
 		slices.SortFunc(modules,
 			func(a, b Match) int { return cmp.Or(cmp.Compare(a.Path, b.Path), semver.Compare(a.Version, b.Version)) })

@@ -63,6 +63,7 @@ These commands require root and a few Debian packages. "kubewright machines up" 
 			return nil
 		},
 	}
+
 	p := c.PersistentFlags()
 	p.StringVar(&f.set, "set", DefaultSet(), "name of the machine set")
 	p.StringVar(&f.cacheDir, "cache-dir", machines.DefaultCacheDir,
@@ -155,6 +156,7 @@ func (f *setFlags) show(c *cobra.Command, set Set) error {
 			Machines   []machines.Status `json:"machines"`
 		}{set.Name(), set.SSHConfig(), set.KnownHosts(), set.IdentityFile(), list})
 	}
+
 	if len(list) == 0 {
 		fmt.Fprintf(c.OutOrStdout(), "No machines in set %s.\n", set.Name())
 		return nil

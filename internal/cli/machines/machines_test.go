@@ -15,6 +15,7 @@ func TestRates(t *testing.T) {
 			t.Errorf("%s: %d, %v, want %d", in, v, err, want)
 		}
 	}
+
 	for _, in := range []string{"", "10", "mbit", "-1mbit", "0mbit", "10mb", "NaNmbit", "infgbit", "101gbit"} {
 		var v rateValue
 		if err := v.Set(in); err == nil {
@@ -27,6 +28,7 @@ func FuzzRates(f *testing.F) {
 	for _, s := range []string{"10mbit", "none", "1e3kbit", "0x1p4mbit"} {
 		f.Add(s)
 	}
+
 	f.Fuzz(func(t *testing.T, s string) {
 		var v rateValue
 		if err := v.Set(s); err != nil {
@@ -35,6 +37,7 @@ func FuzzRates(f *testing.F) {
 		if v < 0 || v > 100e9 {
 			t.Errorf("%q was accepted as %d", s, v)
 		}
+
 		var again rateValue
 		if v >= 1e3 {
 			if err := again.Set(v.text()); err != nil {
@@ -69,6 +72,7 @@ func TestMachinesTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := `NAME   STATE     ADDRESS      CPUS   MEMORY   DISK         LINK
 m1     running   invalid IP   2      4G       12M of 20G   10mbit, cut from m2, cut from everybody
 m2     stopped   invalid IP   all    all      0 of 1G      

@@ -17,6 +17,7 @@ func newRestart(f *setFlags) *cobra.Command {
 			return f.run(c, func(set Set) error { return set.Restart(c.Context(), patience, names...) })
 		},
 	}
+
 	patienceFlag(c, &patience)
 	namesOrAll(c)
 	return c

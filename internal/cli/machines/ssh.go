@@ -35,11 +35,13 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 			} else if err != nil {
 				return cmdline.Usage(err)
 			}
+
 			set, err := f.open(c)
 			if err != nil {
 				return err
 			}
 			defer set.Close()
+
 			list, err := set.List()
 			if err != nil {
 				return err
@@ -53,6 +55,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 				return fmt.Errorf("machine %s is %s; to start it, run: kubewright machines start %s%s", name,
 					list[i].State, name, f.setFlag())
 			}
+
 			// Do not use the command's context: Ctrl-C is meant for ssh, which forwards it to the machine.
 			ssh := exec.Command("ssh", append([]string{"-F", set.SSHConfig(), "-l", login, name}, args...)...)
 			ssh.Stdin, ssh.Stdout, ssh.Stderr = os.Stdin, c.OutOrStdout(), c.ErrOrStderr()
@@ -63,6 +66,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 			return err
 		},
 	}
+
 	c.Flags().StringVarP(&login, "login", "l", "root", "log in as root, admin or ops")
 	c.Flags().SetInterspersed(false)
 	return c

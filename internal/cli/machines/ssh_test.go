@@ -23,6 +23,7 @@ func TestFlagsAfterName(t *testing.T) {
 			t.Errorf("%s: set %q, %q, %v", c.args, *set, rest, err)
 		}
 	}
+
 	if _, err := flagsAfterName(pflag.NewFlagSet("ssh", pflag.ContinueOnError),
 		[]string{"--no-such", "x"}); err == nil {
 		t.Error("an unknown flag was accepted as a command")

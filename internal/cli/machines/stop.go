@@ -17,6 +17,7 @@ func newStop(f *setFlags) *cobra.Command {
 			return f.run(c, func(set Set) error { return set.Stop(c.Context(), patience, names...) })
 		},
 	}
+
 	patienceFlag(c, &patience)
 	namesOrAll(c)
 	return c

@@ -34,10 +34,12 @@ sources, and elsewhere from ftp.debian.org.`,
 			if c.Flags().Changed("ip-family") {
 				o.IPFamily = machines.IPFamily(family)
 			}
+
 			return f.run(c, func(set Set) error {
 				if err := set.Up(c.Context(), o); err != nil {
 					return err
 				}
+
 				if f.output == "text" {
 					if err := f.show(c, set); err != nil {
 						return err
@@ -51,6 +53,7 @@ sources, and elsewhere from ftp.debian.org.`,
 			})
 		},
 	}
+
 	c.Flags().IntVar(&o.Count, "count", 3, "number of machines, 1 to 100")
 	c.Flags().StringVar(&o.NamePrefix, "name-prefix", "m", "prefix of the machine names, which are numbered from 1")
 	c.Flags().Float64Var(&o.CPUs, "cpus", o.CPUs, "CPU limit for each machine; 0 means no limit")

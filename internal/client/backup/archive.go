@@ -78,6 +78,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		return err
 	}
 	defer func() { _ = compressed.Close() }() // closing twice is harmless
+
 	archive := tar.NewWriter(compressed)
 	about, err := json.Marshal(info)
 	if err != nil {
@@ -87,6 +88,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		return errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)),
 			ModTime: info.Time}), second(archive.Write(content)))
 	}
+
 	signed := sha256.New()
 	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: about}}, files...) {
 		name := f.Path
@@ -98,6 +100,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 			return err
 		}
 	}
+
 	if key != nil {
 		if err := add(signatureEntry, 0o600, key.sign(forFiles, signed.Sum(nil))); err != nil {
 			return err
@@ -107,6 +110,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		ModTime: info.Time}); err != nil {
 		return err
 	}
+
 	var check etcd.SnapshotCheck
 	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&check, signed))); err != nil {
 		return err
@@ -117,6 +121,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 	if err := archive.Close(); err != nil {
 		return err
 	}
+
 	if key != nil {
 		if _, err := compressed.Write(key.sign(forSnapshot, signed.Sum(nil))); err != nil {
 			return err
@@ -170,6 +175,7 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		zstd.WithDecoderMaxWindow(8<<20)); err != nil {
 		return nil, damaged(err)
 	}
+
 	a.tar = tar.NewReader(a.compressed)
 	if err := a.readFiles(); err != nil {
 		a.Close()
@@ -221,6 +227,7 @@ func (a *Archive) readFiles() error {
 			a.State = h.Size
 			return nil
 		}
+
 		content, err := io.ReadAll(io.LimitReader(a.tar, maxFile+1))
 		if err != nil {
 			return err
@@ -228,6 +235,7 @@ func (a *Archive) readFiles() error {
 		if len(content) > maxFile {
 			return fmt.Errorf("%s exceeds the size limit for a file in a backup", h.Name)
 		}
+
 		total += len(h.Name) + len(content)
 		if total > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
@@ -236,6 +244,7 @@ func (a *Archive) readFiles() error {
 			a.signature = content
 			continue
 		}
+
 		hashEntry(a.signed, h.Name, h.Mode, content)
 		if at, is := strings.CutPrefix(h.Name, filesEntry); is && path.IsAbs(at) && path.Clean(at) == at {
 			a.Files[at] = File{Path: at, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
@@ -270,6 +279,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 	if _, err := a.tar.Next(); !errors.Is(err, io.EOF) {
 		return damaged(errors.Join(err, errors.New("unexpected data after the etcd snapshot")))
 	}
+
 	if a.Signer != "" {
 		signature := make([]byte, ed25519.SignatureSize)
 		if _, err := io.ReadFull(a.compressed, signature); err != nil {
@@ -279,6 +289,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 			return errSignature
 		}
 	}
+
 	// Read to the end of both streams, because truncation is only detected there.
 	for _, r := range []io.Reader{a.compressed, a.encrypted} {
 		if _, err := io.Copy(io.Discard, r); err != nil {

@@ -72,6 +72,7 @@ func TestArchive(t *testing.T) {
 	if bytes.Contains(content, []byte("secret")) {
 		t.Error("the backup contains a secret in plain text")
 	}
+
 	for _, k := range []age.Identity{cluster, person} {
 		a, got, err := read(content, k)
 		if err != nil || !bytes.Equal(got, state) || a.Name != info.Name || !a.Time.Equal(info.Time) ||
@@ -84,6 +85,7 @@ func TestArchive(t *testing.T) {
 			}
 		}
 	}
+
 	key, err := FileKey(bytes.NewReader(content), person)
 	if err != nil {
 		t.Fatal(err)

@@ -59,16 +59,19 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 		return Difference{}, err
 	}
 	defer func() { _ = f.Close() }()
+
 	a, err := Open(f, age.NewInjectedFileKeyIdentity(key))
 	if err != nil {
 		return Difference{}, err
 	}
 	defer a.Close()
+
 	past, err := startEtcd(ctx, a, h.Directory, func(string, ...any) {})
 	if err != nil {
 		return Difference{}, err
 	}
 	defer past.Close()
+
 	members, _ := h.Etcd.members(ctx, config)
 	if len(members) == 0 {
 		return Difference{}, errors.New("no etcd member is reachable")
@@ -84,12 +87,14 @@ func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Differen
 	defer stopThen()
 	nextNow, stopNow := iter.Pull2(now)
 	defer stopNow()
+
 	was, err, moreThen := nextThen()
 	is, failed, moreNow := nextNow()
 	for moreThen || moreNow {
 		if err := errors.Join(err, failed); err != nil {
 			return d, err
 		}
+
 		switch order := strings.Compare(was.Name, is.Name); {
 		case !moreNow || (moreThen && order < 0):
 			d.Back.add(was.Name)
@@ -105,6 +110,7 @@ func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Differen
 			is, failed, moreNow = nextNow()
 		}
 	}
+
 	d.Lost.sort()
 	d.Back.sort()
 	return d, nil

@@ -33,6 +33,7 @@ func TestCompareKeys(t *testing.T) {
 		!slices.Equal(d.Back.Named, []string{"Namespace old"}) {
 		t.Errorf("compareKeys returned %+v, %v", d, err)
 	}
+
 	broken := errors.New("the member went away")
 	if _, err := compareKeys(then, func(yield func(etcd.Key, error) bool) { yield(etcd.Key{}, broken) },
 		10); !errors.Is(err, broken) {
@@ -56,6 +57,7 @@ func TestCompareKeysAtRandom(t *testing.T) {
 			if is {
 				now = append(now, k)
 			}
+
 			switch {
 			case was && is && k.Revision > 10:
 				want.Changed++
@@ -65,6 +67,7 @@ func TestCompareKeysAtRandom(t *testing.T) {
 				want.Lost.Count++
 			}
 		}
+
 		if got, err := compareKeys(keysOf(then...), keysOf(now...), 10); err != nil || got.Changed != want.Changed ||
 			got.Lost.Count != want.Lost.Count || got.Back.Count != want.Back.Count {
 			t.Fatalf("seed %d: %+v, %v; want %+v", seed, got, err, want)

@@ -32,6 +32,7 @@ func (d Directory) List(context.Context) ([]Info, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var all []Info
 	for _, e := range entries {
 		name, is := strings.CutSuffix(e.Name(), InfoSuffix)
@@ -45,6 +46,7 @@ func (d Directory) List(context.Context) ([]Info, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if i, ok := ParseInfo(name, content); ok {
 			all = append(all, i)
 		}
@@ -71,6 +73,7 @@ func (d Directory) create() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, path := range left {
 		if err := os.RemoveAll(path); err != nil {
 			return nil, err

@@ -37,6 +37,7 @@ func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 		return nil, fmt.Errorf("cannot tell which backups belong to this cluster: %s is missing or unreadable; copy "+
 			"it from another host of the cluster", h.IdentityFile)
 	}
+
 	trust, err := h.trust()
 	if err != nil {
 		return nil, err
@@ -45,6 +46,7 @@ func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.DeleteFunc(h.ownBackups(all), func(i Info) bool {
 		verdict := trust.Verify(i)
 		if verdict == Invalid {
@@ -62,6 +64,7 @@ func (h Host) noteTest(ctx context.Context, s Store, i Info, test Test) error {
 		return err
 	}
 	verdict := Trust{Signers: []Signer{key.Signer()}}.Verify(i)
+
 	// JSON replaces invalid UTF-8, which would break the signature.
 	test.Failed = strings.ToValidUTF8(test.Failed, "?")
 	i.Test = &test

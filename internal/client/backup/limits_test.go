@@ -46,6 +46,7 @@ func TestS3ListsOnlyMetadataThatMatchesItsObject(t *testing.T) {
 		_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", list)
 	}))
 	defer server.Close()
+
 	all, err := storeAt(t, server).List(t.Context())
 	if err != nil || len(all) != 1 || all[0].Name != testName {
 		t.Errorf("List returns %+v, %v", all, err)

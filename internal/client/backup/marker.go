@@ -26,6 +26,7 @@ const markerTimeout = 5 * time.Second
 func (s Settings) writeMarker(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
+
 	kubeconfig, err := limited.ReadFile(s.Kubeconfig, limited.Settings)
 	if err != nil {
 		return ""
@@ -35,6 +36,7 @@ func (s Settings) writeMarker(ctx context.Context) string {
 		return ""
 	}
 	defer c.Close()
+
 	marker := MarkerSecret()
 	value := rand.Text()
 	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{

@@ -40,6 +40,7 @@ func startMinIO(t *testing.T) S3 {
 		"MINIO_SITE_REGION=" + s.Region, "MINIO_UPDATE=off", "MINIO_BROWSER=off"}
 	server.Stdout = t.Output()
 	server.Stderr = t.Output()
+
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -54,6 +55,7 @@ func startMinIO(t *testing.T) S3 {
 		}); err != nil {
 		t.Fatalf("creating the bucket: %v", last)
 	}
+
 	if err := s.withClient(t.Context(), func(c *s3Client) error {
 		return c.api.SetObjectLockConfig(t.Context(), s.Bucket, new(minio.Compliance), new(uint(1)), new(minio.Days))
 	}); err != nil {
@@ -72,6 +74,7 @@ func TestMinIO(t *testing.T) {
 			t.Errorf("got %+v, %v", result, err)
 		}
 	})
+
 	t.Run("temporary credentials that cannot delete", func(t *testing.T) {
 		role := credentials.STSAssumeRole{Client: noError(s.transport()).client, STSEndpoint: s.Endpoint,
 			Options: credentials.STSAssumeRoleOptions{AccessKey: s.AccessKey, SecretKey: s.SecretKey,
@@ -86,10 +89,12 @@ func TestMinIO(t *testing.T) {
 		if all, err := temporary.List(t.Context()); err != nil || len(all) != 0 {
 			t.Errorf("with a leftover test object, List returned %+v, %v", all, err)
 		}
+
 		temporary.SessionToken = ""
 		_, err := temporary.Probe(t.Context())
 		wantError(t, err, "session token")
 	})
+
 	t.Run("mistakes", func(t *testing.T) {
 		for want, change := range map[string]func(*S3){
 			"set region: eu":              func(s *S3) { s.Region = "us-east-1" },
@@ -108,6 +113,7 @@ func TestMinIO(t *testing.T) {
 func storeAndDelete(t *testing.T, s S3, size int64) {
 	file := noError(os.Create(filepath.Join(t.TempDir(), "backup")))
 	defer func() { _ = file.Close() }()
+
 	sent := sha256.New()
 	received := sha256.New()
 	noError(io.CopyN(io.MultiWriter(file, sent), rand.Reader, size))
@@ -116,6 +122,7 @@ func storeAndDelete(t *testing.T, s S3, size int64) {
 	if err := s.Put(t.Context(), Info{Format: Format, Name: testName, Size: size}, file); err != nil {
 		t.Fatal(err)
 	}
+
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > partSize/8 {
 		t.Errorf("the upload allocated %d bytes", allocated)
@@ -123,11 +130,13 @@ func storeAndDelete(t *testing.T, s S3, size int64) {
 	if all, err := s.List(t.Context()); err != nil || len(all) != 1 || all[0].Size != size {
 		t.Fatalf("List returned %+v, %v", all, err)
 	}
+
 	body := noError(s.Open(t.Context(), testName))
 	defer func() { _ = body.Close() }()
 	if _, err := io.Copy(received, body); err != nil || !bytes.Equal(received.Sum(nil), sent.Sum(nil)) {
 		t.Errorf("the download differs from the upload: %v", err)
 	}
+
 	if err := s.withClient(t.Context(), func(c *s3Client) error {
 		_, _, err := c.api.GetObjectRetention(t.Context(), s.Bucket, s.key(testName, backupSuffix), "")
 		return err
@@ -137,6 +146,7 @@ func storeAndDelete(t *testing.T, s S3, size int64) {
 	if err := s.Delete(t.Context(), testName); err != nil {
 		t.Fatal(err)
 	}
+
 	if all, err := s.List(t.Context()); err != nil || len(all) != 0 {
 		t.Errorf("after Delete, List returned %+v, %v", all, err)
 	}

@@ -52,6 +52,7 @@ func startOpened(ctx context.Context, a *Archive, within string, say func(string
 	if err != nil {
 		return nil, err
 	}
+
 	say("starting an API server")
 	if err := p.serve(ctx, a); err != nil {
 		p.Close()
@@ -71,6 +72,7 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 	if err := sweep(within); err != nil {
 		return nil, err
 	}
+
 	p := &Opened{exited: make(chan error, 2)}
 	if p.dir, err = os.MkdirTemp(within, pastDir); err != nil {
 		return nil, err
@@ -86,6 +88,7 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 			p.Close()
 		}
 	}()
+
 	say("restoring the etcd snapshot")
 	ports, err := freePorts(2)
 	if err != nil {
@@ -96,6 +99,7 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 	if err := p.restoreState(ctx, a, peer); err != nil {
 		return nil, err
 	}
+
 	_, c, err := p.certify("etcd", "past")
 	if err != nil {
 		return nil, err
@@ -104,6 +108,7 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 	if p.etcd, err = c.config(); err != nil {
 		return nil, err
 	}
+
 	if err := p.start("etcd",
 		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(2*a.State+1<<30, 10),
 		"--log-level=warn",
@@ -115,6 +120,7 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 	); err != nil {
 		return nil, err
 	}
+
 	return p, p.await(ctx, "etcd", func(ctx context.Context) error {
 		found := etcd.QueryServer(ctx, p.etcd, p.etcdURL, strings.TrimSuffix(registry, "/"))
 		if found.Unhealthy != "" {
@@ -131,11 +137,13 @@ func (p *Opened) await(ctx context.Context, name string, answers func(ctx contex
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		err := answers(limited)
 		if err == nil {
 			return nil
 		}
+
 		select {
 		case why := <-p.exited:
 			return why
@@ -155,6 +163,7 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 	if err != nil {
 		return err
 	}
+
 	credentials, c, err := p.certify("kube-apiserver", "kubewright-past", "system:masters")
 	if err != nil {
 		return err
@@ -163,6 +172,7 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 	if err != nil {
 		return err
 	}
+
 	flags := []string{
 		"--bind-address=127.0.0.1", "--secure-port=" + ports[0], "--endpoint-reconciler-type=none",
 		"--watch-cache=false", "--authorization-mode=RBAC",
@@ -172,6 +182,7 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 		"--client-ca-file=" + c.ca, "--tls-cert-file=" + c.certificate, "--tls-private-key-file=" + c.key,
 		"--service-account-issuer=https://kubernetes.default.svc",
 	}
+
 	if a.Services != "" {
 		flags = append(flags, "--service-cluster-ip-range="+a.Services)
 	}
@@ -183,6 +194,7 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 	if err := p.start("kube-apiserver", append(flags, keyFlags...)...); err != nil {
 		return err
 	}
+
 	return p.await(ctx, "API server", func(ctx context.Context) (err error) {
 		p.client, err = kube.Open(ctx, p.Kubeconfig, []string{p.Server})
 		return err

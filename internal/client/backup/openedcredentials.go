@@ -51,6 +51,7 @@ func newCredentials(now time.Time, user string, groups ...string) (Credentials, 
 	if err != nil {
 		return Credentials{}, err
 	}
+
 	certificate, err := pki.Sign(ca, pki.Request{
 		CommonName: user, Organizations: groups, Server: true, Client: true, DNSNames: []string{"localhost"},
 		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Algorithm: pki.ECDSAP256, Validity: pastValidity,
@@ -89,6 +90,7 @@ func (p *Opened) writeAPIServerKeys(a *Archive) ([]string, error) {
 	if err == nil {
 		err = p.writeFile(signingKey, key)
 	}
+
 	flags := []string{"--service-account-key-file=" + signingKey, "--service-account-signing-key-file=" + signingKey}
 	if f, ok := a.Files[a.Keys.Encryption]; ok {
 		err = errors.Join(err, p.writeFile(encryption, f.Content))

@@ -25,6 +25,7 @@ func archiveWithKeys(t *testing.T) *Archive {
 		a.Files["/pki/"+name+".crt"] = File{Content: ca.Certificate}
 		a.Files["/pki/"+name+".key"] = File{Content: ca.Key}
 	}
+
 	private, public, err := pki.NewServiceAccount(pki.ECDSAP256)
 	if err != nil {
 		t.Fatal(err)
@@ -41,10 +42,12 @@ func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	other, _, err := p.certify("other", "user")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if why := pki.Invalid(own.Certificate, own.Key, own.CA, "user", time.Now()); why != "" {
 		t.Errorf("the certificate is invalid for its own CA: %s", why)
 	}
@@ -54,10 +57,12 @@ func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 	if _, err := p.writeAPIServerKeys(a); err != nil {
 		t.Fatal(err)
 	}
+
 	written, err := filepath.Glob(filepath.Join(p.dir, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range written {
 		content, err := os.ReadFile(name)
 		if err != nil {
@@ -87,6 +92,7 @@ func TestOpeningChecksTheKeysOfTheBackup(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", c.file, err, c.want)
 		}
 	}
+
 	a := archiveWithKeys(t)
 	if err := a.checkCA(pki.Kubernetes, time.Now()); err != nil {
 		t.Error(err)

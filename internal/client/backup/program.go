@@ -86,6 +86,7 @@ func (p *Opened) start(name string, args ...string) error {
 	if err != nil {
 		return output.explain(name, err)
 	}
+
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // best effort
 	running := &program{cmd: c, done: make(chan struct{})}
 	p.processes = append(p.processes, running)

@@ -30,6 +30,7 @@ func TestMissingProgramIsInconclusive(t *testing.T) {
 		if served == nil {
 			served = p.Wait(t.Context())
 		}
+
 		for _, err := range []error{served, runProgram(t.Context(), dir, name)} {
 			if err == nil || errors.As(err, &inconclusiveError{}) != want {
 				t.Errorf("with the script %q: %v; want inconclusive: %v", script, err, want)
@@ -45,6 +46,7 @@ func TestServerOutlivesTheThreadOfItsCaller(t *testing.T) {
 	if err := os.WriteFile(dir+"/etcd", []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	p := &Opened{dir: dir, exited: make(chan error, 1)}
 	started := make(chan error)
 	var startAndEndThread func()
@@ -59,6 +61,7 @@ func TestServerOutlivesTheThreadOfItsCaller(t *testing.T) {
 		started <- p.start(noError(filepath.Rel(programDir, dir+"/etcd")),
 			fmt.Sprintf("/proc/%d/task/%d", unix.Getpid(), unix.Gettid()))
 	}
+
 	go startAndEndThread()
 	if err := <-started; err != nil {
 		t.Fatal(err)

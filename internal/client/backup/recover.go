@@ -46,6 +46,7 @@ func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made [
 		return nil, err
 	}
 	defer past.Close()
+
 	then := filepath.Join(past.dir, "kubeconfig")
 	if err := os.WriteFile(then, past.Kubeconfig, 0o600); err != nil {
 		return nil, err
@@ -55,6 +56,7 @@ func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made [
 	if err != nil {
 		return nil, err
 	}
+
 	var failed []error
 	for _, item := range items {
 		object := item.GetKind() + " " + strings.TrimPrefix(item.GetNamespace()+"/"+item.GetName(), "/")
@@ -62,6 +64,7 @@ func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made [
 		if err != nil {
 			return made, err
 		}
+
 		_, err = kubectl(ctx, past.dir, h.Kubeconfig, text, "create", "-f", "-")
 		if err != nil && w.isNamespace() && strings.Contains(err.Error(), "AlreadyExists") {
 			continue
@@ -96,6 +99,7 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 		if err != nil {
 			return nil, err
 		}
+
 		var list unstructured.UnstructuredList
 		if err := json.Unmarshal(text, &list); err != nil {
 			return nil, err
@@ -106,6 +110,7 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 		var one unstructured.Unstructured
 		return []unstructured.Unstructured{one}, json.Unmarshal(text, &one.Object)
 	}
+
 	if !w.isNamespace() {
 		args := []string{w.Kind, w.Name}
 		if w.Namespace != "" {
@@ -117,6 +122,7 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 	if err != nil {
 		return nil, err
 	}
+
 	// Aggregated APIs are unavailable in the temporary cluster, so kubectl may fail after listing all other resources.
 	kinds, err := kubectl(ctx, p.dir, kubeconfig, nil, "api-resources", "--namespaced", "--verbs=list,create",
 		"--output=name")
@@ -129,6 +135,7 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 	if err != nil {
 		return nil, err
 	}
+
 	for _, item := range within {
 		if !isRegenerated(item) {
 			items = append(items, item)

@@ -42,6 +42,7 @@ func (h Host) Test(ctx context.Context, all bool) error {
 			tested = tested || found
 			failed = append(failed, err)
 		}
+
 		if err := errors.Join(failed...); err != nil || tested || !all {
 			return err
 		}
@@ -83,12 +84,14 @@ func (h Host) testNewest(ctx context.Context, p namedStore, always bool) (tested
 	if err != nil {
 		return false, err
 	}
+
 	now := time.Now()
 	for _, i := range found {
 		if !always && i.Good() && now.Sub(i.Test.Time) < testEvery {
 			return false, nil
 		}
 	}
+
 	if len(found) == 0 {
 		return false, nil
 	}
@@ -103,6 +106,7 @@ func (h Host) testOne(ctx context.Context, p namedStore, i Info) error {
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted test is inconclusive
 	}
+
 	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host, Objects: int(objects)}
 	var noted error
 	if errors.As(err, &inconclusiveError{}) {
@@ -125,6 +129,7 @@ func (h Host) testRestore(ctx context.Context, p namedStore, i Info) (objects in
 		return 0, err
 	}
 	defer past.Close()
+
 	if i.Marker == "" {
 		return past.Objects, nil // the API server was unavailable during the backup
 	}
@@ -144,10 +149,12 @@ func (h Host) findBackup(ctx context.Context, store, name string) (namedStore, I
 	if err != nil {
 		return namedStore{}, Info{}, err
 	}
+
 	for _, p := range h.stores() {
 		if p.name != store {
 			continue
 		}
+
 		all, err := p.List(ctx)
 		if err != nil {
 			return p, Info{}, err
@@ -203,11 +210,13 @@ func (h Host) startOpened(ctx context.Context, p namedStore, i Info) (*Opened, e
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := p.Open(ctx, i.Name)
 	if err != nil {
 		return nil, inconclusiveError{err}
 	}
 	defer func() { _ = r.Close() }()
+
 	download := &failureTracker{from: r}
 	past, err := func() (*Opened, error) {
 		a, err := Open(download, own)
@@ -215,6 +224,7 @@ func (h Host) startOpened(ctx context.Context, p namedStore, i Info) (*Opened, e
 			return nil, err
 		}
 		defer a.Close()
+
 		warning, err := trust.CheckListed(a, i)
 		if err != nil {
 			return nil, err

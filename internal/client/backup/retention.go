@@ -34,12 +34,14 @@ func (r Retention) Expired(all []Info) []Info {
 			}
 		}
 	}
+
 	any := func(Info) bool { return true }
 	each := func(i Info) string { return i.Name }
 	of(r.Hourly, any, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
 	of(r.Daily, any, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
 	of(r.Weekly, any, func(i Info) string { year, week := i.Time.UTC().ISOWeek(); return fmt.Sprint(year, week) })
 	of(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, each)
+
 	// A script that retries a failing removal must not push out the user's backups.
 	of(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, each)
 	of(1, any, each)
@@ -61,11 +63,13 @@ func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
 			unsigned = append(unsigned, i)
 		}
 	}
+
 	expired := r.Expired(signed)
 	together := 1
 	if local {
 		together = max(1, len(unsigned))
 	}
+
 	for group := range slices.Chunk(unsigned, together) {
 		expired = append(expired, slices.DeleteFunc(r.Expired(slices.Concat(signed, group)),
 			func(i Info) bool { return i.Signer != "" })...)

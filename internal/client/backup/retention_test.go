@@ -25,6 +25,7 @@ func TestRetention(t *testing.T) {
 			if r.IntN(4) == 0 {
 				i.Test = &Test{Failed: []string{"", "it is damaged"}[r.IntN(2)]}
 			}
+
 			all = append(all, i)
 			kept = append(kept, i)
 			gone := keep.Expired(kept)
@@ -38,9 +39,11 @@ func TestRetention(t *testing.T) {
 					}
 				}
 			}
+
 			if len(newestGood(all)) > 0 && len(newestGood(kept)) == 0 {
 				t.Fatalf("seed %d, backup %d: no successfully tested backup is left", seed, n)
 			}
+
 			if right {
 				if p := missing(keep, all, kept); p != "" {
 					t.Fatalf("seed %d, backup %d, %+v: %s", seed, n, keep, p)
@@ -50,6 +53,7 @@ func TestRetention(t *testing.T) {
 				t.Fatalf("seed %d, backup %d: a second pass also expires %v", seed, n, again)
 			}
 		}
+
 		if most := keep.Hourly + keep.Daily + keep.Weekly + manualBackupsKept + 2; len(kept) > most {
 			t.Errorf("seed %d: %d backups are kept, want at most %d", seed, len(kept), most)
 		}
@@ -85,6 +89,7 @@ func missing(r Retention, all, kept []Info) string {
 			}
 			newest[p] = i
 		}
+
 		for _, p := range periods[max(0, len(periods)-rule.n):] {
 			if !has(kept, newest[p]) {
 				return fmt.Sprintf("the newest backup of %s was deleted", p)

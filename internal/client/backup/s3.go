@@ -53,6 +53,7 @@ func (s S3) List(ctx context.Context) (all []Info, err error) {
 		if err != nil {
 			return err
 		}
+
 		names = slices.DeleteFunc(names, func(name string) bool { return !IsInfo(name) })
 		found := make([]Info, len(names))
 		reading, ctx := errgroup.WithContext(ctx)
@@ -68,6 +69,7 @@ func (s S3) List(ctx context.Context) (all []Info, err error) {
 				return err
 			})
 		}
+
 		if err := reading.Wait(); err != nil {
 			return err
 		}

@@ -120,6 +120,7 @@ func TestStoreAddresses(t *testing.T) {
 			}
 			_, _ = io.WriteString(w, emptyListing)
 		})
+
 		if _, err := s.List(t.Context()); err != nil || !slices.Equal(got, []string{want}) {
 			t.Errorf("got requests to %q and %v, want %s", got, err, want)
 		}
@@ -136,6 +137,7 @@ func TestStoreErrors(t *testing.T) {
 			_, _ = io.WriteString(w, body)
 		}
 	}
+
 	for _, c := range []struct {
 		respond  http.HandlerFunc
 		requests int
@@ -199,6 +201,7 @@ func TestLargeDownloadFollowsARedirect(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = body.Close() }()
+
 	if n, err := io.Copy(io.Discard, body); err != nil || n != maxResponse+1 {
 		t.Errorf("read %d bytes: %v", n, err)
 	}
@@ -228,6 +231,7 @@ func TestStoreProxy(t *testing.T) {
 			_, _ = io.WriteString(w, emptyListing)
 		}
 	})
+
 	for _, c := range []struct{ endpoint, login, want string }{
 		{"http://s3.test", "me:hunter2%40", ""},
 		{"http://s3.test", "me:hunter2", "through the proxy " + addressOf(proxy) + "): the proxy requires"},
@@ -270,6 +274,7 @@ func TestInstanceRole(t *testing.T) {
 		"AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
 		t.Setenv(name, "")
 	}
+
 	t.Setenv("AWS_ACCESS_KEY_ID", "environment")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "environment")
 	for name, c := range map[string]struct {
@@ -299,6 +304,7 @@ func TestInstanceRole(t *testing.T) {
 				}
 				_, _ = io.WriteString(w, emptyListing)
 			})
+
 			s := testStore(onlyTo(t, addressOf(proxy), addressOf(metadata)))
 			s.Endpoint = "http://s3.test"
 			s.Proxy = proxy.URL

@@ -32,10 +32,12 @@ func (s S3) withClient(ctx context.Context, use func(*s3Client) error) error {
 		return s.explain(err)
 	}
 	defer transport.client.CloseIdleConnections()
+
 	endpoint, err := url.Parse(s.endpoint())
 	if err != nil {
 		return s.explain(err)
 	}
+
 	keys, err := s.credentials(ctx)
 	if err != nil {
 		return s.explain(err)
@@ -44,6 +46,7 @@ func (s S3) withClient(ctx context.Context, use func(*s3Client) error) error {
 	if s.VirtualHost {
 		lookup = minio.BucketLookupDNS
 	}
+
 	// The function retry replaces minio-go's retries, which do not cover a response that breaks off.
 	api, err := minio.NewCore(placeholderHost, &minio.Options{Secure: endpoint.Scheme == "https", Region: s.Region,
 		Creds: placeholderKeys(), BucketLookup: lookup, MaxRetries: 1,
@@ -84,6 +87,7 @@ func (c *s3Client) list(ctx context.Context) (names []string, err error) {
 	if c.store.Prefix != "" {
 		options.Prefix = path.Clean(c.store.Prefix) + "/"
 	}
+
 	err = retry(ctx, func() error {
 		names = nil
 		for object := range c.api.ListObjectsIter(ctx, c.store.Bucket, options) {

@@ -40,6 +40,7 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.fault(s, w, r) {
 		return
 	}
+
 	w.Header().Set("Last-Modified", lastModified)
 	key := strings.TrimPrefix(r.URL.Path, "/bucket/")
 	query := r.URL.Query()
@@ -112,6 +113,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 			return true
 		}
 	}
+
 	failure := func(code string) string { return fmt.Sprintf("  \n<Error><Code>%s</Code></Error>", code) }
 	const small, large = 100, partSize + 1
 	for name, c := range map[string]struct {

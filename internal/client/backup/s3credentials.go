@@ -45,6 +45,7 @@ func (s S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 	if !s.InstanceRole {
 		return credentials.NewStaticV4(s.AccessKey, s.SecretKey, s.SessionToken), nil
 	}
+
 	address := cmp.Or(s.network.metadata, credentials.DefaultIAMRoleEndpoint)
 	direct := s.network.roundTripper(&http.Transport{Proxy: nil, DisableKeepAlives: true})
 	role := credentials.New(&credentials.IAM{Endpoint: address,

@@ -155,6 +155,7 @@ func (s S3) advice(err error) string {
 		(r.StatusCode == http.StatusMovedPermanently || r.StatusCode == http.StatusBadRequest):
 		return fmt.Sprintf("the bucket is in region %s, not %s: set region: %[1]s", s.printable(r.Region), s.Region)
 	}
+
 	switch r.Code {
 	case "RequestTimeTooSkewed":
 		return "the clocks of this machine and the store differ by more than 15 minutes: correct the wrong one"

@@ -30,12 +30,14 @@ func (s S3) Probe(ctx context.Context) (result ProbeResult, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTime,
 		fmt.Errorf("no response within %v: check endpoint and firewalls, or set proxy", probeTime))
 	defer cancel()
+
 	err = s.withClient(ctx, func(c *s3Client) error {
 		if _, err := c.list(ctx); err != nil {
 			return fmt.Errorf("listing objects: %w", timeoutOr(ctx, err))
 		}
 		key := s.key(probePrefix+rand.Text(), "")
 		failure := c.writeAndRead(ctx, key)
+
 		// Even a failed write may have taken effect.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 		defer cancel()

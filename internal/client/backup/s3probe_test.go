@@ -39,6 +39,7 @@ func TestProbe(t *testing.T) {
 					if key == "" {
 						step = "LIST"
 					}
+
 					switch step {
 					case c.step:
 						c.fault(w, r)

@@ -59,6 +59,7 @@ func (s S3) transport() (s3Transport, error) {
 		}
 		t.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
+
 	if s.Proxy != "" {
 		proxy, err := url.Parse(s.Proxy)
 		if err != nil {
@@ -66,6 +67,7 @@ func (s S3) transport() (s3Transport, error) {
 		}
 		t.Proxy = http.ProxyURL(proxy)
 	}
+
 	t.OnProxyConnectResponse = func(_ context.Context, _ *url.URL, _ *http.Request, r *http.Response) error {
 		if r.StatusCode != http.StatusOK {
 			return proxyError(r.StatusCode)
@@ -94,6 +96,7 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		watch.stop(nil)
 		return nil, err
 	}
+
 	response.Body = responseBody{response.Body, watch}
 	if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, backupSuffix) ||
 		response.StatusCode != http.StatusOK {

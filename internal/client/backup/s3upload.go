@@ -28,6 +28,7 @@ func (c *s3Client) upload(ctx context.Context, key string, content *io.SectionRe
 	if err := put(ctx, key, content); err != nil {
 		return err
 	}
+
 	var object minio.ObjectInfo
 	if err := retry(ctx, func() (err error) {
 		object, err = c.api.StatObject(ctx, c.store.Bucket, key, minio.StatObjectOptions{})
@@ -61,6 +62,7 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 	}); err != nil {
 		return err
 	}
+
 	defer func() {
 		if err == nil {
 			return
@@ -70,6 +72,7 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 		defer cancel()
 		_ = retry(limited, func() error { return c.api.AbortMultipartUpload(limited, bucket, key, id) })
 	}()
+
 	var parts []minio.CompletePart
 	for at := int64(0); at < content.Size(); at += partSize {
 		part := io.NewSectionReader(content, at, min(partSize, content.Size()-at))
@@ -85,6 +88,7 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 			return err
 		}
 	}
+
 	// The store sends status 200 at once, then whitespace to keep the connection alive, then the result or an error.
 	err = retry(ctx, func() error {
 		_, err := c.api.CompleteMultipartUpload(ctx, bucket, key, id, parts, minio.PutObjectOptions{})

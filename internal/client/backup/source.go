@@ -27,6 +27,7 @@ func (e Etcd) credentials() (*tls.Config, error) {
 	if !pool.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s contains no PEM certificate", e.CA)
 	}
+
 	own, err := tls.LoadX509KeyPair(e.Certificate, e.Key)
 	if err != nil {
 		return nil, err
@@ -47,6 +48,7 @@ func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Pro
 			}
 		})
 	}
+
 	asking.Wait()
 	for i := range answers {
 		if why[i] != "" {
@@ -96,12 +98,14 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members
 	if err != nil || revision == 0 {
 		return members, "", ctx.Err()
 	}
+
 	hashes := make([]etcd.Hash, len(members))
 	errs := make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
 		asking.Go(func() { hashes[i], errs[i] = etcd.HashAt(ctx, config, m.URL, revision) })
 	}
+
 	asking.Wait()
 	var answered []etcd.Progress
 	var have []etcd.Hash
@@ -111,6 +115,7 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members
 			have = append(have, hashes[i])
 		}
 	}
+
 	if len(answered) < 2 {
 		return members, "", ctx.Err()
 	}
@@ -130,9 +135,11 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list 
 			differ = differ || (other.Compacted == h.Compacted && other.Of != h.Of && i != j)
 		}
 	}
+
 	if !differ {
 		return members, "", nil
 	}
+
 	var sides []string
 	for _, h := range hashes {
 		side := groups[h]
@@ -146,6 +153,7 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list 
 			list = side
 		}
 	}
+
 	what := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
 		strings.Join(sides, " and "))
 	if list == nil {

@@ -26,6 +26,7 @@ func TestSource(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", c.name, got.ID, err, c.want)
 		}
 	}
+
 	if _, err := snapshotSource(nil); err == nil {
 		t.Error("a snapshot source was chosen from no members")
 	}

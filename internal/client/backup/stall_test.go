@@ -19,12 +19,14 @@ func TestStall(t *testing.T) {
 		}
 		r, m := watchForStall(r)
 		defer m.stop(nil)
+
 		for range 5 {
 			time.Sleep(stallTime - time.Second)
 			if _, err := io.ReadFull(r.Body, make([]byte, 1)); err != nil || r.Context().Err() != nil {
 				t.Fatalf("the request was cancelled while making progress: %v, %v", err, r.Context().Err())
 			}
 		}
+
 		time.Sleep(stallTime + time.Second)
 		if r.Context().Err() == nil {
 			t.Error("a stalled request was not cancelled")
@@ -48,6 +50,7 @@ func TestSlowReader(t *testing.T) {
 				t.Fatalf("%v, %v", err, r.Context().Err())
 			}
 		}
+
 		if err := body.Close(); err != nil || r.Context().Err() == nil {
 			t.Errorf("after Close: %v, %v", err, r.Context().Err())
 		}

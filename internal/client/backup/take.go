@@ -66,6 +66,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if occasion != Scheduled {
 		patience = 0
 	}
+
 	info, err := h.withLock(ctx, patience, func(ctx context.Context) (info Info, err error) {
 		info, run.Warning, err = h.take(ctx, occasion)
 		run.Backup = info.Name
@@ -78,6 +79,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		}
 		return info, nil
 	})
+
 	if !taken {
 		run = run.failed(err)
 	}
@@ -100,6 +102,7 @@ func (h Host) waitForQuorum(ctx context.Context, config *tls.Config, patience ti
 	defer over.Stop()
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
+
 	for {
 		members, unreachable := h.Etcd.members(ctx, config)
 		if can := votersWithLeader(members); len(can) > 0 {
@@ -126,6 +129,7 @@ func (h Host) withLock(ctx context.Context, patience time.Duration, do func(ctx 
 	if err != nil {
 		return info, err
 	}
+
 	h.say("waiting for the backup lock")
 	err = etcd.Locked(ctx, config, members[0].URL, lockKey, h.Settings.Host, func(ctx context.Context) (err error) {
 		info, err = do(ctx)
@@ -154,6 +158,7 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 	if err != nil {
 		return info, "", err
 	}
+
 	marker := h.writeMarker(ctx) // write before querying the members, so that the chosen one has it
 	members, _ := h.Etcd.members(ctx, config)
 	members = votersWithLeader(members)
@@ -165,10 +170,12 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 	if err != nil {
 		return info, warning, err
 	}
+
 	// Prune first. Otherwise a full disk would stay full even after the retention has been lowered.
 	if err := h.prune(ctx, Directory(h.Directory)); err != nil {
 		return info, warning, err
 	}
+
 	info = h.newInfo(occasion, marker, from)
 	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(from.Size)), from.URL)
 	if err := etcd.Snapshot(ctx, config, from.URL, func(size int64, state io.Reader) error {
@@ -195,6 +202,7 @@ func (h Host) prune(ctx context.Context, s Store) error {
 	if err != nil {
 		return err
 	}
+
 	_, local := s.(Directory)
 	for _, i := range h.Retention.prunable(h.ownBackups(all), trust, local) {
 		if err := s.Delete(ctx, i.Name); err != nil {
@@ -233,6 +241,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if err != nil {
 		return err
 	}
+
 	files, err := h.files()
 	if err != nil {
 		return err
@@ -241,6 +250,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	for _, f := range files {
 		byPath[f.Path] = f
 	}
+
 	if err := checkComplete(*info, byPath); err != nil {
 		return fmt.Errorf("a backup taken on this host would not be restorable: %w; run \"kubewright apply\"", err)
 	}
@@ -248,10 +258,12 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if err != nil {
 		return err
 	}
+
 	write := Write
 	if h.Signing {
 		write = key.Write
 	}
+
 	dir := Directory(h.Directory)
 	to, err := dir.create()
 	if err != nil {
@@ -263,11 +275,13 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 			_ = os.Remove(to.Name())
 		}
 	}()
+
 	// Require space for the uncompressed snapshot, although the file will be smaller. Keeping the disk of a control
 	// plane node from filling up matters more than one backup.
 	if err := checkDiskSpace(h.Directory, info.State, "a backup"); err != nil {
 		return err
 	}
+
 	sum := sha256.New()
 	if err := write(io.MultiWriter(to, sum), recipients, *info, files, state); err != nil {
 		return err
@@ -275,6 +289,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if info.Size, err = to.Seek(0, io.SeekCurrent); err != nil {
 		return err
 	}
+
 	info.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
 	if h.Signing {
 		if *info, err = key.Sign(*info); err != nil {
@@ -366,6 +381,7 @@ func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err er
 	if err != nil {
 		return false, err
 	}
+
 	for _, i := range all {
 		// Ignore backups dated in the future, which were taken with a wrong clock.
 		if age := info.Time.Sub(i.Time); !info.Manual && i.Host != info.Host && age >= 0 &&
@@ -373,11 +389,13 @@ func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err er
 			return false, nil
 		}
 	}
+
 	f, err := os.Open(Directory(h.Directory).file(info.Name, backupSuffix))
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = f.Close() }()
+
 	if err := s.Put(ctx, info, f); err != nil {
 		return false, err
 	}

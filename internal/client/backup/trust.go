@@ -37,6 +37,7 @@ func (t Trust) Verify(i Info) Verdict {
 	if i.Signer == "" && len(i.Signature) == 0 {
 		return Unsigned
 	}
+
 	message, err := i.signedBytes()
 	switch {
 	case err != nil || !i.Signer.verifies(forMetadata, message, i.Signature):
@@ -67,6 +68,7 @@ func (t Trust) Check(a *Archive) (warning string, err error) {
 	if err := checkComplete(a.Info, a.Files); err != nil {
 		return "", fmt.Errorf("backup %s rejected: %w", a.Name, err)
 	}
+
 	switch origin := a.Origin(); {
 	case len(t.Signers) == 0:
 		state := "is signed by " + string(a.Signer)

@@ -66,6 +66,7 @@ func (o origin) backup(t *testing.T, to origin, i Info, signed bool) (Info, []by
 		bytes.NewReader(fakeSnapshot(1))); err != nil {
 		t.Fatal(err)
 	}
+
 	if signed {
 		i = noError(o.key.Sign(i))
 	}
@@ -77,10 +78,12 @@ func (o origin) edit(t *testing.T, content, from, to []byte) []byte {
 	t.Helper()
 	r := noError(zstd.NewReader(noError(age.Decrypt(bytes.NewReader(content), o.identity))))
 	defer r.Close()
+
 	plain := noError(io.ReadAll(r))
 	if !bytes.Contains(plain, from) {
 		t.Fatalf("the backup lacks %.40q", from)
 	}
+
 	var b bytes.Buffer
 	encrypted := noError(age.Encrypt(&b, o.identity.Recipient()))
 	w := noError(zstd.NewWriter(encrypted))
@@ -117,6 +120,7 @@ func TestOriginOfArchives(t *testing.T) {
 		_, content := o.backup(t, ours, i, signed)
 		return content
 	}
+
 	genuine := of(ours, true, nil)
 	trusted := []Signer{ours.key.Signer()}
 	otherState := fakeSnapshot(2)[:databasePageSize]
@@ -184,6 +188,7 @@ func TestStoredBackupsOpen(t *testing.T) {
 	if keys := noError(ParseKeyFile(recorded)); !slices.Equal(keys.Signers, []Signer{signer}) {
 		t.Errorf("the key file records %v", keys.Signers)
 	}
+
 	for dir, c := range map[string]struct {
 		verdict Verdict
 		warning string
@@ -192,6 +197,7 @@ func TestStoredBackupsOpen(t *testing.T) {
 		if len(all) != 1 || (Trust{Signers: []Signer{signer}}).Verify(all[0]) != c.verdict {
 			t.Fatalf("%s: the metadata is not %s: %+v", dir, c.verdict, all)
 		}
+
 		for name, k := range map[string]struct {
 			keys    KeyFile
 			warning string
@@ -222,6 +228,7 @@ func (o origin) host(t *testing.T) Host {
 		content[dir+f.Path] = string(f.Content)
 		h.Files = append(h.Files, dir+f.Path)
 	}
+
 	for path, text := range content {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700),
 			os.WriteFile(path, []byte(text), 0o600)); err != nil {
@@ -250,6 +257,7 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 		if err := h.write(t.Context(), &i, bytes.NewReader(fakeSnapshot(1))); err != nil {
 			t.Fatal(err)
 		}
+
 		a, _, err := read(noError(os.ReadFile(d.file(i.Name, backupSuffix))), ours.identity)
 		if err != nil || (a.Signer == ours.key.Signer()) != signing {
 			t.Fatalf("signing %v: the archive is %+v, %v", signing, a, err)
@@ -258,6 +266,7 @@ func TestHostSignsOnceConfigured(t *testing.T) {
 		if err := h.noteTest(t.Context(), d, noError(d.List(t.Context()))[0], Test{Failed: "bad \xff"}); err != nil {
 			t.Fatal(err)
 		}
+
 		all := noError(h.selectable(t.Context(), d))
 		if len(all) != 1 || all[0].Test == nil || noError(h.trust()).Verify(all[0]) != want {
 			t.Errorf("signing %v: got %+v, want one %s backup with a test", signing, all, want)
@@ -332,9 +341,11 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 			d.add(t, i, nil)
 			want[i.Name] = true
 		}
+
 		for _, hour := range c.deleted {
 			delete(want, infoAt(hour).Name)
 		}
+
 		var s Store = remoteStore{d}
 		if c.local {
 			s = d
@@ -342,6 +353,7 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 		if err := h.prune(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
+
 		var got []string
 		for _, i := range noError(d.List(t.Context())) {
 			got = append(got, i.Name)
@@ -357,6 +369,7 @@ func TestForgedMetadataPreventsNoCopy(t *testing.T) {
 	h.Retention = Retention{Hourly: 2}
 	i, content := ours.backup(t, ours, infoAt(0), true)
 	Directory(h.Directory).add(t, i, content)
+
 	store := remoteStore{Directory(t.TempDir())}
 	forged := infoAt(0)
 	forged.Host = "m2"

@@ -59,6 +59,7 @@ func (a *stubMember) history(at int64) (*pb.RangeResponse, error) {
 	if at != 0 && at < a.forgotten {
 		return nil, rpctypes.ErrGRPCCompacted
 	}
+
 	reply := &pb.RangeResponse{Header: a.status.Header}
 	version := int64(0)
 	for _, revision := range slices.Sorted(maps.Keys(a.written)) {
@@ -83,12 +84,14 @@ func (a *stubMember) serve(t *testing.T) (at string, config *tls.Config, stop fu
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "etcd"},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: time.Now().Add(-time.Hour),
 		NotAfter: time.Now().Add(time.Hour),
 		IsCA:     true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
+
 	raw, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -97,6 +100,7 @@ func (a *stubMember) serve(t *testing.T) (at string, config *tls.Config, stop fu
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := x509.NewCertPool()
 	pool.AddCert(certificate)
 	pair := tls.Certificate{Certificate: [][]byte{raw}, PrivateKey: key}
@@ -104,6 +108,7 @@ func (a *stubMember) serve(t *testing.T) (at string, config *tls.Config, stop fu
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{pair},
 		ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS12})))
 	pb.RegisterClusterServer(server, a)

@@ -78,6 +78,7 @@ func read[Asked, Answer any](
 	defer over.Stop()
 	tick := time.NewTicker(electionPause)
 	defer tick.Stop()
+
 	for {
 		answer, err := call(ctx, by, asked)
 		if !errors.Is(err, errNoLeader) && !errors.Is(err, errLeaderChanged) {
@@ -99,6 +100,7 @@ func errorText(err error) string {
 	if said.Code() != codes.Unavailable {
 		return strings.TrimPrefix(said.Message(), "etcdserver: ")
 	}
+
 	// "connection error: desc = \"transport: Error while dialing: dial tcp 10.0.0.1:2379: connect: connection
 	// refused\""
 	why := said.Message()

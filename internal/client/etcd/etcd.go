@@ -63,10 +63,12 @@ func GetStatus(ctx context.Context, config *tls.Config, member string) (s Status
 		if err != nil {
 			return err
 		}
+
 		s = Status{
 			ID: hex(said.Header.MemberId), Version: said.Version, Learner: said.IsLearner,
 			Size: said.DbSize, InUse: said.DbSizeInUse, Quota: said.DbSizeQuota, Alarms: alarms(said.Errors),
 		}
+
 		if said.Leader != 0 {
 			s.Leader = hex(said.Leader)
 		}
@@ -74,6 +76,7 @@ func GetStatus(ctx context.Context, config *tls.Config, member string) (s Status
 			return nil // a learner rejects the other requests (ErrGRPCNotSupportedForLearner)
 		}
 		s.Unhealthy = why
+
 		// This read is not linearizable, so it also works without quorum.
 		if s.Members, err = list(ctx, c, false); err != nil {
 			s = Status{}

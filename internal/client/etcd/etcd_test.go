@@ -50,6 +50,7 @@ func TestAsk(t *testing.T) {
 				members: []*pb.Member{{ID: cp1, Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"},
 					ClientURLs: []string{"https://10.0.0.11:2379"}}, {ID: 255, IsLearner: true}},
 			}
+
 			c.says(member)
 			at, config, _ := member.serve(t)
 			got, err := etcd.GetStatus(t.Context(), config, at)
@@ -59,6 +60,7 @@ func TestAsk(t *testing.T) {
 				}
 				return
 			}
+
 			want := healthy
 			c.change(&want)
 			if err != nil || !reflect.DeepEqual(got, want) {

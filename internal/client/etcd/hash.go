@@ -56,6 +56,7 @@ func HashAt(ctx context.Context, config *tls.Config, member string, revision int
 		if !errors.Is(err, errCompacted) {
 			return err
 		}
+
 		said, err := call(ctx, pb.NewMaintenanceClient(c).HashKV, &pb.HashKVRequest{Revision: revision})
 		if errors.Is(err, errCompacted) {
 			return ErrNoHash

@@ -25,6 +25,7 @@ func TestHash(t *testing.T) {
 			t.Errorf("at revision %d: hashed revision = %d, %v; want %d", now.revision, got, err, now.hashed)
 		}
 	}
+
 	member.forgotten = 50 // the member has not compacted this revision yet
 	if _, err := etcd.HashAt(t.Context(), config.Clone(), at, 50); !errors.Is(err, etcd.ErrNoHash) ||
 		len(member.hashed) > 0 {
@@ -35,6 +36,7 @@ func TestHash(t *testing.T) {
 		got != (etcd.Hash{Of: 7, Compacted: 20}) || !slices.Equal(member.hashed, []int64{50}) {
 		t.Errorf("got %+v, %v; requested revisions %v", got, err, member.hashed)
 	}
+
 	member.refuses = map[string]error{"hash": rpctypes.ErrGRPCCompacted}
 	if _, err := etcd.HashAt(t.Context(), config.Clone(), at, 50); !errors.Is(err, etcd.ErrNoHash) {
 		t.Errorf("restarted member: got %v, want ErrNoHash", err)

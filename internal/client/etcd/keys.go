@@ -37,6 +37,7 @@ func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.S
 				if at == 0 {
 					at = page.Header.Revision
 				}
+
 				for _, kv := range page.Kvs {
 					going = yield(Key{string(kv.Key), kv.ModRevision}, nil)
 					if !going {

@@ -30,6 +30,7 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		if err != nil {
 			return err
 		}
+
 		ctx, stop := context.WithCancelCause(ctx)
 		kept := make(chan struct{})
 		go func() {
@@ -44,6 +45,7 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 			// Revoking the lease releases the lock. If the request fails, the lease expires.
 			_, _ = call(context.WithoutCancel(ctx), leases.LeaseRevoke, &pb.LeaseRevokeRequest{ID: lease.ID})
 		}()
+
 		if err := lock(ctx, c, []byte(key), []byte(holder), lease.ID); err != nil {
 			return cause(ctx, err)
 		}
@@ -85,12 +87,14 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) 
 	if err != nil {
 		return translateError(err)
 	}
+
 	r := &pb.WatchCreateRequest{Key: key, StartRevision: from,
 		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
 	if err := watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
 		CreateRequest: r}}); err != nil && !errors.Is(err, io.EOF) {
 		return translateError(err)
 	}
+
 	for {
 		said, err := watch.Recv()
 		switch {
@@ -112,15 +116,18 @@ func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 	}
 	tick := time.NewTicker(lockTime / 3)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
+
 		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil && !errors.Is(err, io.EOF) {
 			return lost(translateError(err))
 		}
+
 		said, err := stream.Recv()
 		switch {
 		case ctx.Err() != nil:

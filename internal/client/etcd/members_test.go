@@ -32,6 +32,7 @@ func TestLifeOfAMember(t *testing.T) {
 	if err := c.Start("cp4", fourth); err != nil {
 		t.Fatal(err)
 	}
+
 	if list, err := etcd.Members(t.Context(), config, cp1); err != nil || !reflect.DeepEqual(list, c.Members()) ||
 		list[3].Name != "cp4" || len(list[3].ClientURLs) != 1 {
 		t.Fatalf("members = %+v, %v; want %+v", list, err, c.Members())
@@ -43,6 +44,7 @@ func TestLifeOfAMember(t *testing.T) {
 	if err := etcd.Promote(t.Context(), config, cp1, added.ID); err != nil || c.Members()[3].Learner {
 		t.Fatalf("%v, members = %+v", err, c.Members())
 	}
+
 	if err := etcd.UpdatePeers(t.Context(), config, cp1, added.ID, []string{"https://10.0.0.24:2380"}); err != nil ||
 		!slices.Equal(c.Members()[3].PeerURLs, []string{"https://10.0.0.24:2380"}) {
 		t.Fatalf("%v, members = %+v", err, c.Members())
@@ -66,6 +68,7 @@ func TestRefusals(t *testing.T) {
 			return etcd.Promote(ctx, config, cp1, c.ID("cp2"))
 		}
 	}
+
 	var learner string
 	for _, tt := range []struct {
 		name string
@@ -110,6 +113,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: %v; want %v", tt.name, err, tt.want)
 		}
 	}
+
 	if err := said("etcdserver: no leader")(); err == nil || err.Error() != "no leader" {
 		t.Errorf("unclassified error = %v", err)
 	}
@@ -131,6 +135,7 @@ func TestMembersWithoutAQuorum(t *testing.T) {
 	if _, err := etcd.Members(t.Context(), config, c.URL("cp2")); err == nil {
 		t.Error("a stopped member returned a member list")
 	}
+
 	c.Stop("cp3")
 	if list, err := etcd.Members(t.Context(), config, c.URL("cp1")); err == nil {
 		t.Errorf("with one of three members: got %+v, want an error", list)
@@ -154,6 +159,7 @@ func TestElection(t *testing.T) {
 			}
 			return message
 		})
+
 		if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp3")); err != nil || s.Unhealthy != "" ||
 			s.Leader != c.ID("cp2") {
 			t.Errorf("%s: got %+v, %v", message, s, err)

@@ -59,6 +59,7 @@ func (s *Server) query(ctx context.Context, c *grpc.ClientConn, prefix string) e
 			s.Leader = hex(said.Leader)
 		}
 	}
+
 	// This read is linearizable, so it succeeds only with quorum.
 	stored, err := read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(prefix + "/"),
 		RangeEnd: []byte(prefix + "0"), CountOnly: true})
@@ -67,6 +68,7 @@ func (s *Server) query(ctx context.Context, c *grpc.ClientConn, prefix string) e
 	}
 	s.setIdentity(stored.Header)
 	s.Holds = stored.Count
+
 	// API servers store their compaction progress outside every prefix. A user who cannot read that key most likely
 	// cannot write it either, and the database would then grow until it is full.
 	if _, err := read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey),
@@ -102,6 +104,7 @@ func DistinctClusters(servers []Server) [][]string {
 		}
 		all[at] = append(all[at], s.URL)
 	}
+
 	if len(all) < 2 {
 		return nil
 	}

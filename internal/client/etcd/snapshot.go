@@ -30,6 +30,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 		if err != nil {
 			return translateError(err)
 		}
+
 		s := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
 			watchdog := time.AfterFunc(snapshotIdleTimeout,
 				func() { stop(fmt.Errorf("the member sent no snapshot data for %v", snapshotIdleTimeout)) })
@@ -86,6 +87,7 @@ func (c *SnapshotCheck) Write(b []byte) (int, error) {
 	if c.hash == nil {
 		c.hash = sha256.New()
 	}
+
 	c.size += int64(len(b))
 	if over := len(c.end) + len(b) - sha256.Size; over > 0 {
 		before := min(over, len(c.end))

@@ -34,6 +34,7 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 			from = end
 			return true, nil
 		}
+
 		// For a request with a limit, etcd counts all the keys that follow, so split the range at known keys instead.
 		// The subranges leave no gaps even if the key list is out of date.
 		n := 0
@@ -48,6 +49,7 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 				}
 			}
 		}
+
 		end := []byte(prefix)
 		end[len(end)-1]++
 		_, err := upTo(end)

@@ -55,6 +55,7 @@ func ReadOwner(segment io.Reader) (Owner, error) {
 		if kind != metadataRecord {
 			continue
 		}
+
 		m, err := parseMessage(data)
 		if err != nil {
 			return Owner{}, err
@@ -76,6 +77,7 @@ func ReadLastIndex(name string, segment io.Reader) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	last := max(first, 1) - 1
 	d := walDecoder{in: bufio.NewReader(segment)}
 	for {
@@ -89,6 +91,7 @@ func ReadLastIndex(name string, segment io.Reader) (uint64, error) {
 		if kind != entryRecord && kind != snapshotRecord {
 			continue
 		}
+
 		m, err := parseMessage(data)
 		if err != nil {
 			return 0, err
@@ -121,6 +124,7 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if size > maxRecord {
 		return 0, nil, fmt.Errorf("a log record claims %d bytes", size)
 	}
+
 	raw := make([]byte, size+padding)
 	if _, err := io.ReadFull(d.in, raw); err != nil {
 		if errors.Is(err, io.EOF) {
@@ -128,6 +132,7 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 		}
 		return 0, nil, err
 	}
+
 	m, err := parseMessage(raw[:size])
 	if err != nil {
 		return 0, nil, err
@@ -137,6 +142,7 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if kind == crcRecord { // continues the checksum of the previous segment
 		d.crc = sum
 	}
+
 	d.crc = crc32.Update(d.crc, crc32.MakeTable(crc32.Castagnoli), m.bytes)
 	if d.crc != sum {
 		return 0, nil, errors.New("a log record has a wrong checksum")

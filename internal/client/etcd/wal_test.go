@@ -18,6 +18,7 @@ func TestRealSegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := etcd.Owner{Member: "b5cfb4b33a06ff1", Cluster: "23f6d5027f66ce15"}
 	if got, err := etcd.ReadOwner(bytes.NewReader(segment)); got != want || err != nil {
 		t.Errorf("ReadOwner = %v, %v; want %v", got, err, want)
@@ -25,6 +26,7 @@ func TestRealSegment(t *testing.T) {
 	if got, err := etcd.ReadLastIndex(firstSegment, bytes.NewReader(segment)); got != 9 || err != nil {
 		t.Errorf("ReadLastIndex = %d, %v; want 9", got, err)
 	}
+
 	// A damaged log must never look like the log of another member.
 	for i := range 64 {
 		for bit := range 8 {

@@ -53,12 +53,14 @@ func (c *Client) Kind(ctx context.Context, apiVersion, kind string) (Kind, error
 	if found {
 		return k, nil
 	}
+
 	served, err := c.servedKinds(ctx, apiVersion)
 	if err != nil {
 		return Kind{}, err
 	}
 	c.discovered.mu.Lock()
 	defer c.discovered.mu.Unlock()
+
 	if c.discovered.kinds == nil {
 		c.discovered.kinds = map[string]map[string]Kind{}
 	}
@@ -81,6 +83,7 @@ func (c *Client) KindInAnyVersion(ctx context.Context, apiVersion, kind string) 
 	if err := c.readDiscovery(ctx, "/apis/"+group, &g); err != nil {
 		return Kind{}, fmt.Errorf("listing the versions of %s: %w", group, err)
 	}
+
 	for _, v := range g.Versions {
 		if k, err := c.Kind(ctx, v.GroupVersion, kind); !IsUnserved(err) {
 			return k, err
@@ -98,6 +101,7 @@ func (c *Client) servedKinds(ctx context.Context, apiVersion string) (map[string
 	if err := c.readDiscovery(ctx, apiPath(apiVersion), &list); err != nil {
 		return nil, fmt.Errorf("listing the kinds of %s: %w", apiVersion, err)
 	}
+
 	served := map[string]Kind{}
 	for _, r := range list.APIResources {
 		if !strings.Contains(r.Name, "/") { // subresources repeat their parent's kind

@@ -33,6 +33,7 @@ func TestDiscovery(t *testing.T) {
 	if _, err := lookUp("a.test/v2", "Thing", "/apis/a.test/v2"); !kube.IsUnserved(err) || !kube.IsNotFound(err) {
 		t.Errorf("before the definition: %v", err)
 	}
+
 	a.Put("{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: things.a.test}, " +
 		"spec: {group: a.test, scope: Namespaced, names: {kind: Thing, plural: things}, versions: [{name: v2}]}}")
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
@@ -41,6 +42,7 @@ func TestDiscovery(t *testing.T) {
 		}
 		return nil
 	})
+
 	if _, err := lookUp("down.test/v1", "Thing", "/apis/down.test/v1"); err == nil || kube.IsNotFound(err) {
 		t.Errorf("unavailable API: %v", err)
 	}
@@ -50,6 +52,7 @@ func TestDiscovery(t *testing.T) {
 			t.Errorf("kind = %v, %v", k, err)
 		}
 	}
+
 	if k, err := c.KindInAnyVersion(t.Context(), "a.test/v1", "Thing"); k != want {
 		t.Errorf("in any version = %v, %v", k, err)
 	}

@@ -62,6 +62,7 @@ func TestEvict(t *testing.T) {
 			for _, o := range c.objects {
 				a.Put(o)
 			}
+
 			err := open(t, a).Evict(t.Context(), c.pod)
 			if (err != nil) != (c.err != "") ||
 				(err != nil && !strings.Contains(err.Error(), c.err)) ||
@@ -76,6 +77,7 @@ func TestEvict(t *testing.T) {
 			}
 		})
 	}
+
 	a := start(t)
 	a.Put(aPod)
 	a.SetFailure(func(*http.Request) *kubetest.Failure {

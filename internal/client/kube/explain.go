@@ -42,6 +42,7 @@ type Quotes []quote
 func (c *Client) Quotes(ctx context.Context, now time.Time, objects ...Ref) Quotes {
 	ctx, cancel := context.WithTimeout(ctx, explainTime)
 	defer cancel()
+
 	subjects := c.withOwners(ctx, objects)
 	events := map[string][]*corev1.Event{}
 	var quotes []quote
@@ -89,6 +90,7 @@ func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
 			}
 			s.ref = r
 			subjects = append(subjects, s)
+
 			owner := metav1.GetControllerOfNoCopy(&s.Metadata)
 			if owner == nil {
 				break
@@ -149,6 +151,7 @@ func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 			recent = append(recent, e)
 		}
 	}
+
 	slices.SortStableFunc(recent, func(a, b *corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })
 	var quotes []quote
 	for _, e := range recent {
@@ -191,6 +194,7 @@ func (quotes Quotes) AppendTo(why string) string {
 		if added == maxQuotes || repeats(why, message) || repeats(why, q.message) {
 			continue
 		}
+
 		if why != "" {
 			why += "; "
 		}

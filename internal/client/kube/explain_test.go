@@ -20,6 +20,7 @@ func TestExplain(t *testing.T) {
 			"involvedObject: {kind: %s, name: %s, uid: %q}, reason: %s, message: %q, lastTimestamp: %q}", namespace,
 			fmt.Sprint(name, uid, reason, age), kind, name, uid, reason, message, now.Add(-age).Format(time.RFC3339))
 	}
+
 	const pod = "{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p, uid: u, ownerReferences: [{apiVersion: " +
 		"apps/v1, kind: ReplicaSet, name: r, controller: true}]}, status: {conditions: [{type: Ready, " +
 		"status: 'False', message: unready}]}}"
@@ -29,6 +30,7 @@ func TestExplain(t *testing.T) {
 		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: d}, status: "+
 			"{desiredNumberScheduled: 2, currentNumberScheduled: %d}}", current)
 	}
+
 	p := kube.PodRef("a", "p")
 	d := kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: "a", Name: "d"}
 	for _, c := range []struct {
@@ -129,6 +131,7 @@ func TestReplacementRefusal(t *testing.T) {
 			}
 			return &kubetest.Failure{Code: c.code, Message: c.message}
 		})
+
 		got := ""
 		if r, err := client.ReplacementRefusal(t.Context(), set); err != nil {
 			got = "error"

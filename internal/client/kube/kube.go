@@ -60,6 +60,7 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	if err != nil {
 		return nil, fmt.Errorf("invalid credentials in the kubeconfig: %w", err)
 	}
+
 	server, err := pick(ctx, h, servers)
 	if err != nil {
 		h.CloseIdleConnections()
@@ -70,6 +71,7 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
+
 	cfg.GroupVersion = new(corev1.SchemeGroupVersion)
 	cfg.NegotiatedSerializer = readCodecs()
 	reader, err := rest.RESTClientForConfigAndClient(cfg, h)
@@ -90,11 +92,13 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 		cfg.ExecProvider != nil || cfg.AuthProvider != nil {
 		return nil, fmt.Errorf("the kubeconfig refers to files or programs, or has no CA; its credentials must be embedded")
 	}
+
 	cfg.QPS = -1 // no rate limit: a host requests only a few dozen objects
 	cfg.Timeout = requestTime
 	cfg.DisableCompression = true // on a local network, compressing a large list takes longer than sending it
 	cfg.UserAgent = FieldManager
 	cfg.WarningHandler = rest.NoWarnings{}
+
 	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from
 	// silently sharing connections.
 	cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
@@ -174,6 +178,7 @@ func (c *Client) Log(ctx context.Context, namespace, pod, container string, prev
 		Scheme: "https", Host: c.Server, Path: "/api/v1/namespaces/" + namespace + "/pods/" + pod + "/log",
 		RawQuery: which.Encode(),
 	}
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, where.String(), nil)
 	if err != nil {
 		return nil, err
@@ -183,6 +188,7 @@ func (c *Client) Log(ctx context.Context, namespace, pod, container string, prev
 		return nil, err // the kubelet may be at fault, so do not mark the server as lost
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("reading the log of %s/%s: %s", namespace, pod, failureOf(answer))
 	}
@@ -201,6 +207,7 @@ func (c *Client) Metrics(ctx context.Context, line func(string)) error {
 		return c.noteFailure(err)
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode != http.StatusOK {
 		return fmt.Errorf("reading the metrics of %s: %s", c.Server, answer.Status)
 	}
@@ -244,6 +251,7 @@ func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64)
 	if err != nil {
 		return err
 	}
+
 	err = api.Delete(ctx, r.Name, metav1.DeleteOptions{
 		GracePeriodSeconds: grace, Preconditions: &metav1.Preconditions{UID: new(pod.UID)},
 		PropagationPolicy: new(metav1.DeletePropagationBackground),
@@ -269,12 +277,14 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 	if err != nil {
 		return err
 	}
+
 	create := metav1.CreateOptions{}
 	deletion := map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
 	if dryRun { // webhooks with side effects read either of the two options
 		create.DryRun = []string{metav1.DryRunAll}
 		deletion["dryRun"] = []any{metav1.DryRunAll}
 	}
+
 	answer, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,
 			"name": r.Name},

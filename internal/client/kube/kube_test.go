@@ -74,6 +74,7 @@ func TestThereAndBack(t *testing.T) {
 	if got, err := c.Apply(t.Context(), configMap("b", "1"), true); err != nil || got.GetName() != "b" {
 		t.Errorf("dry run = %v, %v", got, err)
 	}
+
 	if a.Object(ref) != nil {
 		t.Error("the dry run created the object")
 	}
@@ -83,6 +84,7 @@ func TestThereAndBack(t *testing.T) {
 	if _, err := c.Patch(t.Context(), ref, types.MergePatchType, []byte(`{"data":{"other":"2"}}`)); err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := c.Get(t.Context(), ref)
 	if err != nil {
 		t.Fatal(err)
@@ -93,17 +95,20 @@ func TestThereAndBack(t *testing.T) {
 	if _, err := c.Apply(t.Context(), configMap("c", "1"), false); err != nil {
 		t.Fatal(err)
 	}
+
 	for labels, want := range map[string]int{"": 2, "of=c": 1, "of=d": 0} {
 		if l, err := c.List(t.Context(), kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, labels); err != nil ||
 			len(l) != want {
 			t.Errorf("%d objects match %q, %v", len(l), labels, err)
 		}
 	}
+
 	for range 2 {
 		if err := c.Delete(t.Context(), ref); err != nil {
 			t.Error(err)
 		}
 	}
+
 	want := "PATCH /api/v1/namespaces/a/configmaps/b?dryRun=All&fieldManager=kubewright&force=true&timeout=15s"
 	if r := a.Requests(); !slices.Contains(r, want) || a.Object(ref) != nil {
 		t.Errorf("%q lacks %q", r, want)
@@ -142,6 +147,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 		}
 		c.Close()
 	}
+
 	a.SetReady("[-]etcd failed: reason withheld")
 	closed := closedPort(t)
 	quiet := unresponsive(t)
@@ -150,6 +156,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	if !ok || len(u.Reasons) != 4 || !kube.IsTransient(err) {
 		t.Fatalf("error = %v", err)
 	}
+
 	for i, want := range []string{closed + ": connect: connection refused",
 		a.Address + ": it is not ready: etcd failed", quiet + ": no response within 2s", other.Address +
 			": it is not ready"} {
@@ -157,6 +164,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 			t.Errorf("%q lacks %q", u.Reasons[i], want)
 		}
 	}
+
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := kube.Open(ended, a.Kubeconfig, []string{quiet}); !errors.Is(err, context.Canceled) {
@@ -209,6 +217,7 @@ func TestWhatMayPass(t *testing.T) {
 			t.Errorf("%d: %v: transient %t, quotes the object %t", f.Code, err, kube.IsTransient(err), kube.QuotesObject(err))
 		}
 	}
+
 	a.Close()
 	if _, err := c.Apply(t.Context(), configMap("b", ""), false); !kube.IsTransient(err) {
 		t.Errorf("stopped server: %v", err)
@@ -221,6 +230,7 @@ func TestPool(t *testing.T) {
 	servers := []string{a.Address, other.Address}
 	p := &kube.Pool{}
 	defer p.Close()
+
 	get := func() *kube.Client {
 		t.Helper()
 		c, err := p.Open(t.Context(), a.Kubeconfig, servers)
@@ -229,6 +239,7 @@ func TestPool(t *testing.T) {
 		}
 		return c
 	}
+
 	first := get()
 	if get() != first {
 		t.Error("the pool created a new client for each call")
@@ -237,6 +248,7 @@ func TestPool(t *testing.T) {
 	if _, err := first.Get(t.Context(), ref); !kube.IsNotFound(err) || get() != first {
 		t.Errorf("NotFound must not replace the client: %v", err)
 	}
+
 	// The pool switches from a failing server to one that is ready.
 	a.SetFailure(func(*http.Request) *kubetest.Failure {
 		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable,
@@ -246,6 +258,7 @@ func TestPool(t *testing.T) {
 		t.Fatal("the request did not fail")
 	}
 	a.SetReady("[-]etcd failed: reason withheld")
+
 	// Both servers use httptest's certificate, but have separate tokens and objects.
 	if c := get(); c.Server != other.Address {
 		t.Errorf("the pool uses %s, which is not ready", c.Server)
@@ -255,12 +268,14 @@ func TestPool(t *testing.T) {
 	if _, err := c.Get(t.Context(), ref); !kube.IsTransient(err) {
 		t.Errorf("stopped server: %v", err)
 	}
+
 	for range 2 {
 		_, err := p.Open(t.Context(), a.Kubeconfig, servers)
 		if u, ok := errors.AsType[*kube.UnreachableError](err); !ok || !u.Before {
 			t.Errorf("an API that was ready before: %v", err)
 		}
 	}
+
 	_, err := (&kube.Pool{}).Open(t.Context(), a.Kubeconfig, servers)
 	if u, ok := errors.AsType[*kube.UnreachableError](err); !ok || u.Before {
 		t.Errorf("an API that was never ready: %v", err)

@@ -26,6 +26,7 @@ func (c *Client) PingKubelet(ctx context.Context, node string) (why string, err 
 		return "", err
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	switch answer.StatusCode {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusUnauthorized, http.StatusForbidden:
 		return failureOf(answer), nil

@@ -49,6 +49,7 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 		if err != nil {
 			return err
 		}
+
 		p, err := readPage[T](ctx, q.selectPage(request, size, next))
 		if resumed := resumeToken(err); resumed != "" && resumed != next {
 			next = resumed
@@ -57,11 +58,13 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 		if err != nil {
 			return c.noteFailure(err)
 		}
+
 		for _, item := range p.Items {
 			if item != nil { // an aggregated API may send anything
 				do(item)
 			}
 		}
+
 		next = p.Metadata.Continue
 		visited += len(p.Items)
 		if next == "" {
@@ -83,6 +86,7 @@ func (q Query) selectPage(request *rest.Request, size int, token string) *rest.R
 		params["resourceVersion"] = "1"
 		params["resourceVersionMatch"] = string(metav1.ResourceVersionMatchNotOlderThan)
 	}
+
 	for name, value := range params {
 		if value != "" {
 			request.Param(name, value)

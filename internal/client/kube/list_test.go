@@ -47,6 +47,7 @@ func TestVisit(t *testing.T) {
 			for _, name := range "abcde" {
 				a.Put(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %c}}", name))
 			}
+
 			a.SetFailure(func(r *http.Request) *kubetest.Failure {
 				switch query := r.URL.Query(); {
 				case query.Has("continue") && query.Has("resourceVersion"):
@@ -56,6 +57,7 @@ func TestVisit(t *testing.T) {
 				}
 				return nil
 			})
+
 			client := open(t, a)
 			q := kube.Query{PageSize: 2, Limit: c.limit, Read: kube.Cached}
 			got := ""
@@ -91,6 +93,7 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 		return &corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"},
 			ListMeta: metav1.ListMeta{Continue: next}, Items: []corev1.Pod{{ObjectMeta: metav1.ObjectMeta{Name: pod}}}}
 	}
+
 	pages := map[string]runtime.Object{"": list("a", "old"), "new": list("b", ""), "old": &metav1.Status{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, ListMeta: metav1.ListMeta{Continue: "new"},
 		Status: metav1.StatusFailure, Code: http.StatusGone,
@@ -102,6 +105,7 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 		if accept := r.Header.Get("Accept"); !strings.HasPrefix(accept, runtime.ContentTypeProtobuf) {
 			t.Errorf("the client accepts %s", accept)
 		}
+
 		token := r.URL.Query().Get("continue")
 		w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
 		if token == "old" {
@@ -112,6 +116,7 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
+
 	config, err := json.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"contexts": []any{map[string]any{"name": "c", "context": map[string]any{"cluster": "c"}}},
@@ -124,6 +129,7 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := kube.Open(t.Context(), config, []string{server.Listener.Addr().String()})
 	if err != nil {
 		t.Fatal(err)

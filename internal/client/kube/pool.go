@@ -41,6 +41,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 	if a.client != nil && !a.client.lost.Load() {
 		return a.client, nil
 	}
+
 	if a.client != nil {
 		a.client.Close()
 		a.client = nil
@@ -48,6 +49,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 	if a.failed != nil && time.Since(a.at) < failureCacheTime {
 		return nil, a.failed
 	}
+
 	c, err := Open(ctx, kubeconfig, servers)
 	a.failed = nil
 	if u, ok := errors.AsType[*UnreachableError](err); ok {
@@ -58,6 +60,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 	if err != nil {
 		return nil, err
 	}
+
 	a.client = c
 	a.before = true
 	return c, nil
@@ -70,6 +73,7 @@ func (p *Pool) api(kubeconfig []byte, servers []string) *pooled {
 	key := [sha256.Size]byte(h.Sum(nil))
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.apis == nil {
 		p.apis = map[[sha256.Size]byte]*pooled{}
 	}

@@ -32,6 +32,7 @@ func (c *Client) Proxy(ctx context.Context, wrap func(forward http.Handler) http
 	if err != nil {
 		return nil, nil, fmt.Errorf("loading the key of the API proxy: %w", err)
 	}
+
 	clients := x509.NewCertPool()
 	clients.AddCert(pair.Leaf)
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{MinVersion: tls.VersionTLS13,
@@ -39,6 +40,7 @@ func (c *Client) Proxy(ctx context.Context, wrap func(forward http.Handler) http
 	if err != nil {
 		return nil, nil, fmt.Errorf("starting the API proxy: %w", err)
 	}
+
 	silent := log.New(io.Discard, "", 0)
 	forward := &httputil.ReverseProxy{Transport: c.http.Transport, ErrorLog: silent,
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "https", Host: c.Server}) },
@@ -49,6 +51,7 @@ func (c *Client) Proxy(ctx context.Context, wrap func(forward http.Handler) http
 		BaseContext: func(net.Listener) context.Context { return ctx }}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) }) // the program reports failed requests
+
 	encode := base64.StdEncoding.EncodeToString
 	kubeconfig = fmt.Appendf(nil, `current-context: proxy
 contexts: [{name: proxy, context: {cluster: proxy, user: proxy}}]

@@ -18,6 +18,7 @@ func TestProxyAcceptsOnlyItsOwnKeyUntilStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer direct.Close()
+
 	start := func() ([]byte, func()) {
 		kubeconfig, stop, err := direct.Proxy(t.Context(), func(forward http.Handler) http.Handler { return forward })
 		if err != nil {
@@ -26,6 +27,7 @@ func TestProxyAcceptsOnlyItsOwnKeyUntilStopped(t *testing.T) {
 		t.Cleanup(stop)
 		return kubeconfig, stop
 	}
+
 	read := func(kubeconfig []byte) error {
 		address := regexp.MustCompile(`127\.0\.0\.1:\d+`).Find(kubeconfig)
 		c, err := kube.Open(t.Context(), kubeconfig, []string{string(address)})
@@ -35,10 +37,12 @@ func TestProxyAcceptsOnlyItsOwnKeyUntilStopped(t *testing.T) {
 		}
 		return err
 	}
+
 	kubeconfig, stop := start()
 	if err := read(kubeconfig); err != nil {
 		t.Fatal(err)
 	}
+
 	other, _ := start()
 	key := regexp.MustCompile(`client-certificate-data[^}]*`)
 	for name, replacement := range map[string][]byte{"no key": nil, "another proxy's key": key.Find(other)} {
@@ -46,6 +50,7 @@ func TestProxyAcceptsOnlyItsOwnKeyUntilStopped(t *testing.T) {
 			t.Errorf("the proxy accepts a client with %s", name)
 		}
 	}
+
 	if stop(); read(kubeconfig) == nil {
 		t.Error("the proxy responds after it was stopped")
 	}

@@ -31,8 +31,10 @@ func pick(ctx context.Context, h *http.Client, servers []string) (string, error)
 	answers := make(chan answer, len(servers))
 	var asking sync.WaitGroup
 	defer asking.Wait()
+
 	ctxAll, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	asked := 0
 	next := func() {
 		if asked < len(servers) {
@@ -41,9 +43,11 @@ func pick(ctx context.Context, h *http.Client, servers []string) (string, error)
 			asking.Go(func() { answers <- answer{i, ready(ctxAll, h, servers[i])} })
 		}
 	}
+
 	next()
 	tick := time.NewTicker(headStart)
 	defer tick.Stop()
+
 	failed := &UnreachableError{Reasons: make([]string, len(servers))}
 	for answered := 0; answered < len(servers); {
 		select {
@@ -58,6 +62,7 @@ func pick(ctx context.Context, h *http.Client, servers []string) (string, error)
 			next()
 		}
 	}
+
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
@@ -68,6 +73,7 @@ func pick(ctx context.Context, h *http.Client, servers []string) (string, error)
 func ready(ctx context.Context, h *http.Client, server string) error {
 	limited, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
+
 	r, err := http.NewRequestWithContext(limited, http.MethodGet, "https://"+server+"/readyz?"+cluster.WithoutEvents,
 		nil)
 	if err != nil {
@@ -81,9 +87,11 @@ func ready(ctx context.Context, h *http.Client, server string) error {
 		return rootCause(err)
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode == http.StatusOK {
 		return nil
 	}
+
 	// if reading fails, the status alone is reported
 	body, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealth))
 	return errors.New("it is not ready: " + Unhealthy(answer.Status, body))
@@ -102,6 +110,7 @@ func Unhealthy(status string, body []byte) string {
 			failed = append(failed, strings.TrimSuffix(check, ": reason withheld"))
 		}
 	}
+
 	first, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 	switch {
 	case len(failed) > 0:

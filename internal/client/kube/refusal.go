@@ -67,6 +67,7 @@ func classifyAdmission(err error) (condition.Reason, Refusal) {
 			}
 		}
 	}
+
 	switch {
 	case apierrors.IsForbidden(err):
 		return condition.Denied, Refusal{}

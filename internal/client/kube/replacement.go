@@ -19,6 +19,7 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	if template == nil || err != nil {
 		return nil, err
 	}
+
 	// Policies often depend on a Pod's owner and creator, so the request imitates the controller's.
 	owner := "ReplicaSet"
 	account := "replicaset-controller"
@@ -26,6 +27,7 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 		owner = "DaemonSet"
 		account = "daemon-set-controller"
 	}
+
 	pod := unstructured.Unstructured{Object: template}
 	pod.SetAPIVersion("v1")
 	pod.SetKind("Pod")
@@ -37,6 +39,7 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	if err != nil {
 		return nil, err
 	}
+
 	err = c.rest.Post().AbsPath("/api/v1/namespaces", workload.GetNamespace(), "pods").
 		Param("dryRun", metav1.DryRunAll).SetHeader("Content-Type", "application/json").
 		SetHeader("Impersonate-User", "system:serviceaccount:kube-system:"+account).Body(body).Do(ctx).Error()

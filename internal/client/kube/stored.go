@@ -22,6 +22,7 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 	if err != nil {
 		return nil, err
 	}
+
 	// The core group is first, because events are stored under it. The aggregator has no APIService.
 	versions := []schema.GroupVersion{{Version: "v1"}, {Group: "apiregistration.k8s.io", Version: "v1"}}
 	for _, s := range services {
@@ -29,6 +30,7 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 			versions = append(versions, schema.GroupVersion{Group: group, Version: version})
 		}
 	}
+
 	found := map[string]schema.GroupVersionResource{}
 	for _, v := range versions {
 		resources, err := c.discover(ctx, v)
@@ -59,6 +61,7 @@ func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.
 		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	switch answer.StatusCode {
 	case http.StatusNotFound:
 		return nil, nil

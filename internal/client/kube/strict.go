@@ -22,6 +22,7 @@ func (c *Client) ApplyStrict(ctx context.Context, object *unstructured.Unstructu
 	if err != nil {
 		return nil, err
 	}
+
 	o := metav1.PatchOptions{FieldManager: manager, Force: new(true), FieldValidation: metav1.FieldValidationStrict}
 	if dryRun {
 		o.DryRun = []string{metav1.DryRunAll}
@@ -48,6 +49,7 @@ func (c *Client) DeleteUnchanged(ctx context.Context, object *unstructured.Unstr
 	if err != nil {
 		return err
 	}
+
 	err = api.Delete(ctx, object.GetName(), metav1.DeleteOptions{
 		Preconditions: &metav1.Preconditions{
 			UID: new(object.GetUID()), ResourceVersion: new(object.GetResourceVersion()),

@@ -110,6 +110,7 @@ func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) 
 	if f == Cached {
 		request.Param("resourceVersion", cached)
 	}
+
 	var object T
 	accept := acceptJSON
 	if _, partial := any(&object).(*onlyMetadata); partial {

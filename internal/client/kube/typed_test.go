@@ -22,6 +22,7 @@ func TestTypedReadsSelectOnTheServer(t *testing.T) {
 	if node, err := c.Node(t.Context(), "m2", kube.Current); node != nil || !kube.IsNotFound(err) {
 		t.Errorf("missing Node = %v, %v", node, err)
 	}
+
 	if node, err := c.Node(t.Context(), "", kube.Current); err == nil {
 		t.Errorf("Node without a name = %v", node)
 	}
@@ -31,6 +32,7 @@ func TestTypedReadsSelectOnTheServer(t *testing.T) {
 	if all, err := c.Budgets(t.Context(), ""); err != nil || len(all) != 1 || all[0].Status.DisruptionsAllowed != 1 {
 		t.Errorf("Budgets = %v, %v", all, err)
 	}
+
 	want := []string{
 		"GET /api/v1/nodes/m1?resourceVersion=0&timeout=15s",
 		"GET /api/v1/nodes/m2?timeout=15s",
@@ -48,11 +50,13 @@ func TestEachPodListsInPages(t *testing.T) {
 	for i := range 501 {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p%d}, spec: {nodeName: m1}}", i))
 	}
+
 	names := map[string]bool{}
 	err := open(t, a).EachPod(t.Context(), "spec.nodeName=m1", func(pod *corev1.Pod) { names[pod.Name] = true })
 	if err != nil || len(names) != 501 {
 		t.Errorf("got %d Pods, %v", len(names), err)
 	}
+
 	want := []string{
 		"GET /api/v1/pods?fieldSelector=spec.nodeName%3Dm1&limit=500&timeout=15s",
 		"GET /api/v1/pods?continue=500&fieldSelector=spec.nodeName%3Dm1&limit=500&timeout=15s",

@@ -31,12 +31,14 @@ type eventList struct {
 func (c *Client) warnings(ctx context.Context, namespace string) []*corev1.Event {
 	c.events.mu.Lock()
 	defer c.events.mu.Unlock()
+
 	start := time.Now()
 	if l := c.events.lists[namespace]; start.Before(l.expires) || ctx.Err() != nil {
 		return l.events
 	}
 	var events []*corev1.Event
 	q := Query{Fields: "type=" + corev1.EventTypeWarning, Limit: maxWarnings}
+
 	// Events only add detail to a known problem, so a part of them is better than none.
 	_ = Visit(ctx, c, Ref{APIVersion: "v1", Kind: "Event", Namespace: namespace}, q,
 		func(e *corev1.Event) { events = append(events, withoutManagedFields(e)) })

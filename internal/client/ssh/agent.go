@@ -89,6 +89,7 @@ func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	if deaf != nil {
 		return nil, deaf
 	}
+
 	err = a.request(a.ctx, limit, func(c agent.ExtendedAgent) error {
 		listed, err := c.List()
 		for _, key := range listed {
@@ -98,6 +99,7 @@ func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	})
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.responded = a.responded || err == nil
 	if !a.responded && errors.Is(err, os.ErrDeadlineExceeded) {
 		a.deaf = err // do not delay every login that has a key file
@@ -147,18 +149,21 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 		a.notice("waiting for ssh-agent: if your key needs a touch or a confirmation, give one for each login")
 	})
 	defer hint.Stop()
+
 	err = a.request(ctx, a.userTimeout, func(c agent.ExtendedAgent) (err error) {
 		signature, err = c.SignWithFlags(key, data, flags)
 		return err
 	})
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	took := time.Since(a.signing)
 	a.signing = (time.Time{})
 	if took > a.slowAfter {
 		a.lastSlow = time.Now()
 		a.needsTouch = true
 	}
+
 	switch {
 	case err == nil:
 		a.missed, a.needsTouch = 0, a.needsTouch || strings.HasPrefix(key.Type(), "sk-")

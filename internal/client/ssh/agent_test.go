@@ -21,6 +21,7 @@ func newServerAndAgent(t *testing.T, flags ...string) (*server, *person, *sshtes
 	if _, err := exec.LookPath("ssh-agent"); err != nil {
 		t.Skip("needs OpenSSH")
 	}
+
 	s := newServer(t)
 	p := newPerson(t)
 	a := sshtest.StartAgent(t)
@@ -94,6 +95,7 @@ func TestAbsentUserFailsAllLoginsTogether(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
+
 	if asked() != maxMissed {
 		t.Errorf("the absent user was asked %d times", asked())
 	}
@@ -113,6 +115,7 @@ func TestOnlyTheHostsRefusalIsBlamedOnIt(t *testing.T) {
 	if checkDialFails(t, d, s.target(), WorkstationFailed, "did not sign"); asked() != 1 {
 		t.Errorf("a user who refuses was asked %d times", asked())
 	}
+
 	newKey(t, p.file("unrelated"))
 	a.Add(t, p.file("token"), p.file("unrelated"))
 	checkConnects(t, d, s.target(), "root ran true")

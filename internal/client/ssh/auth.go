@@ -64,6 +64,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	if r.agent != "" && i.agents[r.agent] == nil {
 		i.agents[r.agent] = i.newAgent(r.agent)
 	}
+
 	l := &login{agent: i.agents[r.agent], acceptedBefore: i.accepted[r.id()]}
 	i.mu.Unlock()
 	var held, keys []ssh.Signer
@@ -79,12 +80,14 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 			}
 		}
 	}
+
 	certificates := slices.Clone(r.certificates)
 	var named []ssh.PublicKey
 	for _, file := range r.keys {
 		if beside := strings.TrimSuffix(file, ".pub") + "-cert.pub"; len(r.certificates) == 0 && exists(beside) {
 			certificates = append(certificates, beside)
 		}
+
 		signer, public, err := i.readKey(file, &l.locked)
 		if public != nil {
 			named = append(named, public)
@@ -101,6 +104,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		keys = append(keys, signer)
 		l.tried = append(l.tried, file)
 	}
+
 	for _, file := range certificates {
 		signer, note := readCertificate(file, slices.Concat(keys, held))
 		l.tried = append(l.tried, file+note)
@@ -108,6 +112,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 			l.signers = append(l.signers, signer)
 		}
 	}
+
 	var others []ssh.Signer
 	before := len(l.signers)
 	for _, s := range held {
@@ -119,6 +124,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 			others = append(others, s)
 		}
 	}
+
 	if n := len(l.signers) - before + len(others); n > 0 {
 		l.tried = append(l.tried, fmt.Sprintf("%d from ssh-agent", n))
 	}
@@ -145,6 +151,7 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 	if held := findSigner(keys, cert); held != nil {
 		return held, note
 	}
+
 	for _, key := range keys {
 		if signer, err := ssh.NewCertSigner(cert, key); err == nil {
 			return signer, note
@@ -217,6 +224,7 @@ func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKe
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(b); err == nil {
 		return nil, public, errors.New("this is a public key, and ssh-agent does not hold its private key")
 	}
+
 	signer, err := ssh.ParsePrivateKey(b)
 	var locked *ssh.PassphraseMissingError
 	if !errors.As(err, &locked) {
@@ -225,12 +233,14 @@ func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKe
 		}
 		return signer, signer.PublicKey(), nil
 	}
+
 	public := locked.PublicKey
 	if public == nil { // older key formats do not include the public key
 		public = readPublic(file + ".pub")
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	switch {
 	case i.unlocked[file] != nil:
 		return i.unlocked[file], public, nil
@@ -253,16 +263,19 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	i.mu.Lock()
 	done := i.unlocked[file] != nil || i.skipped[file] != nil // by another goroutine, while we waited
 	i.mu.Unlock()
 	if done {
 		return nil
 	}
+
 	b, err := limited.ReadFile(file, limited.Key)
 	if err != nil {
 		return err
 	}
+
 	var signer ssh.Signer
 	for range 3 {
 		phrase, err := i.passphrase(ctx, file)
@@ -273,6 +286,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 			break
 		}
 	}
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if signer == nil {

@@ -44,18 +44,21 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 			return "", err
 		}
 	}
+
 	// A login can be refused only after the host key was verified, so the user is never prompted for a password before
 	// that.
 	err := d.checkLogin(ctx, r, a)
 	if refused, ok := errors.AsType[*Error](err); !ok || !refused.takesPassword {
 		return "", err
 	}
+
 	keys := d.keys.login(ctx, r)
 	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return asCertificate(s.PublicKey()) == nil })
 	if first < 0 {
 		return "", r.newError(Misconfigured, fmt.Errorf("no key to install; %s", keys.describeKeys()),
 			"Create one with ssh-keygen -t ed25519, or specify one in the cluster file")
 	}
+
 	key := keys.signers[first].PublicKey()
 	if err := passwords(ctx, a, func(password []byte) error {
 		c, err := d.dial(ctx, r, append([]byte{}, password...)) // never nil, which would select keys
@@ -67,6 +70,7 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 	}); err != nil {
 		return "", err
 	}
+
 	if err := d.checkLogin(ctx, r, a); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.takesPassword {
 			err = r.newError(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),

@@ -55,6 +55,7 @@ func newClient(c *ssh.Client, heard *activityConn, interval time.Duration) *Clie
 func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	answered := make(chan error, 1)
 	asked := false
 	missed := 0
@@ -74,6 +75,7 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 				missed = 0
 				continue
 			}
+
 			missed++
 			if missed > 3 {
 				c.timedOut.Store(true)
@@ -83,6 +85,7 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 			if asked {
 				continue
 			}
+
 			asked = true
 			c.alive.Go(func() {
 				_, _, err := c.ssh.SendRequest("keepalive@openssh.com", true, nil)
@@ -130,6 +133,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 	}
 	done := make(chan result, 1)
 	opened := make(chan *ssh.Session, 1)
+
 	// sshd confirms the closing of a session only after the command has exited, so Run does not wait for that. The
 	// goroutine ends with the connection at the latest.
 	c.alive.Go(func() {
@@ -148,6 +152,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 		r.err = err
 		done <- r
 	})
+
 	select {
 	case <-ctx.Done():
 		select {

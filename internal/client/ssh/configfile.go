@@ -44,6 +44,7 @@ func parseConfig(file, content string) []block {
 			last.options = append(last.options, o)
 			continue
 		}
+
 		b := block{head: o}
 		if o.keyword == "match" && o.err == nil {
 			b.criteria, b.head.err = parseCriteria(o.args)
@@ -62,6 +63,7 @@ func parseOption(line string) option {
 	} else if o.args, o.err = splitArguments(rest); o.err != nil {
 		return o
 	}
+
 	if len(o.args) == 0 || o.args[0] == "" {
 		o.err = errors.New("missing value")
 		return o
@@ -78,6 +80,7 @@ func splitArguments(s string) ([]string, error) {
 		if s == "" || s[0] == '#' {
 			return args, nil
 		}
+
 		var arg []byte
 		var quote byte
 		for ; s != "" && (quote != 0 || (s[0] != ' ' && s[0] != '\t')); s = s[1:] {
@@ -93,6 +96,7 @@ func splitArguments(s string) ([]string, error) {
 				arg = append(arg, c)
 			}
 		}
+
 		if quote != 0 {
 			return nil, errors.New("unterminated quote")
 		}
@@ -119,6 +123,7 @@ func parseCriteria(args []string) ([]criterion, error) {
 		default:
 			return nil, fmt.Errorf("unsupported criterion %q", name)
 		}
+
 		if c.name == "localnetwork" {
 			for cidr := range strings.SplitSeq(c.arg, ",") {
 				if _, err := netip.ParsePrefix(cidr); err != nil {

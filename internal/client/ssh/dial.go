@@ -76,6 +76,7 @@ func NewDialer(c Config) (*Dialer, error) {
 		}
 		c.Home = home
 	}
+
 	c.Settings = cmp.Or(c.Settings, filepath.Join(c.Home, ".ssh", "config"))
 	c.System = cmp.Or(c.System, "/etc/ssh")
 	if len(c.KnownHosts) == 0 {
@@ -85,6 +86,7 @@ func NewDialer(c Config) (*Dialer, error) {
 	if c.Agent == NoAgent {
 		c.Agent = ""
 	}
+
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
 	c.KeepAlive = cmp.Or(c.KeepAlive, 5*time.Second)
 	var told sync.Map
@@ -94,6 +96,7 @@ func NewDialer(c Config) (*Dialer, error) {
 			notice(message)
 		}
 	}
+
 	d := &Dialer{config: c, hosts: newHostKeys(c), bastions: map[string]*Client{},
 		proxyLogins: make(chan struct{}, maxProxyLogins)}
 	d.ctx, d.stop = context.WithCancel(context.Background())
@@ -173,6 +176,7 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 			return nil, err
 		}
 	}
+
 	if _, explained := errors.AsType[*Error](err); explained {
 		return nil, err
 	}
@@ -202,6 +206,7 @@ func dialTransport(ctx context.Context, r *route, bastion *Client) (net.Conn, er
 		return (&net.Dialer{}).DialContext(ctx, "tcp", r.address)
 	}
 	conn, err := bastion.ssh.DialContext(ctx, "tcp", r.address)
+
 	// Any error other than a refusal by the bastion means that the connection to the bastion was lost. The library's
 	// message for that varies.
 	var refused *ssh.OpenChannelError
@@ -238,6 +243,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	if b := live(); b != nil {
 		return b, nil
 	}
+
 	joined := d.joining.DoChan(id, func() (any, error) {
 		if b := live(); b != nil {
 			return b, nil
@@ -248,6 +254,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
+
 		if d.ctx.Err() != nil {
 			b.Close()
 			return nil, d.ctx.Err()
@@ -255,6 +262,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 		d.bastions[id] = b
 		return b, nil
 	})
+
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()

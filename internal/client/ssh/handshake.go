@@ -48,6 +48,7 @@ func (h *handshake) run(ctx context.Context) (*Client, error) {
 			return nil, err
 		}
 	}
+
 	if r.proxy != "" {
 		select {
 		case d.proxyLogins <- struct{}{}:
@@ -56,12 +57,14 @@ func (h *handshake) run(ctx context.Context) (*Client, error) {
 			return nil, ctx.Err()
 		}
 	}
+
 	if h.queuesFirst {
 		if h.signErr = h.login.agent.takeTurn(ctx, h.began); h.signErr != nil {
 			return nil, h.agentError(h.signErr)
 		}
 		defer h.login.agent.endTurn()
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go h.limitTime(ctx, cancel)
@@ -91,6 +94,7 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := dialTransport(ctx, r, bastion)
 	if err != nil {
 		return nil, h.transportError(ctx, err)
@@ -110,12 +114,14 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 		},
 		BannerCallback: func(string) error { return nil },
 	}
+
 	h.login.sign = func(key ssh.PublicKey, data []byte, algorithm string) (signature *ssh.Signature, _ error) {
 		h.login.signedWith = key
 		signature, h.signErr = h.sign(ctx, key, data, algorithm)
 		return signature, h.signErr
 	}
 	h.login.configure(config)
+
 	// Closing the connection on timeout aborts the handshake.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
@@ -126,6 +132,7 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 		d.keys.recordSuccess(r, h.login)
 		return newClient(ssh.NewClient(c, channels, requests), conn, d.config.KeepAlive), nil
 	}
+
 	_ = conn.Close()
 	e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err)
 	if ok && known && strings.Contains(e.What, "host key") {
@@ -146,6 +153,7 @@ func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, al
 		h.signedAt.Store(time.Now().UnixNano())
 		h.signing.Store(false)
 	}()
+
 	if !h.queuesFirst {
 		patience := a.timeout
 		if h.route.proxy != "" { // only a few logins wait, and another ProxyCommand may cost another touch
@@ -218,6 +226,7 @@ func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 			"finish within %s: %w", h.dialer.config.Timeout, timeout),
 			"Check that sshd is listening on that port and is healthy")
 	}
+
 	if refusal := h.login.refusal(r, err); refusal != nil {
 		return refusal
 	}

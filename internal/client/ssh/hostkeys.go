@@ -54,6 +54,7 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 	if f != nil && f.info.ModTime().Equal(info.ModTime()) && f.info.Size() == info.Size() {
 		return f, nil
 	}
+
 	content, err := limited.ReadFile(name, limited.Records)
 	if err != nil {
 		return nil, err
@@ -67,6 +68,7 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 func (h *hostKeys) trust(r *route) (trust, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	t := trust{route: r}
 	for _, name := range r.known {
 		f, err := h.file(name)
@@ -108,9 +110,11 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if ask, err := h.stillUnknown(r, unknown.key); !ask {
 		return err
 	}
+
 	key := plainKey(unknown.key)
 	first := FirstContact{Host: r.name, Address: r.address, KeyType: key.Type(),
 		Fingerprint: ssh.FingerprintSHA256(key)}
@@ -119,6 +123,7 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 			first.Fingerprint, unknown.note), "Verify the fingerprint (run ssh-keygen -lf "+
 			hostKeyFile(key.Type())+" on the host), then "+then)
 	}
+
 	const accept = "accept the key when prompted, or with --accept-new-host-keys"
 	switch {
 	case r.checking == "yes":
@@ -151,11 +156,13 @@ func (h *hostKeys) saveKey(ctx context.Context, r *route, shown ssh.PublicKey) e
 		return fmt.Errorf("saving the host key: %w", err)
 	}
 	defer f.Close()
+
 	lock := flock.New(file)
 	if held, err := lock.TryLockContext(ctx, 20*time.Millisecond); err != nil || !held {
 		return fmt.Errorf("locking %s: %w", file, err)
 	}
 	defer func() { _ = lock.Close() }()
+
 	if add, err := h.stillUnknown(r, shown); !add {
 		return err
 	}
@@ -170,6 +177,7 @@ func (h *hostKeys) saveKey(ctx context.Context, r *route, shown ssh.PublicKey) e
 func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	known, err := h.file(f.Name())
 	if err != nil {
 		return err
@@ -179,6 +187,7 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 		line = knownhosts.HashHostname(line)
 	}
 	line += " " + string(ssh.MarshalAuthorizedKey(key))
+
 	// The existing last line may lack a newline.
 	last := make([]byte, 1)
 	if _, err := f.ReadAt(last, known.info.Size()-1); err == nil && last[0] != '\n' {
@@ -187,6 +196,7 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 	if _, err := f.WriteString(line); err != nil {
 		return err
 	}
+
 	if info, err := f.Stat(); err == nil && info.Size() == known.info.Size()+int64(len(line)) {
 		known.info, known.found[r.knownAs] = info, append(known.find(r.knownAs), knownKey{place: f.Name(), key: key})
 	}

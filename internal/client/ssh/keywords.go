@@ -41,6 +41,7 @@ func checkOption(keyword string, args []string) error {
 		}
 		return nil
 	}
+
 	var err error
 	switch keyword {
 	case "host", "match", "include", "userknownhostsfile", "globalknownhostsfile", "canonicaldomains", "proxycommand":
@@ -69,6 +70,7 @@ func checkOption(keyword string, args []string) error {
 		}
 		return nil
 	}
+
 	if len(args) > 1 {
 		return errors.New("expected one value")
 	}

@@ -69,6 +69,7 @@ func parseKnownLine(fields []string) (l knownLine, err error) {
 	if len(fields) < 3 || fields[0][0] == '@' {
 		return l, errors.New("expected [@cert-authority or @revoked] HOSTS TYPE KEY")
 	}
+
 	blob, err := base64.StdEncoding.DecodeString(fields[2])
 	if err == nil {
 		l.key, err = ssh.ParsePublicKey(blob)
@@ -76,11 +77,13 @@ func parseKnownLine(fields []string) (l knownLine, err error) {
 	if err != nil || l.key.Type() != fields[1] {
 		return l, errors.New("invalid key")
 	}
+
 	hashed, ok := strings.CutPrefix(fields[0], "|1|")
 	if !ok {
 		l.patterns = strings.Split(strings.ToLower(fields[0]), ",")
 		return l, nil
 	}
+
 	first, second, _ := strings.Cut(hashed, "|")
 	salt, err := base64.StdEncoding.DecodeString(first)
 	if err == nil {
@@ -99,6 +102,7 @@ func (f *knownFile) find(host string) []knownKey {
 	if done {
 		return keys
 	}
+
 	name := []byte(host)
 	sum := make([]byte, 0, sha1.Size)
 	for i := range f.lines {

@@ -48,6 +48,7 @@ func (l *login) configure(c *ssh.ClientConfig) {
 		}
 		return nil, nil
 	}
+
 	c.Auth = []ssh.AuthMethod{ssh.PublicKeys(l.signers...)}
 	if l.password != nil {
 		c.Auth = []ssh.AuthMethod{ssh.KeyboardInteractive(l.answer), ssh.PasswordCallback(func() (string, error) {
@@ -131,6 +132,7 @@ func (l *login) refusal(r *route, err error) *Error {
 		return r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %w", r.user, ErrWrongPassword),
 			"Check the user name and the password")
 	}
+
 	e := r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.describeKeys()),
 		"Add your public key to ~"+r.user+
 			"/.ssh/authorized_keys on the host, or specify the user and key in the cluster file")
@@ -140,6 +142,7 @@ func (l *login) refusal(r *route, err error) *Error {
 	}
 	e.takesPassword = l.password == nil &&
 		(slices.Contains(l.methods, "password") || slices.Contains(l.methods, "keyboard-interactive"))
+
 	switch valid := len(l.validKeys()); {
 	case l.lostKey():
 		return r.newError(WorkstationFailed,
@@ -150,6 +153,7 @@ func (l *login) refusal(r *route, err error) *Error {
 	case valid < len(l.signers) && l.acceptedBefore == nil:
 		e.Remedy = "Renew the expired certificate, or specify the user and key in the cluster file"
 	}
+
 	if e.takesPassword {
 		e.Remedy += `. If you have a password, "kubewright authorize" installs your key`
 	} else {

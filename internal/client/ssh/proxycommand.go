@@ -37,19 +37,23 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ours := os.NewFile(uintptr(pair[0]), "proxy")
 	theirs := os.NewFile(uintptr(pair[1]), "proxy")
 	defer func() { _, _ = ours.Close(), theirs.Close() }()
+
 	p := &proxied{stderr: limited.Tail{Keep: 500}}
 	if p.Conn, err = net.FileConn(ours); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	cmd := shell(ctx, "exec "+command)
 	cmd.Stdin = theirs
 	cmd.Stdout = theirs
 	cmd.Stderr = &p.stderr
 	cmd.WaitDelay = time.Second
+
 	// Detach from the terminal, because running steps need their connections to finish after the first Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGHUP) }
@@ -58,6 +62,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 		_ = cmd.Wait()
 		p.exitCode = cmd.ProcessState.ExitCode()
 	})
+
 	if err := cmd.Start(); err != nil {
 		_ = p.Close()
 		return nil, fmt.Errorf("starting ProxyCommand: %w", err)

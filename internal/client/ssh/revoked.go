@@ -40,6 +40,7 @@ func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, err
 		}
 		return err != nil, nil
 	}
+
 	for i, line := range bytes.Split(content, []byte("\n")) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {

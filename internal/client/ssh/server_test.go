@@ -91,6 +91,7 @@ func newKeyWith(t testing.TB, file, passphrase string) (ssh.Signer, ssh.PublicKe
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if file != "" {
 		var block *pem.Block
 		if passphrase == "" {
@@ -101,6 +102,7 @@ func newKeyWith(t testing.TB, file, passphrase string) (ssh.Signer, ssh.PublicKe
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -124,6 +126,7 @@ func (s *server) accept() {
 		if err != nil {
 			return
 		}
+
 		s.mu.Lock()
 		s.conns = append(s.conns, conn)
 		deaf := s.deaf
@@ -153,6 +156,7 @@ func (s *server) serve(conn net.Conn) {
 		},
 		BannerCallback: func(ssh.ConnMetadata) string { return s.banner },
 	}
+
 	config.AddHostKey(s.key)
 	s.mu.Unlock()
 	c, channels, requests, err := ssh.NewServerConn(conn, config)
@@ -160,6 +164,7 @@ func (s *server) serve(conn net.Conn) {
 		_ = conn.Close()
 		return
 	}
+
 	s.mu.Lock()
 	s.logins++
 	s.mu.Unlock()
@@ -173,6 +178,7 @@ func (s *server) serve(conn net.Conn) {
 			}
 		}
 	})
+
 	for ch := range channels {
 		switch ch.ChannelType() {
 		case "session":
@@ -190,11 +196,13 @@ func (s *server) session(user string, ch ssh.NewChannel) {
 	if err != nil {
 		return
 	}
+
 	for r := range requests {
 		if r.Type != "exec" {
 			_ = r.Reply(false, nil)
 			continue
 		}
+
 		_ = r.Reply(true, nil)
 		command := string(r.Payload[4:])
 		s.served.Go(func() {
@@ -232,12 +240,14 @@ func (s *server) forward(ch ssh.NewChannel) {
 		_ = ch.Reject(ssh.ConnectionFailed, err.Error())
 		return
 	}
+
 	address := net.JoinHostPort(to.Host, fmt.Sprint(to.Port))
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		_ = ch.Reject(ssh.ConnectionFailed, err.Error())
 		return
 	}
+
 	s.mu.Lock()
 	s.forwarded = append(s.forwarded, address)
 	s.conns = append(s.conns, conn)

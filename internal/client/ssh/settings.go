@@ -49,6 +49,7 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 		s.apply(ctx, w.Settings, source{})
 		s.apply(ctx, filepath.Join(w.System, "ssh_config"), source{system: true})
 	}
+
 	pass()
 	name, err := s.canonical(ctx)
 	if err != nil {
@@ -59,6 +60,7 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 	if s.wantFinal || s.enabled("canonicalizehostname") {
 		pass()
 	}
+
 	for keyword := range strings.FieldsSeq(unsupportedKeywords) {
 		if s.enabled(keyword) {
 			s.skip(s.options[keyword][0], errors.New("unsupported option"))
@@ -109,6 +111,7 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 		(s.value("canonicalizehostname") != "always" && (s.enabled("proxyjump") || s.enabled("proxycommand"))) {
 		return host, nil
 	}
+
 	if s.enabled("canonicaldomains") {
 		for _, domain := range s.options["canonicaldomains"][0].args {
 			full := host + "." + strings.ToLower(strings.TrimSuffix(domain, "."))
@@ -117,6 +120,7 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 			}
 		}
 	}
+
 	if s.value("canonicalizefallbacklocal") == "no" {
 		return "", fmt.Errorf("%s was not found in any of the CanonicalDomains in your SSH configuration", host)
 	}
@@ -155,6 +159,7 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 				s.skip(b.head, err, b.options...)
 			}
 			in.inactive = !applies
+
 			for j := range b.options {
 				if o := &b.options[j]; applies || o.keyword == "include" {
 					if err := s.applyOption(ctx, *o, in); err != nil {
@@ -195,6 +200,7 @@ func (s *settings) include(ctx context.Context, globs []string, from source) err
 	if from.system {
 		dir = s.local.System
 	}
+
 	for _, glob := range globs {
 		glob, err := s.path(glob)
 		if err != nil {
@@ -220,6 +226,7 @@ func (s *settings) applies(ctx context.Context, b *block, from source) (bool, er
 	if b.criteria == nil {
 		return all && matchesAny(b.head.args, s.name), nil
 	}
+
 	for _, c := range b.criteria {
 		s.wantFinal = s.wantFinal || c.name == "final"
 		if !all {

@@ -24,6 +24,7 @@ func TestSettingsLikeSSH(t *testing.T) {
 	t.Setenv("SITE", "lab")
 	p.write("a.conf", "IdentityFile /a\nHost web\nPort 5\nHost nobody\n")
 	p.write("b.conf", "Match final all\nIdentityFile /b\n")
+
 	for _, config := range []string{
 		"Host w?b *_1 !DB*\nPort 1\nHost db_1,web\nPort 2\nHost *.*.7 DB_1\nPort 3\nHost *\nPort 4",
 		"HOST=web\r\n\tport = 7 # why\r\nIdentityFile \"/a b\"\nIdentityFile /c\\ d#e\nIdentityFile '/f\\'g'",
@@ -56,11 +57,13 @@ func TestSettingsLikeSSH(t *testing.T) {
 			if err != nil {
 				t.Fatalf("ssh: %v, with configuration\n%s", err, config)
 			}
+
 			want := map[string]string{}
 			for line := range strings.Lines(string(out)) {
 				keyword, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 				want[keyword] = strings.TrimSpace(want[keyword] + " " + value)
 			}
+
 			s, err := w.settings(t.Context(), target)
 			if err != nil {
 				t.Fatal(err)
@@ -70,10 +73,12 @@ func TestSettingsLikeSSH(t *testing.T) {
 				"proxycommand": "", "identitiesonly": "no", "hashknownhosts": "no", "stricthostkeychecking": "ask"} {
 				got[keyword] = strings.TrimSuffix(cmp.Or(s.value(keyword), otherwise), "none")
 			}
+
 			for _, keyword := range []string{"identityfile", "certificatefile", "userknownhostsfile",
 				"globalknownhostsfile", "revokedhostkeys"} {
 				got[keyword] = strings.Join(s.paths(keyword), " ")
 			}
+
 			for keyword, value := range got {
 				if value != want[keyword] {
 					t.Errorf("%s has %s %q; ssh -G prints %q, with configuration\n%s",
@@ -95,6 +100,7 @@ func (p *person) resolveTwice(address string) (r *route, told []string) {
 		}
 		return []string{"192.0.2.1"}, nil
 	}
+
 	for range 2 {
 		var err error
 		if r, err = d.route(p.t.Context(), Target{Address: address}); err != nil {
@@ -174,6 +180,7 @@ func BenchmarkFleet(b *testing.B) {
 				fmt.Fprintf(&config, "Host w%d\nUser u\n", i)
 				fmt.Fprintf(&known, "%s %s", written(fmt.Sprint("w", i)), ssh.MarshalAuthorizedKey(key))
 			}
+
 			p.write("config", config.String()+"Match exec true\nIdentitiesOnly yes\n")
 			p.write("known_hosts", known.String())
 			for b.Loop() {

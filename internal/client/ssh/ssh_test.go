@@ -108,6 +108,7 @@ func checkDialFails(t testing.TB, d *Dialer, target Target, reason Reason, says 
 		}
 		t.Fatalf("Dial returned %v, want reason %s", err, reason)
 	}
+
 	for _, s := range says {
 		if !strings.Contains(err.Error(), s) {
 			t.Errorf("%q does not contain %q", err, s)
@@ -207,10 +208,12 @@ func TestAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ring := agent.NewKeyring()
 	if err := ring.Add(agent.AddedKey{PrivateKey: private}); err != nil {
 		t.Fatal(err)
 	}
+
 	// A socket's path must be short.
 	dir, err := os.MkdirTemp("", "agent")
 	if err != nil {
@@ -221,6 +224,7 @@ func TestAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var served sync.WaitGroup
 	served.Go(func() {
 		for {
@@ -231,6 +235,7 @@ func TestAgent(t *testing.T) {
 			served.Go(func() { _ = agent.ServeAgent(ring, c) })
 		}
 	})
+
 	p.config.Agent = l.Addr().String()
 	s.allow("root", key)
 	d := p.dialer()
@@ -259,6 +264,7 @@ func TestDeafAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
+
 	p.config.Agent = l.Addr().String()
 	p.config.Timeout = time.Second
 	d := p.dialer()
@@ -320,10 +326,12 @@ func TestChangedHostKey(t *testing.T) {
 		s.key, _ = newKey(t, "")
 		logins = s.logins
 	})
+
 	for _, d := range []*Dialer{p.dialer(), d} {
 		checkDialFails(t, d, s.target(), HostKeyChanged, p.file("known_hosts"), "ssh-keygen -R '["+s.host+"]:"+
 			fmt.Sprint(s.port)+"'")
 	}
+
 	s.locked(func() {
 		if p.asked.Load() != before || s.logins != logins {
 			t.Error("a changed key led to a prompt or a login")
@@ -341,11 +349,13 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 		<-go2
 		return true, nil
 	}
+
 	d := p.dialer()
 	r, err := d.route(t.Context(), s.target())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	first := make(chan error, 1)
 	second := make(chan error, 1)
 	go func() { first <- d.hosts.acceptNewKey(t.Context(), r, unknownKeyError{key: s.key.PublicKey()}) }()
@@ -356,6 +366,7 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Error(err)
 	}
+
 	var e *Error
 	if err := <-second; !errors.As(err, &e) || e.Reason != HostKeyChanged {
 		t.Errorf("the second key: %v", err)
@@ -428,6 +439,7 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 		<-time.After(400 * time.Millisecond)
 		return true, nil
 	}
+
 	d := p.dialer()
 	target := s.target()
 	target.Bastion = "jump@" + bastion.address
@@ -437,6 +449,7 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 	<-asked
 	cancel()
 	checkConnects(t, d, target, "root ran true")
+
 	if err := <-first; !errors.Is(err, context.Canceled) {
 		t.Errorf("the first caller got %v", err)
 	}
@@ -562,6 +575,7 @@ func TestCommands(t *testing.T) {
 	if out, err := c.Run(t.Context(), "cat", strings.NewReader("in")); err != nil || string(out.Stdout) != "in" {
 		t.Errorf("cat: %+v, %v", out, err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if _, err := c.Run(ctx, "hang", nil); !errors.Is(err, context.DeadlineExceeded) {
@@ -571,6 +585,7 @@ func TestCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	fmt.Fprint(proc, "ping")
 	b := make([]byte, 4)
 	if _, err := proc.Read(b); err != nil || string(b) != "ping" {
@@ -605,6 +620,7 @@ Host *.example
 	for _, key := range []string{"web", "id_rsa", "k"} {
 		p.write(key, "")
 	}
+
 	p.config.Agent = "/agent"
 	d := p.dialer()
 	show := func(r *route) string {
@@ -615,6 +631,7 @@ Host *.example
 		}
 		return strings.TrimSuffix(strings.ReplaceAll(b.String(), p.home, "/home"), "; ")
 	}
+
 	for _, c := range []struct {
 		target Target
 		want   string
@@ -638,6 +655,7 @@ Host *.example
 			t.Errorf("route to %+v: got\n%s, %v, want\n%s", c.target, show(r), err, c.want)
 		}
 	}
+
 	for _, bad := range []Target{{Address: "loop"}, {Address: "x", Bastion: "a@"}, {Address: "x", Bastion: "a:b"},
 		{Address: "x", Key: "/keys/none"}} {
 		if r, err := d.route(t.Context(), bad); err == nil {

@@ -68,6 +68,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	if err != nil {
 		return nil, err
 	}
+
 	r.keys = slices.DeleteFunc(r.keys, func(file string) bool { return !exists(file) && !exists(file+".pub") })
 	key := w.expandHome(strings.ReplaceAll(t.Key, "%d", w.Home))
 	if key != "" {
@@ -80,9 +81,11 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
 	}
+
 	if !s.enabled("proxyjump") {
 		return r, nil
 	}
+
 	bastion := t.Bastion
 	if bastion == "" {
 		if bastion, err = s.expand(s.value("proxyjump"), forName); err != nil {
@@ -93,6 +96,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 		return nil, fmt.Errorf("more than %d chained bastions; is %s configured as its own bastion?",
 			maxBastions, bastion)
 	}
+
 	// In the list "a,b", b is reached through a.
 	before, last := cutLast(bastion)
 	via := Target{Name: "bastion " + last, Bastion: before}
@@ -102,6 +106,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	if r.via, err = w.resolve(ctx, via, depth+1); err != nil {
 		return nil, err
 	}
+
 	r.via.isBastion = true
 	for hop := r.via; hop != nil; hop = hop.via {
 		if hop.address == r.address && hop.user == r.user {
@@ -126,6 +131,7 @@ func (s *settings) route(name string) (*route, error) {
 			"~/.ssh/id_ecdsa_sk"),
 		certificates: s.paths("certificatefile"), only: s.enabled("identitiesonly"), agent: s.agent(),
 	}
+
 	if s.unsafe != nil {
 		return nil, s.unsafe
 	}
@@ -138,6 +144,7 @@ func (s *settings) route(name string) (*route, error) {
 		return nil, fmt.Errorf("%s sets UserKnownHostsFile %s for %s, so its host key would be unknown on every "+
 			"connection; Kubewright requires a known hosts file", o.place, o.args[0], name)
 	}
+
 	system := filepath.Join(s.local.System, "ssh_known_hosts")
 	r.known = append(r.known, s.paths("globalknownhostsfile", system, system+"2")...)
 	if s.enabled("proxycommand") {
@@ -179,6 +186,7 @@ func splitBastion(s string) (user, address string, port int, err error) {
 		}
 		address = host
 	}
+
 	address = strings.Trim(address, "[]")
 	if address == "" {
 		return "", "", 0, fmt.Errorf("invalid bastion %q: expected [user@]address[:port]", s)

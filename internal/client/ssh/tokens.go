@@ -47,6 +47,7 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 				return "", fmt.Errorf("environment variable %s is not set", name)
 			}
 		}
+
 		out.WriteString(value)
 		text = rest
 	}
@@ -67,6 +68,7 @@ func (s *settings) token(name string) (string, bool) {
 		_, last := cutLast(s.value("proxyjump"))
 		_, jump, _, _ = splitBastion(last) // an error is reported when the bastion is used
 	}
+
 	value, ok := map[string]string{
 		"%%": "%", "%d": s.local.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
 		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": short, "%l": s.local.hostname, "%n": s.original,
@@ -99,6 +101,7 @@ func (s *settings) paths(keyword string, defaults ...string) []string {
 			}
 		}
 	}
+
 	for _, name := range defaults {
 		list = append(list, s.local.expandHome(name))
 	}

@@ -64,6 +64,7 @@ func (t trust) algorithms() (list []string, known bool) {
 	if !known {
 		plain = withMarker(t.portless, "")
 	}
+
 	var others []string
 	for _, a := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
 		ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256} {
@@ -75,6 +76,7 @@ func (t trust) algorithms() (list []string, known bool) {
 			others = append(others, a)
 		}
 	}
+
 	if !known || len(list) == 0 {
 		list = append(list, others...)
 		others = nil
@@ -86,6 +88,7 @@ func (t trust) algorithms() (list []string, known bool) {
 	case len(withMarker(all, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
 		certified = slices.Clone(list)
 	}
+
 	for i := range certified {
 		certified[i] += "-cert-v01@openssh.com"
 	}
@@ -101,6 +104,7 @@ func (t trust) check(shown ssh.PublicKey) error {
 			return keyRevoked(t.route, k.place)
 		}
 	}
+
 	note := ""
 	if cert := asCertificate(shown); cert != nil {
 		err := checkHostCertificate(cert, t.route.principal, withMarker(all, markCA))
@@ -109,6 +113,7 @@ func (t trust) check(shown ssh.PublicKey) error {
 		}
 		note = " (its certificate was not accepted: " + strings.TrimPrefix(err.Error(), "ssh: ") + ")"
 	}
+
 	is := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
 	plain := withMarker(t.keys, "")
 	switch {
@@ -117,6 +122,7 @@ func (t trust) check(shown ssh.PublicKey) error {
 	case len(plain) == 0:
 		return unknownKeyError{shown, note}
 	}
+
 	var places []string
 	for _, k := range plain {
 		places = append(places, fmt.Sprintf("%s (%s)", k.place, ssh.FingerprintSHA256(k.key)))

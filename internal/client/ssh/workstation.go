@@ -65,6 +65,7 @@ func (w *workstation) read(glob string) []configFile {
 		if len(names) == 0 {
 			names = []string{glob} // it may be a literal name with glob characters
 		}
+
 		for _, name := range names {
 			content, err := limited.ReadFile(name, limited.Settings)
 			if err == nil {
@@ -108,6 +109,7 @@ func (w *workstation) succeeds(ctx context.Context, command string) (bool, error
 		}
 		return err
 	}
+
 	select {
 	case <-ctx.Done():
 		return false, ctx.Err()

@@ -52,10 +52,12 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 		return ChartInfo{}, fmt.Errorf("%s has the type %.30q, but Helm installs only the type application", chartFile,
 			chart.Type)
 	}
+
 	present, err := r.subcharts(files)
 	if err != nil {
 		return ChartInfo{}, err
 	}
+
 	for _, d := range chart.Dependencies {
 		if !slices.Contains(present, d.Name) {
 			return ChartInfo{}, fmt.Errorf("the dependency %.100q is missing from charts/; "+
@@ -72,6 +74,7 @@ func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
 	if _, found := files[name]; !found {
 		return m, fmt.Errorf("not a Helm chart: it has no %s", name)
 	}
+
 	for _, source := range []string{name, path.Join(dir, "requirements.yaml")} {
 		if content := files[source]; len(content) > 0 {
 			if err := yaml.Unmarshal(content, &m); err != nil {
@@ -79,6 +82,7 @@ func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
 			}
 		}
 	}
+
 	if m.Name == "" || m.Version == "" {
 		return m, fmt.Errorf("%s needs a name and a version", name)
 	}
@@ -104,6 +108,7 @@ func (r *archiveReader) subcharts(files map[string][]byte) ([]string, error) {
 		if path.Base(name) == defaultsFile {
 			continue
 		}
+
 		var m chartMetadata
 		var err error
 		if path.Base(name) == chartFile {
@@ -138,6 +143,7 @@ func (r *archiveReader) metadataFiles(archive []byte) (map[string][]byte, error)
 	if err == nil {
 		_, err = io.Copy(io.Discard, stream) // gzip verifies its checksum at the end
 	}
+
 	r.left = limited.Size(stream.N - 1)
 	switch {
 	case r.left < 0:
@@ -157,6 +163,7 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 		} else if err != nil {
 			return nil, err
 		}
+
 		_, name, _ := strings.Cut(strings.ReplaceAll(header.Name, `\`, "/"), "/")
 		limit := limited.MiB
 		switch {
@@ -169,6 +176,7 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 		case name != chartFile && name != "requirements.yaml" && !matches("charts/*/"+chartFile, name):
 			continue
 		}
+
 		if files[name], err = limited.ReadAll(archive, limit); err != nil {
 			return nil, fmt.Errorf("%.200q: %w", name, err)
 		}

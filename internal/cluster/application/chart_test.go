@@ -37,6 +37,7 @@ func namesIn(t *testing.T, archive []byte) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var names []string
 	for files := tar.NewReader(zip); ; {
 		header, err := files.Next()
@@ -63,12 +64,14 @@ func TestPack(t *testing.T) {
 	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3", ""}) {
 		t.Errorf("got %v, %v", info, err)
 	}
+
 	elsewhere := files.write(t)
 	old := time.Unix(1e9, 0)
 	changed := elsewhere("real/a.md")
 	if err := errors.Join(os.Chtimes(changed, old, old), os.Chmod(changed, 0o700)); err != nil {
 		t.Fatal(err)
 	}
+
 	if !bytes.Equal(archive, packed(t, elsewhere)) {
 		t.Error("the archive depends on the directory, or on a file's time or mode")
 	}
@@ -118,6 +121,7 @@ func TestChartErrors(t *testing.T) {
 			t.Errorf("got %d bytes and %v, want %s", len(got.Archive), got.Err, c.want)
 		}
 	}
+
 	small := archiveReader{left: 1000}
 	if _, err := small.metadataFiles([]byte(archive)); !strings.Contains(fmt.Sprint(err), "larger than the limit") {
 		t.Errorf("an archive above the limit: %v", err)
@@ -134,12 +138,14 @@ func TestMergedValues(t *testing.T) {
 	if c := loadChart(remote, files.write(t)); string(c.MergedValues) != want || c.Err != nil || c.Archive != nil {
 		t.Errorf("got %s, %v", c.MergedValues, c.Err)
 	}
+
 	for content, want := range map[string]string{"\ntiger": "b:2: expected a map", "-> gone": "b: no such file"} {
 		files["b"] = content
 		if c := loadChart(remote, files.write(t)); !strings.HasPrefix(fmt.Sprint(c.Err), want) {
 			t.Errorf("got %v, want %s", c.Err, want)
 		}
 	}
+
 	if c := loadChart(v1alpha1.Chart{Chart: remote.Chart}, nil); string(c.MergedValues) != "{}" {
 		t.Errorf("without values: %s", c.MergedValues)
 	}
@@ -154,6 +160,7 @@ func FuzzInspectChart(f *testing.F) {
 	if _, err := io.WriteString(files, shopChart); errors.Join(err, files.Close()) != nil {
 		f.Fatal("cannot write the seed")
 	}
+
 	f.Add(seed.Bytes())
 	f.Fuzz(func(t *testing.T, content []byte) {
 		var archive bytes.Buffer

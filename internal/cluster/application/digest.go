@@ -11,6 +11,7 @@ func (s Set) Digest() string {
 	if len(s.Manifests)+len(s.Charts) == 0 {
 		return ""
 	}
+
 	h := sha256.New()
 	add := func(kind string, content []byte) {
 		_, _ = fmt.Fprintf(h, "%s %d %s", kind, len(content), content) // a hash accepts every write
@@ -25,6 +26,7 @@ func (s Set) Digest() string {
 			}
 		}
 	}
+
 	for _, c := range s.Charts {
 		add("chart", []byte(c.Name))
 		add("values", c.ValuesForDigest())

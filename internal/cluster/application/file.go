@@ -121,6 +121,7 @@ func (w *walker) walk(relative string) error {
 	if w.files > maxFiles {
 		return w.root.errorAt(0, "more than %d files; check that it is the right directory", maxFiles)
 	}
+
 	for _, entry := range entries {
 		if err := w.walkEntry(path.Join(relative, entry.Name())); err != nil {
 			return err
@@ -140,6 +141,7 @@ func (w *walker) walkEntry(relative string) error {
 	if isDir {
 		return w.walk(relative)
 	}
+
 	content, err := f.read()
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ func readIgnoreRules(f file) (ignoreRules, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, line := range strings.Split(strings.TrimPrefix(string(content), "\ufeff"), "\n") {
 		rule := strings.TrimSpace(line)
 		if rule == "" || strings.HasPrefix(rule, "#") {

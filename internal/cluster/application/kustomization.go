@@ -71,6 +71,7 @@ func (s *Sources) Read(path string) ([]byte, error) {
 	if s.files > maxFiles {
 		return nil, s.root.errorAt(0, "the kustomization reads more than %d files; split it", maxFiles)
 	}
+
 	stored, err := s.file(path).read()
 	if err != nil {
 		return nil, err
@@ -83,6 +84,7 @@ func (s *Sources) Read(path string) ([]byte, error) {
 	if s.size > maxTotal {
 		return nil, s.root.wrap(limited.TooLargeError{Limit: maxTotal})
 	}
+
 	sum := sha256.Sum256(stored)
 	_, _ = s.sum.Write(sum[:]) // a hash accepts every write
 	s.encrypted = s.encrypted || encrypted
@@ -103,6 +105,7 @@ func (s *Sources) CheckYAML(path, text string, embedded bool) error {
 	if len(documents) == 0 && !embedded && !slices.Contains(s.emptyFiles, f.name) {
 		s.emptyFiles = append(s.emptyFiles, f.name)
 	}
+
 	for _, n := range documents {
 		value, err := s.converter.Value(n)
 		if err != nil {
@@ -149,18 +152,21 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 	if err != nil {
 		return dir.wrap(err)
 	}
+
 	s := &Sources{root: dir, decrypter: p.decrypter, sum: sha256.New()}
 	objects, err := p.kustomizer(s)
 	p.incomplete = s.Incomplete()
 	if err != nil || p.incomplete {
 		return err
 	}
+
 	var size limited.Size
 	for _, text := range objects {
 		size += limited.Size(len(text))
 		if size > maxTotal {
 			return dir.wrap(limited.TooLargeError{Limit: maxTotal})
 		}
+
 		var value any
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
@@ -171,6 +177,7 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 			return err
 		}
 	}
+
 	if s.encrypted { // patches and replacements can copy a secret into any object
 		for i := range p.objects {
 			p.objects[i].EncryptedSum = s.sum.Sum(nil)

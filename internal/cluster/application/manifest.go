@@ -31,6 +31,7 @@ func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
 		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
 	}
+
 	m.Objects = p.objects
 	m.EmptyFiles = p.emptyFiles
 	return nil
@@ -81,6 +82,7 @@ func (p *manifestParser) read(root file) error {
 			visit: func(f file, _ string, content []byte) error { return p.parse(f, content) }}
 		return w.walk("")
 	}
+
 	content, err := root.read()
 	if err != nil {
 		return err
@@ -95,6 +97,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 	}
 	before := len(p.objects)
 	copies := p.copies
+
 	for _, n := range documents {
 		value, err := p.converter.Value(n)
 		if err != nil {
@@ -104,6 +107,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 			return err
 		}
 	}
+
 	if encrypted {
 		p.incomplete = p.decrypter.Run == nil
 		sum := sha256.Sum256(content)
@@ -111,6 +115,7 @@ func (p *manifestParser) parse(f file, content []byte) error {
 			p.objects[i].EncryptedSum = sum[:]
 		}
 	}
+
 	if len(p.objects) == before && p.copies == copies {
 		p.emptyFiles = append(p.emptyFiles, f.name)
 	}
@@ -131,6 +136,7 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 		}
 		return nil
 	}
+
 	id, problem := identify(object)
 	if problem != "" {
 		return f.errorAt(n.Line, "%s", problem)
@@ -140,6 +146,7 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 	if err != nil {
 		return f.wrap(err)
 	}
+
 	switch first, twice := p.defined[id]; {
 	case twice && bytes.Equal(first.JSON, content):
 		p.copies++
@@ -150,6 +157,7 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 	case len(p.objects) == maxObjects:
 		return f.errorAt(n.Line, "the manifest has more than %d objects; split it into several entries", maxObjects)
 	}
+
 	p.defined[id] = Object{JSON: content, File: f.name, Line: n.Line}
 	p.objects = append(p.objects, p.defined[id])
 	return nil
@@ -193,6 +201,7 @@ func identify(object map[string]any) (id identity, problem string) {
 	if group, _, grouped := strings.Cut(text("apiVersion", object["apiVersion"], true), "/"); grouped {
 		id.group = group
 	}
+
 	id.kind = text("kind", object["kind"], true)
 	id.name = text("metadata.name", metadata["name"], true)
 	id.namespace = text("metadata.namespace", metadata["namespace"], false)

@@ -52,6 +52,7 @@ func TestManifestObjects(t *testing.T) {
 	for _, r := range secret("a") {
 		inUTF16 += string(r) + "\x00"
 	}
+
 	for _, c := range []struct {
 		files tree
 		want  string
@@ -99,6 +100,7 @@ func TestManifestErrors(t *testing.T) {
 	for i := range maxObjects + 1 {
 		fmt.Fprintf(&many, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s%d"}}`+"\n", i)
 	}
+
 	for _, c := range []struct {
 		files tree
 		want  string
@@ -172,6 +174,7 @@ func FuzzManifest(f *testing.F) {
 		`{"kind": "List", "items": [{"apiVersion": "v1", "kind": "A", "metadata": {"name": "a"}}]} {}`} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, content []byte) {
 		p := newManifestParser("default")
 		if err := p.parse(file{name: "f"}, content); err != nil {
@@ -180,6 +183,7 @@ func FuzzManifest(f *testing.F) {
 			}
 			return
 		}
+
 		for _, o := range p.objects {
 			var object map[string]any
 			if err := json.Unmarshal(o.JSON, &object); err != nil || o.Line < 1 {

@@ -38,6 +38,7 @@ func pack(dir file, skip []string) ([]byte, error) {
 	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {
 		return nil, dir.errorAt(0, "the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
 	}
+
 	rules, err := readIgnoreRules(dir.child(".helmignore"))
 	if err != nil {
 		return nil, err
@@ -46,10 +47,12 @@ func pack(dir file, skip []string) ([]byte, error) {
 		return nil, dir.child(".helmignore").errorAt(0, "a pattern excludes %s; remove it. In Helm, a pattern that "+
 			"starts with ! excludes all other files", chartFile)
 	}
+
 	root, err := filepath.EvalSymlinks(dir.path)
 	if err != nil {
 		return nil, dir.wrap(err)
 	}
+
 	var archive bytes.Buffer
 	zip := gzip.NewWriter(&archive)
 	files := tar.NewWriter(zip)
@@ -60,6 +63,7 @@ func pack(dir file, skip []string) ([]byte, error) {
 		}
 		return true, checkInside(root, f)
 	}
+
 	w.visit = func(f file, relative string, content []byte) error {
 		if filepath.Base(relative) == defaultsFile && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
 			return f.errorAt(0, "a chart's defaults cannot be encrypted with SOPS; move the file out of the chart, "+
@@ -72,6 +76,7 @@ func pack(dir file, skip []string) ([]byte, error) {
 		}
 		return err
 	}
+
 	if err := w.walk(""); err != nil {
 		return nil, err
 	}

@@ -17,12 +17,14 @@ func Providers(spec *v1alpha1.Cluster) map[string]bool {
 			queue = append(queue, m.Name)
 		}
 	}
+
 	for _, c := range spec.Charts {
 		after[c.Name] = c.After
 		if c.Provides != "" {
 			queue = append(queue, c.Name)
 		}
 	}
+
 	found := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
 		if name := queue[0]; !found[name] {

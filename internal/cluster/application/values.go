@@ -24,6 +24,7 @@ func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (e
 		if err != nil {
 			return err
 		}
+
 		sources = append(sources, sha256.Sum256(content))
 		anyEncrypted = anyEncrypted || encrypted
 		for _, n := range documents {
@@ -38,6 +39,7 @@ func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (e
 			merged = kubeyaml.Merge(merged, values)
 		}
 	}
+
 	if anyEncrypted {
 		if c.encryptedSources, err = json.Marshal(sources); err != nil {
 			return err

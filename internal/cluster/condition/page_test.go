@@ -21,6 +21,7 @@ func TestPageListsAllReasons(t *testing.T) {
 		}
 		return string(content)
 	}
+
 	sources, _ := filepath.Glob("*.go") // the pattern is valid
 	declaration := regexp.MustCompile(`(\w+) +Reason += "(\w+)"(?: +// (.+))?`)
 	var rows []string
@@ -32,6 +33,7 @@ func TestPageListsAllReasons(t *testing.T) {
 			rows = append(rows, "| `"+m[2]+"` | "+m[3]+" |\n")
 		}
 	}
+
 	slices.Sort(rows)
 	introduction, _, _ := strings.Cut(read(page), header)
 	want := introduction + header + strings.Join(rows, "")

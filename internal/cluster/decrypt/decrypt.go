@@ -34,6 +34,7 @@ func (d Decrypter) Open(path string, content []byte) (plain []byte, encrypted bo
 	case d.Run == nil:
 		return nil, true, nil
 	}
+
 	plain, err = d.Run(path)
 	switch {
 	case err != nil:

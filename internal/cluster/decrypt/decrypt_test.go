@@ -15,9 +15,11 @@ func FuzzIsSOPS(f *testing.F) {
 		"data:\n  file: |\n    password: " + value: false,
 		"a: 1 # " + value:                          false,
 	}
+
 	for text := range samples {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		got := IsSOPS([]byte(text))
 		if want, known := samples[text]; known && got != want {

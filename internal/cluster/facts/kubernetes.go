@@ -238,6 +238,7 @@ func (k Kubernetes) Untrusted() Kubernetes {
 	}
 	k.Etcd = onDisk(k.Etcd)
 	k.Events = onDisk(k.Events)
+
 	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
 	k.Formed = k.Formed && k.External == ""
 	k.Shared = nil

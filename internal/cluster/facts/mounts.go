@@ -55,6 +55,7 @@ func (all Mounts) For(dir string) []DeclaredMount {
 			list = append(list, m)
 		}
 	}
+
 	for _, path := range all.Paths(dir) {
 		visit(path, true)
 	}

@@ -44,6 +44,7 @@ func TestReviewNamesWhoseChangeIsUndone(t *testing.T) {
 	for i := range MaxRevisions {
 		many = append(many, fmt.Sprintf("%s# %d\n", chart, i))
 	}
+
 	file, spec := clusterFile(t, "")
 	for name, c := range map[string]struct {
 		log        Log
@@ -64,6 +65,7 @@ func TestReviewNamesWhoseChangeIsUndone(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+
 	if l := applied(t, many...); len(l.Files()) != 100 || l.Revisions[0].Number != 3 || l.Latest().Number != 102 {
 		t.Errorf("the log has %d files, for revisions %d to %d", len(l.Files()), l.Revisions[0].Number, l.Latest().Number)
 	}
@@ -104,6 +106,7 @@ func TestOnlyOlderVersionsAreRefused(t *testing.T) {
 			}
 		}
 	}
+
 	if ParseLastRun([]byte(`{"generation": 99}`)).Admit("(devel)") == nil {
 		t.Error("a build without a version accepts newer formats")
 	}

@@ -32,10 +32,12 @@ func entries(c *v1alpha1.Cluster) map[string]bool {
 		"add-on loadBalancer":  c.Addons.LoadBalancer.Enabled(),
 		"add-on ingress":       c.Addons.Ingress.Enabled,
 	}
+
 	maps.DeleteFunc(declared, func(_ string, enabled bool) bool { return !enabled })
 	for _, h := range c.Hosts {
 		declared["host "+h.Name] = true
 	}
+
 	for _, entry := range applicationEntries(c) {
 		declared[entry] = true
 	}

@@ -43,10 +43,12 @@ func run(files *fileSystem) (objects [][]byte, err error) {
 			err = errors.New("panic")
 		}
 	}()
+
 	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(files, files.sources.Dir())
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range built.Resources() {
 		object, err := r.MarshalJSON()
 		if err != nil {

@@ -36,6 +36,7 @@ func (files tree) load(t *testing.T, decrypt func(string) ([]byte, error)) appli
 			t.Fatal(err)
 		}
 	}
+
 	return application.Load(&v1alpha1.Cluster{Manifests: []v1alpha1.Manifest{{Name: "web", Path: "web"}},
 		Decryption: v1alpha1.Decryption{Command: []string{"unused"}, Suffixes: []string{".enc"}}},
 		resolve, decrypt, Build).Manifests[0]
@@ -59,6 +60,7 @@ func wantContent(t *testing.T, m application.Manifest, parts ...string) {
 	for _, o := range m.Objects {
 		all = append(all, o.JSON...)
 	}
+
 	for _, part := range parts {
 		if !bytes.Contains(all, []byte(part)) {
 			t.Errorf("%s is missing from %s", part, all)
@@ -103,6 +105,7 @@ func TestNothingIsDownloaded(t *testing.T) {
 		t.Errorf("the build requested %s", r.URL)
 	}))
 	defer server.Close()
+
 	t.Setenv("PATH", t.TempDir()) // no git
 	expand := strings.NewReplacer("URL", server.URL+"/tiger/a", "UPPER", strings.ToUpper(server.URL)+"/a/b",
 		"REPO", "file://"+t.TempDir()).Replace
@@ -118,6 +121,7 @@ func TestNothingIsDownloaded(t *testing.T) {
 		tree{top: expand(text)}.wantError(t, want)
 		tree{top: "resources: [../b]", "b/kustomization.yaml": "-> real", "b/real": expand(text)}.wantError(t, want)
 	}
+
 	for kind, fields := range map[string]string{
 		"PatchTransformer": "path: URL", "PatchStrategicMergeTransformer": "paths: ['URL']",
 		"ReplacementTransformer": "replacements: [{path: 'URL'}]", "ValueAddTransformer": "targetFilePath: URL",
@@ -152,6 +156,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	for i := range 4 {
 		aliases += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 9))
 	}
+
 	const one = "resources: [a]\n"
 	for _, c := range []struct {
 		files tree
@@ -195,10 +200,12 @@ func TestEncryptedFilesAreDecrypted(t *testing.T) {
 	if checked := files.load(t, nil); checked.Err != nil || checked.Objects != nil {
 		t.Errorf("without running the command: %+v", checked)
 	}
+
 	failed := files.load(t, func(string) ([]byte, error) { return nil, errors.New("no key") })
 	if got := fmt.Sprint(failed.Err); got != "web/s.enc: decryption.command failed: no key" {
 		t.Errorf("with a failing command: %s", got)
 	}
+
 	files[top] += "\nnamespace: other"
 	changed := files.load(t, decrypt)
 	wantContent(t, changed, "other")

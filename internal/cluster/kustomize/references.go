@@ -47,12 +47,14 @@ func (r referrer) checkKustomization(content []byte) {
 	if len(k.HelmCharts) > 0 {
 		r.refuse(helmRefusal)
 	}
+
 	r.changesSchema = r.changesSchema || len(k.OpenAPI) > 0
 	r.addBases("resources", use{isYAML: true}, k.Resources...)
 	r.addBases("components", use{}, k.Components...)
 	r.addYAML("crds", k.Crds...)
 	r.addYAML("configurations", k.Configurations...)
 	r.addYAML("openapi", k.OpenAPI["path"])
+
 	//lint:ignore SA1019 The library still reads these deprecated fields, so they can name a URL.
 	jsonPatches := k.PatchesJson6902
 	mergePatches := k.PatchesStrategicMerge
@@ -60,14 +62,17 @@ func (r referrer) checkKustomization(content []byte) {
 		r.addYAML("a patch", p.Path)
 		r.checkInline(p.Patch)
 	}
+
 	r.addMergePatches(mergePatches)
 	r.addReplacements(k.Replacements)
 	for _, g := range k.ConfigMapGenerator {
 		r.addData("configMapGenerator", g.KvPairSources)
 	}
+
 	for _, g := range k.SecretGenerator {
 		r.addData("secretGenerator", g.KvPairSources)
 	}
+
 	// Each item is a configuration, or else a path.
 	for _, item := range slices.Concat(k.Generators, k.Transformers, k.Validators) {
 		r.addBases("a generator, transformer or validator", use{isYAML: true, pluginRoot: r.root}, item)

@@ -40,10 +40,12 @@ func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time
 	if pair.Key, err = NewKey(a); err != nil {
 		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
 	}
+
 	key, err := parseKey(pair.Key)
 	if err != nil {
 		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
 	}
+
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: commonName},
@@ -54,6 +56,7 @@ func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time
 		BasicConstraintsValid: true,
 		IsCA:                  true,
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
@@ -79,6 +82,7 @@ func (p KeyPair) parse() (*x509.Certificate, crypto.Signer, error) {
 	if !isCA(c) {
 		return nil, nil, fmt.Errorf("certificate %s is not a CA certificate", c.Subject.CommonName)
 	}
+
 	key, err := parseKey(p.Key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("CA %s: %w", c.Subject.CommonName, err)

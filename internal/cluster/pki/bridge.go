@@ -17,6 +17,7 @@ func CrossSign(old KeyPair, certificate []byte, now time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all, err := certificates(certificate)
 	if err != nil || ca.MaxPathLenZero || now.After(ca.NotAfter) {
 		return nil, err

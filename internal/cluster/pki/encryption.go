@@ -61,6 +61,7 @@ func Encryption(content []byte) (provider string, resources []string, err error)
 	if yaml.Unmarshal(content, &c) != nil { // the error may quote a key
 		return "", nil, errors.New("not a valid EncryptionConfiguration in YAML")
 	}
+
 	for i, r := range c.Resources {
 		if len(r.Providers) == 0 || len(r.Providers[0]) != 1 {
 			return "", nil, fmt.Errorf("resources[%d] does not specify an encryption provider", i)
@@ -68,6 +69,7 @@ func Encryption(content []byte) (provider string, resources []string, err error)
 		provider = slices.Collect(maps.Keys(r.Providers[0]))[0]
 		resources = append(resources, r.Resources...)
 	}
+
 	switch len(c.Resources) {
 	case 0:
 		return "", nil, errors.New("it lists no resources")

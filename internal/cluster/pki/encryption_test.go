@@ -19,6 +19,7 @@ func TestNewEncryption(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var c apiserver.EncryptionConfiguration
 		if err := yaml.UnmarshalStrict(content, &c); err != nil {
 			t.Fatalf("%s: %v", provider, err)
@@ -28,6 +29,7 @@ func TestNewEncryption(t *testing.T) {
 			len(c.Resources[0].Providers) != 2 {
 			t.Fatalf("%s: got %+v", provider, c)
 		}
+
 		first := c.Resources[0].Providers[0]
 		second := c.Resources[0].Providers[1]
 		var keys []apiserver.Key
@@ -39,9 +41,11 @@ func TestNewEncryption(t *testing.T) {
 		case provider == "aescbc" && first.AESCBC != nil:
 			keys = first.AESCBC.Keys
 		}
+
 		if len(keys) != 1 || second.Identity == nil {
 			t.Fatalf("%s: providers are %+v", provider, c.Resources[0].Providers)
 		}
+
 		if b, err := base64.StdEncoding.DecodeString(keys[0].Secret); err != nil || len(b) != 32 ||
 			secrets[keys[0].Secret] {
 			t.Errorf("%s: the key has %d bytes or is a duplicate (%v)", provider, len(b), err)

@@ -21,9 +21,11 @@ func MergeEncryption(writes, reads []byte) ([]byte, error) {
 	for _, entry := range slices.Concat(w.Resources, r.Resources) {
 		names = append(names, entry.Resources...)
 	}
+
 	if len(names) == 0 {
 		return nil, nil
 	}
+
 	// Sort wildcards last, because the API server rejects a name that follows a wildcard covering it.
 	slices.SortFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(strings.Count(a, "*"), strings.Count(b, "*")), cmp.Compare(a, b))

@@ -19,6 +19,7 @@ func TestMergeEncryption(t *testing.T) {
 		}
 		return content
 	}
+
 	for _, c := range []struct{ writes, reads, want string }{
 		{"", "", ""},
 		{"secrets", "secrets", "[secrets] w identity r "},
@@ -33,6 +34,7 @@ func TestMergeEncryption(t *testing.T) {
 		if err := errors.Join(err, yaml.Unmarshal(content, &merged)); err != nil {
 			t.Fatal(err)
 		}
+
 		got := ""
 		for _, entry := range merged.Resources {
 			got += fmt.Sprint(entry.Resources, " ")
@@ -40,6 +42,7 @@ func TestMergeEncryption(t *testing.T) {
 				got += slices.Collect(maps.Keys(p))[0] + " "
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}

@@ -36,6 +36,7 @@ func NewKey(a Algorithm) ([]byte, error) {
 	if k, ok := key.(*rsa.PrivateKey); ok {
 		return encode(rsaKeyBlock, x509.MarshalPKCS1PrivateKey(k)), nil
 	}
+
 	der, err := x509.MarshalECPrivateKey(key.(*ecdsa.PrivateKey))
 	if err != nil {
 		return nil, fmt.Errorf("encoding a key: %w", err)
@@ -85,6 +86,7 @@ func parseKey(text []byte) (crypto.Signer, error) {
 		if err != nil {
 			return nil, errors.New("the private key is corrupt")
 		}
+
 		switch k := key.(type) {
 		case *ecdsa.PrivateKey:
 			return k, nil

@@ -18,6 +18,7 @@ func CheckOwnCA(certificate, key []byte) error {
 	if err != nil {
 		return err
 	}
+
 	for i, c := range all {
 		name := c.Subject.CommonName
 		allows := func(u x509.ExtKeyUsage) bool { return slices.Contains(c.ExtKeyUsage, u) }
@@ -35,6 +36,7 @@ func CheckOwnCA(certificate, key []byte) error {
 			return fmt.Errorf("the extended key usage of %s does not allow both server and client authentication", name)
 		}
 	}
+
 	switch {
 	case algorithmOf(all[0].PublicKey) == "":
 		return errors.New("unsupported key type: expected ECDSA P-256 or P-384, or RSA with 2048, 3072 or 4096 bits")
@@ -59,6 +61,7 @@ func Adopt(own KeyPair) (KeyPair, error) {
 	if signedBy(ca, ca) {
 		return KeyPair{Certificate: encode(certificateBlock, ca.Raw), Key: keyAlone(own.Key)}, nil
 	}
+
 	template := likeCA(ca)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

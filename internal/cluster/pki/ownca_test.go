@@ -22,6 +22,7 @@ func companyCA(t *testing.T, change func(*x509.Certificate)) (own, root KeyPair)
 	if err := errors.Join(errRoot, errOwn, errParent, err); err != nil {
 		t.Fatal(err)
 	}
+
 	c.MaxPathLen = 0
 	c.MaxPathLenZero = true
 	change(c)
@@ -63,6 +64,7 @@ func TestAdoptTrustsNoRoot(t *testing.T) {
 		!slices.Equal(Digests(adopted.Chain), Digests(own.Certificate)[:1]) {
 		t.Fatalf("%v: the trust anchor is\n%s and the chain is\n%s", err, adopted.Certificate, adopted.Chain)
 	}
+
 	for name, c := range map[string]struct {
 		by      KeyPair
 		in      time.Duration

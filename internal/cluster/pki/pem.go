@@ -36,6 +36,7 @@ func certificates(text []byte) ([]*x509.Certificate, error) {
 		}
 		all = append(all, c)
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("no PEM certificate found")
 	}

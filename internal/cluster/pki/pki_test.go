@@ -86,9 +86,11 @@ func TestCA(t *testing.T) {
 	case !c.NotBefore.Equal(now.Add(-backdate)), !c.NotAfter.Equal(now.Add(10 * year)):
 		t.Errorf("it is valid from %v to %v", c.NotBefore, c.NotAfter)
 	}
+
 	if block, _ := pem.Decode(ca.Key); block.Type != "EC PRIVATE KEY" {
 		t.Errorf("its key is a %s", block.Type)
 	}
+
 	other := testCA(t, "etcd-ca", year, now)
 	leafKey := newKey(t, ECDSAP256)
 	leaf := signed(t, ca, apiServer(), leafKey, now)
@@ -109,6 +111,7 @@ func TestCA(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
+
 	if !Same(ca.Certificate, append([]byte("a comment\n"), ca.Certificate...)) ||
 		Same(ca.Certificate, other.Certificate) || Same(nil, nil) {
 		t.Error("Same does not compare exactly the certificates")
@@ -169,6 +172,7 @@ func TestSign(t *testing.T) {
 			DNSName: "api.prod.internal"}); err != nil {
 			t.Error(err)
 		}
+
 		switch {
 		case c.Subject.String() != "CN=kube-apiserver,O=g":
 			t.Errorf("unexpected subject %s", c.Subject)
@@ -186,6 +190,7 @@ func TestSign(t *testing.T) {
 		case c.SerialNumber.BitLen() < 64, c.SerialNumber.BitLen() > 128:
 			t.Errorf("unexpected serial number %v", c.SerialNumber)
 		}
+
 		if why := Problem(text, key, ca.Certificate, r, now); why != "" {
 			t.Errorf("the signed certificate does not match the request: %s", why)
 		}
@@ -197,6 +202,7 @@ func TestSign(t *testing.T) {
 			t.Errorf("the public key is a %s", block.Type)
 		}
 	}
+
 	long := apiServer()
 	long.Validity = 20 * year
 	if c := parsed(t, signed(t, ca, long, newKey(t, ECDSAP256), now)); !c.NotAfter.Equal(now.Add(10 * year)) {
@@ -211,6 +217,7 @@ func TestSignTakesTheKeyAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject:  pkix.Name{CommonName: "admin", Organization: []string{"system:masters"}},
 		DNSNames: []string{"evil"},
@@ -221,6 +228,7 @@ func TestSignTakesTheKeyAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := Sign(ca, apiServer(), encode(requestBlock, der), now)
 	if err != nil {
 		t.Fatal(err)
@@ -242,6 +250,7 @@ func TestSignRefuses(t *testing.T) {
 		change(&r)
 		return r
 	}
+
 	for name, c := range map[string]struct {
 		r       Request
 		request []byte
@@ -263,6 +272,7 @@ func TestSignRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
+
 	unfit := KeyPair{Certificate: ca.Certificate, Key: newKey(t, ECDSAP256)}
 	if _, err := Sign(unfit, apiServer(), good, now); err == nil {
 		t.Error("Sign accepted a CA with a mismatched key")
@@ -281,6 +291,7 @@ func TestProblem(t *testing.T) {
 		change(&r)
 		return signed(t, ca, r, key, now)
 	}
+
 	for name, c := range map[string]struct {
 		certificate, key, caPEM []byte
 		at                      time.Time
@@ -317,6 +328,7 @@ func TestProblem(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
+
 	algorithm := wanted
 	algorithm.Algorithm = ECDSAP384
 	if got := Problem(fine, key, ca.Certificate, algorithm, now); got != "" {
@@ -339,6 +351,7 @@ func TestKeys(t *testing.T) {
 	if block, _ := pem.Decode(private); block.Type != "RSA PRIVATE KEY" {
 		t.Errorf("the private key is a %s", block.Type)
 	}
+
 	block, _ := pem.Decode(public)
 	if key, err := x509.ParsePKIXPublicKey(block.Bytes); err != nil || algorithmOf(key) != RSA2048 {
 		t.Errorf("the public key is %T, %v", key, err)
@@ -359,6 +372,7 @@ func FuzzSign(f *testing.F) {
 	block, _ = pem.Decode(request(f, newKey(f, ECDSAP384)))
 	f.Add(block.Bytes)
 	f.Add([]byte{0x30, 0x80})
+
 	r := Request{CommonName: "n", Client: true, Algorithm: ECDSAP256, Validity: year}
 	f.Fuzz(func(t *testing.T, der []byte) {
 		text, err := Sign(ca, r, encode(requestBlock, der), now)

@@ -26,6 +26,7 @@ func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 		return err.Error()
 	}
 	c := all[0]
+
 	if r.Trust != "" && !SignedByFirst(certificate, caPEM) {
 		return Superseded
 	}
@@ -53,6 +54,7 @@ func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) s
 	if !samePublic(c.PublicKey, k.Public()) {
 		return "it does not match its private key"
 	}
+
 	cas, err := certificates(caPEM)
 	if err != nil {
 		return "its CA: " + err.Error()
@@ -60,6 +62,7 @@ func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) s
 	if !slices.ContainsFunc(cas, func(a *x509.Certificate) bool { return c.CheckSignatureFrom(a) == nil }) {
 		return "it was signed by a different CA"
 	}
+
 	switch {
 	case c.Subject.CommonName != commonName:
 		return fmt.Sprintf("it was issued for %s instead of %s", c.Subject.CommonName, commonName)
@@ -77,6 +80,7 @@ func (r Request) differs(c *x509.Certificate) string {
 	if c.IsCA {
 		return "it is a CA certificate"
 	}
+
 	var why []string
 	lacks, more := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
 	why = appendReason(why, "it lacks the group ", lacks)
@@ -87,6 +91,7 @@ func (r Request) differs(c *x509.Certificate) string {
 			names = append(names, a.Unmap().String())
 		}
 	}
+
 	wanted := append(r.dnsNames(), words.Strings(r.addresses())...)
 	lacks, more = compare(sortedSet(names), sortedSet(wanted))
 	why = appendReason(why, "it lacks the name ", lacks)

@@ -52,6 +52,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
+
 	switch {
 	case r.CommonName == "":
 		return nil, errors.New("a certificate needs a common name")
@@ -63,6 +64,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 		return nil, fmt.Errorf("cannot sign the certificate for %s: CA %s expired on %s", r.CommonName,
 			ca.Subject.CommonName, day(ca.NotAfter))
 	}
+
 	block, _ := pem.Decode(request)
 	if block == nil || block.Type != requestBlock {
 		return nil, fmt.Errorf("the signing request for %s is not a PEM certificate request", r.CommonName)
@@ -71,6 +73,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the signing request for %s: %w", r.CommonName, err)
 	}
+
 	if err := asked.CheckSignature(); err != nil {
 		return nil, fmt.Errorf("the signing request for %s has an invalid signature: %w", r.CommonName,
 			err)
@@ -79,6 +82,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 		return nil, fmt.Errorf("the key for certificate %s uses %s, expected %s", r.CommonName, orUnknown(got),
 			r.Algorithm)
 	}
+
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: r.CommonName, Organization: r.Organizations},
@@ -93,6 +97,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 	if template.NotAfter.After(ca.NotAfter) {
 		template.NotAfter = ca.NotAfter
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, asked.PublicKey, key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)

@@ -54,6 +54,7 @@ func (r Record) Contents() (map[string][]byte, error) {
 		if k.newSigns() {
 			signs, other = other, signs
 		}
+
 		files[name.KeyPath()] = signs
 		both := k.Stage.Reached(Trusting) && !k.Stage.Reached(Retiring)
 		switch {
@@ -65,6 +66,7 @@ func (r Record) Contents() (map[string][]byte, error) {
 				return nil, err
 			}
 		}
+
 		if name == Kubernetes && !k.Stage.Reached(Retiring) {
 			files[Signer] = pki.KeyPair{Certificate: []byte(k.Trust()), Key: signs}.Combined()
 		}

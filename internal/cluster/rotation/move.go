@@ -103,6 +103,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 	}
 	k.Stage, k.From, k.OldChain = Made, was.Generation, was.LeafChain()
 	k.Retired = slices.DeleteFunc(slices.Clone(was.Retired), func(d string) bool { return d == k.Source })
+
 	var old pki.KeyPair
 	switch {
 	case k.From == 0: // kubelets trust the Kubernetes CA until they get a dedicated one
@@ -117,6 +118,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 	if err != nil {
 		return err
 	}
+
 	k.Old = string(old.Certificate)
 	if m.Name == Kubernetes || m.Name == FrontProxy { // only these CAs are trusted outside the hosts
 		cross, err := pki.CrossSign(old, []byte(k.New), now)
@@ -127,6 +129,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 			k.Bridge = string(cross) + k.OldChain
 		}
 	}
+
 	r.Keys[m.Name] = k
 	r.Secrets[m.Name] = Secrets{Old: string(old.Key), New: secret}
 	return r.updateDigests()
@@ -149,6 +152,7 @@ func First(w Wanted, now time.Time) (Record, error) {
 			r.Keys[name] = Key{Generation: wanted.Generation, Stage: Done}
 		}
 	}
+
 	if len(r.Keys) == 0 {
 		return Record{}, nil
 	}

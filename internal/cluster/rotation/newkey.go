@@ -29,6 +29,7 @@ func newKey(name Name, generation int, w Wanted, now time.Time) (k Key, secret s
 	default:
 		pair, err = pki.NewCA(fmt.Sprintf("%s-%d", name.CommonName(), generation), w.Algorithm, w.Validity, now)
 	}
+
 	k.New = string(pair.Certificate)
 	k.Chain = string(pair.Chain)
 	return k, string(pair.Key), err

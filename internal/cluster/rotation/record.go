@@ -39,6 +39,7 @@ func Parse(content []byte) (Record, error) {
 	if r.Format > format {
 		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
 	}
+
 	unknown := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
 		k := r.Keys[name]
 		return !slices.Contains(Names(), name) ||
@@ -117,6 +118,7 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 	if differs(ServiceAccounts) && r.Key(ServiceAccounts).Stage == Done {
 		next.enter(ServiceAccounts, Retiring, now)
 	}
+
 	if differs(Encryption) {
 		s := next.Secrets[Encryption]
 		old, err := pki.MergeEncryption([]byte(s.Old), backup[EncryptionConfig])

@@ -27,6 +27,7 @@ func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
 		}
 		return files
 	}
+
 	backup := is("new.pub\nold.pub\n", "new old")
 	r, err = r.Advance([]Move{{Name: Encryption, From: Issued, To: Retiring},
 		{Name: ServiceAccounts, From: Issued, To: Retiring}}, Wanted{}, nil, time.Now())

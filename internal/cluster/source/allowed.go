@@ -19,6 +19,7 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 	if len(hosts) == 0 {
 		return nil
 	}
+
 	records := Recorded(c, observed)
 	all := Addresses{}
 	owners := newOwners(c, observed, records)
@@ -34,6 +35,7 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 		} else if records.unrestricted(h) {
 			continue // its addresses are unknown until an apply reaches it
 		}
+
 		internal := parse(h.InternalAddresses...)
 		others = slices.DeleteFunc(others, func(a netip.Addr) bool {
 			return slices.Contains(internal, a) || owners.reserved(a, h.Name)

@@ -34,11 +34,13 @@ func TestOneWorkerMore(t *testing.T) {
 	for _, what := range few {
 		t.Log(what)
 	}
+
 	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 5, and %d in a cluster of 1,000",
 		len(few), len(many))
 	if !slices.Equal(few, many) {
 		t.Errorf("with 1,000 hosts the changes are %.2000q, with 5 they are %q", many, few)
 	}
+
 	for _, what := range few {
 		if what[:2] != "cp" {
 			t.Errorf("adding a worker changes another worker: %s", what)
@@ -72,6 +74,7 @@ func resourcesOf(t *testing.T, hosts int, plane, worker facts.Kubernetes) map[st
 	for i := range hosts - 3 {
 		file += fmt.Sprintf("- {name: w%d, address: 10.1.%d.%d, roles: [worker]}\n", i, i/250, i%250+1)
 	}
+
 	all := map[string]string{}
 	for _, s := range stepsOfRunning(t, file, plane, worker) {
 		for _, r := range s.Resources {
@@ -96,6 +99,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		if len(h.InternalAddresses) == 0 {
@@ -108,6 +112,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 		}
 		w.Hosts[h.Name] = f
 	}
+
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	steps, problems := all.Standard(clustertest.Everything())(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {

@@ -113,11 +113,13 @@ func (c addonCluster) resources(fields string) (list []resource.Resource) {
 		old := addonstest.Input(c.T, addonstest.TwoWorkers+"addons: {"+c.inherited+"}")
 		in.Stored.Inherited = old.Cluster.Cluster
 	}
+
 	all := component.List{localstorage.Component(), metallb.Component(), traefik.Component(),
 		runtime.ClassesComponent(), addons.RemovalComponent()}
 	if c.withDNS {
 		all = append(all, dns.Component())
 	}
+
 	var steps []plan.Step
 	for _, one := range all {
 		more, findings := one.Steps(in)
@@ -126,9 +128,11 @@ func (c addonCluster) resources(fields string) (list []resource.Resource) {
 		}
 		steps = append(steps, more...)
 	}
+
 	if findings := patches.Apply(in.Cluster, steps, nil); len(findings) > 0 {
 		c.Fatal(findings)
 	}
+
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			e, err := resource.Encode(r)
@@ -170,11 +174,13 @@ func (c addonCluster) apply(fields string, phrases ...string) {
 			c.Errorf("the plan for {%s} lacks %q:\n%s", fields, phrase, planned)
 		}
 	}
+
 	for _, r := range c.resources(fields) {
 		if err := resource.Ensure(c.Context(), c.env, r); err != nil {
 			c.Fatalf("%s: %v", r.ID(), err)
 		}
 	}
+
 	if left := c.plan(fields); left != "" {
 		c.Errorf("the second plan for {%s} is not empty:\n%s", fields, left)
 	}

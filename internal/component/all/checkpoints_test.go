@@ -65,11 +65,13 @@ func TestDrainsForCheckpoints(t *testing.T) {
 					t.Errorf("%s is drained while the settings are tried on w1", host)
 				}
 			}
+
 			removes := func(r resource.Resource) bool { return r.ID().Kind == "checkpoints" }
 			if slices.ContainsFunc(s.Resources, removes) {
 				removed = append(removed, s.Host)
 			}
 		}
+
 		slices.Sort(removed)
 		if strings.Join(drained, " ") != c.drained || strings.Join(removed, " ") != c.removed {
 			t.Errorf("%s: %q are drained, and checkpoints are removed on %q", c.name, drained, removed)
@@ -83,6 +85,7 @@ func TestOrderWhileCheckpointsGo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	for name, r := range alltest.Topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {

@@ -43,6 +43,7 @@ func notReset(c component.Context) []string {
 			list = append(list, name)
 		}
 	}
+
 	for _, l := range c.Leaving {
 		if l.Host == nil {
 			list = append(list, l.Name)

@@ -91,6 +91,7 @@ func componentSteps(c component.Context, preparesHosts bool, omitted omissions) 
 		problems = slices.Concat(preflight.PortsInUse(c), inventory.SharedAddresses(c.Cluster, c.Hosts),
 			preflight.SmallMTU(c.Cluster, c.Hosts), preflight.Overlaps(c.Cluster, c.Hosts))
 	}
+
 	for _, one := range c.All {
 		if one.PreparesHosts == preparesHosts {
 			s, p := one.Steps(c)

@@ -86,6 +86,7 @@ kubelet:
 - {name: r1, address: 10.0.0.31, roles: [registry]}
 registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]}
 `})
+
 	lines := map[string]string{} // each line, and a file that contains it
 	for _, r := range clusters {
 		for _, b := range []*bundle.Bundle{clustertest.WithOptional(clustertest.Everything()),
@@ -106,17 +107,20 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 			}
 		}
 	}
+
 	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true",
 		"Slice=runtime.slice", "Before=sysinit.target", "RuntimeDirectory=kubewright-registry"} {
 		if lines[line] == "" {
 			t.Errorf("no test cluster has a unit with %s", line)
 		}
 	}
+
 	for _, unit := range []string{"crio.service", "docker.service"} {
 		if !slices.Contains(slices.Collect(maps.Values(lines)), "/etc/systemd/system/"+unit) {
 			t.Errorf("no test cluster has %s", unit)
 		}
 	}
+
 	for line, file := range lines {
 		if line == "" || line[0] == '#' || line[0] == '[' {
 			continue

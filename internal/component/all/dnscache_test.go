@@ -29,6 +29,7 @@ func TestKubeletsAndDNSCache(t *testing.T) {
 	}) {
 		t.Errorf("the kubelet waits only for %v", s.Requires)
 	}
+
 	if !slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
 		f, _ := r.(files.File)
 		return strings.Contains(string(f.Content), "clusterDNS:\n- 169.254.20.10\n- 10.96.0.10\n")

@@ -29,6 +29,7 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 			members[name] = f.Addresses[0].String()
 		}
 	})
+
 	alltest.WithEtcdMembers(is, members)
 	version, as, _ := strings.Cut(api, "/")
 	for name, h := range w.Hosts {
@@ -41,9 +42,11 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 		}
 		w.Hosts[name] = h
 	}
+
 	for _, name := range silent {
 		delete(w.Hosts, name)
 	}
+
 	old := clustertest.EverythingOf("v1.36.8")
 	w.Bundles = []*bundle.Bundle{clustertest.Everything(), old}
 	wanted := clustertest.Everything()
@@ -136,11 +139,13 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 				ends = append(ends, p.Name)
 			}
 		}
+
 		for _, p := range slices.Concat(s.Restores, s.Inherited.Probes) {
 			if answers, is := p.(systemd.HTTPAnswers); is {
 				asks = append(asks, answers.Name)
 			}
 		}
+
 		for what, names := range map[string][]string{"ends": ends, "ensures": asks} {
 			names = slices.DeleteFunc(names, func(n string) bool { return n != "kube-apiserver" && n != "etcd" })
 			if got := strings.Join(names, " "); got != want {

@@ -68,6 +68,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 			}
 			model := &cluster.Cluster{Cluster: spec}
 			model.Endpoint.Local = name == "beside local"
+
 			w := all.Input{Cluster: model, Hosts: map[string]facts.Host{}}
 			for _, h := range model.Hosts {
 				if name == "lb1 does not answer" && h.Name == "lb1" {
@@ -78,6 +79,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 					Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0], 24)}}}
 				w.Hosts[h.Name] = f
 			}
+
 			w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(model, w.Hosts)
 			steps, problems := all.Standard(clustertest.Everything())(w)
 			if got := clustertest.Blocking(problems); len(got) > 0 {
@@ -86,11 +88,13 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 			if err := plan.Check(steps, all.Groups(model)); err != nil {
 				t.Error(err)
 			}
+
 			got := slices.DeleteFunc(clustertest.HostsOf(steps, loadbalancer.Step),
 				func(host string) bool { return !model.HoldsVIP(*model.Host(host)) })
 			if !slices.Equal(got, c.holders) {
 				t.Errorf("the VRRP hosts are %q, want %q", got, c.holders)
 			}
+
 			for _, s := range steps {
 				if s.Name != kubelet.Step || s.Host != "w1" {
 					continue
@@ -102,6 +106,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 						waits += condition.Needed()
 					}
 				}
+
 				if waits != 1 {
 					t.Errorf("the kubelet of w1 waits for %d load balancers", waits)
 				}
@@ -118,6 +123,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	for _, h := range model.Hosts {
 		w.Hosts[h.Name] = clustertest.Debian(h)
 	}
+
 	f := w.Hosts["w1"]
 	f.EndpointServices.Balancer = true
 	w.Hosts["w1"] = f
@@ -131,6 +137,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 			}
 		}
 	}
+
 	if !slices.Equal(have, []string{"w1"}) {
 		t.Errorf("%q have the package haproxy, want w1", have)
 	}
@@ -176,6 +183,7 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)
 	}
+
 	comes := plan.StepID{Host: "cp4", Name: controlplane.Step}
 	told := plan.StepID{Host: "w1", Name: loadbalancer.Step}
 	for _, c := range []struct {
@@ -190,6 +198,7 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 			t.Errorf("%s waits for the new control plane: %v; want %v", c.step, got, c.want)
 		}
 	}
+
 	if waitsFor(steps, plan.StepID{Host: "w1", Name: kubelet.Step}, told) {
 		t.Error("the worker's other steps wait too")
 	}
@@ -208,6 +217,7 @@ func TestControlPlanesCome(t *testing.T) {
 	learner.Etcd.Quorum = false
 	unserved := runningPlane(plane, "3")
 	unserved.API = false
+
 	unserved.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
 	const another = "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	two := strings.SplitAfter(clustertest.PlanesFile, "\n")[0] + strings.SplitAfter(clustertest.PlanesFile, "\n")[1]
@@ -218,6 +228,7 @@ func TestControlPlanesCome(t *testing.T) {
 		is[name] = k
 		return is
 	}
+
 	member := func(n string) facts.Kubernetes {
 		k := worker
 		k.Formed = true
@@ -230,6 +241,7 @@ func TestControlPlanesCome(t *testing.T) {
 		}
 		return k
 	}
+
 	beside := runningPlane(plane, "")
 	beside.Etcd = facts.Etcd{}
 	beside.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}

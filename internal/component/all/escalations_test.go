@@ -36,6 +36,7 @@ func TestOnlyASilentServerIsRestarted(t *testing.T) {
 		http.Error(w, "[-]etcd failed: etcd did not respond within 2s", http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(server.Close)
+
 	probes := map[string]systemd.HTTPAnswers{}
 	for _, topology := range alltest.Topologies(t) {
 		steps, _ := all.Standard(clustertest.Everything())(topology.Input(t))
@@ -47,6 +48,7 @@ func TestOnlyASilentServerIsRestarted(t *testing.T) {
 			}
 		}
 	}
+
 	for _, name := range []string{"etcd", "kube-apiserver"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,10 +84,12 @@ func TestEveryProbeHasAnEscalation(t *testing.T) {
 				}
 			}
 		}
+
 		for _, h := range in.Cluster.Hosts {
 			_, probes := all.Declared().Health(in.Cluster, h)
 			ofStatus = append(ofStatus, probes...)
 		}
+
 		for _, p := range slices.Concat(ofSteps, ofStatus) {
 			for _, why := range typicalFailures() {
 				if problem := checkEscalation(p.Escalation(why)); problem != "" && !reported[p.ID()] {
@@ -111,6 +115,7 @@ func checkEscalation(x resource.Escalation) (problem string) {
 	case destructive:
 		return "its fix is destructive"
 	}
+
 	encoded, err := resource.Encode(x.Fix)
 	if err == nil {
 		_, err = kinds.Decode(encoded)

@@ -37,6 +37,7 @@ func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, 
 		f.Kubernetes = is
 		w.Hosts[h.Name] = f
 	}
+
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	steps, problems := all.Standard(clustertest.Everything())(w)
 	if err := plan.Check(steps, all.Groups(c)); err != nil {
@@ -56,6 +57,7 @@ func TestNewClusterWithEvents(t *testing.T) {
 		if list := clustertest.Blocking(problems); len(list) > 0 {
 			t.Errorf("%s: unexpected blockers: %q", events, list)
 		}
+
 		var have []string
 		waits := 0
 		for _, s := range steps {
@@ -72,6 +74,7 @@ func TestNewClusterWithEvents(t *testing.T) {
 				waits++
 			}
 		}
+
 		if !slices.Equal(have, members) || waits != 6 {
 			t.Errorf("%s: members are on %q, and %d control planes wait for them", events, have, waits)
 		}
@@ -87,6 +90,7 @@ func TestEventsMove(t *testing.T) {
 		return slices.ContainsFunc(list,
 			func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, part) })
 	}
+
 	moves := func(events string, k facts.Kubernetes) []plan.Finding {
 		c := component.Context{Cluster: clustertest.LoadCluster(t, eventsAlone+events), Hosts: map[string]facts.Host{}}
 		for _, h := range c.Cluster.Hosts {
@@ -94,6 +98,7 @@ func TestEventsMove(t *testing.T) {
 		}
 		return etcd.MoveEvents(c)
 	}
+
 	told := lives
 	told.Settings = map[string]string{facts.EtcdOverrides: "/events#https://10.0.0.21:2382"}
 	told.Manifests = map[string]string{"etcd-events.yaml": "x", "kube-apiserver.yaml": "x"}
@@ -103,6 +108,7 @@ func TestEventsMove(t *testing.T) {
 	if len(moves(on, told))+len(moves("", lives))+len(moves(on, facts.Kubernetes{})) > 0 {
 		t.Error("got a warning although events do not move")
 	}
+
 	// waits returns how many members of the etcd for events the API server of cp1 waits for.
 	waits := func(k facts.Kubernetes) (n int) {
 		steps, _ := withEvents(t, on, k)
@@ -118,6 +124,7 @@ func TestEventsMove(t *testing.T) {
 	if n := waits(told); n != 1 {
 		t.Errorf("with no responding member, API servers wait for %d", n)
 	}
+
 	answers := told
 	answers.Events.ID = "1"
 	if n := waits(answers); n != 0 {
@@ -152,6 +159,7 @@ func TestEventsMoveToAnotherHost(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	votes := plan.StepID{Host: "cp1", Name: "etcd-events member cp2 votes"}
 	leaves := plan.StepID{Host: "cp1", Name: "etcd-events member cp1 leaves"}
 	for _, plane := range []string{"cp1", "cp2", "cp3"} {
@@ -163,6 +171,7 @@ func TestEventsMoveToAnotherHost(t *testing.T) {
 			t.Errorf("%s does not wait for %s", leaves, serves)
 		}
 	}
+
 	if ends := (plan.StepID{Host: "cp1", Name: "etcd-events ends"}); !waitsFor(steps, ends, leaves) {
 		t.Errorf("%s does not wait for %s", ends, leaves)
 	}
@@ -179,6 +188,7 @@ func TestEventsOnOneControlPlaneMore(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	for _, plane := range []string{"cp1", "cp2", "cp3"} {
 		if serves, votes := (plan.StepID{Host: plane, Name: controlplane.Step}),
 			(plan.StepID{Host: "cp1", Name: "etcd-events member cp3 votes"}); !waitsFor(steps, serves, votes) {

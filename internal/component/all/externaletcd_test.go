@@ -25,11 +25,13 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	if got := clustertest.HostsOf(steps, etcdcomponent.Step); !slices.Equal(got, []string{"cp1", "cp2"}) {
 		t.Errorf("etcd credentials are installed on %q", got)
 	}
+
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			if _, beside := r.(staticpod.ManifestCopies); beside {
 				continue
 			}
+
 			switch path := r.ID().Name; {
 			case strings.HasSuffix(path, "/manifests/etcd.yaml"), strings.HasSuffix(path, "/apiserver-etcd-client"):
 				t.Errorf("%s has %s", s.StepID, path)
@@ -46,6 +48,7 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 			}
 		}
 	}
+
 	own := plan.StepID{Host: "cp2", Name: controlplane.Step}
 	if !waitsFor(steps, own, plan.StepID{Host: "cp2", Name: etcdcomponent.Step}) {
 		t.Error("an API server does not wait for its etcd credentials")
@@ -54,12 +57,14 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 		plan.StepID{Host: "cp1", Name: controlplane.Step}) {
 		t.Error("the external etcd is recorded before an API server responds")
 	}
+
 	config := ""
 	for _, o := range objects(steps) {
 		if strings.HasSuffix(o.ID().Name, "kubeadm-config") {
 			config = string(o.Object)
 		}
 	}
+
 	if !strings.Contains(config, "external") || !strings.Contains(config, etcdmember.ExternalDir+"/client.crt") {
 		t.Errorf("the configuration for kubeadm is:\n%s", config)
 	}

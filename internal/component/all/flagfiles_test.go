@@ -32,6 +32,7 @@ func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no recorded settings: %v", err)
 	}
+
 	for _, record := range records {
 		var r struct{ Kubernetes, Etcd *bundle.Settings }
 		content, err := os.ReadFile(record)
@@ -41,6 +42,7 @@ func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.Kubernetes.Flags["etcd"] = r.Etcd.Flags["etcd"]
 		for _, o := range component.AllOptions(clustertest.RingCluster(t, "")) {
 			for name := range r.Kubernetes.Flags[o.Program] {
@@ -67,16 +69,19 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 			f.Kubernetes = facts.Kubernetes{Formed: true,
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}}
 		})
+
 	for _, path := range []string{"/crl", "/tokens", ours} {
 		w.Cluster.Files = append(w.Cluster.Files, cluster.File{Content: []byte("/crl"),
 			File: v1alpha1.File{Path: path, Mode: "0644", Owner: "root:root"}})
 	}
+
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	steps, problems := all.DropConflictingFiles(w.Cluster, steps)
 	host := w.Cluster.With(v1alpha1.ControlPlane)[0].Name
 	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Host == host && p.Blocks }) {
 		t.Errorf("%s is not refused: %+v", ours, problems)
 	}
+
 	var got []string
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -86,6 +91,7 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 			}
 		}
 	}
+
 	want := []string{hostprep.Step + ": crl", "etcd: etcd.yaml", controlplane.Step + ": tokens",
 		controlplane.Step + ": kube-apiserver.yaml"}
 	if !slices.Equal(got, want) {

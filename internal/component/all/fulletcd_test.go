@@ -34,6 +34,7 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 				t.Errorf("%s, keys %q: %v", name, r.Stage, err)
 			}
+
 			for _, s := range steps {
 				for _, wanted := range s.Resources {
 					if f, is := wanted.(files.File); is && r.Is != nil && f.EndsFirst.Name != "" {
@@ -41,6 +42,7 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 					}
 				}
 			}
+
 			if r.Is != nil && len(clustertest.HostsOf(steps, "etcd alarm")) != 1 {
 				t.Errorf("%s: no step disarms the alarm", name)
 			}

@@ -24,6 +24,7 @@ func Groups(c *cluster.Cluster) []plan.Group {
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
 	}
+
 	members[cluster.MainMembers] = cluster.Names(c.EtcdHosts())
 	members[cluster.EventsMembers] = cluster.Names(c.EventsEtcd().Hosts)
 	maps.DeleteFunc(members, func(_ string, hosts []string) bool { return len(hosts) == 0 })

@@ -29,6 +29,7 @@ func TestGroups(t *testing.T) {
 		for i := range c.n {
 			m.Hosts = append(m.Hosts, v1alpha1.Host{Name: fmt.Sprint("m", i), Roles: []v1alpha1.Role{c.role}})
 		}
+
 		groups := all.Groups(m) // control planes are also the members of etcd
 		for _, g := range groups {
 			if g.AtOnce != c.atOnce || g.MinHealthy != c.minHealthy || g.StopAfter != c.stop ||
@@ -36,6 +37,7 @@ func TestGroups(t *testing.T) {
 				t.Errorf("%d with the role %s: %+v", c.n, c.role, g)
 			}
 		}
+
 		if len(groups) != map[v1alpha1.Role]int{v1alpha1.ControlPlane: 2, v1alpha1.Worker: 1}[c.role] {
 			t.Errorf("%d with the role %s are in %d groups", c.n, c.role, len(groups))
 		}
@@ -53,6 +55,7 @@ func TestGroupsOfMembers(t *testing.T) {
 	} {
 		m.Hosts = append(m.Hosts, v1alpha1.Host{Name: name, Roles: roles})
 	}
+
 	m.Etcd.Events.Hosts = []string{"ev1"}
 	want := map[string]string{cluster.ControlPlanes: "cp1 cp2 cp3: 2", cluster.EtcdHosts: "e1 ev1: 1",
 		cluster.MainMembers: "cp2 cp3 e1: 2", cluster.EventsMembers: "ev1: 0"}
@@ -63,6 +66,7 @@ func TestGroupsOfMembers(t *testing.T) {
 		}
 		delete(want, g.Name)
 	}
+
 	if len(want) > 0 {
 		t.Errorf("missing groups: %v", want)
 	}

@@ -60,6 +60,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 				c.is(&f)
 				w.Hosts["cp1"] = f
 			}
+
 			steps, findings := all.Standard(c.bundle)(w)
 			var images, packages, says []string
 			for _, s := range steps {
@@ -71,11 +72,13 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 					}
 				}
 			}
+
 			for _, f := range findings {
 				if f.Host == "cp1" {
 					says = append(says, f.Message)
 				}
 			}
+
 			slices.Sort(images)
 			got := [3]string{strings.Join(images, " "), strings.Join(packages, " "), strings.Join(says, " ")}
 			if want := [3]string{c.images, c.packages, c.says}; got != want {

@@ -68,6 +68,7 @@ func TestEveryImageHasAComponent(t *testing.T) {
 	if err != nil || len(sources) == 0 {
 		t.Fatal(err, len(sources))
 	}
+
 	image := regexp.MustCompile(`(?m)^- name: (\S*/\S+)$`)
 	for _, source := range sources {
 		content, err := os.ReadFile(source)

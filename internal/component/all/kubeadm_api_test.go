@@ -34,6 +34,7 @@ func newServed(t *testing.T) *served {
 	s.env.Secret = func(context.Context, resource.ID, string) ([]byte, error) {
 		return []byte(kubeadmToken), nil
 	}
+
 	for _, file := range []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf"} {
 		if err := s.env.Files.Write(file, resource.Attributes{Mode: 0o600},
 			bytes.NewReader(s.api.Kubeconfig)); err != nil {
@@ -74,6 +75,7 @@ func (s *served) retarget(t *testing.T, r resource.Resource) resource.Resource {
 	case objectset.Recorded, objectset.Pruned, objectset.RemovedAddons, objectset.Leftovers, helm.Removed:
 		return nil // these only record and delete
 	}
+
 	t.Fatalf("the test does not handle %s", r.ID())
 	return nil
 }

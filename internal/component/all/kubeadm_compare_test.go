@@ -69,6 +69,7 @@ func compare(field string, kubeadms, ours any, found func(field, kubeadms, ours 
 	if isEmpty(kubeadms) && isEmpty(ours) {
 		return
 	}
+
 	k, isMap := byName(kubeadms)
 	o, areMaps := byName(ours)
 	apart := strings.HasSuffix(field, "metadata.labels") || strings.HasSuffix(field, "metadata.annotations")
@@ -78,6 +79,7 @@ func compare(field string, kubeadms, ours any, found func(field, kubeadms, ours 
 		}
 		return
 	}
+
 	for _, name := range union(k, o) {
 		compare(within(field, name), k[name], o[name], found)
 	}
@@ -122,6 +124,7 @@ func byName(value any) (map[string]any, bool) {
 		m, isMap := value.(map[string]any)
 		return m, isMap
 	}
+
 	m := map[string]any{}
 	flags := slices.ContainsFunc(list, isFlag)
 	for i, item := range list {
@@ -181,6 +184,7 @@ func unexplained(kubeadms, ours clusterContents, table []difference) []string {
 		}
 		so[at][d.of] = true
 	}
+
 	for i, row := range table {
 		if row.why == "" {
 			wrong = append(wrong, fmt.Sprintf("%s is listed in the table without a reason", row))
@@ -226,6 +230,7 @@ func TestUnexplained(t *testing.T) {
 		}
 		return m
 	}
+
 	kubeadms := clusterContents{
 		"/a":     object(`{"command": ["a", "--x=1", "--y"], "same": [1, {"b": 2}], "none": {}}`),
 		"/b":     object(`{"command": ["b", "--x=1"]}`),
@@ -235,6 +240,7 @@ func TestUnexplained(t *testing.T) {
 		"Secret t": object(`{"type": ""}`),
 		"theirs":   object(`{}`),
 	}
+
 	ours := clusterContents{
 		"/a": object(`{"command": ["a", "--y", "--x=2"], "same": [1, {"b": 2}]}`),
 		"/b": object(`{"command": ["b", "--x=3", "--z"]}`),
@@ -245,6 +251,7 @@ func TestUnexplained(t *testing.T) {
 		"Secret t": object(`{}`),
 		"ours":     object(`{}`),
 	}
+
 	table := []difference{
 		{"/b", "--z", "", `""`, "why"},
 		{"/?", "--x", "1", anyValue, "why"},
@@ -258,6 +265,7 @@ func TestUnexplained(t *testing.T) {
 	if wrong := unexplained(kubeadms, ours, table); len(wrong) > 0 {
 		t.Errorf("a correct table is reported as wrong:\n%s", strings.Join(wrong, "\n"))
 	}
+
 	for i, row := range table { // removing a table row, or changing its values, must be reported
 		if len(unexplained(kubeadms, ours, slices.Delete(slices.Clone(table), i, i+1))) == 0 {
 			t.Errorf("removing %s is not reported", row)
@@ -267,12 +275,14 @@ func TestUnexplained(t *testing.T) {
 		if len(unexplained(kubeadms, ours, other)) == 0 {
 			t.Errorf("changing the value of %s is not reported", row)
 		}
+
 		other[i] = row
 		other[i].why = ""
 		if len(unexplained(kubeadms, ours, other)) == 0 {
 			t.Errorf("removing the reason of %s is not reported", row)
 		}
 	}
+
 	for _, tt := range []struct {
 		row  difference
 		want string
@@ -287,6 +297,7 @@ func TestUnexplained(t *testing.T) {
 			t.Errorf("got %q, want %q", wrong, tt.want)
 		}
 	}
+
 	ours["/b"] = kubeadms["/b"] // the table row that covers all files no longer matches this file
 	if wrong, want := unexplained(kubeadms, ours, table[1:]),
 		`/? --x (kubeadm: "1", ours: "…") is in the table, but is not true for /b`; !slices.Equal(wrong,

@@ -76,6 +76,7 @@ func leftByKubeadm(t *testing.T, r release) clusterContents {
 		}
 		return b
 	}
+
 	l := clusterContents{}
 	d := decoder{authority: "CA"}
 	for line := range strings.Lines(string(read("modes"))) {
@@ -90,6 +91,7 @@ func leftByKubeadm(t *testing.T, r release) clusterContents {
 		}
 		l.addFile(t, d, file, fs.FileMode(bits), content)
 	}
+
 	for document := range strings.SplitSeq(strings.TrimPrefix(string(read("objects.yaml")), "---\n"), "\n---\n") {
 		var object map[string]any
 		if err := yaml.Unmarshal([]byte(document), &object); err != nil {
@@ -119,6 +121,7 @@ func (l clusterContents) addDirectory(t *testing.T, d decoder, from resource.Fil
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	behind := map[string]bool{}
 	for _, name := range names {
 		file := path.Join(dir, name)
@@ -134,6 +137,7 @@ func (l clusterContents) addDirectory(t *testing.T, d decoder, from resource.Fil
 			l.addDirectory(t, d, from, file)
 			continue
 		}
+
 		content, err := from.Open(file)
 		if err != nil {
 			t.Fatal(err)
@@ -144,6 +148,7 @@ func (l clusterContents) addDirectory(t *testing.T, d decoder, from resource.Fil
 		}
 		l.addFile(t, d, file, info.Mode, b)
 	}
+
 	for file := range behind {
 		delete(l, file)
 	}
@@ -175,6 +180,7 @@ func bindingFromDump(t *testing.T, dump []byte) map[string]any {
 		}
 		b = append(b, part...)
 	}
+
 	var envelope runtime.Unknown
 	var binding rbacv1.ClusterRoleBinding
 	if err := envelope.Unmarshal(bytes.TrimPrefix(b, []byte("k8s\x00"))); err != nil {
@@ -183,6 +189,7 @@ func bindingFromDump(t *testing.T, dump []byte) map[string]any {
 	if err := binding.Unmarshal(envelope.Raw); err != nil {
 		t.Fatal(err)
 	}
+
 	binding.APIVersion = envelope.APIVersion
 	binding.Kind = envelope.Kind
 	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&binding)
@@ -209,6 +216,7 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 		}
 		return secret, err
 	}
+
 	machine.Blob = contentsOf(steps)
 	served := newServed(t)
 	l := clusterContents{}
@@ -223,6 +231,7 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 			case s.Host != host || !inKubeadmDirs(r):
 				continue
 			}
+
 			if r == nil {
 				continue
 			}
@@ -231,9 +240,11 @@ func leftByKubewright(t *testing.T, of release) clusterContents {
 			}
 		}
 	}
+
 	for _, dir := range kubeadmDirs {
 		l.addDirectory(t, d, machine.Files, dir)
 	}
+
 	for _, r := range served.refs {
 		o := served.api.Object(r)
 		if o == nil {
@@ -257,6 +268,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring, string
 		f.DNS.Servers = []string{"10.0.0.2"}
 		w.Hosts[h.Name] = f
 	}
+
 	w.Keys = keys.Current(c, w.Hosts)
 	b := clustertest.Everything()
 	its := strings.NewReplacer(of.images...)
@@ -267,6 +279,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring, string
 			b.Parts[i].KubeadmTag = of.etcd
 		}
 	}
+
 	steps, problems := all.Standard(b)(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Fatalf("unexpected blockers: %q", got)

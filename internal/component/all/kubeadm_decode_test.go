@@ -53,6 +53,7 @@ func publicPart(content []byte) (map[string]any, error) {
 		key, err := x509.ParsePKIXPublicKey(block.Bytes)
 		return map[string]any{"kind": block.Type, "algorithm": algorithm(key)}, err
 	}
+
 	c, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
 		return nil, err
@@ -61,10 +62,12 @@ func publicPart(content []byte) (map[string]any, error) {
 	for _, a := range c.IPAddresses {
 		addresses = append(addresses, a.String())
 	}
+
 	for _, u := range c.ExtKeyUsage {
 		usages = append(usages, map[x509.ExtKeyUsage]string{x509.ExtKeyUsageServerAuth: "server",
 			x509.ExtKeyUsageClientAuth: "client"}[u])
 	}
+
 	for use, name := range map[x509.KeyUsage]string{
 		x509.KeyUsageDigitalSignature: "digital signature", x509.KeyUsageKeyEncipherment: "key encipherment",
 		x509.KeyUsageCertSign: "certificates",
@@ -73,6 +76,7 @@ func publicPart(content []byte) (map[string]any, error) {
 			uses = append(uses, name)
 		}
 	}
+
 	return map[string]any{
 		"kind": block.Type, "authority": c.Issuer.CommonName, "name": c.Subject.CommonName,
 		"groups":   sorted(c.Subject.Organization),
@@ -118,6 +122,7 @@ func (d decoder) document(content []byte) (map[string]any, error) {
 	if err := yaml.Unmarshal(content, &fields); err != nil {
 		return nil, err
 	}
+
 	switch fields["kind"] {
 	case "Config":
 		if err := d.credentials(fields); err != nil {
@@ -144,6 +149,7 @@ func (d decoder) credentials(value any) error {
 		if v["client-key-data"] != nil {
 			v["client-key-data"] = "a key"
 		}
+
 		if data, ok := v["client-certificate-data"].(string); ok {
 			b, err := base64.StdEncoding.DecodeString(data)
 			if err != nil {
@@ -153,11 +159,13 @@ func (d decoder) credentials(value any) error {
 				return err
 			}
 		}
+
 		for _, inner := range v {
 			if err := d.credentials(inner); err != nil {
 				return err
 			}
 		}
+
 	case []any:
 		for _, inner := range v {
 			if err := d.credentials(inner); err != nil {
@@ -212,6 +220,7 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var fields map[string]any // the round trip gives all numbers the same type
 	if err := json.Unmarshal(b, &fields); err != nil {
 		return nil, err
@@ -223,18 +232,21 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 		delete(metadata, "managedFields")
 		delete(metadata, "creationTimestamp")
 	}
+
 	subjects, _ := fields["subjects"].([]any)
 	for _, s := range subjects {
 		if s, ok := s.(map[string]any); ok && s["kind"] != "ServiceAccount" && s["apiGroup"] == nil {
 			s["apiGroup"] = "rbac.authorization.k8s.io" // SetDefaults_Subject of pkg/apis/rbac/v1
 		}
 	}
+
 	data, _ := fields["data"].(map[string]any)
 	for key, value := range data {
 		text, ok := value.(string)
 		if !ok {
 			return nil, fmt.Errorf("data.%s is not a string", key)
 		}
+
 		switch {
 		case fields["kind"] == "Secret":
 			data[key], err = secretText(key, text)
@@ -247,6 +259,7 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 			return nil, fmt.Errorf("data.%s: %w", key, err)
 		}
 	}
+
 	if fields["kind"] == "Secret" && data != nil {
 		fields["stringData"] = data
 		delete(fields, "data")
@@ -285,6 +298,7 @@ func corefile(text string) (map[string]any, error) {
 			in[line] = ""
 		}
 	}
+
 	if len(blocks) != 1 {
 		return nil, errors.New("unclosed block")
 	}
@@ -299,10 +313,12 @@ func TestDecoder(t *testing.T) {
 		}
 		return string(b)
 	}
+
 	certificate, err := os.ReadFile("testdata/kubeadm-1.37/host/etc/kubernetes/pki/etcd/peer.crt")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	config := "kind: Config\nclusters: [{name: c, cluster: {certificate-authority-data: CA}}]\n" +
 		"users: [{name: u, user: {client-key-data: secret, client-certificate-data: " +
 		base64.StdEncoding.EncodeToString(certificate) + "}}]\n"
@@ -331,6 +347,7 @@ func TestDecoder(t *testing.T) {
 			t.Errorf("%s with %q: %s, %v; want %s", tt.file, tt.content, inJSON(got), err, tt.want)
 		}
 	}
+
 	for _, tt := range []struct{ object, want string }{
 		{
 			`{kind: RoleBinding, metadata: {name: a, resourceVersion: "1", managedFields: []}, subjects: [{kind: User, name: u}, {kind: ServiceAccount, name: s}], status: {a: 1}}`,

@@ -37,6 +37,7 @@ func deliberate() []difference {
 		profiling = "required by the CIS benchmark: profiles reveal internals and use CPU"
 		ciphers   = "allows only ciphers with forward secrecy and authenticated encryption"
 	)
+
 	return []difference{
 		{"/etc/kubernetes/audit-policy.yaml", "", "", whole, audit},
 		{"/etc/kubernetes/authentication.yaml", "", "", whole, anonymous},

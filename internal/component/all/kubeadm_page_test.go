@@ -27,6 +27,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no line %q", differencesPage, generated)
 	}
+
 	want := head + generated +
 		", this page is generated from the table in internal/component/all/kubeadm_differences_test.go: go test " +
 		"./internal/component/all -run TestKubeadmDifferencesPage -update -->\n" +
@@ -38,6 +39,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		}
 		return
 	}
+
 	if string(content) != want {
 		t.Errorf("%s does not match the table; go test -update rewrites it:\n%s", differencesPage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
@@ -54,6 +56,7 @@ func inMarkdown(table []difference) string {
 		if d.field == "" {
 			continue
 		}
+
 		if s := sectionOf(d); s != section {
 			section = s
 			fmt.Fprintf(&b, "\n## %s\n", section)
@@ -65,6 +68,7 @@ func inMarkdown(table []difference) string {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(d.field), code(d.kubeadm), code(d.ours), d.why)
 	}
+
 	list := func(title string, only func(d difference) bool) {
 		names := map[string][]string{}
 		var whys []string
@@ -76,6 +80,7 @@ func inMarkdown(table []difference) string {
 				names[d.why] = append(names[d.why], code(d.of))
 			}
 		}
+
 		if len(whys) == 0 {
 			return
 		}
@@ -84,6 +89,7 @@ func inMarkdown(table []difference) string {
 			fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(names[why], ", "), why)
 		}
 	}
+
 	list("Created only by Kubewright", func(d difference) bool { return d.kubeadm == "" })
 	list("Created only by kubeadm", func(d difference) bool { return d.ours == "" })
 	return b.String()

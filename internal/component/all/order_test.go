@@ -30,6 +30,7 @@ func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	for _, s := range steps {
 		before[s.StepID] = map[plan.StepID]bool{}
 	}
+
 	for changed := true; changed; {
 		changed = false
 		for _, s := range steps {
@@ -56,6 +57,7 @@ func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Prerequisite) m
 			by[b]++
 		}
 	}
+
 	sure := map[plan.StepID]bool{}
 	for id, n := range by {
 		if c.Needed() > 0 && n > len(c.Of)-c.Needed() {
@@ -78,6 +80,7 @@ func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Pr
 			all = append(all, plan.Prerequisite{Of: []plan.StepID{id}})
 		}
 	}
+
 	// Of two equivalent conditions, keep the condition with fewer steps.
 	slices.SortStableFunc(all, func(a, b plan.Prerequisite) int { return len(b.Of) - len(a.Of) })
 	for i := 0; i < len(all); {
@@ -105,6 +108,7 @@ func order(steps []plan.Step) string {
 		name, after string
 		hosts       []string
 	}
+
 	var entries []*entry
 	for _, s := range steps {
 		after := strings.Join(describe(s.Host, reduced(before, s)), "\n")
@@ -115,6 +119,7 @@ func order(steps []plan.Step) string {
 		}
 		entries[i].hosts = append(entries[i].hosts, s.Host)
 	}
+
 	var text strings.Builder
 	for _, e := range entries {
 		fmt.Fprintf(&text, "%s (%s)\n", e.name, strings.Join(e.hosts, " "))
@@ -143,6 +148,7 @@ func describe(host string, conditions []plan.Prerequisite) []string {
 			lines = append(lines, fmt.Sprintf("%s, on %d of %s", name, c.Needed(), strings.Join(hosts, " ")))
 		}
 	}
+
 	for name, hosts := range all {
 		if slices.Equal(hosts, []string{host}) {
 			lines = append(lines, name)
@@ -166,6 +172,7 @@ func TestOrder(t *testing.T) {
 			if got := clustertest.Blocking(problems); len(got) > 0 {
 				t.Errorf("unexpected blockers: %q", got)
 			}
+
 			file := filepath.Join("testdata", "order", strings.ReplaceAll(strings.ReplaceAll(name, ",", ""), " ", "-")+
 				".txt")
 			got := order(steps)
@@ -174,6 +181,7 @@ func TestOrder(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			want, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -206,11 +214,13 @@ func TestGoalsAreProvided(t *testing.T) {
 			}
 		}
 	}
+
 	for name := range needed {
 		if !provided[name] {
 			t.Errorf("no step of any recorded topology provides %q", name)
 		}
 	}
+
 	for name := range provided {
 		if !needed[name] {
 			t.Errorf("no step of any recorded topology needs %q", name)
@@ -223,6 +233,7 @@ func TestOrderBesideRotations(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	for name, r := range alltest.Topologies(t) {
 		for _, r.Stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
 			w := r.Input(t)
@@ -244,6 +255,7 @@ func TestOrderWithCalico(t *testing.T) {
 	for _, name := range []string{"node", "cni", "kube-controllers", "typha"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/calico/" + name + ":v3"})
 	}
+
 	for name, r := range alltest.Topologies(t) {
 		for _, how := range []string{"vxlan", "none", "policy", "gone"} {
 			w := r.Input(t)
@@ -253,10 +265,12 @@ func TestOrderWithCalico(t *testing.T) {
 			} else {
 				n.Policy = how == "policy"
 			}
+
 			for host, f := range w.Hosts {
 				f.Kubernetes.Calico = &facts.Calico{}
 				w.Hosts[host] = f
 			}
+
 			w.Keys = alltest.Rotating(w.Keys, rotation.Issued)
 			w.Keys.Urgent = false
 			steps, _ := all.Standard(b)(w)
@@ -273,6 +287,7 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	for name, r := range alltest.Topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {
 			for _, r.Stage = range []rotation.Stage{"", rotation.Issued} {
@@ -284,6 +299,7 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 						w.Hosts[host] = f
 					}
 				}
+
 				steps, _ := all.Standard(clustertest.Everything())(w)
 				if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
 					t.Errorf("%s, %q down, keys %q: %v", name, down, r.Stage, err)

@@ -17,6 +17,7 @@ func outdatedComponents(c component.Context, b *bundle.Bundle) (findings []plan.
 	if c.Running {
 		return nil
 	}
+
 	used := c.Cluster.OptionalComponents()
 	for _, old := range []struct{ component, name, minor, remedy string }{
 		{"calico", "Calico", "v3.28", "Set network.calico.manifest to the manifest of a current Calico release"},

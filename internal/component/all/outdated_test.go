@@ -30,6 +30,7 @@ func TestOnlyNewClustersAreWarnedOfOutdatedComponents(t *testing.T) {
 		if !c.running {
 			recorded.Is = nil
 		}
+
 		_, findings := all.Standard(b)(recorded.Input(t))
 		got := ""
 		for _, f := range findings {
@@ -37,6 +38,7 @@ func TestOnlyNewClustersAreWarnedOfOutdatedComponents(t *testing.T) {
 				got += subject
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("%s: warned of %q, want %q", name, got, c.want)
 		}

@@ -52,6 +52,7 @@ func (c addonCluster) checkUpdate() {
 	for _, name := range []string{"local-storage", "metallb", "traefik"} {
 		c.delete(ownership.Components.Ref(name))
 	}
+
 	c.inherited = "ingress: {}"
 	if got := c.plan(""); got != "" {
 		c.Errorf("labels alone cause deletions:\n%s", got)

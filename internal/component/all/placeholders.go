@@ -31,6 +31,7 @@ func AddPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step
 	for _, s := range steps {
 		known[s.StepID] = true
 	}
+
 	for i := range steps {
 		for _, c := range steps[i].Requires {
 			for _, id := range c.Of {

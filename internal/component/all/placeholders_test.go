@@ -58,6 +58,7 @@ func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
 		t.Errorf("%v", steps)
 	}
+
 	// A dependency on a missing step of a reachable host is still an error.
 	if steps := all.AddPlaceholders([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
 		nil) == nil {

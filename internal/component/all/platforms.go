@@ -20,12 +20,14 @@ func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []
 	for _, b := range w.upgrade().Path(wanted) {
 		sets = append(sets, bundle.NewSet(b, w.Bundles...))
 	}
+
 	for _, h := range c.Reachable(c.Cluster.Hosts) {
 		list = append(list, c.CheckBundles(h, sets...)...)
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // its binaries test the backup before the upgrade
 			list = append(list, c.CheckBundles(h, c.PreviousBundle)...)
 		}
 	}
+
 	for _, h := range c.Cluster.CoreHosts() {
 		if slices.ContainsFunc(list, func(f plan.Finding) bool { return f.Host == h.Name }) {
 			return append(list, plan.Finding{Blocks: true,
@@ -46,6 +48,7 @@ func withoutUnusableBundles(steps []plan.Step, findings []plan.Finding) []plan.S
 			lacking[f.Host] = true
 		}
 	}
+
 	for i := range steps {
 		if s := &steps[i]; lacking[s.Host] {
 			s.Resources = nil

@@ -37,6 +37,7 @@ func bundlesFor(archs ...string) (list []*bundle.Bundle) {
 					p.Blobs[j].Digest = digestOf(arch)
 				}
 			}
+
 			list = append(list, b)
 		}
 	}
@@ -76,6 +77,7 @@ func TestHostsGetOnlyTheirOwnPlatform(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	t.Setenv("PASSWORD", "of the registry")
 	clusters := alltest.Topologies(t)
 	clusters["optional components"] = alltest.Recorded{File: clustertest.PlanesFile +
@@ -87,6 +89,7 @@ hostPreparation: {packages: [curl]}
 registry: {address: 10.0.0.51, users: [{username: admin, passwordEnv: PASSWORD}]}
 monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 `}
+
 	for name, recorded := range clusters {
 		t.Run(name, func(t *testing.T) {
 			w := recorded.Input(t)
@@ -99,6 +102,7 @@ monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 					odd = append(odd, h.Name)
 				}
 			}
+
 			pure := map[string][]plan.Step{}
 			var wantFindings []plan.Finding
 			pure["amd64"], wantFindings = planOn(w, bundlesFor("amd64"))
@@ -108,12 +112,14 @@ monitoring: {credentials: {username: prometheus, passwordEnv: PASSWORD}}
 				if !slices.Equal(findings, wantFindings) {
 					t.Errorf("with %v on arm64, the findings are\n%v, want\n%v", arm64, findings, wantFindings)
 				}
+
 				for _, host := range every {
 					own := "amd64"
 					other := "arm64"
 					if slices.Contains(arm64, host) {
 						own, other = other, own
 					}
+
 					got := stepsOn(steps, host)
 					if text := encoded(t, got); !strings.Contains(text, digestOf(own).Hex) ||
 						strings.Contains(text, digestOf(other).Hex) {
@@ -141,6 +147,7 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 				func(b *bundle.Bundle) bool { return b.Name() == version+" for linux/arm64" })
 		}
 	}
+
 	for name, c := range map[string]struct {
 		cluster alltest.Recorded
 		change  func([]*bundle.Bundle) []*bundle.Bundle
@@ -178,6 +185,7 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 				}
 				added = added[:last]
 			}
+
 			if len(added) != min(len(c.want), 1) || (c.want != "" &&
 				(added[0].Host != c.host || !added[0].Blocks || !strings.Contains(added[0].String(), c.want))) {
 				t.Fatalf("the new findings are %v, want %q", added, c.want)
@@ -185,6 +193,7 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 			if len(steps) != len(before) {
 				t.Fatalf("got %d steps, want %d", len(steps), len(before))
 			}
+
 			for i, s := range steps {
 				blocked := s.Host == c.host && c.want != ""
 				switch {

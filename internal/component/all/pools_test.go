@@ -128,6 +128,7 @@ func (c addonCluster) checkRuntimeClasses() {
 	if got := c.plan(""); !strings.Contains(got, "did not create") {
 		c.Errorf("the user's RuntimeClass would be overwritten:\n%s", got)
 	}
+
 	c.handlers = "{name: a, binary: /a}, {name: b, binary: /b}"
 	c.apply("")
 	c.expect(true, class("a"), class("b"))

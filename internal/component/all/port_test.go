@@ -161,6 +161,7 @@ func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 			}
 		})
 	}
+
 	model := twoHosts(t, "endpoint: {kind: keepalived, address: 10.0.0.10}\n")
 	whole := static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"},
 		Etcd: facts.Etcd{ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380"}})

@@ -56,6 +56,7 @@ func TestProxyMode(t *testing.T) {
 						f.Kubernetes = plane
 					}
 				}
+
 				f.Kubernetes.DefaultIPTables = strings.Contains(c.remember, h.Name)
 				if !strings.Contains(c.unreachable, h.Name) {
 					w.Hosts[h.Name] = f

@@ -23,6 +23,7 @@ func TestOnlyDataDirectoriesKeepTheUsersEntries(t *testing.T) {
 		for _, h := range in.Cluster.Hosts {
 			own[in.Cluster.RuntimeOf(h).Root] = entries[in.Cluster.RuntimeOf(h).Name]
 		}
+
 		steps, _ := all.Standard(clustertest.WithOptional(clustertest.Everything()))(in)
 		for _, s := range steps {
 			for _, r := range s.Resources {
@@ -36,6 +37,7 @@ func TestOnlyDataDirectoriesKeepTheUsersEntries(t *testing.T) {
 			}
 		}
 	}
+
 	for runtime, entry := range entries {
 		if !checked[entry] {
 			t.Errorf("no test cluster uses %s", runtime)

@@ -36,6 +36,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := cluster.Load(t.Context(), spec, "")
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +45,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	for _, h := range c.Hosts[:4] {
 		w.Hosts[h.Name] = clustertest.Debian(h)
 	}
+
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	b := clustertest.Everything()
 	_, lacking := all.Standard(b)(w)
@@ -60,6 +62,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 			}
 		}
 	}
+
 	for what, want := range map[string]string{
 		"lacking": "bundle build --kubernetes v1.37.1 --with registry",
 		"groups":  "{registries [w e r1 r2] 1 3 false 1 false} {workers [w] ",
@@ -76,6 +79,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 			t.Errorf("%s: %s; want %s", what, got[what], want)
 		}
 	}
+
 	if strings.Contains(got["r1"], "runtime") || strings.Contains(fmt.Sprint(got), "push-password") {
 		t.Errorf("a host has the password, or r1 a runtime: %s", got["r1"])
 	}

@@ -36,6 +36,7 @@ hosts:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &cluster.Cluster{Cluster: spec}
 	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
@@ -44,6 +45,7 @@ hosts:
 			w.Hosts[h.Name] = clustertest.Debian(h)
 		}
 	}
+
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	hosts := map[string]renewing{}
@@ -62,6 +64,7 @@ hosts:
 				}
 			}
 		}
+
 		hosts[s.Host] = h
 	}
 	return hosts
@@ -78,6 +81,7 @@ func TestEveryCertificateIsRenewed(t *testing.T) {
 			t.Errorf("%q: %d readers, lock %v, grants %v, signer %v", more, len(plane.Readers), plane.Lock,
 				plane.Grants, plane.signer)
 		}
+
 		for name, h := range hosts {
 			if len(h.Certificates) != h.certificates ||
 				h.programs != min(1, h.certificates) ||

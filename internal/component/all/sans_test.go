@@ -36,6 +36,7 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 				}
 				is[fmt.Sprintf("%s: %s: %s", s.Host, s.Name, r.ID())] = string(b)
 			}
+
 			for _, p := range s.Ensures {
 				b, err := json.Marshal(p)
 				if err != nil {
@@ -46,6 +47,7 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 		}
 		return is
 	}
+
 	were := all(before)
 	are := all(after)
 	var list []string
@@ -54,6 +56,7 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 			list = append(list, id)
 		}
 	}
+
 	for id := range are {
 		if _, was := were[id]; !was {
 			list = append(list, id)
@@ -75,13 +78,16 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config",
 		"cp1: control plane: " + serving, "cp2: control plane: " + serving, "cp3: control plane: " + serving,
 	}
+
 	for _, host := range []string{"cp1", "cp2", "cp3"} {
 		want = append(want, host+": certificate renewal: file /var/lib/kubewright/renewal.json")
 	}
+
 	slices.Sort(want)
 	if got := changed(t, before, after); !slices.Equal(got, want) {
 		t.Errorf("got changes\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
+
 	planes := 0
 	for _, s := range after {
 		for _, r := range s.Resources {
@@ -97,6 +103,7 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 			}
 		}
 	}
+
 	if planes != 3 {
 		t.Errorf("%d API servers have certificates", planes)
 	}

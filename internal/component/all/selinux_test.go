@@ -37,12 +37,14 @@ func TestSELinuxSettingsGoTogether(t *testing.T) {
 				}
 			}
 		}
+
 		for _, o := range objects(steps) {
 			if text := string(o.Object); strings.Contains(text, "seLinuxOptions") &&
 				strings.Contains(text, `"name":"kube-flannel-ds"`) {
 				got = append(got, "kube-flannel-ds")
 			}
 		}
+
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%q: got SELinux settings in %q, want %q", more, got, want)
 		}

@@ -49,6 +49,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := cluster.Load(t.Context(), spec, "")
 	if err != nil {
 		t.Fatal(err)
@@ -93,6 +94,7 @@ func (m multihomed) apply() map[string]string {
 			}
 		}
 	}
+
 	plane := m.hosts["cp"]
 	plane.Signer = facts.Signer{}
 	if err := json.Unmarshal([]byte(written[signerSettingsFile]), &plane.Signer); err != nil {

@@ -106,6 +106,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 		}
 		return append(steps, omitted.steps(c)...), problems
 	}
+
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
 	c.Keys = keys.State
 	c.Moves = keys.Moves

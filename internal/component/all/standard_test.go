@@ -35,6 +35,7 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 		f.Kubernetes = is[h.Name]
 		w.Hosts[h.Name] = f
 	}
+
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
 	steps, problems := all.Standard(clustertest.Everything())(w)
 	if err := plan.Check(steps, all.Groups(c)); err != nil {
@@ -48,6 +49,7 @@ func TestStandardOfANewCluster(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	planes := []string{"cp1", "cp2", "cp3"}
 	all := []string{"cp1", "cp2", "cp3", "w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, etcd.Formed: planes, controlplane.Step: planes,
@@ -57,6 +59,7 @@ func TestStandardOfANewCluster(t *testing.T) {
 			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
+
 	for _, o := range objects(steps) {
 		if !o.API.New {
 			t.Errorf("%s expects an existing API", o.ID())
@@ -77,12 +80,14 @@ func TestStandardOrdersKubelets(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	waits := func(host, step, other string) bool {
 		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.StepID == plan.StepID{Host: host, Name: step} })
 		return slices.ContainsFunc(steps[i].Requires, func(c plan.Prerequisite) bool {
 			return slices.Contains(c.Of, plan.StepID{Host: host, Name: other})
 		})
 	}
+
 	for host, last := range map[string]bool{"cp1": true, "cp2": false, "cp3": false} {
 		if waits(host, kubelet.Step, controlplane.Step) != last || waits(host, etcd.Step, kubelet.Step) == last ||
 			waits(host, controlplane.Step, kubelet.Step) == last {
@@ -107,6 +112,7 @@ func TestKubeadmIsTold(t *testing.T) {
 		}
 		return
 	}
+
 	t.Error("there is no kubeadm-config")
 }
 
@@ -129,17 +135,20 @@ func TestStandardWithAnUnreachableControlPlane(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	for name, want := range map[string][]string{etcd.Step: {"cp2", "cp3"}, controlplane.Step: {"cp2", "cp3"},
 		kubelet.Step: {"cp2", "cp3", "w1", "w2"}, clusterobjects.Roles: {"cp2"}} {
 		if got := clustertest.HostsOf(steps, name); !slices.Equal(got, want) {
 			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
+
 	for _, o := range objects(steps) {
 		if o.API.New || o.API.Servers[0] != "10.0.0.12:6443" {
 			t.Errorf("%s uses the API at %v, new: %t", o.ID(), o.API.Servers, o.API.New)
 		}
 	}
+
 	// A new cluster is not created until all control planes are reachable.
 	if _, problems := standard(t, nil, "cp1"); len(clustertest.Blocking(problems)) == 0 {
 		t.Error("a new cluster is created without one of its control planes")

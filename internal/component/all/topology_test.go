@@ -70,6 +70,7 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		t.Errorf("unexpected blockers: %q", got)
 	}
+
 	planes := []string{"cp1", "cp2", "cp3"}
 	members := []string{"e1", "e2", "e3"}
 	for name, want := range map[string][]string{
@@ -81,11 +82,13 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
+
 	for host, want := range map[string]bool{"cp1": true, "e1": false, "w1": true} {
 		if hasNode(steps, host) != want {
 			t.Errorf("hasNode(%s) is not %t", host, want)
 		}
 	}
+
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			if u, ok := r.(resource.SecretUser); ok && s.Host[0] == 'e' && len(u.Secrets()) > 0 {
@@ -117,6 +120,7 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 		func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, "hostNetwork: true") }) {
 		t.Errorf("no warning about webhooks: %q", problems)
 	}
+
 	planes := []string{"cp1", "cp2", "cp3"}
 	workers := []string{"w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, controlplane.Step: planes,
@@ -125,6 +129,7 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
+
 	if hasNode(steps, "cp1") || !hasNode(steps, "w1") {
 		t.Error("a control plane has a node, or a worker has none")
 	}
@@ -147,6 +152,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 		plan.StepID{Host: "cp1", Name: node.StepOf("cp3")}) {
 		t.Error("the approver does not wait for the control planes to become nodes")
 	}
+
 	_, problems = topology(t, clustertest.StandaloneFile,
 		map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 			"w1": worker, "w2": worker})
@@ -168,6 +174,7 @@ func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 	if got := clustertest.HostsOf(steps, leave.Stop); len(got) > 0 {
 		t.Errorf("control planes are stopped on %q", got)
 	}
+
 	for i := range 3 {
 		plane := fmt.Sprintf("cp%d", i+1)
 		serves := plan.StepID{Host: plane, Name: controlplane.Step}
@@ -177,12 +184,14 @@ func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 				t.Errorf("%s does not wait for %s", serves, votes)
 			}
 		}
+
 		for _, other := range []string{"cp1", "cp2", "cp3"} {
 			leaves := plan.StepID{Host: "cp1", Name: "etcd member " + other + " leaves"}
 			if !waitsFor(steps, leaves, serves) {
 				t.Errorf("%s does not wait for %s", leaves, serves)
 			}
 		}
+
 		if gone := (plan.StepID{Host: plane, Name: leave.Ended}); !waitsFor(steps, gone,
 			plan.StepID{Host: "cp1", Name: "etcd member " + plane + " leaves"}) {
 			t.Errorf("%s does not wait for its member to be removed", gone)
@@ -202,6 +211,7 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 		leaving = append(leaving, facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{"etcd"}},
 			Host: &facts.Host{Kubernetes: is[name]}})
 	}
+
 	// e1 stays a member, because an existing member has to run the membership changes.
 	file := strings.ReplaceAll(clustertest.PlanesFile, "[control-plane]", "[control-plane, etcd]")
 	file = strings.Replace(file, "[control-plane, etcd]", "[control-plane]", 1) // three members, including e1
@@ -213,6 +223,7 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 	if got := clustertest.HostsOf(steps, leave.Stop); len(got) > 0 {
 		t.Errorf("control planes are stopped on %q", got)
 	}
+
 	for _, host := range []string{"e2", "e3"} {
 		leaves := plan.StepID{Host: "e1", Name: "etcd member " + host + " leaves"}
 		reset := plan.StepID{Host: host, Name: leave.Reset}
@@ -240,6 +251,7 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 			func(s plan.Step) bool { return s.StepID == plan.StepID{Host: "e1", Name: etcd.Step} })
 		return fmt.Sprint(steps[i].Resources)
 	}
+
 	before, problems := topology(t, clustertest.DedicatedEtcdFile, is)
 	joined := strings.Replace(clustertest.DedicatedEtcdFile, "[etcd]}",
 		"[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)

@@ -49,6 +49,7 @@ func TestUpgradeOfFleets(t *testing.T) {
 	if testing.Short() {
 		n /= 10
 	}
+
 	for seed := range n {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
@@ -62,16 +63,19 @@ func TestUpgradeOfFleets(t *testing.T) {
 				if f.random.IntN(3) == 0 {
 					f.full = "w1"
 				}
+
 				for i := range 4 {
 					f.sick = i < 2 && f.random.IntN(2) == 0
 					f.apply()
 					clear(f.dead)
 				}
+
 				f.calm = true
 				f.sick = false
 				for range 3 { // a minor upgrade has two stages
 					f.apply()
 				}
+
 				steps, _ := f.steps()
 				left := slices.DeleteFunc(f.left(steps), func(s string) bool {
 					return (f.full != "" && strings.HasPrefix(s, f.full+" ")) || strings.HasSuffix(s, " "+f.full)
@@ -117,6 +121,7 @@ func (f *upgradeFleet) file() {
 			fmt.Fprintf(&b, "- {name: %s%d, address: 10.0.%d.%d, roles: [%s]}\n", name, i+1, of, i+1, role)
 		}
 	}
+
 	planes := 1 + 2*f.random.IntN(2)
 	host("cp", "control-plane", planes, 1)
 	host("w", "worker", 1+f.random.IntN(12), 2)
@@ -129,6 +134,7 @@ func (f *upgradeFleet) file() {
 		members = 3
 		host("e", "etcd", members, 3)
 	}
+
 	for i := range members {
 		f.members[fmt.Sprintf("%s%d", role, i+1)] = fmt.Sprintf("10.0.%d.%d", of, i+1)
 	}
@@ -143,6 +149,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	if f.minor {
 		before = "v1.36.8"
 	}
+
 	w := alltest.InputFor(f.t, f.text, func(name string, h *facts.Host) {
 		f.names = append(f.names, name)
 		switch {
@@ -162,22 +169,26 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 			is[name] = facts.Kubernetes{Kubelet: true, KubeletVersion: f.kubelet(name, before)}
 		}
 	})
+
 	alltest.WithEtcdMembers(is, f.members)
 	for name := range f.members {
 		if f.minor && !f.done[name+" etcd"] {
 			is[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.17-0"
 		}
 	}
+
 	for name, h := range w.Hosts {
 		h.Kubernetes = is[name]
 		w.Hosts[name] = h
 	}
+
 	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.36.8")}
 	now, _ := upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles}.Stage(clustertest.Everything())
 	f.next = "v1.37.1"
 	if now.NextBundle != nil {
 		f.next = "v1.37.1/1.36"
 	}
+
 	steps, problems := all.Standard(clustertest.Everything())(w)
 	if got := clustertest.Blocking(problems); len(got) > 0 {
 		f.t.Fatalf("unexpected blockers: %q", got)
@@ -216,6 +227,7 @@ func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 		case s.Name == "backup before the upgrade":
 			left = !f.done["backup"]
 		}
+
 		if left {
 			list = append(list, s.String())
 		}
@@ -238,6 +250,7 @@ func (f *upgradeFleet) apply() run.Result {
 				Unhealthy: []plan.Remark{{Text: "it does not answer"}}})
 		}
 	}
+
 	r, err := run.Run(f.t.Context(), p, run.Options{
 		Events: func(event.Event) {},
 		Host: func(_ context.Context, name string) (run.Host, error) {
@@ -272,6 +285,7 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	time.Sleep(takes)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	delete(f.busy, s.String())
 	f.dead[h.name] = f.dead[h.name] || dies
 	if f.dead[h.name] {
@@ -280,6 +294,7 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	if h.name == f.full && s.Name == "images" {
 		return resource.BlockedError{Reason: "there is no room"}
 	}
+
 	f.done[s.String()] = true
 	about, isNode := strings.CutPrefix(s.Name, "node ")
 	switch {
@@ -300,6 +315,7 @@ func (f *upgradeFleet) allowed(s plan.Step) {
 	if f.minor {
 		f.allowedInMinor(s)
 	}
+
 	worker := strings.HasPrefix(s.Host, "w")
 	lack := 0
 	for _, name := range f.names {
@@ -318,6 +334,7 @@ func (f *upgradeFleet) allowed(s plan.Step) {
 			f.t.Errorf("%s begins while static Pods there are replaced", s.StepID)
 		}
 	}
+
 	if most := (len(f.names) + 9) / 10; lack > most && (s.Name == "kube-proxy" || s.Name == "pod network") {
 		f.t.Errorf("%s begins while %d hosts lack its image", s.StepID, lack)
 	}
@@ -341,6 +358,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 			f.t.Errorf("%s begins while the API server on %s emulates 1.36", s.StepID, name)
 		}
 	}
+
 	f.undisturbed(s)
 	workers := 0
 	for _, name := range f.names {
@@ -348,6 +366,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 			workers++
 		}
 	}
+
 	switch {
 	case (s.Name == controlplane.Step || s.Name == "etcd") && commits && !f.done["backup"]:
 		f.t.Errorf("%s begins without a backup", s.StepID)
@@ -372,6 +391,7 @@ func (f *upgradeFleet) undisturbed(s plan.Step) {
 			others = append(others, step)
 		}
 	}
+
 	network := s.Name == "kube-proxy" || s.Name == "pod network" ||
 		f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
 	if restarts := len(kubelets) + len(others); (len(kubelets) > 0 && restarts > 1) ||

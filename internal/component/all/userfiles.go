@@ -18,11 +18,13 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 	for _, f := range c.Files {
 		users[f.Path] = true
 	}
+
 	// Unlike Kubewright's own files, the user's always have an owner.
 	ofUser := func(r resource.Resource) bool {
 		f, ok := r.(files.File)
 		return ok && users[f.Path] && f.Owner != ""
 	}
+
 	type place struct{ host, path string }
 	ours := map[place]bool{}
 	for _, s := range steps {
@@ -35,6 +37,7 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 			}
 		}
 	}
+
 	var problems []plan.Finding
 	for i := range steps {
 		s := &steps[i]

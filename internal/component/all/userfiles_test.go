@@ -45,6 +45,7 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 				{StepID: plan.StepID{Host: "c1", Name: "ours"}, Resources: []resource.Resource{c.ours}},
 				{StepID: plan.StepID{Host: "c2", Name: hostprep.Step}, Resources: []resource.Resource{mine}},
 			}
+
 			if !first {
 				slices.Reverse(steps)
 			}
@@ -53,6 +54,7 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 			for _, s := range steps {
 				left[s.Host+" "+s.Name] = len(s.Resources)
 			}
+
 			users := 1
 			told := 1
 			if c.free {
@@ -63,6 +65,7 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 				len(problems) != told {
 				t.Errorf("%s and %s: %v, %v", c.path, c.ours.ID(), left, problems)
 			}
+
 			if told == 1 && len(problems) == 1 && (problems[0].Host != "c1" || !problems[0].Blocks ||
 				!strings.Contains(problems[0].Message, c.path)) {
 				t.Errorf("%s and %s: %+v", c.path, c.ours.ID(), problems[0])

@@ -39,6 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	hosts := in.Cluster.With(v1alpha1.ControlPlane)
 	on := controlPlanesOnly()
 	if in.Cluster.ControlPlane.Standalone {
@@ -46,6 +47,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		hosts = in.Cluster.Nodes()
 		on = nil
 	}
+
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,
 		"replicas":   min(2, len(hosts)),
@@ -58,6 +60,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
+
 	return []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),

@@ -32,6 +32,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
+
 		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
 		// removes all of it.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}

@@ -49,6 +49,7 @@ func TestSteps(t *testing.T) {
 		pki.FrontProxy: "certificate of the front proxy\n"}
 	known.Shared = map[string]string{credential.ServiceAccountKey: "sha256:aa",
 		credential.ServiceAccountPublic: "sha256:bb", credential.EncryptionConfig: "sha256:cc"}
+
 	// Unknown CAs and files are left untouched, and the others are distributed.
 	part := input(t)
 	part.Certificates = map[string]string{pki.Etcd: "certificate of etcd\n"}
@@ -78,6 +79,7 @@ func TestNoKeysElsewhere(t *testing.T) {
 			}
 		}
 	}
+
 	if has["cp1"] != 5 || has["cp2"] != 5 || has["w1"] != 0 || has["lb1"] != 0 {
 		t.Errorf("secrets per host = %v; want 5 on control plane nodes and none elsewhere", has)
 	}
@@ -102,11 +104,13 @@ func TestMembersOnHostsOfTheirOwn(t *testing.T) {
 			}
 		}
 	}
+
 	for host, want := range map[string][]string{"e1": {"ca false", "etcd/ca false"}, "w1": {"ca false"}} {
 		if !slices.Equal(has[host], want) {
 			t.Errorf("%s has %q; want %q", host, has[host], want)
 		}
 	}
+
 	if len(has["cp1"]) != 5 {
 		t.Errorf("cp1 has %q; want 5 files", has["cp1"])
 	}

@@ -35,6 +35,7 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	for _, h := range in.With(v1alpha1.ControlPlane) {
 		s.Needs = append(s.Needs, component.APIServer(h.Name))
 	}
+
 	for _, of := range []struct {
 		name rotation.Name
 		key  string
@@ -44,6 +45,7 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 				keyrotation.AggregationCAs{API: in.API, Key: of.key, Certificates: k.Trust(), Retired: k.Retired})
 		}
 	}
+
 	if k := in.Keys.Key(rotation.Kubernetes); k.Stage == rotation.Trusting || k.Stage == rotation.Retiring {
 		s.Ensures = append(s.Ensures, keyrotation.RootCAPublished{API: in.API, Certificates: k.Trust()})
 	}
@@ -53,6 +55,7 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued && !in.Urgent {
 		s.Resources = append(s.Resources, rewritten(in, k))
 	}
+
 	steps := tokenSteps(in)
 	if len(s.Resources) > 0 {
 		steps = append(steps, s)
@@ -69,12 +72,14 @@ func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
 		}
 		return list
 	}
+
 	r := keyrotation.Rewritten{
 		API: in.API, Marker: k.Marker, Resources: k.Resources,
 		Prefix: cmp.Or(in.Hosts[in.Executor].Kubernetes.Settings[facts.EtcdPrefix], "/registry"),
 		Etcd:   urls(in.Cluster.MainEtcd()), EventsEtcd: urls(in.Cluster.EventsEtcd()),
 		EtcdCA: rotation.Etcd.Path(), EtcdClient: credential.PKIDir + "/apiserver-etcd-client",
 	}
+
 	if e := in.Cluster.Etcd.External; e.Wanted() {
 		r.Etcd = e.Endpoints
 		r.EtcdCA = etcdmember.ExternalDir + "/ca.crt"
@@ -96,6 +101,7 @@ func tokenSteps(in component.Context) []plan.Step {
 	if !forcesNewTokens(in) {
 		return nil
 	}
+
 	k := in.Keys.Key(rotation.ServiceAccounts)
 	var steps []plan.Step
 	tokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
@@ -117,6 +123,7 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 	if mark == "" {
 		return
 	}
+
 	for i := range steps {
 		s := &steps[i]
 		for j, r := range s.Resources {
@@ -128,6 +135,7 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 				continue
 			}
 			s.Resources[j] = o
+
 			// An expired CA is replaced without intermediate stages, so the new CA is not published until this round.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
 				published := plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep})

@@ -30,6 +30,7 @@ func recordStep(in component.Context, host string) plan.Step {
 	} else {
 		record.Serial++
 	}
+
 	for _, m := range in.Moves {
 		c := change(m)
 		if m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring && forcesNewTokens(in) {

@@ -51,11 +51,13 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Backup.Disabled {
 		return oldBackups(in), noUpgradeBackup(in, "disabled (backup.disabled)")
 	}
+
 	calendar, every, err := calendar(in.Cluster.Backup.Schedule)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: "backup.schedule: " + err.Error(),
 			Remedy: "Correct the schedule in the cluster file"}}
 	}
+
 	var problems []plan.Finding
 	if len(in.Cluster.Backup.Recipients) == 0 {
 		problems = append(problems,
@@ -65,6 +67,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
 					"its public key to backup.recipients"})
 	}
+
 	taking := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
 	lacks := missingProgram(taking)
 	if taking.Pulled() && !taking.HasProgram(component.APIServerMember()) {
@@ -77,6 +80,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				taking.Kubernetes, lacks),
 				Remedy: component.Recreate(taking)})
 	}
+
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := in.Hosts[h.Name]; !answered {
@@ -87,6 +91,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			return nil, []plan.Finding{{Blocks: true,
 				Message: "cannot encode the backup settings: " + err.Error()}}
 		}
+
 		file := files.NewFile(backup.SettingsPath, string(told)+"\n")
 		file = file.AsSecret(in.Cluster.Has(cluster.StoreKeys))
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
@@ -100,6 +105,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 						Client: true})},
 				file,
 			}}
+
 		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
 			s.Provides = []plan.Goal{component.KeysInUse}
 		}
@@ -109,6 +115,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if lacks == "" {
 			s.Resources = append(s.Resources, programs(in.BundleFrom(taking, h))...)
 		}
+
 		s.Resources = append(s.Resources, units("kubewright-backup", "Back up the state and keys of the cluster",
 			"take", calendar)...)
 		if lacks == "" {
@@ -120,6 +127,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		steps = append(steps, s)
 	}
+
 	if lacks != "" {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
 	} else if in.PreviousBundle != nil {
@@ -229,6 +237,7 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 			Certificate: client + ".crt", Key: client + ".key"},
 		API: c.APIServers(h.Name), Kubeconfig: "/etc/kubernetes/admin.conf",
 	}
+
 	for _, store := range c.Stores {
 		s.Stores = append(s.Stores, StoreOf(store))
 	}

@@ -79,6 +79,7 @@ func TestSteps(t *testing.T) {
 			plantest.Golden(t, c.name, steps, problems)
 		})
 	}
+
 	for what, in := range map[string]component.Context{
 		"the backup key is unknown": {Cluster: load(t, "")},
 		"etcd is external": {Shared: map[string]string{credential.BackupKey: "x"},
@@ -150,6 +151,7 @@ func TestPulledAPIServer(t *testing.T) {
 			p, _ := r.(files.Program)
 			return p.Path == "/usr/local/bin/kubernetes.d/kube-apiserver"
 		})
+
 		i := slices.IndexFunc(findings, func(f plan.Finding) bool {
 			return strings.Contains(f.Remedy, `"kubewright bundle pull --kubernetes v1.36.8"`)
 		})
@@ -157,6 +159,7 @@ func TestPulledAPIServer(t *testing.T) {
 			t.Errorf("%s: installs kube-apiserver: %v; findings: %v", name, installs, findings)
 		}
 	}
+
 	if members := component.Members(withServer, "kubernetes"); len(members) != 1 {
 		t.Errorf("every node gets %v; want only the kubelet", members)
 	}

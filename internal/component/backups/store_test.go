@@ -25,6 +25,7 @@ func TestSecretsOfStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := cluster.Load(t.Context(), spec, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +36,7 @@ func TestSecretsOfStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got, _ := proxy.User.Password(); got != password || proxy.Host != "proxy:3128" ||
 		temporary.SecretKey != "secret" || temporary.SessionToken != "token" || temporary.InstanceRole {
 		t.Errorf("the store with temporary credentials is %+v", temporary)

@@ -30,6 +30,7 @@ IOSchedulingPriority=7
 Environment=GOMEMLIMIT=64MiB
 TimeoutStartSec=2h
 `, what, program, command))
+
 	timer := files.NewFile("/etc/systemd/system/"+name+".timer", fmt.Sprintf(`[Unit]
 Description=%s
 
@@ -69,6 +70,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	if !is {
 		return "", 0, fmt.Errorf("%q does not specify times of day", schedule)
 	}
+
 	days := numbers(s.Dom, 1, 31)
 	weekdays := numbers(s.Dow, 0, 6)
 	time := numbers(s.Hour, 0, 23) + ":" + numbers(s.Minute, 0, 59) + ":00"
@@ -78,6 +80,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	if weekdays != "*" {
 		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", weekdayNames(weekdays), month, time)
 	}
+
 	if days != "*" || weekdays == "*" {
 		if lines != "" {
 			lines += "\n"

@@ -37,6 +37,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	for _, c := range in.Cluster.Charts {
 		removed.Keep[c.Name] = ""
 	}
+
 	if bundled {
 		spare := program
 		spare.Name = part + "-temporary"
@@ -45,15 +46,18 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	} else {
 		removed.BundleCommand = bundleCommand(in)
 	}
+
 	if bundled && len(in.Cluster.Charts) > 0 {
 		steps = append(steps, plan.Step{StepID: stepID(in, ProgramStep), Application: ProgramStep, Shared: true,
 			Resources: []resource.Resource{program}, Order: plan.Order{Needs: []plan.Goal{component.Access}}})
 	}
+
 	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
 	before := []plan.Prerequisite{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
 	for _, s := range steps {
 		before = append(before, plan.After(s.StepID))
 	}
+
 	for _, c := range in.Cluster.Applications.Charts {
 		step := in.EntryStep("chart", c.Name, c.After, c.Provides)
 		if problem, found := obstacle(c, removed.BundleCommand); found {
@@ -70,6 +74,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		}
 		steps = append(steps, step)
 	}
+
 	// When the last chart is removed, helm stays until its release is uninstalled.
 	order := plan.Order{Needs: []plan.Goal{component.Access}, Replaces: []resource.ID{program.ID()}}
 	providers := application.Providers(in.Cluster.Cluster)

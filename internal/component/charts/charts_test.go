@@ -70,6 +70,7 @@ func TestSteps(t *testing.T) {
 		if err := plan.Check(plan.Wire(steps), nil); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+
 		var names []string
 		for _, s := range steps {
 			names = append(names, s.Name)
@@ -83,6 +84,7 @@ func TestSteps(t *testing.T) {
 				t.Errorf("%s: step %s could block the cluster", name, s.Name)
 			}
 		}
+
 		if got := strings.Join(names, ", "); got != c.steps {
 			t.Errorf("%s: got the steps %s, want %s", name, got, c.steps)
 		}

@@ -49,6 +49,7 @@ func clusterConfiguration(in Input) (string, error) {
 	if len(c.Cluster.APIServer.ExtraSANs) > 0 {
 		apiServer["certSANs"] = c.Cluster.APIServer.ExtraSANs
 	}
+
 	dns := imageMeta(in.Bundle, "coredns", dnsRepository)
 	if c.Addons.CoreDNS.Disabled {
 		dns["disabled"] = true
@@ -57,6 +58,7 @@ func clusterConfiguration(in Input) (string, error) {
 	if c.KubeProxy.Disabled {
 		proxy["disabled"] = true
 	}
+
 	b, err := yaml.Marshal(map[string]any{
 		"apiVersion":                  "kubeadm.k8s.io/v1beta4",
 		"kind":                        "ClusterConfiguration",
@@ -91,6 +93,7 @@ func etcd(in Input) map[string]any {
 		return map[string]any{"external": map[string]any{"endpoints": e.Endpoints, "caFile": dir + "/ca.crt",
 			"certFile": dir + "/client.crt", "keyFile": dir + "/client.key"}}
 	}
+
 	if !slices.ContainsFunc(c.With(v1alpha1.ControlPlane), c.HasMember) {
 		var endpoints []string
 		e := c.MainEtcd()
@@ -103,6 +106,7 @@ func etcd(in Input) map[string]any {
 				"/apiserver-etcd-client.key",
 		}}
 	}
+
 	local := imageMeta(in.Bundle, "etcd", repository)
 	local["dataDir"] = c.Etcd.DataDir
 	maps.Copy(local, program(Program{Args: in.Programs["etcd"].Args}, c.Etcd.ExtraArgs))
@@ -124,15 +128,18 @@ func program(p Program, users map[string]string) map[string]any {
 	for name, value := range p.Args {
 		args[name] = []string{value}
 	}
+
 	for name, value := range users {
 		args[name] = staticpod.Values(name, p.Args[name], value)
 	}
+
 	var list []any
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		for _, value := range args[name] {
 			list = append(list, map[string]string{"name": name, "value": value})
 		}
 	}
+
 	component := map[string]any{}
 	if len(list) > 0 {
 		component["extraArgs"] = list

@@ -56,6 +56,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
+
 	// Until the first step is done, only super-admin.conf is authorized to read the existing objects.
 	privileged := in.API
 	privileged.Kubeconfig = superAdmin
@@ -63,6 +64,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	if len(in.Left) > 0 {
 		last += "\n---\n" + left
 	}
+
 	var objects [3][]kubeapi.Object
 	for i, of := range []struct {
 		api      kubeapi.API
@@ -72,6 +74,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
+
 	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
 	first := step(Roles)
 	first.Needs = []plan.Goal{component.APIReady}
@@ -84,6 +87,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		second.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
 	}
 	third := step(Records)
+
 	// kubeadm reads the cluster's version from these records, so they wait for an upgrade to finish.
 	third.Needs = []plan.Goal{component.Access, component.Upgraded}
 	// The roles are recorded late, to keep the first step short. No cluster file can turn them off.
@@ -105,6 +109,7 @@ func values(in Input) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	inventory, err := inventory(in.Cluster)
 	if err != nil {
 		return nil, err
@@ -113,6 +118,7 @@ func values(in Input) (map[string]any, error) {
 	for _, name := range in.Left {
 		names = append(names, "'"+name+"'") // host names need no escaping in CEL
 	}
+
 	return map[string]any{
 		"expression":           "!(object.metadata.name in [" + strings.Join(names, ", ") + "])",
 		"clusterConfiguration": configuration,

@@ -98,6 +98,7 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 		if len(problems) > 0 {
 			t.Fatal(problems)
 		}
+
 		all := map[string]string{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
@@ -108,11 +109,13 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 		}
 		return all
 	}
+
 	before := objects("")
 	after := objects("- {name: a1, address: 10.0.0.24, roles: [worker]}\n")
 	if len(before) == 0 || len(before) != len(after) {
 		t.Fatalf("got %d objects before and %d after adding a host", len(before), len(after))
 	}
+
 	for name, object := range after {
 		if changed := object != before[name]; changed != (name == "ConfigMap kube-system/kubewright-inventory") {
 			t.Errorf("%s changed: %t", name, changed)

@@ -32,6 +32,7 @@ func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Ho
 	if postponesGoaway(c, h, hosts) {
 		delete(flags, goawayFlag)
 	}
+
 	return staticpod.Pod(corev1.Container{
 		Name: apiServer, Image: image,
 		Command:        staticpod.Command(apiServer, flags, apiServerArgs(c, hosts, h.Name)),
@@ -70,6 +71,7 @@ func apiServerFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 		"proxy-client-cert-file":             pki + "/front-proxy-client.crt",
 		"proxy-client-key-file":              pki + "/front-proxy-client.key",
 	}
+
 	maps.Copy(flags, etcdFlags(c, h))
 	maps.Copy(flags, apiServerLists(c))
 	maps.Copy(flags, ownAPIServerFlags(c))
@@ -109,6 +111,7 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// During shutdown, respond with Retry-After instead of dropping the connection. Clients retry automatically.
 		"shutdown-send-retry-after": "true",
 	}
+
 	if rebalances(c) {
 		flags[goawayFlag] = goawayChance
 	}
@@ -121,6 +124,7 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// servers. Those Pods use the host network.
 		flags["enable-aggregator-routing"] = "true"
 	}
+
 	if urls := append(serversOf(c.EventsEtcd(), v1alpha1.Host{}), c.Etcd.External.EventsEndpoints...); len(urls) > 0 {
 		// List all members, in the order of the cluster file. An API server must be able to start while its local
 		// member is down, and kubeadm uses the same flags on all hosts.

@@ -22,6 +22,7 @@ func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if in.Keys.HasKubeletCA(rotation.Issuing) {
 		kubelets = pki.Kubelet
 	}
+
 	server := pki.Request{CA: pki.Kubernetes, CommonName: "kube-apiserver", Server: true}
 	server.DNSNames, server.Addresses = apiServerSANs(c, h)
 	list := []resource.Resource{certificate(in, "apiserver", server)}

@@ -98,11 +98,13 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 		// 5.1 s). Higher limits are safe, because API Priority and Fairness protects the API servers.
 		"kube-api-qps": "100", "kube-api-burst": "200",
 	}
+
 	maps.Copy(flags, hardened())
 	maps.Copy(flags, metricsFlags(c))
 	for name, mask := range nodeMasks(c) {
 		flags[name] = strconv.Itoa(mask)
 	}
+
 	if v := c.CertificateValidity(); v != defaultSigningDuration { // applies to kubelet certificates
 		flags["cluster-signing-duration"] = v.String()
 	}
@@ -121,6 +123,7 @@ func nodeMasks(c *cluster.Cluster) map[string]int {
 		if err != nil {
 			continue // cannot happen: the cluster file was validated
 		}
+
 		family := "-ipv4"
 		mask := c.Network.NodeMask
 		if p.Addr().Is6() {

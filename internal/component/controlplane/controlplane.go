@@ -45,6 +45,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if len(problems) > 0 {
 		return nil, problems
 	}
+
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
 		f, answered := in.Hosts[h.Name]
@@ -56,6 +57,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error()})
 			continue
 		}
+
 		if postponesGoaway(in.Cluster, h, in.Hosts) {
 			problems = append(problems, goawayNote(h))
 		}
@@ -82,12 +84,14 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	if !beside {
 		list = append(list, component.Quorum(main))
 	}
+
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
 	if !beside || (!transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name])) {
 		list = append(list, component.Member(main, h.Name))
 	}
+
 	asked := main.Hosts
 	if in.Cluster.HasMember(h) {
 		asked = []v1alpha1.Host{h}
@@ -153,19 +157,23 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
 		images[name], _ = in.BundleFrom(transition.ControlPlaneBundle(in), h).Image(name)
 	}
+
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 		Disruption: plan.Disruption{Group: cluster.GroupOf(h)}}
 	for _, name := range component.ControlPlanePods() {
 		s.Resources = append(s.Resources, component.OptionsOf(c, name).Required(c, h, name)...)
 	}
+
 	s.Resources = slices.Concat(s.Resources, certificates(in, h), kubeconfigs(in, h))
 	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
 	for _, file := range append(component.ControlPlaneFiles(in, h), settings...) {
 		s.Resources = append(s.Resources, file)
 	}
+
 	if !c.Audit.Disabled {
 		s.Resources = append(s.Resources, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
+
 	// These two read their certificates only at startup. The API server reloads its certificates.
 	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf),
 		restart(scheduler, schedulerConf))
@@ -174,14 +182,17 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 		controllerManagerPod(c, h, f, images[controllerManager].Name),
 		schedulerPod(c, h, images[scheduler].Name),
 	}
+
 	for i := range pods {
 		emulate(&pods[i], transition.EmulatedVersion(in))
 		followKeys(&pods[i], in.Keys)
 	}
+
 	// controllers and the scheduler must not run until the restored state has been cleaned up
 	if in.Restore != nil {
 		pods = pods[:1]
 	}
+
 	for _, pod := range pods {
 		// replace the Pod if the image content changes under the same name
 		reads := []string{images[pod.Name].Content()}
@@ -197,11 +208,13 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 				reads = append(reads, resource.DigestOf(c.EtcdAccess.CA))
 			}
 		}
+
 		pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(c)
 		manifest, runs, err := staticpod.Manifest(pod, reads...)
 		if err != nil {
 			return plan.Step{}, err
 		}
+
 		manifest.KeepEdits = component.OptionsOf(c, pod.Name).WhereToSet()
 		inputs := component.OptionsOf(c, pod.Name).Inputs(in, h, pod, runs)
 		copies := staticpod.ManifestCopies{Manifest: manifest.Path}
@@ -218,6 +231,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 		s.Resources = append(s.Resources, inputs, manifest, copies)
 		s.Ensures = append(s.Ensures, runs)
 	}
+
 	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
 	if in.Restore != nil {
 		return s, nil

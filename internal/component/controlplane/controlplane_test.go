@@ -143,6 +143,7 @@ func TestManifestsAreShownWhole(t *testing.T) {
 			t.Errorf("%s is shown as %+v", f.Path, changes)
 		}
 	}
+
 	if seen != 3 {
 		t.Errorf("got %d manifests; want 3", seen)
 	}
@@ -170,6 +171,7 @@ func TestAuditPolicyOfTheUser(t *testing.T) {
 	if manifest(t, ours, apiServer) == manifest(t, theirs, apiServer) {
 		t.Error("changing the audit policy does not restart API servers")
 	}
+
 	s, _ := steps(t, theirs, facts.Host{})
 	for _, r := range s[0].Resources {
 		if f, ok := r.(files.File); ok && f.Path == AuditPolicyFile && string(f.Content) == string(theirs.AuditPolicy) {
@@ -221,6 +223,7 @@ func TestPrograms(t *testing.T) {
 					t.Errorf("%s: %s is not run with %s=%s", c.name, name, flag, value)
 				}
 			}
+
 			for _, m := range p.Mounts {
 				words = append(words, m.Name)
 				if !strings.Contains(text, "mountPath: "+m.Path+"\n") {
@@ -229,6 +232,7 @@ func TestPrograms(t *testing.T) {
 			}
 			got[name] = strings.Join(words, " ")
 		}
+
 		if !maps.Equal(got, c.want) {
 			t.Errorf("%s: %q; want %q", c.name, got, c.want)
 		}
@@ -243,6 +247,7 @@ func TestOneMoreHostTouchesNoOther(t *testing.T) {
 		const plane = "- {name: cp%d, address: 10.0.0.1%[1]d, roles: [control-plane]}\n"
 		return fmt.Sprintf(plane, a) + fmt.Sprintf(plane, b)
 	}
+
 	three := hosts + planes(2, 3)
 	for _, c := range []struct{ have, more string }{{hosts, worker}, {three, worker}, {three, planes(4, 5)}} {
 		before, _ := steps(t, load(t, c.have, ""), facts.Host{})
@@ -267,6 +272,7 @@ func TestAuthenticationOfTheUser(t *testing.T) {
 			if len(problems) > 0 {
 				t.Errorf("unexpected findings: %v", problems)
 			}
+
 			text := manifest(t, model, apiServer)
 			for _, want := range []string{"--authentication-config=" + c.path + "\n", "mountPath: " + c.path + "\n",
 				"path: " + c.path + "\n"} {
@@ -274,6 +280,7 @@ func TestAuthenticationOfTheUser(t *testing.T) {
 					t.Errorf("missing %q in\n%s", want, text)
 				}
 			}
+
 			there := slices.ContainsFunc(s[0].Resources, func(r resource.Resource) bool {
 				return r.ID().Name == authenticationFile
 			})
@@ -296,6 +303,7 @@ func TestBundleThatLacksImages(t *testing.T) {
 		}
 		got = append(got, p.Message)
 	}
+
 	want := []string{"the bundle for Kubernetes v1.37.1 does not contain the kube-apiserver image",
 		"the bundle for Kubernetes v1.37.1 does not contain the kube-scheduler image"}
 	if len(s) > 0 || !slices.Equal(got, want) {
@@ -383,6 +391,7 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 			settings := map[string]string{facts.TokenIssuer: issuers}
 			has[name] = facts.Host{Kubernetes: facts.Kubernetes{Settings: settings}}
 		}
+
 		s, _ := Steps(component.Context{Cluster: model, Hosts: has, Bundle: bundle.NewSet(testBundle())})
 		for _, r := range s[0].Resources {
 			if f, ok := r.(files.File); ok && strings.HasSuffix(f.Path, "/"+apiServer+".yaml") {

@@ -33,6 +33,7 @@ func extraMounts(t *testing.T, c *cluster.Cluster, program string) string {
 	if err := yaml.Unmarshal([]byte(manifest(t, c, program)), &pod); err != nil {
 		t.Fatal(err)
 	}
+
 	var list []string
 	for _, m := range pod.Spec.Containers[0].VolumeMounts {
 		if strings.HasPrefix(m.Name, "extra-") {
@@ -76,6 +77,7 @@ func TestFilesOfFlags(t *testing.T) {
 			if got := extraMounts(t, model, scheduler) + extraMounts(t, model, controllerManager); got != "" {
 				t.Errorf("other components mount %q", got)
 			}
+
 			var required []string
 			s, _ := steps(t, model, facts.Host{Kubernetes: facts.Kubernetes{API: true}})
 			for _, r := range s[0].Resources {
@@ -85,6 +87,7 @@ func TestFilesOfFlags(t *testing.T) {
 				}
 				required = append(required, f.Path)
 			}
+
 			if got := strings.Join(required, " "); got != c.required {
 				t.Errorf("required host files = %q; want %q", got, c.required)
 			}
@@ -105,6 +108,7 @@ func TestAChangedFileRestartsItsReader(t *testing.T) {
 			t.Errorf("%s restarts: %t; want %t", program, got, want)
 		}
 	}
+
 	s, _ := steps(t, with("a"),
 		facts.Host{Kubernetes: facts.Kubernetes{Manifests: map[string]string{apiServer + ".yaml": "image"}}})
 	var written []string
@@ -113,6 +117,7 @@ func TestAChangedFileRestartsItsReader(t *testing.T) {
 			written = append(written, f.Path)
 		}
 	}
+
 	const want = "[/crt /s /nested /etc/kubernetes/manifests/kube-scheduler.yaml]"
 	if got := fmt.Sprint(written); got != want {
 		t.Errorf("the step writes %s; want %s", got, want)

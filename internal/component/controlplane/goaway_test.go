@@ -15,6 +15,7 @@ func TestGoaway(t *testing.T) {
 		f.Kubernetes.Settings = map[string]string{facts.GoawayChance: chance}
 		return f
 	}
+
 	for _, tc := range []struct {
 		name, hosts string
 		found       map[string]facts.Host

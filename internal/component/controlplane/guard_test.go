@@ -16,6 +16,7 @@ func TestGuard(t *testing.T) {
 			facts.Endpoint: "https://api.test.internal:6443", setting: value,
 		}}}
 	}
+
 	same := has(facts.ServiceRanges, "10.96.0.0/16")
 	begun := has(facts.ServiceRanges, "10.0.0.0/16")
 	begun.Kubernetes.Formed = false
@@ -72,6 +73,7 @@ func TestGuard(t *testing.T) {
 				}
 				said = append(said, p.Message)
 			}
+
 			if got := strings.Join(said, "\n"); !strings.HasPrefix(got, c.says) ||
 				(c.says == "" && got != "") ||
 				len(said) > 1 {

@@ -42,6 +42,7 @@ func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []
 	}) {
 		return wanted
 	}
+
 	names := append([]string{host}, cluster.Names(planes)...)
 	for _, name := range names {
 		if has := accepted(hosts[name]); len(has) > 0 && slices.Contains(wanted, has[0]) {
@@ -100,6 +101,7 @@ func lostIssuer(c *cluster.Cluster, wanted, has []string, on string) *plan.Findi
 			return &p
 		}
 	}
+
 	if slices.Contains(wanted, has[0]) {
 		return nil
 	}

@@ -27,6 +27,7 @@ func Programs(c *cluster.Cluster) map[string]Program {
 		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
 		return component.OptionsOf(c, program).Mounts(c, h, append(kubeadms, own...)...)[len(kubeadms):]
 	}
+
 	flags := withExtendedLists(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
 	flags[pluginsFlag] = admissionPlugins(c) // kubeadm enables fewer plugins
 	return map[string]Program{

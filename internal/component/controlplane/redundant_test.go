@@ -18,6 +18,7 @@ func TestOwnFlagsAreValidExtraArgs(t *testing.T) {
 		"encryption-provider-config"} {
 		delete(flags, name) // these differ by host, or would hide that the user expects a file of their own
 	}
+
 	own := map[string]map[string]string{"apiServer": flags, "controllerManager": controllerManagerFlags(c)}
 	for field, flags := range own {
 		args, err := json.Marshal(flags)

@@ -23,6 +23,7 @@ func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod 
 		"bind-address": loopback, "leader-elect": "true",
 		"kubeconfig": conf, "authentication-kubeconfig": conf, "authorization-kubeconfig": conf,
 	}
+
 	maps.Copy(flags, ownSchedulerFlags(c))
 	return staticpod.Pod(corev1.Container{
 		Name: scheduler, Image: image,

@@ -49,6 +49,7 @@ func ipv6SourceAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []ne
 	if !own.Is6() {
 		return nil
 	}
+
 	endpoint, _ := netip.ParseAddr(c.Endpoint.Address) // the zero value for a DNS name
 	taken := map[netip.Addr]bool{endpoint: true}
 	for _, other := range c.Hosts {
@@ -56,6 +57,7 @@ func ipv6SourceAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []ne
 			taken[a] = true
 		}
 	}
+
 	list := slices.SortedFunc(slices.Values(f.InterfaceWith(own).IPv6Sources.Stable), netip.Addr.Compare)
 	list = slices.DeleteFunc(list, func(a netip.Addr) bool { return taken[a] || !a.Is6() || a.Is4In6() })
 	return list[:min(len(list), maxSourceAddresses)]

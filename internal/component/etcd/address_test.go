@@ -39,6 +39,7 @@ func TestPeerCertificateHasTheIPv6SourceAddresses(t *testing.T) {
 	for _, a := range []string{"fd00::bb", "fd00::11", "fd00::12", "fd00::10", "fd00::aa"} {
 		card.IPv6Sources.Stable = append(card.IPv6Sources.Stable, netip.MustParseAddr(a))
 	}
+
 	for hosts, want := range map[string]string{
 		three: "[10.0.0.11 127.0.0.1 ::1]",
 		`

@@ -34,6 +34,7 @@ func ExternalRemedy(e v1alpha1.ExternalEtcd, alarms []string) string {
 	if slices.Contains(alarms, etcd.Corrupt) {
 		return CorruptRemedy
 	}
+
 	quoted := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	lines := []string{
 		"The quota is set by --quota-backend-bytes on the external etcd. To compact and defragment it, run these " +
@@ -46,6 +47,7 @@ func ExternalRemedy(e v1alpha1.ExternalEtcd, alarms []string) string {
 		`etcdctl compact --physical "$revision"`,
 		"etcdctl defrag --cluster",
 	}
+
 	if len(alarms) > 0 {
 		lines = append(lines, "etcdctl alarm disarm")
 	}

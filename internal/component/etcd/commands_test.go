@@ -15,6 +15,7 @@ func TestFreeSpace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := load(t, three, "")
 	if want := FreeSpace(c.MainEtcd(), c.MainEtcd().Hosts[0]); !strings.Contains(string(page), "```sh\n"+want+"\n```") {
 		t.Errorf("docs/troubleshooting.md does not contain the commands:\n%s", want)
@@ -43,6 +44,7 @@ func TestExternalRemedy(t *testing.T) {
 		string(out) != want {
 		t.Errorf("got commands\n%s%v\nwant\n%s", out, err, want)
 	}
+
 	for _, alarms := range [][]string{nil, {"CORRUPT", "NOSPACE"}} {
 		if got := ExternalRemedy(e, alarms); strings.Contains(got, "disarm") {
 			t.Errorf("the remedy for alarms %q must not disarm them:\n%s", alarms, got)

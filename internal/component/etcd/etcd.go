@@ -86,6 +86,7 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 		if len(e.Hosts) == 0 {
 			continue // its members are all stopped at once (stopEventsSteps)
 		}
+
 		m := MembersOf(c, e)
 		in := Input{Context: c, Etcd: e, Members: m}
 		list, findings := stepsOf(in)
@@ -109,6 +110,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	var restored, members, formed []plan.Step
 	var problems []plan.Finding
 	var ids []plan.StepID
@@ -118,6 +120,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
+
 	for _, h := range in.Reachable(in.Etcd.Hosts) {
 		image, _ := in.BundleOf(h).Image("etcd")
 		s, err := member(in, h, in.Hosts[h.Name], image)
@@ -129,12 +132,14 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		members = append(members, s)
 		ids = append(ids, s.StepID)
 	}
+
 	// With dedicated etcd hosts, control plane nodes also get the marker, because all etcd hosts could have their disks
 	// replaced.
 	remember := in.Cluster.CoreHosts()
 	if in.Etcd.Events() {
 		remember = in.Etcd.Hosts
 	}
+
 	for _, h := range in.Reachable(remember) {
 		if len(ids) == 0 {
 			break
@@ -172,6 +177,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
+
 	s := plan.Step{
 		StepID:     plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)},
 		Disruption: plan.Disruption{Group: in.group(), Outages: in.outages(h.Name)},
@@ -182,11 +188,13 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 				component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
 			Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse}},
 	}
+
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
 	} else if is := f.Kubernetes.Etcd; is.ID != "" {
 		s.Leads = is.ID == is.Leader
 	}
+
 	// An API server uses only the member on its own host. If etcd is over its quota, no API server works properly until
 	// etcd has restarted on all hosts.
 	if !in.Etcd.Events() && !in.full() {
@@ -200,6 +208,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if in.Members.learner[h.Name] {
 		s.Ensures = []resource.Probe{runs} // a learner is not ready until it is promoted
 	}
+
 	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
 	if stale, found := in.Members.stale[h.Name]; found {
 		// after the certificates, which it needs to query the other members
@@ -210,6 +219,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		// its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
 	}
+
 	// A member with an empty data directory must not wait for the API server to stop, because the previous member would
 	// write data again in the meantime. While etcd is over its quota no API server is stopped, because the steps that
 	// bring API servers back run only after the steps of all members.
@@ -221,6 +231,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
+
 	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runs))
 	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, staticpod.ManifestCopies{Manifest: manifest.Path})
@@ -236,6 +247,7 @@ func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) 
 		r.Client = true
 		return keyuse.Request(in, r)
 	}
+
 	// kubeadm includes only the node's first address, but a dual-stack host is reached on both.
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),
 		Server: true})

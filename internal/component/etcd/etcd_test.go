@@ -109,6 +109,7 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 		t.Fatal("the step has no manifest")
 		return files.File{}
 	}
+
 	const one = "\n- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n"
 	first := manifestOf(one, facts.Host{})
 	const alone = "cp1=https://10.0.0.11:2380"
@@ -121,6 +122,7 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 		t.Errorf("adding hosts changes the manifest:\n%s",
 			strings.Join(resource.DiffLines(string(first.Content), string(now.Content)), "\n"))
 	}
+
 	// A member without data gets the current member list.
 	runningHosts.Kubernetes.Etcd.Data = false
 	runningHosts.Kubernetes.Etcd.Log = false
@@ -144,6 +146,7 @@ func TestOnlyTheLeadersStepIsMarked(t *testing.T) {
 	member := func(id string) facts.Host {
 		return facts.Host{Kubernetes: facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true, ID: id, Leader: "2"}}}
 	}
+
 	// A stopped member reports neither its ID nor a leader, so the two are equal.
 	stopped := facts.Host{Kubernetes: facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true}}}
 	c := load(t, three, "")
@@ -154,6 +157,7 @@ func TestOnlyTheLeadersStepIsMarked(t *testing.T) {
 			got[s.Host] = s.Leads
 		}
 	}
+
 	if want := map[string]bool{"cp1": false, "cp2": true, "cp3": false}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -50,6 +50,7 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 	}) {
 		return nil
 	}
+
 	var findings []plan.Finding
 	for _, former := range c.Cluster.CoreHosts() {
 		_, answered := c.Hosts[former.Name]

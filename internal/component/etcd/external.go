@@ -94,11 +94,13 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 	if !x.wanted() {
 		return nil, nil
 	}
+
 	var steps []plan.Step
 	for _, h := range x.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := x.Hosts[h.Name]; !answered {
 			continue
 		}
+
 		a := x.Cluster.EtcdAccess
 		key := files.NewFile(etcdmember.ExternalDir+"/client.key", string(a.Key))
 		key = key.AsSecret(x.Cluster.Has(cluster.ExternalEtcdKey))
@@ -114,6 +116,7 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			},
 			Health: plan.Health{Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}}},
 		}
+
 		if x.bootstrapped() {
 			// a running API server reloads the credentials for each connection, so change one host at a time
 			s.Group = cluster.GroupOf(h)
@@ -166,6 +169,7 @@ func (x External) id() string {
 			return ""
 		}
 	}
+
 	if known := x.recordedIDs(); id == "" && len(known) == 1 {
 		return known[0]
 	}
@@ -260,6 +264,7 @@ func (p *externalProblems) checkConnectivity() {
 	for _, s := range p.servers() {
 		tells[s.URL] = s.Cluster != ""
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(p.Found)) {
 		healthy := 0
 		var why, unknown []string
@@ -274,6 +279,7 @@ func (p *externalProblems) checkConnectivity() {
 				why = append(why, s.URL+": "+s.Unhealthy)
 			}
 		}
+
 		otherwise := slices.ContainsFunc(p.Found[name].Machine, func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
 		case healthy == 0 && otherwise: // the new credentials would disconnect its API server
@@ -293,6 +299,7 @@ func (p *externalProblems) checkConnectivity() {
 				"external etcd: a new endpoint must respond before API servers can use it; from %s: %s", name,
 				strings.Join(unknown, "; "))
 		}
+
 		if healthy > 0 && len(why) > 0 {
 			p.add(false, "Restore the unreachable members; until then, API servers use the others",
 				"external etcd: some members are unreachable from %s: %s", name, strings.Join(why, "; "))
@@ -315,11 +322,13 @@ func (p *externalProblems) checkClusterID() {
 			" and "))
 		return
 	}
+
 	known := p.recordedIDs()
 	for _, s := range p.servers() {
 		if s.Cluster == "" || len(known) == 0 || slices.Contains(known, s.Cluster) {
 			continue
 		}
+
 		p.list = append(p.list, plan.Finding{Blocks: true,
 			Message: fmt.Sprintf(
 				"external etcd: %s belongs to etcd cluster %s, but this cluster's data is in etcd cluster %s", s.URL,
@@ -360,6 +369,7 @@ func (p *externalProblems) checkContent() {
 			holds = max(holds, s.Holds)
 		}
 	}
+
 	switch {
 	case !asked:
 	case p.bootstrapped() && holds == 0:

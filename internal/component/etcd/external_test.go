@@ -59,10 +59,12 @@ func TestExternalSteps(t *testing.T) {
 					t.Errorf("%s: unexpected cluster ID record %q", name, f.Content)
 				}
 			}
+
 			if want := name == "lives" && s.Name == Step; (s.Group != "") != want {
 				t.Errorf("%s: %s is in the group %q", name, s.StepID, s.Group)
 			}
 		}
+
 		var want []string
 		for _, host := range []string{"cp1", "cp2"} {
 			for _, r := range []string{"directory " + etcdmember.ExternalDir, "file " + etcdmember.ExternalDir +
@@ -72,10 +74,12 @@ func TestExternalSteps(t *testing.T) {
 			}
 			want = append(want, host+" etcd formed: file "+facts.ExternalFile)
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: the steps are\n%s\nwant\n%s", name, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
+
 	if r := ExternalReport(c); r.Access != nil {
 		t.Error("the status report for an existing cluster sends the client key")
 	}
@@ -203,6 +207,7 @@ func TestExternalProblems(t *testing.T) {
 				t.Errorf("%s: %+v", name, p)
 			}
 		}
+
 		same := len(got) == len(c.want)
 		for i := range min(len(got), len(c.want)) {
 			part := strings.TrimLeft(c.want[i], "!?")
@@ -210,6 +215,7 @@ func TestExternalProblems(t *testing.T) {
 				strings.HasPrefix(got[i], c.want[i][:len(c.want[i])-len(part)]) && (len(part) < len(c.want[i]) ||
 				!strings.ContainsAny(got[i][:1], "!?"))
 		}
+
 		if !same {
 			t.Errorf("%s: got %q; want %q", name, got, c.want)
 		}
@@ -235,6 +241,7 @@ func TestExternalQuestions(t *testing.T) {
 		!slices.Equal(machine.Endpoints, want) {
 		t.Errorf("got endpoints %q and host report %+v; want %q", file.Endpoints, machine, want)
 	}
+
 	if machine.Access != nil || file.Access == nil || string(file.Access.Key) != secretKey ||
 		file.ID() == machine.ID() {
 		t.Error("the two reports must differ in credentials and ID")

@@ -33,6 +33,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {
 		return nil, warn("; it also has a CORRUPT alarm, so Kubewright does not change it", CorruptRemedy)
 	}
+
 	var unreachable []string
 	var started []plan.StepID
 	for _, h := range in.Etcd.Hosts {
@@ -41,16 +42,19 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		}
 		started = append(started, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
 	}
+
 	if len(unreachable) > 0 {
 		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", subjectWithVerb(unreachable, "is",
 			"are")),
 			"Bring the unreachable hosts back online or, if they are permanently lost, remove them from the "+
 				"cluster file")
 	}
+
 	quota, err := quantity.ParseQuantity(in.Cluster.Etcd.Quota)
 	if err != nil {
 		return nil, nil // the members' steps report the error
 	}
+
 	var steps []plan.Step
 	last := []plan.Prerequisite{plan.After(started...)}
 	hosts := in.AllFacts()
@@ -69,6 +73,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, s)
 		last = append(slices.Clip(last), plan.After(s.StepID))
 	}
+
 	on := *in.Cluster.Host(in.Members.changeHost)
 	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"},
 		Order:     plan.Order{Requires: last},

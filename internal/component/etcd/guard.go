@@ -51,6 +51,7 @@ func (g guard) problems() []plan.Finding {
 	if len(g.withData()) == 0 {
 		return g.checkForeignManifests()
 	}
+
 	if !g.hasCA() {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("%s etcd data, but no reachable host has a cluster CA",
@@ -125,6 +126,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 					"with quorum", g.removedHostWithQuorum()),
 			Remedy: "Keep at least one current etcd member in the cluster file until the new members have joined"}}
 	}
+
 	for _, name := range g.candidateHosts() {
 		if e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name); g.movesData(e) {
 			problems = append(problems, plan.Finding{Host: name, Blocks: true,
@@ -134,6 +136,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 				Remedy: "Set " + g.etcd.Field + ".dataDir: " + e.DataDir})
 		}
 	}
+
 	for _, h := range g.members {
 		f, answered := g.hosts[h.Name]
 		switch {
@@ -193,6 +196,7 @@ func (g guard) ports() []plan.Finding {
 				on = name
 			}
 		}
+
 		if on != "" && !same {
 			field := g.etcd.Field + "." + p.name
 			problems = append(problems, plan.Finding{Blocks: true,
@@ -254,6 +258,7 @@ func (g guard) checkAllReachable() []plan.Finding {
 			unreachable = append(unreachable, h.Name)
 		}
 	}
+
 	if len(unreachable) == 0 {
 		return nil
 	}
@@ -270,6 +275,7 @@ func (g guard) checkForeignManifests() []plan.Finding {
 	if g.hasCA() || g.etcd.Events() { // the main etcd's guard reports this
 		return nil // Kubewright wrote them: it installs CAs before manifests
 	}
+
 	var problems []plan.Finding
 	for _, h := range g.members {
 		if m := g.hosts[h.Name].Kubernetes.Manifests; len(m) > 0 {

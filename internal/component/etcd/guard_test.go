@@ -111,11 +111,13 @@ func TestGuard(t *testing.T) {
 					hosts[name] = *h
 				}
 			}
+
 			cl := load(t, three, "")
 			problems := Guard(cl, cl.MainEtcd(), hosts)
 			if len(problems) != len(c.want) {
 				t.Fatalf("got findings\n%s\nwant %q", text(problems), c.want)
 			}
+
 			for i, p := range problems {
 				if !p.Blocks || p.Remedy == "" || p.Loss != "" || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
 					t.Errorf("got finding\n%s\nwant %s", text(problems[i:i+1]), c.want[i])
@@ -134,6 +136,7 @@ func TestGuardOfPorts(t *testing.T) {
 		h.Kubernetes.Etcd.PeerURL = "https://10.0.0.11:" + peer
 		return h
 	}
+
 	for _, c := range []struct {
 		name string
 		cp1  facts.Host
@@ -154,15 +157,18 @@ func TestGuardOfPorts(t *testing.T) {
 		if c.name == "a new cluster" {
 			hosts = map[string]facts.Host{"cp1": host(), "cp2": host(), "cp3": host()}
 		}
+
 		var got []string
 		for _, p := range Guard(cl, cl.MainEtcd(), hosts) {
 			if strings.Contains(p.Message, "cannot be changed") {
 				got = append(got, p.Message)
 			}
 		}
+
 		if len(got) != len(c.want) {
 			t.Fatalf("%s: %q; want %q", c.name, got, c.want)
 		}
+
 		for i := range got {
 			if !strings.HasPrefix(got[i], c.want[i]) {
 				t.Errorf("%s: %s; want %s", c.name, got[i], c.want[i])
@@ -184,6 +190,7 @@ func TestGuardOfMembersThatMove(t *testing.T) {
 	is.Kubernetes.Etcd = facts.Etcd{Data: true, Log: true, DataDir: "/var/lib/etcd",
 		ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380", ID: "1", Quorum: true,
 		Members: []facts.EtcdMember{{ID: "1", Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"}}}}
+
 	left := is // removed from the cluster file
 	left.Kubernetes.Etcd.ID = ""
 	left.Kubernetes.Etcd.Members = nil

@@ -19,6 +19,7 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 	if m.etcdOn(h.Name).Log || m.Hosts[h.Name].Kubernetes.Manifests[m.Etcd.Name+".yaml"] == "" {
 		return
 	}
+
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
 		Order:  plan.Order{Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)}},

@@ -42,6 +42,7 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 				}) {
 					t.Errorf("%s does not wait for %s", s.StepID, steps[i-1].StepID)
 				}
+
 				// The old Pod may have written a log since the facts were gathered, so the data goes in any case.
 				want := []resource.Resource{
 					staticpod.Stopped{Names: []string{"etcd"}, Dir: staticpod.Dir, AtOnce: true},
@@ -51,6 +52,7 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 					t.Errorf("%s has the resources %+v; want %+v", s.StepID, s.Resources, want)
 				}
 			}
+
 			if got := strings.Join(names, ", "); got != c.want {
 				t.Errorf("the steps are %q; want %q", got, c.want)
 			}

@@ -81,6 +81,7 @@ func Members(in MembershipInput) Membership {
 	}}
 	m.replaced = map[string]string{}
 	m.stopped = map[string]bool{}
+
 	m.changeHost, m.listed = changeHost(in)
 	if m.changeHost == "" {
 		m.Problems = withClusterPrefix(m.Etcd, staleWarnings(in))
@@ -165,6 +166,7 @@ func (m *membership) plan() {
 		f, answered := m.Hosts[h.Name]
 		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
 		_, stale := m.stale[h.Name]
+
 		// A learner that never started has acknowledged nothing, so it can start with an empty data directory.
 		unused := is.Name == "" && (!stale || (is.Learner && is.ID != data.DataMember))
 		switch {
@@ -196,6 +198,7 @@ func (m *membership) plan() {
 		if staying[is.ID] || slices.ContainsFunc(dead, func(c change) bool { return c.member.ID == is.ID }) {
 			continue
 		}
+
 		name := m.nameOf(is)
 		if name == "" {
 			m.Problems = append(m.Problems, plan.Finding{
@@ -204,6 +207,7 @@ func (m *membership) plan() {
 				Remedy: "If it is not needed, remove it with \"etcdctl member remove " + is.ID + "\""})
 			continue
 		}
+
 		c := change{v1alpha1.Host{Name: name}, is}
 		if m.isHealthy(is) && !is.Learner {
 			live = append(live, c)
@@ -335,6 +339,7 @@ func (m *membership) updatePeerURL(h v1alpha1.Host) {
 				"from the cluster file"})
 		return
 	}
+
 	m.moved = h.Name
 	m.step(plan.Step{
 		Order:      plan.Order{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}},
@@ -361,6 +366,7 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 	if m.moved != "" {
 		requires = []plan.Prerequisite{m.started(m.moved)}
 	}
+
 	voters := 0
 	healthy := 0
 	unhealthy := []string{}
@@ -369,6 +375,7 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 		if is.Learner || name == "" {
 			continue
 		}
+
 		voters++
 		switch f, answered := m.Hosts[name]; {
 		case name == host:
@@ -380,9 +387,11 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 			unhealthy = append(unhealthy, name)
 		}
 	}
+
 	if healthy >= quorum.Majority(voters) {
 		return requires, nil, true
 	}
+
 	for _, other := range unhealthy {
 		requires = append(requires, m.started(other))
 	}
@@ -403,6 +412,7 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
 	if p.voters == 1 || p.healthy >= needed {
 		return nil
 	}
+
 	var unreachable []string
 	for _, h := range m.Etcd.Hosts {
 		is, listed := m.listedMember(h)
@@ -415,6 +425,7 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
 			requires = append(requires, m.started(h.Name))
 		}
 	}
+
 	if p.voters-len(unreachable) < needed {
 		p.doubtful = unreachable
 	}
@@ -427,6 +438,7 @@ func (m *membership) addMember(h v1alpha1.Host) {
 		m.listed = append(slices.Clone(m.listed), facts.EtcdMember{Name: h.Name, Learner: true,
 			PeerURLs: []string{m.Etcd.PeerURL(h)}})
 	}
+
 	m.relist(h)
 	m.initial[h.Name] = m.initialFor(h)
 	m.learner[h.Name] = true
@@ -434,6 +446,7 @@ func (m *membership) addMember(h v1alpha1.Host) {
 		Client: client(m.Etcd), Servers: servers, Name: h.Name, PeerURL: m.Etcd.PeerURL(h),
 		Replaces: m.replaced[h.Name],
 	}
+
 	m.step(plan.Step{Order: plan.Order{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}},
 		h.Name, "comes", member)
 	m.step(plan.Step{
@@ -529,6 +542,7 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 		stops = "no events would be stored"
 		without = "without losing events"
 	}
+
 	switch {
 	case p.broken != "":
 		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + stops,

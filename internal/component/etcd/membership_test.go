@@ -85,9 +85,11 @@ func summarize(m Membership) string {
 		for _, c := range s.Requires {
 			waits = append(waits, c.Name)
 		}
+
 		for _, g := range s.Needs {
 			waits = append(waits, g.String())
 		}
+
 		what := ""
 		switch r := s.Resources[0].(type) {
 		case etcdmember.Member:
@@ -97,6 +99,7 @@ func summarize(m Membership) string {
 		case etcdmember.Absent:
 			what = "without " + r.MemberID
 		}
+
 		fmt.Fprintf(&b, "%s: %s", s.StepID, what)
 		if s.Leaves != "" {
 			fmt.Fprintf(&b, " (%s leaves)", s.Leaves)
@@ -106,12 +109,14 @@ func summarize(m Membership) string {
 		}
 		b.WriteString("\n")
 	}
+
 	for _, h := range []string{"cp1", "cp2", "cp3", "cp4", "cp5"} {
 		if m.initial[h] != "" {
 			fmt.Fprintf(&b, "%s finds %s\n", h, strings.ReplaceAll(strings.ReplaceAll(m.initial[h], "https://10.0.0.",
 				""), ":2380", ""))
 		}
 	}
+
 	for _, p := range m.Problems {
 		kind := "note"
 		if p.Warning {

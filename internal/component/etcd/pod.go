@@ -31,6 +31,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 	if !e.Events() { // kubeadm finds the members of the main etcd by this annotation
 		annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"] = e.ClientURL(h)
 	}
+
 	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTP, Host: cluster.LoopbackOf(h)}
 	return staticpod.Pod(corev1.Container{
 		Name:    e.Name,
@@ -89,6 +90,7 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 		// kubeadm starts one member and joins the others one by one. Here all founding members start together.
 		"initial-cluster": initialCluster(e),
 	}
+
 	own, err := OwnFlags(c)
 	if err != nil {
 		return nil, err
@@ -101,6 +103,7 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 		// gives different IDs from a main etcd with the same founding members
 		flags["initial-cluster-token"] = e.Name
 	}
+
 	switch {
 	case found.Log && found.InitialCluster != "":
 		// etcd ignores these flags once it has data. Keep them, because any change would restart the member.
@@ -122,6 +125,7 @@ func OwnFlags(c *cluster.Cluster) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid etcd.quota %q: %w", c.Etcd.Quota, err)
 	}
+
 	flags := map[string]string{
 		"quota-backend-bytes":       strconv.FormatInt(quota.Value(), 10),
 		"auto-compaction-mode":      c.Etcd.CompactionMode,
@@ -130,6 +134,7 @@ func OwnFlags(c *cluster.Cluster) (map[string]string, error) {
 		// cluster component uses HTTP, so it is moved to a socket inside the container.
 		"listen-client-http-urls": "unixs:///http.sock",
 	}
+
 	if _, given := c.Etcd.ExtraArgs["feature-gates"]; given {
 		flags["feature-gates"] = features // kubeadm's gates, into which the user's are merged
 	}

@@ -18,6 +18,7 @@ func RecordedExternal(c *cluster.Cluster, hosts map[string]facts.Host, leaving [
 			x.Unreachable = append(x.Unreachable, h.Name)
 		}
 	}
+
 	for _, l := range leaving {
 		if l.Host == nil && slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) {
 			x.Unreachable = append(x.Unreachable, l.Name)

@@ -96,6 +96,7 @@ func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.St
 			fmt.Errorf("the bundle for Kubernetes %s does not contain the etcd image; create it again with %s",
 				in.Bundle.Kubernetes, in.Bundle.Request())
 	}
+
 	own, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
 	if err != nil {
 		return plan.Step{}, err
@@ -105,6 +106,7 @@ func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
+
 	return plan.Step{
 		StepID:    plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name},
 		Resources: []resource.Resource{manifest},
@@ -125,6 +127,7 @@ func MayRecover(in Input, host string) (again bool, err error) {
 	if !answered {
 		return false, fmt.Errorf("%s is unreachable; choose a reachable host that has etcd member data", host)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in.Hosts)) {
 		e := in.Hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		switch {
@@ -138,6 +141,7 @@ func MayRecover(in Input, host string) (again bool, err error) {
 						"is wrong, and \"kubewright apply\" to repair members", name)
 		}
 	}
+
 	if lacks := in.CheckBundles(*h, in.Bundle); lacks != nil {
 		return false, errors.New(lacks[0].String())
 	}
@@ -147,6 +151,7 @@ func MayRecover(in Input, host string) (again bool, err error) {
 	if i, found := in.Bundle.Image("etcd"); found {
 		image = i.Name
 	}
+
 	is := f.Kubernetes.Manifests[in.Etcd.Name+".yaml"]
 	switch {
 	case has != "" && has != in.Etcd.DataDir:

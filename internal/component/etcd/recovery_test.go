@@ -32,11 +32,13 @@ func TestMayRecover(t *testing.T) {
 		f.Kubernetes.Etcd.Members = members
 		return f
 	}
+
 	change := func(do func(k *facts.Kubernetes)) facts.Host {
 		f := survivor()
 		do(&f.Kubernetes)
 		return f
 	}
+
 	for _, c := range []struct {
 		name, host string
 		hosts      map[string]facts.Host
@@ -96,10 +98,12 @@ func TestRecovery(t *testing.T) {
 			Bundle: bundle.NewSet(testBundle())}, Etcd: c.MainEtcd()},
 		Host: *c.Host("cp1"), Others: []string{"cp2", "old"},
 	}
+
 	steps, err := Recovery(in)
 	if err != nil || plan.Check(steps, nil) != nil || len(steps) != 3 {
 		t.Fatalf("%v, %v", steps, err)
 	}
+
 	for i, host := range in.Others {
 		s := steps[i]
 		gone, ends := s.Resources[0].(staticpod.Stopped)
@@ -109,6 +113,7 @@ func TestRecovery(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	}
+
 	alone := steps[2]
 	waits := map[string]bool{}
 	for _, r := range alone.Requires {
@@ -116,6 +121,7 @@ func TestRecovery(t *testing.T) {
 			waits[id.String()] = true
 		}
 	}
+
 	if alone.Host != "cp1" || !maps.Equal(waits, map[string]bool{"cp2 etcd ends": true, "old etcd ends": true}) ||
 		len(alone.Ensures) != 2 {
 		t.Errorf("the step waits for %v: %+v", waits, alone)
@@ -124,11 +130,13 @@ func TestRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	forced := manifestOf(t, alone)
 	usual := manifestOf(t, settles)
 	if !strings.Contains(forced, "--force-new-cluster=true\n") || strings.Contains(usual, "force-new") {
 		t.Errorf("want --force-new-cluster only in the first manifest:\n%s\nsecond manifest:\n%s", forced, usual)
 	}
+
 	// A later apply must not change the manifest.
 	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts,
 		Bundle: bundle.NewSet(testBundle())},
@@ -138,6 +146,7 @@ func TestRecovery(t *testing.T) {
 			t.Errorf("apply would write\n%s\nafter\n%s", manifestOf(t, s), usual)
 		}
 	}
+
 	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	if _, err := Recovery(in); err == nil {
 		t.Error("Recovery succeeded without an etcd image")

@@ -31,6 +31,7 @@ func restoreSteps(in Input) ([]plan.Step, error) {
 			fmt.Errorf("the bundle for Kubernetes %s does not contain the %s binary; create it again with %s",
 				in.Bundle.Kubernetes, name, in.Bundle.Request())
 	}
+
 	var steps []plan.Step
 	for _, h := range in.Etcd.Hosts {
 		program, _ := component.Program(in.BundleOf(h), name)

@@ -70,6 +70,7 @@ func staleMembers(in MembershipInput) []StaleMember {
 			(data.DataDir != "" && data.DataDir != in.Etcd.DataDir) { // see guard.movesData
 			continue
 		}
+
 		s := StaleMember{Host: h.Name}
 		if witness == "" {
 			s.Evidence = in.evidenceWithoutQuorum(h)
@@ -145,6 +146,7 @@ func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 	if data.ID != "" || data.DataMember == "" {
 		return ""
 	}
+
 	for _, other := range in.Etcd.Hosts {
 		if known := in.etcdOn(other.Name).Members; len(known) > 0 && !listsMember(known, data.DataMember) {
 			return fmt.Sprintf("it belongs to member %s, which %s does not list (unless %[2]s is the one out of date)",
@@ -159,6 +161,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 	f, data := m.Hosts[h.Name], m.etcdOn(h.Name)
 	is, _ := m.listedMember(h)
 	byHand := "If the data is not needed, " + discardByHand(m.Etcd, h.Name)
+
 	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
 	healthy := m.quorumHosts(witness)
 	all := 0
@@ -167,6 +170,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 			all++
 		}
 	}
+
 	switch {
 	case splitBrain(m.MembershipInput) != nil:
 		return "there are two etcd clusters", "Resolve that first"
@@ -206,6 +210,7 @@ func splitBrain(in MembershipInput) []plan.Finding {
 	if witness, _ := changeHost(in); witness != "" && !in.Etcd.HasHost(witness) { // etcd is moving to other hosts
 		sides = append(slices.Clip(sides), *in.Cluster.Host(witness))
 	}
+
 	for _, a := range sides {
 		for _, b := range sides {
 			x := in.etcdOn(a.Name)
@@ -216,6 +221,7 @@ func splitBrain(in MembershipInput) []plan.Finding {
 				(listsMember(x.Members, y.ID) && !differentClusters(x, y)) {
 				continue
 			}
+
 			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,
 				Message: fmt.Sprintf("split brain: there are two etcd clusters, each with quorum: %s is in one of "+
 					"size %d, and %s is in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),

@@ -118,6 +118,7 @@ func TestStaleMembers(t *testing.T) {
 			for _, s := range m.Steps {
 				names = append(names, strings.TrimPrefix(s.Name, "etcd member "))
 			}
+
 			if got := strings.Join(names, ", "); got != c.steps {
 				t.Errorf("the steps are %q; want %q", got, c.steps)
 			}
@@ -145,6 +146,7 @@ func TestStaleMemberStep(t *testing.T) {
 			}
 			hosts[name] = f
 		}
+
 		c := component.Context{Cluster: cl, Hosts: hosts, Bundle: bundle.NewSet(testBundle())}
 		all, _ := stepsOf(Input{Context: c, Etcd: e, Members: MembersOf(c, e)})
 		step := all[slices.IndexFunc(all, func(s plan.Step) bool { return s.Host == "cp3" && s.Name == e.Name })]
@@ -154,6 +156,7 @@ func TestStaleMemberStep(t *testing.T) {
 		if at < 0 {
 			t.Fatalf("%s: no data is set aside", e.Name)
 		}
+
 		r := step.Resources[at].(etcdmember.StaleData)
 		if r.Pod != e.Name || r.DataDir != e.DataDir || r.Client != client(e) || r.MemberID != "id-cp3" ||
 			!slices.Equal(r.Servers, []string{e.ClientURL(e.Hosts[0]), e.ClientURL(e.Hosts[1])}) {

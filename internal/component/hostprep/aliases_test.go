@@ -19,6 +19,7 @@ func TestHostAliases(t *testing.T) {
 	if len(blocks) != 2 {
 		t.Fatalf("got %v, want two blocks", blocks)
 	}
+
 	for _, r := range blocks {
 		if b := r.(files.Block); b.Text != want {
 			t.Errorf("%s has %q, want %q", b.Path, b.Text, want)

@@ -16,6 +16,7 @@ func TestHostsThatDoNotSuitTheBundleAreReported(t *testing.T) {
 		b.MediaType = bundle.ProgramLayer
 		return bundle.Part{Kind: bundle.Programs, Blobs: []bundle.Blob{b}}
 	}
+
 	older := program(bundle.Blob{Title: "containerd", Version: "v2.4.2"})
 	fixed := program(bundle.Blob{Title: "containerd", Version: "v2.4.3"})
 	kubelet := program(bundle.Blob{Title: "kubernetes+kubelet", Glibc: "2.34"})

@@ -35,6 +35,7 @@ func missingFapolicydRules(c *cluster.Cluster, h v1alpha1.Host, f facts.Fapolicy
 	if !f.Enforcing {
 		return nil
 	}
+
 	covers := func(prefixes []string, dir string) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(dir, prefix) })
 	}
@@ -45,12 +46,14 @@ func missingFapolicydRules(c *cluster.Cluster, h v1alpha1.Host, f facts.Fapolicy
 			dirs = append(dirs, "/run/containerd") // the root file systems of containers
 		}
 	}
+
 	var rules []string
 	for _, dir := range dirs {
 		if !covers(f.Objects, dir+"/") {
 			rules = append(rules, "allow perm=any all : dir="+dir+"/")
 		}
 	}
+
 	// The launchers of host images call the dynamic loader directly. The default rules deny such a process every file.
 	const images = "/opt/kubewright/"
 	if !covers(f.Subjects, images) {

@@ -34,6 +34,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !answered {
 			continue
 		}
+
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Rollout: in.Rollout(h)}}
 		for _, part := range [][]resource.Resource{
@@ -56,6 +57,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} {
 			s.Resources = append(s.Resources, part...)
 		}
+
 		usersFiles, conflicts := usersFiles(in, h, s.Resources)
 		s.Resources = append(s.Resources, usersFiles...)
 		problems = append(problems, conflicts...)
@@ -100,6 +102,7 @@ func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string
 			fmt.Fprintf(&text, "%s %s\n", a, k.Name)
 		}
 	}
+
 	if !c.UsesLoadBalancer(h) {
 		for _, a := range c.EndpointAddresses(h) {
 			fmt.Fprintf(&text, "%s %s\n", a, c.Endpoint.Name)
@@ -162,6 +165,7 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 	for _, r := range ours {
 		taken[managedPath(r)] = true
 	}
+
 	later := component.ControlPlaneFiles(in, h)
 	var list []resource.Resource
 	var conflicts []plan.Finding

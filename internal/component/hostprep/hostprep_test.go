@@ -125,6 +125,7 @@ files:
 - {source: motd, path: /etc/motd}
 - {source: motd, path: /etc/motd.worker, mode: "0640", owner: root:adm, roles: [worker]}
 `
+
 	for _, c := range []struct {
 		name  string
 		more  string
@@ -196,12 +197,14 @@ func TestEveryParameterHasAReason(t *testing.T) {
 		}
 		seen[p.name] = true
 	}
+
 	for _, dangerous := range []string{"net.ipv4.tcp_timestamps", "net.ipv4.tcp_tw_recycle", "kernel.threads-max",
 		"fs.file-max", "fs.nr_open"} {
 		if seen[dangerous] {
 			t.Errorf("%s is set by default", dangerous)
 		}
 	}
+
 	for _, required := range []string{"net.ipv4.ip_forward", "net.bridge.bridge-nf-call-iptables",
 		"net.bridge.bridge-nf-call-ip6tables"} {
 		i := indexOf(required)
@@ -209,6 +212,7 @@ func TestEveryParameterHasAReason(t *testing.T) {
 			t.Errorf("%s is not required", required)
 		}
 	}
+
 	for _, m := range kernelModules {
 		if m.why == "" || m.guides == "" {
 			t.Errorf("%+v", m)
@@ -398,6 +402,7 @@ func TestProblems(t *testing.T) {
 					of = append(of, p)
 				}
 			}
+
 			switch {
 			case c.none && len(of) > 0:
 				t.Errorf("got findings %v; want none", of)
@@ -414,6 +419,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		f.OtherFirewalls = []string{"nftables.service"}
 		hosts[name] = f
 	}
+
 	_, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: bundle.NewSet(testBundle()),
 		All: others()})
 	for _, p := range problems {
@@ -422,6 +428,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 	}
+
 	if len(problems) != 2 {
 		t.Errorf("got findings %v; want 2", problems)
 	}
@@ -452,6 +459,7 @@ func TestHostsTemplate(t *testing.T) {
 			texts[b.Path] = b.Text
 		}
 	}
+
 	if len(texts) != 2 || texts["/etc/hosts"] == "" || texts[template] != texts["/etc/hosts"] {
 		t.Errorf("blocks by path = %q", texts)
 	}
@@ -484,6 +492,7 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 				}
 			}
 		}
+
 		if limit >= 0 != c.limit || raised < 0 || (c.limit && raised > limit) {
 			t.Errorf("%+v: the limits file is at index %d, fs.nr_open at %d", c, limit, raised)
 		}

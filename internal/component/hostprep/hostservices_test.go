@@ -94,6 +94,7 @@ func TestMissingNetfilterModules(t *testing.T) {
 				t.Errorf("the remedy is %q", p.Remedy)
 			}
 		}
+
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%q: got %q, want %q", c.more, got, c.want)
 		}
@@ -123,6 +124,7 @@ func TestFapolicydAndFIPS(t *testing.T) {
 	if got := missingFapolicydRules(c, c.Hosts[0], f.Services.Fapolicyd); !slices.Equal(got, want) {
 		t.Errorf("the missing rules are %q, want %q", got, want)
 	}
+
 	for id, want := range map[string][]plan.Severity{
 		"": {plan.SeverityError, plan.SeverityWarning}, "joined": {plan.SeverityWarning, ""},
 	} {

@@ -28,6 +28,7 @@ func ipv6Parameters(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []paramet
 		list = append(list, parameter{name: fmt.Sprintf("net.ipv6.neigh.default.gc_thresh%d", i+1), value: entries,
 			why: "The IPv6 neighbor table has room for many hosts and Pods.", harmless: scale, limit: true})
 	}
+
 	for _, l := range f.Autoconfigured {
 		list = append(list, parameter{name: l.AcceptRA(), value: "2",
 			why: "This interface needs router advertisements, which a forwarding host ignores by default."})
@@ -74,6 +75,7 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 		has4 = has4 || a.Unmap().Is4()
 		has6 = has6 || a.Unmap().Is6()
 	}
+
 	var missing string
 	switch {
 	case c.PodsUseIPv6() && !has6:
@@ -83,6 +85,7 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 	default:
 		return nil
 	}
+
 	remedy := "Give the host such an address"
 	if f.Identity.Cluster == "" {
 		remedy += ". For a new cluster, you can instead set network.podRanges and network.serviceRanges to the IP " +
@@ -101,6 +104,7 @@ func checkPrivacyAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []
 	if !own.Is6() || !c.HasAnyMember(h) || !slices.ContainsFunc(c.EtcdClusters(), hasPeers) {
 		return nil
 	}
+
 	link := f.InterfaceWith(own)
 	for _, a := range link.IPv6Sources.Temporary {
 		// The kernel first prefers a unique local source for a unique local peer, and a global one for a global peer.

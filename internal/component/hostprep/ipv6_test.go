@@ -59,6 +59,7 @@ func TestAcceptRAPrecedesForwarding(t *testing.T) {
 				}
 			}
 		}
+
 		for _, got := range [][]string{now, atBoot} {
 			got = slices.DeleteFunc(got, func(s string) bool { return !strings.HasPrefix(s, "net.ipv6.conf.") })
 			if !slices.Equal(got, c.want) {
@@ -88,6 +89,7 @@ func TestIPv6Findings(t *testing.T) {
 				IPv6Sources: facts.IPv6Sources{Temporary: []netip.Addr{netip.MustParseAddr(a)}}}}
 		}
 	}
+
 	ifupdown := func(_ *v1alpha1.Host, f *facts.Host) {
 		f.Autoconfigured = []facts.AutoconfiguredLink{{Name: "eth0", ResetBy: "/etc/network/interfaces:3"}}
 	}
@@ -116,6 +118,7 @@ func TestIPv6Findings(t *testing.T) {
 				got = append(got, p.Message)
 			}
 		}
+
 		if len(got) != min(1, len(c.want)) || (len(got) == 1 && !strings.Contains(got[0], c.want)) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}

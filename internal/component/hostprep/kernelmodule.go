@@ -55,6 +55,7 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 		now = append(now, kernel.Module{Name: m.name, Optional: m.harmless})
 		boot.WriteString("# " + m.why + "\n" + m.name + "\n")
 	}
+
 	for i, name := range p.KernelModules {
 		if slices.Contains(p.KernelModules[:i], name) {
 			continue
@@ -62,6 +63,7 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 		now = append(now, kernel.Module{Name: name})
 		boot.WriteString("# as the cluster file says\n" + name + "\n")
 	}
+
 	if !f.LoadModules {
 		return now
 	}

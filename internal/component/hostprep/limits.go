@@ -31,6 +31,7 @@ func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	for directive := range strings.Lines(cluster.LimitDirectives(p)) {
 		defaults += "Default" + directive
 	}
+
 	services := files.NewFile(facts.ServiceLimitsFile, head+defaults)
 	if !f.RaisePriority {
 		return []resource.Resource{services}
@@ -55,6 +56,7 @@ func sessionLimits(p v1alpha1.HostPreparation) string {
 			fmt.Fprintf(&text, "%-4s -    core    %s\n", who, cluster.FormatLimit(u.Core, 1<<10, "unlimited"))
 		}
 	}
+
 	if u.Memlock == "" {
 		text.WriteString("root -    memlock unlimited\n")
 	}

@@ -24,6 +24,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			users[m] = append(users[m], user)
 		}
 	}
+
 	if c.Network.Plugin == v1alpha1.Calico {
 		use("Calico", facts.NftCompat, facts.IPSet)
 	}
@@ -34,6 +35,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	case mode != v1alpha1.NFTables:
 		use("kube-proxy", facts.NftCompat)
 	}
+
 	var list []plan.Finding
 	for _, m := range f.MissingModules {
 		finding := plan.Finding{Reason: condition.NotSupported, Remedy: "Install the modules for the running kernel"}
@@ -45,6 +47,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			finding.Blocks = true
 			finding.Loss = "Pods on this node may be unreachable"
 		}
+
 		if m == facts.NftCompat {
 			use("host ports", m) // the portmap plugin calls iptables
 		}

@@ -21,6 +21,7 @@ func executable(f facts.Host) []resource.Resource {
 			continue
 		}
 		unit := facts.ExecUnit(dir)
+
 		// The file creates the mount point if it is missing, and leaves an existing one unchanged. A directory created
 		// this way is removed with its last file.
 		note := files.NewFile(dir+"/.kubewright", unit+" mounts this directory with exec.\n")

@@ -43,6 +43,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 	if (!disabled[ipForward] && !disabled[ipv6Forwarding]) || f.Identity.Cluster == "" || !c.IsNode(h) {
 		return finding, false
 	}
+
 	all := wanted(c, h, f)
 	i := slices.IndexFunc(all, func(q parameter) bool { return disabled[q.name] && q.value == "1" })
 	if i < 0 {
@@ -74,6 +75,7 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 		list = append(list, plan.Finding{Remedy: remedy, Message: fmt.Sprintf(
 			"%s:%d sets %s = %s %s, but the cluster needs %s", file.Path, s.Line, s.Name, s.Value, when, needs)})
 	}
+
 	if file, s, set := q.atBoot(k.SysctlD); set && !q.accepts(s.Value) {
 		add(file, s, "at every boot and on \"sysctl --system\"", remove)
 	}
@@ -84,12 +86,14 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 		}
 		add(k.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)
 	}
+
 	if s, set := q.lastIn(k.UFW.Settings); set && !q.accepts(s.Value) {
 		add(k.UFW, s, "whenever ufw starts or reloads", remove)
 	}
 	if len(list) > 0 || f.Identity.Cluster == "" || q.harmless != "" {
 		return list
 	}
+
 	// A file with a lower precedence still takes effect if it is loaded alone, with "sysctl -p FILE".
 	for _, file := range k.SysctlD {
 		if s, set := q.lastIn(file.Settings); set && s.Current && !q.accepts(s.Value) {
@@ -109,6 +113,7 @@ func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line f
 			}
 		}
 	}
+
 	for _, f := range all {
 		if path.Base(f.Path) < path.Base(facts.SysctlFilePath) {
 			continue
@@ -170,6 +175,7 @@ func disabledModules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.F
 			needed[strings.ReplaceAll(m.Name, "-", "_")] = true
 		}
 	}
+
 	var list []plan.Finding
 	for _, file := range f.KernelConfig.DisabledModules {
 		for _, s := range file.Settings {

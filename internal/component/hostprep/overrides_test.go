@@ -69,6 +69,7 @@ func TestOverrides(t *testing.T) {
 					got = append(got, p.Message)
 				}
 			}
+
 			if len(got) != min(1, len(c.want)) || (len(got) == 1 && !strings.HasPrefix(got[0], c.want)) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -77,6 +78,7 @@ func TestOverrides(t *testing.T) {
 				b, ok := r.(files.Block)
 				block = block || (ok && b.Path == facts.SysctlConfPath)
 			}
+
 			if block != c.block {
 				t.Errorf("the plan appends to sysctl.conf: %t, want %t", block, c.block)
 			}

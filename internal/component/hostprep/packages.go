@@ -99,6 +99,7 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 			own = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}
+
 	users := requested(in, h, f)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed(in, h), users)))) {
 		isUsers := slices.Contains(users, name) && !slices.Contains(own, name)
@@ -121,6 +122,7 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 	if len(p.Names) == 0 {
 		return nil
 	}
+
 	for _, one := range in.All {
 		for name, others := range one.Replaces {
 			if f.Packages == "apt" && slices.Contains(p.Names, name) {
@@ -149,6 +151,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h))),
 			Remedy: "Install them with the host's package manager, or " + setSource}}
 	}
+
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"
 		if f.Packages != "" && p.Source == nil && len(users) > 0 {
@@ -160,6 +163,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)), strings.Join(noSource,
 					", "))}}
 	}
+
 	coming := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
 	if none := lacking(in.BundleOf(h), f.OS, coming); p.Source == nil && len(none) > 0 {
 		return []plan.Finding{{Blocks: true,

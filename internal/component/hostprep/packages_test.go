@@ -25,6 +25,7 @@ func TestPackagesAndTheirSources(t *testing.T) {
 	existing.Installed = nil
 	prepared := trixie
 	prepared.Installed = []string{"bash", "nfs-common"}
+
 	upgraded := trixie
 	upgraded.Brought = []string{"xfsprogs"}
 	for _, c := range []struct {
@@ -58,10 +59,12 @@ func TestPackagesAndTheirSources(t *testing.T) {
 				got = fmt.Sprintf("%s %s %s", p.ID().Name, p.Requested,
 					map[bool]string{true: "bundle", false: "host"}[p.Source == nil])
 			}
+
 			for _, f := range unavailable(in, in.Cluster.Hosts[0], c.host) {
 				says = says + f.Message + f.Remedy
 				blocks = blocks || f.Blocks
 			}
+
 			if got != c.want || !strings.Contains(says, c.says) || blocks != c.blocks {
 				t.Errorf("got packages %q; blocks: %t; findings: %s", got, blocks, says)
 			}

@@ -78,6 +78,7 @@ func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.
 		!in.Cluster.TunnelsAllPodTraffic() { // tunnelled traffic comes from a Pod CIDR, which firewalld trusts
 		list = firewall.FirewalldForwarding(in.Cluster.Network.PodRanges)
 	}
+
 	// If a unit loads iptables rules, a DROP policy may be intentional.
 	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })
 	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !own {

@@ -46,6 +46,7 @@ func problems(in component.Context) []plan.Finding {
 		if !answered {
 			continue
 		}
+
 		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
 			checkSize(h, f), checkSELinux(in, h, f),
 			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
@@ -82,6 +83,7 @@ func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 			"systemd %d may lack the cpuset controller of cgroup v2, which upstream added in version %d", f.Systemd,
 			cpusetSystemd)
 	}
+
 	if f.Cgroup == 0 {
 		blocks("Check that /sys/fs/cgroup is mounted; systemd normally mounts it",
 			"cgroups are not available, so container resources cannot be limited")
@@ -91,6 +93,7 @@ func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 			"the only line of /boot/firmware/cmdline.txt. In a container, delegate the memory controller",
 			"the memory cgroup is disabled, so the kubelet cannot start")
 	}
+
 	var kernel [2]int
 	if _, err := fmt.Sscanf(f.Kernel, "%d.%d", &kernel[0], &kernel[1]); err != nil {
 		blocks("", "cannot parse the kernel version %q", f.Kernel)
@@ -122,6 +125,7 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 					Remedy: "Add CPUs, or the control plane will be slow and may lose leader election leases"})
 		}
 	}
+
 	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
 			Blocks: f.Identity.Cluster == "",
@@ -142,6 +146,7 @@ func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 				". Addresses of the API or of other hosts, and " +
 				"addresses in the Pod or Service CIDRs, are never chosen automatically"}}
 	}
+
 	var list []plan.Finding
 	for _, s := range h.InternalAddresses {
 		a, err := netip.ParseAddr(s)
@@ -167,6 +172,7 @@ func checkUnchangedSettings(in component.Context, h v1alpha1.Host, f facts.Host)
 				"the hostname stays %s because hostPreparation.hostname is false; the node will be named %s",
 				f.Hostname, h.Name)})
 	}
+
 	if !f.RaisePriority {
 		list = append(list, plan.Finding{
 			Message: "resource limits cannot be raised (the host lacks CAP_SYS_RESOURCE): session limits stay " +
@@ -187,6 +193,7 @@ func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 			return unit == facts.DockerUnit || unit == "docker.socket" || unit == "containerd.service"
 		})
 	}
+
 	if len(f.Carries) == 0 || f.Identity.Cluster != "" {
 		return nil
 	}

@@ -34,10 +34,12 @@ func resolvConf(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []resource.Res
 			text += key + " " + strings.Join(values, " ") + "\n"
 		}
 	}
+
 	servers := slices.Compact(slices.Concat(d.Servers[:min(1, len(d.Servers))], d.Reachable()))
 	for _, s := range servers[:min(maxNameServers, len(servers))] {
 		line("nameserver", s)
 	}
+
 	wild := func(domain string) bool { return slices.Contains(d.Wildcards, domain) }
 	line("search", slices.DeleteFunc(slices.Clone(d.Search), wild)...)
 	line("options", d.Options...)
@@ -67,9 +69,11 @@ func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Find
 		runs = runs || f.Kubernetes.Joined
 		wild = wild || len(f.DNS.Wildcards) > 0
 	}
+
 	if !runs || !wild {
 		return in.Hosts, nil
 	}
+
 	hosts := maps.Clone(in.Hosts)
 	var list []plan.Finding
 	for _, h := range in.Cluster.Hosts {

@@ -25,6 +25,7 @@ func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Res
 	if f.SELinux == "" || mode == v1alpha1.Leave {
 		return nil
 	}
+
 	var list []resource.Resource
 	var rules strings.Builder
 	for _, p := range component.LabelledPaths(in, h) {
@@ -32,6 +33,7 @@ func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Res
 			fmt.Fprintln(&rules, p.Path, p.Standard)
 		}
 	}
+
 	if rules.Len() > 0 && f.ContainerPolicy != "" {
 		list = append(list, files.Block{Path: f.ContainerPolicy + ".subs", Name: "containers", Text: rules.String()})
 	}

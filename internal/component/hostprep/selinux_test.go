@@ -24,6 +24,7 @@ func TestSELinux(t *testing.T) {
 		return []resource.Resource{files.Block{Path: fileContexts + ".subs", Name: "containers", Text: rules},
 			kernel.SELinux{Mode: "enforcing"}}
 	}
+
 	for more, want := range map[string][]resource.Resource{
 		"":                                    {kernel.SELinux{Mode: "permissive"}},
 		"hostPreparation: {selinux: leave}\n": nil,

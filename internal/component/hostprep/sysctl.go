@@ -154,6 +154,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 	for name, value := range p.Sysctls {
 		own[facts.DottedSysctl(name)] = value
 	}
+
 	list := slices.Clone(parameters)
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil && c.HoldsVIP(h) {
 		list = append(list, vipParameters[a.Unmap().Is4()])
@@ -175,6 +176,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 		}
 		list = append(list, q)
 	}
+
 	if forwardsIPv6(c, h) {
 		return forwardingLast(list)
 	}
@@ -208,12 +210,14 @@ func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Re
 	if len(theirs) == 0 || copiesSysctlConf(c, h) {
 		return nil
 	}
+
 	block := files.Block{Path: facts.SysctlConfPath, Name: "parameters", Last: true}
 	for _, q := range wanted(c, h, f) {
 		if s, set := q.lastIn(theirs); set && !q.accepts(s.Value) {
 			block.Text += q.name + " = " + q.value + "\n"
 		}
 	}
+
 	if block.Text == "" {
 		return nil
 	}

@@ -14,6 +14,7 @@ func TestKernelParametersPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, p := range parameters {
 		value := p.value
 		optional := "no"
@@ -27,6 +28,7 @@ func TestKernelParametersPage(t *testing.T) {
 			t.Errorf("%s has no row %s", path, row)
 		}
 	}
+
 	// The additional row is fs.nr_open, whose value depends on the cluster file.
 	set, _, _ := strings.Cut(string(page), "## Parameters from other guides")
 	if got, want := strings.Count(set, "\n| `"), len(parameters)+1; got != want {

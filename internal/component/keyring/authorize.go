@@ -33,6 +33,7 @@ func (k *Keyring) Authorize(steps []plan.Step) {
 			wanted[s.Host][r.ID()] = r
 		}
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.wanted = wanted
@@ -80,12 +81,14 @@ func (k *Keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	if !ok || !slices.Contains(r.Secrets(), name) {
 		return nil, fmt.Errorf("%s is not authorized to request this secret for %s", host, of)
 	}
+
 	switch name {
 	case credential.BootstrapTokenSecret:
 		return k.joinToken()
 	case etcdmember.BackupKeySecret:
 		return k.backupFileKey, nil
 	}
+
 	k.mu.Lock()
 	plane := k.planes[host]
 	k.mu.Unlock()

@@ -48,12 +48,14 @@ func TestSign(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(keys[credential.CACertificatePath(pki.Kubernetes)])
 	if _, err := parsed.Verify(x509.VerifyOptions{Roots: pool, DNSName: "kubernetes"}); err != nil ||
 		parsed.Subject.CommonName != "kube-apiserver" {
 		t.Errorf("%s: %v", parsed.Subject, err)
 	}
+
 	for _, tt := range []struct {
 		name, host string
 		of         resource.ID
@@ -77,6 +79,7 @@ func TestSign(t *testing.T) {
 			t.Errorf("%s: %v; want %s", tt.name, err, tt.want)
 		}
 	}
+
 	if _, err := k.Sign(t.Context(), "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
 		[]byte("x")); err == nil {
 		t.Error("a malformed request is signed")
@@ -123,10 +126,12 @@ func TestSecret(t *testing.T) {
 			t.Errorf("%s: %v; want %s", tt.name, err, tt.want)
 		}
 	}
+
 	one, err := k.Secret(t.Context(), "w1", bootstrap().ID(), credential.BootstrapTokenSecret)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	other, err := k.Secret(t.Context(), "w2", bootstrap().ID(), credential.BootstrapTokenSecret)
 	if id, secret, _ := strings.Cut(string(one), "."); err != nil || !slices.Equal(one, other) || len(id) != 6 ||
 		len(secret) != 16 {

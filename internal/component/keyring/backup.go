@@ -34,6 +34,7 @@ func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 			k.files[path] = k.backupFiles[path]
 		}
 	}
+
 	for _, path := range lacking {
 		content := k.backupFiles[path]
 		if content == nil {
@@ -46,6 +47,7 @@ func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 			k.files[credential.CAKeyPath(name)] = k.backupFiles[credential.CAKeyPath(name)]
 			continue
 		}
+
 		digest := resource.DigestOf(content)
 		keys.Shared[path] = digest
 		k.digests[path] = digest

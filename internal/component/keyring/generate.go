@@ -19,6 +19,7 @@ func Generate(c *cluster.Cluster) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificates.authorityValidity: %w", err)
 	}
+
 	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.FrontProxy} {
 		pair, err := pki.NewCA(name.CommonName(), algorithm, validity, time.Now())
 		if err != nil {
@@ -27,10 +28,12 @@ func Generate(c *cluster.Cluster) (map[string][]byte, error) {
 		fresh[name.Path()] = pair.Certificate
 		fresh[name.KeyPath()] = pair.Key
 	}
+
 	fresh[credential.ServiceAccountKey], fresh[credential.ServiceAccountPublic], err = pki.NewServiceAccount(algorithm)
 	if err != nil {
 		return nil, fmt.Errorf("generating the service account keys: %w", err)
 	}
+
 	if c.Encryption.Provider != "none" {
 		if fresh[credential.EncryptionConfig], err = pki.NewEncryption(c.Encryption.Provider, "key1",
 			c.Encryption.Resources); err != nil {

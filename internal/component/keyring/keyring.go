@@ -77,6 +77,7 @@ func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 	if content != nil {
 		return content, nil
 	}
+
 	var failed []error
 	for _, host := range at {
 		files, err := k.fetch(ctx, host)
@@ -90,6 +91,7 @@ func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 			failed = append(failed, err)
 			continue
 		}
+
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.files[path] = files[path]

@@ -53,11 +53,13 @@ func ring(t *testing.T, at clustertest.Machines,
 	for name, held := range at {
 		hosts[name] = clustertest.FactsWithKeys(held)
 	}
+
 	k := New(fetch)
 	keys, problems := current(k, c, hosts)
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
+
 	server := credential.Certificate{Path: credential.PKIDir + "/apiserver", Request: pki.Request{CA: pki.Kubernetes,
 		CommonName: "kube-apiserver", DNSNames: []string{"kubernetes"}, Server: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}}
@@ -116,6 +118,7 @@ func TestFetching(t *testing.T) {
 					asked = append(asked, host)
 					return tt.now.Fetch(ctx, host)
 				})
+
 			content, err := k.Secret(t.Context(), "cp1", account, credential.ServiceAccountKey)
 			if !slices.Equal(asked, tt.asked) {
 				t.Errorf("fetched from %q; want %q", asked, tt.asked)
@@ -129,6 +132,7 @@ func TestFetching(t *testing.T) {
 			if err != nil || !slices.Equal(content, keys[credential.ServiceAccountKey]) {
 				t.Fatalf("%d bytes, %v", len(content), err)
 			}
+
 			asked = nil
 			if _, err := k.Secret(t.Context(), "cp1", account, credential.ServiceAccountKey); err != nil ||
 				len(asked) > 0 {

@@ -33,6 +33,7 @@ type observation struct {
 func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	k.at = map[string][]string{}
 	k.digests = map[string]string{}
 	k.planes = map[string]bool{}
@@ -44,9 +45,11 @@ func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys 
 			o.unreachable++
 		}
 	}
+
 	for _, f := range hosts {
 		o.exists = o.exists || f.Kubernetes.Formed || (f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f))
 	}
+
 	k.observeRecord(o)
 	k.observeCAs(o)
 	k.observeSharedFiles(o)
@@ -75,6 +78,7 @@ func (o *observation) agreedContent(path string, found func(f facts.Host) string
 			all[content] = append(all[content], name)
 		}
 	}
+
 	if len(all) > 1 {
 		var sides []string
 		for _, content := range slices.SortedFunc(maps.Keys(all),
@@ -89,6 +93,7 @@ func (o *observation) agreedContent(path string, found func(f facts.Host) string
 					"everything that it signed, or reset the hosts that have it"})
 		return "", false
 	}
+
 	for content := range all {
 		return content, true
 	}
@@ -106,6 +111,7 @@ func (k *Keyring) observeCAs(o *observation) {
 		if !agree {
 			continue
 		}
+
 		trusted := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
 		keyPath := credential.CAKeyPath(name)
 		hasKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
@@ -113,12 +119,14 @@ func (k *Keyring) observeCAs(o *observation) {
 			o.lacking = append(o.lacking, credential.CACertificatePath(name))
 			continue
 		}
+
 		o.keys.Certificates[name] = content
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
 			if o.hosts[h].Kubernetes.CAs[name].Key {
 				k.at[keyPath] = append(k.at[keyPath], h)
 			}
 		}
+
 		if len(k.at[keyPath]) == 0 && !hasKey {
 			o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: o.unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
@@ -141,6 +149,7 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 		if o.keys.Shared[path] != "" || (path == credential.EncryptionConfig && !o.keys.Encrypts) {
 			continue
 		}
+
 		digest, agree := o.agreedContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })
 		if !agree {
 			continue
@@ -154,6 +163,7 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 			o.lacking = append(o.lacking, path)
 			continue
 		}
+
 		o.keys.Shared[path] = digest
 		k.digests[path] = digest
 		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
@@ -183,10 +193,12 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 		return []plan.Finding{{Blocks: true, Message: missingMessage(o.lacking, o.exists, o.unreachable),
 			Remedy: missingRemedy(o.unreachable)}}
 	}
+
 	if err := k.makeFresh(o.cluster); err != nil {
 		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " +
 			err.Error()}}
 	}
+
 	for _, path := range o.lacking {
 		k.files[path] = k.fresh[path]
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {

@@ -97,12 +97,14 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 			if made := k.fresh != nil; !tt.made && made && len(tt.blocks) > 0 {
 				t.Error("new keys were generated, although the cluster may already have keys")
 			}
+
 			for name, certificate := range got.Certificates {
 				old := certificate == string(keys[credential.CACertificatePath(name)])
 				if old == tt.made {
 					t.Errorf("the CA %s is new: %t; want %t", name, !old, tt.made)
 				}
 			}
+
 			var blocking, warning []string
 			for _, p := range problems {
 				if p.Blocks {
@@ -111,6 +113,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 					warning = append(warning, p.String())
 				}
 			}
+
 			for _, w := range []struct {
 				want string
 				are  []string
@@ -119,6 +122,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 					t.Errorf("problems are %q; want %q", w.are, w.want)
 				}
 			}
+
 			again, _ := current(k, c, tt.hosts)
 			if !maps.Equal(got.Certificates, again.Certificates) || !maps.Equal(got.Shared, again.Shared) {
 				t.Error("a second observation returns different keys")
@@ -135,6 +139,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
+
 	k.Authorize([]plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "authorities"}, Resources: []resource.Resource{
 		credential.SharedFile{Path: credential.EncryptionConfig, Secret: credential.EncryptionConfig,
 			Digest: keys.Shared[credential.EncryptionConfig]},
@@ -145,6 +150,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	if err != nil || resource.DigestOf(content) != keys.Shared[credential.EncryptionConfig] {
 		t.Errorf("the content does not match the digest: %v", err)
 	}
+
 	key, err := k.Secret(t.Context(), "cp1", credential.CA{Name: pki.Etcd}.ID(), pki.Etcd+".key")
 	if err != nil {
 		t.Fatal(err)
@@ -152,6 +158,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	if _, err := pki.ParseCA([]byte(keys.Certificates[pki.Etcd]), key); err != nil {
 		t.Error(err)
 	}
+
 	// Now the first control plane has the keys, and the second needs them.
 	has := clustertest.FactsWithKeys(k.fresh)
 	if again, problems := current(k, c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
@@ -172,6 +179,7 @@ func TestKeysOfABackup(t *testing.T) {
 		t.Fatalf("%d CAs and %d files are known, new keys generated: %t; %v", len(got.Certificates), len(got.Shared),
 			k.fresh != nil, problems)
 	}
+
 	for _, path := range []string{credential.CAKeyPath(pki.Kubernetes), credential.CAKeyPath(pki.Etcd),
 		credential.ServiceAccountKey,
 		credential.EncryptionConfig, credential.BackupKey} {

@@ -24,6 +24,7 @@ func (k *Keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	for _, name := range rotation.Names() {
 		problems = append(problems, unusableCA(c, name, time.Now())...)
 	}
+
 	if problems != nil {
 		return problems
 	}
@@ -48,6 +49,7 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 			delete(keys.Shared, name.KeyPath())
 		}
 	}
+
 	const path = rotation.EncryptionConfig
 	for _, host := range slices.Sorted(maps.Keys(k.planes)) {
 		switch digest := hosts[host].Kubernetes.Shared[path]; {
@@ -80,6 +82,7 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 		}
 		without = without || (k.Formed && component.HasAPIServer(hosts[h.Name]))
 	}
+
 	if recorded {
 		return keys.Files[path] != ""
 	}
@@ -108,6 +111,7 @@ func (k *Keyring) live(ctx context.Context, path string) ([]byte, error) {
 			return []byte(certificate), nil
 		}
 	}
+
 	if path == rotation.EncryptionConfig && digest == "" {
 		return nil, nil
 	}

@@ -84,6 +84,7 @@ func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var failed []error
 	for _, host := range r.at {
 		if r.full.Serial == r.state.Serial {
@@ -95,6 +96,7 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 		}
 		failed = append(failed, err)
 	}
+
 	if r.full.Serial != r.state.Serial {
 		return rotation.Record{}, errors.Join(fmt.Errorf("no control plane could provide %s", rotation.RecordPath),
 			errors.Join(failed...))
@@ -108,6 +110,7 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 	if err != nil {
 		return nil, err
 	}
+
 	r.mu.Lock()
 	moves := r.moves
 	wanted := r.wanted
@@ -115,12 +118,14 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 	if len(moves) == 0 {
 		return record.Encode()
 	}
+
 	next, err := record.Advance(moves, wanted, live, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	// keep the keys that were generated first, so that all control planes get the same ones
 	if r.next.Serial != next.Serial {
 		r.next = next
@@ -145,11 +150,13 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		encryption = cmp.Or(encryption, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
 	}
+
 	if !hasRecord {
 		if record, err = rotation.Parse(backup[rotation.RecordPath]); err != nil {
 			return err
 		}
 	}
+
 	record, err = record.Yields(encryption)
 	if err == nil && hasRecord {
 		record, err = record.Restored(backup, time.Now())

@@ -59,6 +59,7 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 			findings = append(findings, r.idleKeyFindings(name)...)
 			continue
 		}
+
 		blocked := r.refusals(m)
 		if blocked == nil {
 			blocked = r.blockers(m)
@@ -69,12 +70,14 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 			findings = append(findings, r.announce(m)...)
 		}
 	}
+
 	// Do not advance any key rotation until all control plane nodes have the current version of the key record, the
 	// file that stores the rotation state.
 	if state, at := State(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
 		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, findings
 	}
+
 	// Replace expired CAs first, because all other key rotations need a healthy cluster.
 	if slices.ContainsFunc(moves, func(m rotation.Move) bool { return m.Expired }) {
 		moves = slices.DeleteFunc(moves, func(m rotation.Move) bool { return !m.Expired })
@@ -92,6 +95,7 @@ func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
 		changed = !controlplane.EncryptionByHand(provider) && (provider != r.wanted.Provider ||
 			!slices.Equal(slices.Sorted(slices.Values(resources)), slices.Sorted(slices.Values(r.wanted.Resources))))
 	}
+
 	m, wanted := r.keys.State.Next(name, r.wanted.Keys[name], changed)
 	if _, until := r.validity(name); wanted && !m.Forgets() && !m.To.Reached(rotation.Retiring) &&
 		!until.IsZero() && r.now.After(until) {

@@ -89,6 +89,7 @@ func (k *keyCluster) look() (map[string]facts.Host, clustertest.Machines) {
 		for _, path := range backups.Files() {
 			has[path] = k.read(h.Name, path)
 		}
+
 		record, err := rotation.Parse(has[rotation.RecordPath])
 		k.must(err)
 		f := clustertest.Debian(h)
@@ -98,6 +99,7 @@ func (k *keyCluster) look() (map[string]facts.Host, clustertest.Machines) {
 			f.Kubernetes.Settings = map[string]string{facts.EncryptionProvider: provider,
 				facts.EncryptedResources: strings.Join(resources, ",")}
 		}
+
 		if k.formed && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			f.Kubernetes.Formed = true
 			f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": "api:v1.37.1"}
@@ -123,6 +125,7 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 	if clustertest.Blocking(keys.Findings) != nil {
 		return false
 	}
+
 	steps, _ := all.Standard(clustertest.Everything())(all.Input{Cluster: k.cluster, Hosts: hosts, Keys: keys})
 	steps = all.AddPlaceholders(steps, hosts)
 	k.must(plan.Check(steps, all.Groups(k.cluster)))
@@ -132,6 +135,7 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 		if chance != nil {
 			chance.Shuffle(len(steps), reflect.Swapper(steps))
 		}
+
 		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool {
 			return !done[s.StepID] && !slices.ContainsFunc(s.Requires, func(c plan.Prerequisite) bool {
 				met := slices.DeleteFunc(slices.Clone(c.Of), func(id plan.StepID) bool { return !done[id] })
@@ -165,6 +169,7 @@ func (k *keyCluster) apply(ring *keyring.Keyring, host string, r resource.Resour
 	default:
 		return false
 	}
+
 	env := k.envs[host]
 	env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
 		return ring.Sign(ctx, host, of, request)
@@ -238,6 +243,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	for seed := range uint64(2) {
 		k := newKeyCluster(t, "")
 		chance := rand.New(rand.NewPCG(seed, 0))
@@ -248,6 +254,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 			for name, leaf := range leaves() {
 				shown[name] = k.read("cp1", leaf)
 			}
+
 			k.wants(allOf(generation))
 			k.settle(chance)
 			for name, leaf := range shown {
@@ -255,6 +262,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 					t.Errorf("seed %d: the old certificate from %s is still accepted: %s", seed, name, k.findings)
 				}
 			}
+
 			record, err := rotation.Parse(k.read("cp3", rotation.RecordPath))
 			k.must(err)
 			for name, s := range record.Secrets {
@@ -263,6 +271,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 				}
 			}
 		}
+
 		k.off = nil
 		k.settle(chance)
 		if path := rotation.Kubernetes.Path(); !bytes.Equal(k.read("w2", path), k.read("cp1", path)) {
@@ -275,6 +284,7 @@ func TestHowFarRotationsGo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	const second = "certificates: {authorities: {kubernetes: {generation: 2}}}"
 	for _, c := range []struct {
 		name, before, after, off string
@@ -323,6 +333,7 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 		k.must(k.envs[host].Files.Write(rotation.EncryptionConfig, resource.Attributes{Mode: 0o600},
 			strings.NewReader(byHand)))
 	}
+
 	for file, says := range map[string]string{"{generation: 2}": "[]", "{generation: 2, provider: none}": "[]",
 		"{generation: 3}": "edited manually"} {
 		k.wants("encryption: " + file)
@@ -332,6 +343,7 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 			t.Errorf("%s changes the file, or has the wrong findings: %s", file, k.findings)
 		}
 	}
+
 	same, held := k.look()
 	for _, onto := range []map[string]facts.Host{same, {"cp1": {}, "cp2": {}, "cp3": {}}} {
 		ring := keyring.New(held.Fetch)

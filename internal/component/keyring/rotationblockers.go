@@ -47,6 +47,7 @@ func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
 	case m.Expired || r.wanted.Keys[m.Name].Distrusts(k):
 		return lockoutRisk{}
 	}
+
 	return lockoutRisk{
 		certificates: m.Name == rotation.Kubernetes && m.To == rotation.Retiring,
 		tokens:       m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring,
@@ -69,6 +70,7 @@ func (r rotations) reports() map[string][]resource.Report {
 			}
 		}
 	}
+
 	asks := component.Executor(r.cluster, r.hosts)
 	var holders keyrotation.HoldersReport
 	for _, name := range rotation.Names() {
@@ -78,6 +80,7 @@ func (r rotations) reports() map[string][]resource.Report {
 		if !wanted || !c.needsReports() || asks == "" {
 			continue
 		}
+
 		holders.API.Servers = r.cluster.APIServers(asks)
 		if c.copies {
 			holders.OldCAs = slices.Concat(k.Retired, pki.Digests([]byte(k.Old)))
@@ -85,6 +88,7 @@ func (r rotations) reports() map[string][]resource.Report {
 			holders.Before = k.Since[rotation.Trusted]
 			continue
 		}
+
 		back := clientWindow
 		if c.tokens {
 			back = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
@@ -94,6 +98,7 @@ func (r rotations) reports() map[string][]resource.Report {
 		ask(r.cluster.With(v1alpha1.ControlPlane), keyrotation.CredentialsReport{AuditLog: controlplane.AuditLog,
 			Since: k.Since[rotation.Issuing].Add(-back), Tokens: c.tokens})
 	}
+
 	if holders.API.Servers != nil {
 		by[asks] = append(by[asks], holders)
 	}
@@ -125,6 +130,7 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	const back = "Bring the hosts back or remove them from the cluster file, then apply without skipping them"
 	w := &rotationBlockers{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
+
 	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
 	// objects.
 	if m.Name == rotation.Etcd || (m.Name == rotation.Encryption && m.To == rotation.Retiring) {
@@ -137,6 +143,7 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 			leaving = append(leaving, l.Name)
 		}
 	}
+
 	w.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
 	w.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
 	c := r.lockoutRisk(m)
@@ -150,6 +157,7 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 		w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
 		r.addOldKeyUsers(w, c)
 	}
+
 	canDistrust := !m.Forgets() && m.Generation > 1 // the first kubelet CA has no predecessor
 	if n := len(w.all); n > 0 && canDistrust {
 		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
@@ -197,6 +205,7 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 			unknown = append(unknown, host+" ("+why+")")
 		}
 	}
+
 	var has keyrotation.Holders
 	get(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &has)
 	if !w.move.Forgets() {
@@ -204,6 +213,7 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 			return r.cluster.Host(node) != nil
 		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
 	}
+
 	if c.copies {
 		w.add("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
 		w.add("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
@@ -217,10 +227,12 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 			}
 			uses = append(uses, here...)
 		}
+
 		if r.cluster.Audit.Disabled {
 			w.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
 				"Notify your users")
 		}
+
 		whom := "users with old kubeconfigs"
 		remedy := "Unless their kubeconfigs have expired, ask these users to " +
 			"run the same programs with new ones (\"kubewright kubeconfig\")"
@@ -230,6 +242,7 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 		}
 		w.add(whom, r.staleClients(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
 	}
+
 	if c.tokens {
 		var pods []string
 		for _, h := range r.cluster.Nodes() {
@@ -254,6 +267,7 @@ func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key
 			first[u.Credential] = u.First
 		}
 	}
+
 	lastOld := map[string]time.Time{}
 	newest := map[string]time.Time{}
 	for _, u := range uses {
@@ -268,6 +282,7 @@ func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key
 			lastOld[client] = u.Last
 		}
 	}
+
 	var names []string
 	for client, last := range lastOld {
 		if last.After(newest[client]) {

@@ -18,10 +18,12 @@ func TestClientsWithOldCredentialsAreStale(t *testing.T) {
 		return keyrotation.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
 			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
 	}
+
 	c := clustertest.RingCluster(t, "")
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 	}
+
 	r := rotations{cluster: c, now: now}
 	got := r.staleClients([]keyrotation.CredentialUse{
 		use("a", "idle", "", 50, 40),
@@ -36,6 +38,7 @@ func TestClientsWithOldCredentialsAreStale(t *testing.T) {
 	for i := range got {
 		got[i], _, _ = strings.Cut(got[i], " (p from 10.0.0.11 at ")
 	}
+
 	slices.Sort(got)
 	if want := []string{"has two", "idle", "on two servers", "x/reads-once"}; !slices.Equal(got, want) {
 		t.Errorf("got stale clients %q; want %q", got, want)

@@ -51,6 +51,7 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 	case m.To == rotation.Done:
 		return nil
 	}
+
 	text := fmt.Sprintf("%s will be rotated to generation %d in stages. ", m.Name.Title(), m.Generation)
 	text += map[rotation.Name]string{
 		rotation.Kubernetes: "Control planes and kubelets restart three times, in turn, and add-ons once. " +
@@ -69,6 +70,7 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 		text += ". Your own etcd snapshots need the old key, which will be deleted: save a copy of " +
 			rotation.EncryptionConfig + " first"
 	}
+
 	k := r.keys.State.Key(m.Name)
 	if m.Begins() {
 		k.From = k.Generation
@@ -97,6 +99,7 @@ func PendingRotations(c *cluster.Cluster, hosts map[string]facts.Host, now time.
 	if len(at) == 0 {
 		return nil
 	}
+
 	has := hosts[at[0]].Kubernetes
 	r := rotations{cluster: c, hosts: hosts, wanted: c.WantedKeys(), now: now, keys: Keys{
 		State: state, Shared: has.Shared, Certificates: map[string]string{}, Encrypts: encrypts(c, hosts, state, nil),

@@ -25,6 +25,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
 			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
 	}
+
 	own := r.wanted.Keys[m.Name]
 	switch {
 	case m.Name == rotation.Encryption:
@@ -36,6 +37,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses",
 			"Specify a new CA, or omit it to have Kubewright generate one")
 	}
+
 	for _, other := range rotation.Names() {
 		if pki.KeyID(own.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()])) &&
 			(other != m.Name || own.Distrust >= r.keys.State.Key(m.Name).Generation) {
@@ -53,6 +55,7 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
 			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
 	}
+
 	provider, resources := r.encryption()
 	plain := slices.DeleteFunc(slices.Clone(resources), func(name string) bool {
 		return pki.Covers(r.wanted.Resources, name)

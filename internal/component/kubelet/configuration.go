@@ -28,10 +28,12 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	}
 	maps.Copy(own, enforcement(in.Cluster, h))
 	maps.Copy(own, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
+
 	// not in common: nodes joined by kubeadm have no cache
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
+
 	all := kubeyaml.Merge(own, in.Cluster.KubeletOf(h).Config)
 	if in.Cluster.Standalone(h) {
 		all = standaloneConfig(all)
@@ -85,6 +87,7 @@ func common(c *cluster.Cluster, h v1alpha1.Host) map[string]any {
 		// A host that is a container cannot turn swap off, and a service may enable swap at boot.
 		"failSwapOn": false,
 	}
+
 	for name, values := range map[string]map[string]string{
 		"systemReserved": k.SystemReserved, "kubeReserved": k.KubeReserved,
 		"evictionHard": k.EvictionHard,
@@ -93,6 +96,7 @@ func common(c *cluster.Cluster, h v1alpha1.Host) map[string]any {
 			config[name] = values
 		}
 	}
+
 	if len(k.EvictionHard) > 0 {
 		config["mergeDefaultEvictionSettings"] = true // unlisted eviction signals keep their default thresholds
 	}
@@ -112,6 +116,7 @@ func hostSettings(f facts.Host) map[string]any {
 	if !f.RaisePriority {
 		config["oomScoreAdj"] = 0 // otherwise the kubelet retries setting -999 forever
 	}
+
 	if f.Resolver {
 		// /etc/resolv.conf points to a loopback address, so Pods would query themselves (mutateResolverConfig in
 		// cmd/kubeadm/app/componentconfigs/kubelet_unix.go).
@@ -134,6 +139,7 @@ func standaloneConfig(config map[string]any) map[string]any {
 		"rotateCertificates", "serverTLSBootstrap"} {
 		delete(config, field)
 	}
+
 	maps.Copy(config, map[string]any{
 		"address": "127.0.0.1",
 		"authentication": map[string]any{

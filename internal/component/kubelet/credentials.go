@@ -24,6 +24,7 @@ func credentials(in component.Context, h v1alpha1.Host) (credentials, joined res
 		// As with kubeadm, the kubelet uses the local API server, which is never older than the kubelet.
 		server = "https://" + c.APIServer(h)
 	}
+
 	switch {
 	case c.Standalone(h):
 		return nil, nil
@@ -49,6 +50,7 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if (in.Keys.Key(rotation.Kubernetes).From == 0 && !adopted) || in.Cluster.Standalone(h) {
 		return nil
 	}
+
 	client := clientRequest(in, h)
 	if adopted {
 		client.Trust = in.Certificates[pki.Kubernetes]
@@ -57,11 +59,13 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	server.Client = false
 	server.Server = true
 	server.DNSNames = []string{h.Name}
+
 	for _, address := range h.InternalAddresses {
 		if a, err := netip.ParseAddr(address); err == nil {
 			server.Addresses = append(server.Addresses, a)
 		}
 	}
+
 	return []resource.Resource{
 		credential.KubeletCertificate{Request: client},
 		credential.KubeletCertificate{Request: server, Required: adopted},

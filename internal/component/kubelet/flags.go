@@ -28,6 +28,7 @@ func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 	if c.Standalone(h) {
 		return flagsFile(flags) // a standalone kubelet registers no Node
 	}
+
 	if list := cluster.TaintsOf(h); len(list) > 0 {
 		var texts []string
 		for _, t := range list {
@@ -35,12 +36,14 @@ func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 		}
 		flags["register-with-taints"] = strings.Join(texts, ",")
 	}
+
 	var labels []string
 	for _, name := range slices.Sorted(maps.Keys(h.Labels)) {
 		if mayLabel(name) {
 			labels = append(labels, name+"="+h.Labels[name])
 		}
 	}
+
 	if len(labels) > 0 {
 		flags["node-labels"] = strings.Join(labels, ",")
 	}

@@ -19,6 +19,7 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		if !hosts[h.Name].Kubernetes.Joined || !c.Standalone(h) {
 			continue
 		}
+
 		p := plan.Finding{Host: h.Name, Blocks: true,
 			Message: "the host is a node, but the cluster file would turn its kubelet into a standalone kubelet that " +
 				"runs only static Pods",

@@ -49,6 +49,7 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes, program),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		if _, answered := in.Hosts[h.Name]; !answered || !in.Cluster.HasKubelet(h) {
@@ -72,6 +73,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if !in.Bundle.HasProgram(program) {
 		return nil, nil // ProgramSteps reports it
 	}
+
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
@@ -85,6 +87,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Correct kubelet.config in the cluster file"})
 			continue
 		}
+
 		binary, _ := component.Program(in.BundleOf(h), program)
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
@@ -94,6 +97,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			// a kubelet that has just started may miss a manifest change
 			Health: plan.Health{Steady: true, Ensures: probes(in.Cluster, h)},
 		}
+
 		if transition.Outdated(in, h) {
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
@@ -105,6 +109,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !transition.ManagesPods(in, h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
+
 		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
 		// order.
 		if checkpointsUnproven(in, h) ||
@@ -128,6 +133,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 		// A restarted kubelet does not stop static Pods until it reaches an API server.
 		component.APIServerGone(h.Name),
 	}
+
 	switch {
 	case transition.ManagesPods(in, h):
 		list = append(list, staticPods(in, h)...)

@@ -112,6 +112,7 @@ cloudProvider: external
 					"clusterDNS":     []any{"10.96.0.99"}, "podPidsLimit": 4096,
 				}
 			}
+
 			in := input(model, "a", c.facts)
 			steps, problems := ProgramSteps(in)
 			kubelets, more := Steps(in)
@@ -138,6 +139,7 @@ func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 		}
 		return found
 	}
+
 	steps, _ := Steps(input(load(t, hosts, ""), "a", map[string]facts.Host{"w1": server}))
 	var u systemd.Unit
 	for _, r := range steps[0].Resources {
@@ -145,6 +147,7 @@ func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 			u = found
 		}
 	}
+
 	before := digests("a")
 	after := digests("b")
 	changed := 0
@@ -153,6 +156,7 @@ func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 			changed++
 		}
 	}
+
 	if changed != 1 {
 		t.Errorf("%d of %v changed with the binary; want 1", changed, u.RestartOn)
 	}
@@ -206,10 +210,12 @@ kubelet:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var config map[string]any
 	if err := yaml.Unmarshal([]byte(text), &config); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]any{
 		"kubeReserved":   map[string]any{"cpu": "1", "memory": "2Gi", "ephemeral-storage": "1Gi"},
 		"systemReserved": map[string]any{"cpu": "1", "memory": "1Gi", "ephemeral-storage": "1Gi"},

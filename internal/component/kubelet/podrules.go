@@ -17,6 +17,7 @@ func podRules(in component.Context) []resource.Resource {
 	if in.Cluster.ProxyMode() != v1alpha1.NFTables {
 		return list
 	}
+
 	if !in.Cluster.KubeProxy.Disabled {
 		list = append(list,
 			podnetwork.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES",

@@ -38,6 +38,7 @@ func reservationUnit(r cluster.Reservation, f facts.Host) (files.File, systemd.U
 			"ExecStart=-/bin/mkdir -p /sys/fs/cgroup/cpuacct/" + r.Slice + " " + dirs +
 			"ExecStop=-/bin/rmdir " + dirs
 	}
+
 	name := "kubewright-" + r.For + "-reserved.service"
 	file := files.NewFile("/etc/systemd/system/"+name,
 		`# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file.

@@ -46,6 +46,7 @@ func dropIn(f facts.Host, program files.Program, standalone bool) string {
 	if standalone {
 		kubeconfig = ""
 	}
+
 	return `# Kubewright wrote this, and writes it again when it is changed here.
 [Service]
 Environment="KUBELET_KUBECONFIG_ARGS=` + kubeconfig + `"

@@ -46,6 +46,7 @@ func shutdownSeconds(config map[string]any) (seconds int64) {
 			Seconds int64 `json:"shutdownGracePeriodSeconds"`
 		} `json:"shutdownGracePeriodByPodPriority"`
 	}
+
 	if defaults := shutdownDefaults(config); defaults != nil {
 		config = defaults
 	}
@@ -53,6 +54,7 @@ func shutdownSeconds(config map[string]any) (seconds int64) {
 	if err != nil || json.Unmarshal(text, &settings) != nil {
 		return 0 // the kubelet rejects the configuration
 	}
+
 	for _, group := range settings.ByPriority {
 		seconds += group.Seconds
 	}

@@ -42,6 +42,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		list = append(list, component.Metrics(10249, "kube-proxy", in.Cluster.KubeProxy.MetricsAddress),
 			component.TCP(10256, "kube-proxy"))
 	}
+
 	nodePorts := cmp.Or(in.Cluster.Cluster.APIServer.ExtraArgs["service-node-port-range"], "30000-32767")
 	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start with an invalid range
 		for _, p := range []string{"tcp", "udp"} {

@@ -24,6 +24,7 @@ func configuration(in component.Context) (string, error) {
 		"clusterCIDR":      strings.Join(in.Cluster.Network.PodRanges, ","),
 		"mode":             in.Cluster.ProxyMode(),
 	}
+
 	if k := in.Cluster.KubeProxy; k.MetricsAddress != "" {
 		config["metricsBindAddress"] = k.MetricsBindAddress()
 	}
@@ -33,6 +34,7 @@ func configuration(in component.Context) (string, error) {
 		config["conntrack"] = map[string]any{"maxPerCore": 0, "tcpEstablishedTimeout": "0s",
 			"tcpCloseWaitTimeout": "0s"}
 	}
+
 	b, err := yaml.Marshal(kubeyaml.Merge(config, in.Cluster.KubeProxy.Config))
 	if err != nil {
 		return "", fmt.Errorf("cannot encode the KubeProxyConfiguration: %w", err)

@@ -32,6 +32,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
+
 	problems := checkKernels(in)
 	image, found := in.Bundle.Image("kube-proxy")
 	if !found {
@@ -41,11 +42,13 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 					in.Bundle.Kubernetes),
 				Remedy: component.Recreate(in.Bundle)})
 	}
+
 	configuration, err := configuration(in)
 	if err != nil {
 		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error(),
 			Remedy: "Correct kubeProxy.config in the cluster file"})
 	}
+
 	problems = append(problems, checkNodePorts(in, configuration)...)
 	kubeconfig := kubeconfig(in.Cluster)
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{

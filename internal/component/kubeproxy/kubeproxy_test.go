@@ -39,12 +39,14 @@ func input(t *testing.T, more string, f facts.Host) component.Context {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp2",
 		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/kube-proxy:v1.37.1"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.12:6443", "10.0.0.11:6443", "10.0.0.13:6443"}},
 	}
+
 	for _, h := range spec.Hosts {
 		in.Hosts[h.Name] = f
 	}
@@ -105,6 +107,7 @@ func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 		t.Fatal("the step has no DaemonSet")
 		return ""
 	}
+
 	before := daemonSet(input(t, "", server))
 	in := input(t, "", server)
 	in.Cluster.KubeProxy.Config = map[string]any{"conntrack": map[string]any{"min": 4096}}

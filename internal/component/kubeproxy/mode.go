@@ -49,6 +49,7 @@ func recordedDefault(in component.Context) (iptables, exists bool) {
 	for _, h := range in.Cluster.CoreHosts() {
 		ask(in.Hosts[h.Name])
 	}
+
 	if !exists {
 		for _, f := range in.AllFacts() {
 			ask(f)
@@ -63,6 +64,7 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if DefaultMode(in) != v1alpha1.IPTables {
 		return nil, nil
 	}
+
 	record := files.NewFile(facts.DefaultIPTablesFile,
 		"Without kubeProxy.mode in the cluster file, the mode is iptables: a node had a kernel older than 5.13.\n")
 	var steps []plan.Step

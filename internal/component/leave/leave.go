@@ -54,6 +54,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if stops {
 			steps = append(steps, stop(in, h.Name, ""))
 		}
+
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
 		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
 			Order: plan.Order{Needs: membersRemoved(in, h.Name)}}
@@ -61,6 +62,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			ended.Resources = transition.RetireMember(in, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
 		steps = append(steps, ended)
+
 		p := plan.Finding{Host: h.Name, Warning: true,
 			Message: "is no longer a control plane node: its API server will be stopped and its etcd member removed"}
 		switch {
@@ -71,12 +73,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		problems = append(problems, p)
 	}
+
 	// completion of the earlier removals; true for control plane and etcd hosts
 	lanes := map[bool][]plan.Prerequisite{}
 	d := drain.Drain{API: in.API, Unreachable: in.Unreachable(), Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
 	for _, l := range in.Leaving {
 		d.Together = append(d.Together, l.Name)
 	}
+
 	for _, l := range in.Leaving {
 		plane := slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
@@ -84,6 +88,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !plane {
 			together = in.Cluster.Rollout.AtOnce(len(in.Cluster.Hosts))
 		}
+
 		var begin []plan.Prerequisite
 		if n := len(lanes[plane]); n >= together {
 			begin = append(begin, lanes[plane][n-together])
@@ -112,6 +117,7 @@ func removalWarning(l facts.Leaver) plan.Finding {
 				"): it will be removed from the cluster without a reset, and anything still running on " +
 				"it will be unmanaged"}
 	}
+
 	if !l.Host.Kubernetes.Joined && slices.Contains(l.Roles, string(v1alpha1.Etcd)) &&
 		!slices.Contains(l.Roles, string(v1alpha1.Worker)) {
 		return plan.Finding{Host: l.Name, Warning: true,
@@ -131,6 +137,7 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 		Order:     plan.Order{Requires: begin, Needs: []plan.Goal{component.Access}},
 		Resources: []resource.Resource{d},
 	}
+
 	steps = append(steps, evict)
 	done := []plan.Prerequisite{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
@@ -138,6 +145,7 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 		steps = append(steps, s)
 		done = append(done, plan.After(s.StepID))
 	}
+
 	needs := membersRemoved(in, l.Name)
 	if slices.Contains(l.Roles, string(v1alpha1.LoadBalancer)) {
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
@@ -151,12 +159,14 @@ func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []p
 			steps = append(steps, s)
 			done = append(slices.Clip(done), plan.After(s.StepID))
 		}
+
 		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Disruption: plan.Disruption{Leaves: l.Name},
 			Action: plan.Reset{}, Order: plan.Order{Requires: done, Needs: needs}}
 		steps = append(steps, reset)
 		done = []plan.Prerequisite{plan.After(reset.StepID)}
 		needs = nil
 	}
+
 	node := plan.Step{
 		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},
 		Disruption: plan.Disruption{Leaves: l.Name},

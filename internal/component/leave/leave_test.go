@@ -58,17 +58,20 @@ func summarize(steps []plan.Step, problems []plan.Finding) string {
 		for _, r := range s.Resources {
 			does = append(does, r.ID().String())
 		}
+
 		if s.Resets() {
 			does = append(does, "reset")
 		}
 		for _, c := range s.Requires {
 			waits = append(waits, c.Name)
 		}
+
 		for _, g := range s.Needs {
 			waits = append(waits, g.String())
 		}
 		fmt.Fprintf(&b, "%s [%s] after %s\n", s.StepID, strings.Join(does, ", "), strings.Join(waits, "; "))
 	}
+
 	for _, p := range problems {
 		fmt.Fprintf(&b, "careful %v: %s\n", p.Warning, p)
 	}

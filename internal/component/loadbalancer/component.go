@@ -55,6 +55,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 			list = append(list, component.TCP(s.Port, "haproxy"))
 		}
 	}
+
 	if c.HoldsVIP(h) || has.Address { // our nftables rules restrict VRRP to the VRRP hosts
 		list = append(list, component.Port{Protocol: "vrrp", Open: true})
 	}

@@ -80,6 +80,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("\ndefaults")
 	line("    log global")
 	line("    mode tcp")
+
 	line("    option tcplog")
 	line("    option clitcpka")
 	line("    option srvtcpka")
@@ -91,11 +92,13 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("    timeout client 4h")
 	line("    timeout server 4h")
 	line("\nfrontend %s", c.Name)
+
 	if listensOnIPv6(c) {
 		line("    bind %s", anyAddress(c, publicPort(c)))
 	} else {
 		line("    bind :%d # with IPv6: bind [::]:%[1]d v4v6", publicPort(c))
 	}
+
 	line("    default_backend %s-apiservers", c.Name)
 	line("\nbackend %s-apiservers", c.Name)
 	line("    balance leastconn")
@@ -109,6 +112,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line(
 		"    default-server check check-ssl verify none inter 1s fastinter 250ms downinter 1s fall 3 rise 2 observe " +
 			"layer4 error-limit 1 on-error fastinter on-marked-down shutdown-sessions")
+
 	for _, u := range upstreams(c) {
 		line("    server %s %s", u.name, u.address)
 	}
@@ -128,9 +132,11 @@ func ExternalNginx(c *cluster.Cluster) string {
 	line("stream {")
 	line("    upstream %s-apiservers {", c.Name)
 	line("        least_conn;")
+
 	for _, u := range upstreams(c) {
 		line("        server %s max_fails=1 fail_timeout=5s; # %s", u.address, u.name)
 	}
+
 	line("    }")
 	line("    server {")
 	if listensOnIPv6(c) {
@@ -138,6 +144,7 @@ func ExternalNginx(c *cluster.Cluster) string {
 	} else {
 		line("        listen %d; # with IPv6 also: listen [::]:%[1]d;", publicPort(c))
 	}
+
 	line("        proxy_pass %s-apiservers;", c.Name)
 	line("        proxy_connect_timeout 2s;")
 	line("        proxy_timeout 4h; # exec and port-forward may be idle")

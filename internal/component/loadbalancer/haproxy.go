@@ -63,6 +63,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("    no strict-limits # where it may not open so many files, it takes fewer connections, rather than none")
 	line("    nbthread 1")
 	line("    hard-stop-after 30s")
+
 	line("\ndefaults")
 	line("    mode tcp")
 	line("    option tcplog")
@@ -73,6 +74,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("    clitcpka-cnt 3")
 	line("    option srvtcpka")
 	line("    srvtcpka-idle 30s")
+
 	line("    srvtcpka-intvl 5s")
 	line("    srvtcpka-cnt 3")
 	line("    option redispatch 1")
@@ -84,9 +86,11 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("    timeout server 4h")
 	line("\nfrontend endpoint")
 	line("    log global # what becomes of servers is said on standard error, and would be said twice")
+
 	for _, a := range binds(c, h) {
 		line("    bind %s", a)
 	}
+
 	line("    default_backend apiservers")
 	every := checkEvery(c)
 	line("\nbackend apiservers")
@@ -99,9 +103,11 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 			"%[3]dms fastinter %[4]dms downinter %[3]dms fall 3 rise 2 "+
 			"observe layer4 error-limit 1 on-error fastinter on-marked-down shutdown-sessions", c.Endpoint.Name,
 		caPath, every.Milliseconds(), (every / 4).Milliseconds())
+
 	for _, s := range servers(c) {
 		line("    server %s %s", s.name, s.address)
 	}
+
 	if c.HoldsVIP(h) {
 		verify := "required verifyhost " + registry.PeerName + " ca-file " + caPath
 		b.WriteString(haproxyRegistry(c, net.JoinHostPort(c.Endpoint.Address, strconv.Itoa(c.Registry.Port)), verify))
@@ -185,6 +191,7 @@ func health(c *cluster.Cluster) string {
 	line("    http-request set-header Host %s", c.Endpoint.Name)
 	_, query, _ := strings.Cut(checkPath(c), "?")
 	line("    http-request set-query %s", query)
+
 	for _, s := range servers(c) {
 		line(
 			"    server %[1]s %[2]s ssl sni str(%[3]s) verify required verifyhost %[3]s ca-file %[4]s track "+
@@ -200,6 +207,7 @@ func statistics(c *cluster.Cluster, h v1alpha1.Host) string {
 	if !s.Wanted() {
 		return ""
 	}
+
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("\nfrontend statistics")

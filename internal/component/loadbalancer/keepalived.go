@@ -106,6 +106,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	line("    vrrp_version 3")
 	line("    vrrp_check_unicast_src")
 	line("    vrrp_garp_master_delay 1")
+
 	line("    vrrp_garp_master_refresh 60")
 	line("    script_user %s", p.user())
 	line("    enable_script_security")
@@ -120,6 +121,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	line("}")
 	line("\nvrrp_instance endpoint {")
 	line("    state BACKUP")
+
 	if known {
 		line("    interface %s", name)
 	}
@@ -129,6 +131,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	if !k.Preempt {
 		line("    nopreempt")
 	}
+
 	if list := peers(c, h); len(list) == 0 { // "keepalived --config-test" refuses unicast without peers
 		line("    mcast_src_ip %s", own)
 	} else {
@@ -139,6 +142,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 		}
 		line("    }")
 	}
+
 	line("    virtual_ipaddress {")
 	line("        %s", address(c, name, known))
 	line("    }")
@@ -198,6 +202,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("table %s %s {", family, table)
 	line("    chain input {")
 	line("        type filter hook input priority -10; policy accept;")
+
 	// Match the virtual router ID in the second byte (RFC 5798, 5.1), because users may run their own keepalived.
 	ours := fmt.Sprintf("meta l4proto %d @th,8,8 %d", vrrp, c.Endpoint.Keepalived.RouterID)
 	if list := peers(c, h); len(list) > 0 {
@@ -205,6 +210,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	} else {
 		line("        %s drop", ours)
 	}
+
 	line("    }")
 	if port := c.BalancerPort(h); port != c.Cluster.APIServer.Port {
 		a := virtualIP(c)
@@ -248,6 +254,7 @@ func problems(in component.Context) []plan.Finding {
 	if in.Cluster.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {
 		return nil
 	}
+
 	a := virtualIP(in.Cluster)
 	const another = "Set endpoint.address in the cluster file to an unused address"
 	for _, h := range in.Cluster.Hosts {
@@ -265,6 +272,7 @@ func problems(in component.Context) []plan.Finding {
 			}
 			continue
 		}
+
 		own := addressOf(in.Cluster, h)
 		device, network, known := f.InterfaceOf(own)
 		chosen := in.Cluster.Endpoint.Keepalived.Interface

@@ -39,6 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !answered || (!in.Cluster.Balancer(h) && !in.Cluster.UsesLoadBalancer(h)) {
 			continue
 		}
+
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)}}
 		if in.Cluster.Balancer(h) {
@@ -50,6 +51,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, vipResources(in, h, f)...)
 			s.Ensures = append(s.Ensures, systemd.UnitActive{Name: RulesUnit}, systemd.UnitActive{Name: AddressUnit})
 		}
+
 		// Resources are removed in reverse order. HAProxy must close its connections while the host still has the
 		// virtual IP, or clients would hang for 45 s.
 		if in.Cluster.Balancer(h) {
@@ -62,6 +64,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				s.Disconnects = files.Block{Name: hostsBlock, Path: "/etc/hosts"}.ID()
 			}
 		}
+
 		s.Needs = needs(in, h)
 		s.Provides = append(provides(in, h, held), keyuse.Goal(in, h))
 		steps = append(steps, s)
@@ -80,6 +83,7 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 	for _, a := range addresses {
 		fmt.Fprintf(&text, "%s %s\n", a, c.Endpoint.Name)
 	}
+
 	b := files.Block{Name: hostsBlock, Text: text.String()}
 	first := ""
 	at := c.PublicAddress()
@@ -105,6 +109,7 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 		password = password.AsSecret(c.Has(cluster.StatisticsLogin))
 		restartOn = append(restartOn, password)
 	}
+
 	config := haproxyConfig(c, h)
 	// trigger a reload, because HAProxy reads the CAs only with its configuration
 	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" {

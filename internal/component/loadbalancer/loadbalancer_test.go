@@ -114,6 +114,7 @@ func TestSteps(t *testing.T) {
 					b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
 				}
 			}
+
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.Workers, AtOnce: 1}, {Name: cluster.ControlPlanes,
 				AtOnce: 1}, {Name: cluster.Balancers, AtOnce: 1}}); err != nil {
@@ -156,6 +157,7 @@ func TestNoBalancerOfOursWithAnExternalEndpoint(t *testing.T) {
 				}
 			}
 		}
+
 		if got != want {
 			t.Errorf("%s: %q, want %q", endpoint, got, want)
 		}
@@ -174,6 +176,7 @@ func TestNobodyIsLedWhereNothingAnswers(t *testing.T) {
 			if at := pods.Addresses["api.test.internal"]; at == "" || !strings.HasPrefix(want, "https://"+at+":") {
 				t.Errorf("Pods on w1 use the endpoint address %q, want %s", at, want)
 			}
+
 			switch {
 			case !runningHosts && last.Once != nil:
 				t.Errorf("in a new cluster, w1 waits for %s", last.Once.URL)
@@ -181,6 +184,7 @@ func TestNobodyIsLedWhereNothingAnswers(t *testing.T) {
 				last.Once.ServerName != "api.test.internal"):
 				t.Errorf("w1 waits for %v, want %s", last.Once, want)
 			}
+
 			if !slices.Contains(steps[i].Replaces, resource.ID{Kind: "unit", Name: AddressUnit}) {
 				t.Errorf("keepalived may be removed before w1 switches to the new address")
 			}

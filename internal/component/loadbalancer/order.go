@@ -52,6 +52,7 @@ func provides(in component.Context, h v1alpha1.Host, held bool) []plan.Goal {
 			list = append(list, component.VIPHeld)
 		}
 	}
+
 	// other joined hosts already have a path to the API
 	if c.UsesLoadBalancer(h) && (stops || !in.Hosts[h.Name].Kubernetes.Joined) {
 		list = append(list, component.APIPath(h.Name))

@@ -17,6 +17,7 @@ func haproxyRegistry(c *cluster.Cluster, bind, verify string) string {
 	if !c.HasRegistry() {
 		return ""
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, `
 listen %s-registry
@@ -42,6 +43,7 @@ func nginxRegistry(c *cluster.Cluster) string {
 	for _, h := range c.With(v1alpha1.RegistryRole) {
 		fmt.Fprintf(&servers, "        server %s max_fails=1 fail_timeout=5s; # %s\n", c.RegistryAt(h), h.Name)
 	}
+
 	return fmt.Sprintf(`    upstream %[1]s-registry {
         hash $remote_addr consistent;
 %[2]s    }

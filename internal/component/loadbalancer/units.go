@@ -121,10 +121,12 @@ func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program
 		ip = "+" + ip
 		check = ""
 	}
+
 	after := ""
 	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {
 		after = "ExecStopPost=-" + ip + " address delete " + address(c, name, true) + "\n"
 	}
+
 	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
 [Unit]
 Description=Address of the Kubernetes API that wanders

@@ -49,6 +49,7 @@ func emptyFile(s *site) {
 		s.unlist("database")
 		s.list("shop", configMap("a", "one")).Path = "."
 	}
+
 	listDirectory(statefulSet("1"))
 	s.apply()
 	claim, volume := s.putClaim("v-web-0", statefulSet("1"))

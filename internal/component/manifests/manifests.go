@@ -80,6 +80,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy:  "No objects of any manifest are deleted until this is corrected"})
 		}
 	}
+
 	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
 	prunes := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests) && in.Restore == nil && in.Restored == nil
 	namesakes := objectset.Namesakes(objects)
@@ -87,6 +88,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	for i := range entries {
 		listings[i] = objectset.ListingOf(objects[i])
 	}
+
 	for i, m := range entries {
 		if steps[i].Unavailable() {
 			continue
@@ -95,6 +97,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
 			CreateOnce: m.CreateOnce, Wait: m.Wait, Scope: workload.NewScope(in.AwaitsCustomResources(m.Name), m.Wait)}
 		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
+
 		if len(steps[i].Ensures) > 0 {
 			steps[i].Timeout = m.Wait
 		} else if steps[i].HealthyFor > 0 { // a step without probes would not wait
@@ -104,18 +107,21 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
 		}
 	}
+
 	if prunes {
 		removed := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep,
 			Shared: true,
 			Order: plan.Order{Needs: []plan.Goal{component.Access},
 				NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
 		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
+
 		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
 		// frees a port or a host name that it needs.
 		applied := plan.Prerequisite{Name: "manifests", Ended: true}
 		for _, s := range steps {
 			applied.Of = append(applied.Of, s.StepID)
 		}
+
 		if len(applied.Of) > 0 {
 			removed.Requires = []plan.Prerequisite{applied}
 		}
@@ -143,6 +149,7 @@ func pruning(in component.Context, listings []objectset.Listing, entry string, w
 	if entry == "" {
 		l.Present = names(in.Cluster)
 	}
+
 	for i, m := range in.Cluster.Applications.Manifests {
 		switch {
 		case m.Name == entry:

@@ -34,6 +34,7 @@ func TestSteps(t *testing.T) {
 		!slices.Contains(web.Provides, component.ApplicationReady("web")) {
 		t.Errorf("steps = %+v", steps)
 	}
+
 	if want := web.Ensures[0].(resource.Slow).Takes(); web.Timeout != want {
 		t.Errorf("the step has the timeout %s, want the entry's %s", web.Timeout, want)
 	}
@@ -84,6 +85,7 @@ func TestRequestsOfAnEmptyPlan(t *testing.T) {
 	for i := range 50 {
 		objects = append(objects, configMap(fmt.Sprint("c", i), "one"))
 	}
+
 	s.list("shop", objects...)
 	s.apply()
 	a.Requests()
@@ -137,6 +139,7 @@ func TestWebhookIsRetried(t *testing.T) {
 		return &kubetest.Failure{Code: http.StatusInternalServerError,
 			Message: `Internal error occurred: failed calling webhook "a.test": connection refused`}
 	})
+
 	s.list("shop", configMap("a", "one")).Timeout = "1s"
 	s.wantFailure(`shop.yaml:1: ConfigMap ns/a: Internal error occurred: failed calling webhook "a.test"`)
 	s.list("shop", configMap("a", "one"), deployment("a", ""))
@@ -160,6 +163,7 @@ func TestOwnWebhookIsAwaited(t *testing.T) {
 		return &kubetest.Failure{Code: http.StatusInternalServerError,
 			Message: `Internal error occurred: failed calling webhook "a.test": connection refused`}
 	})
+
 	objects := []string{"{apiVersion: v1, kind: ConfigMap, metadata: {name: a, annotations: null}}",
 		"{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: w}}"}
 	failures.Store(1000)
@@ -182,6 +186,7 @@ func TestUnavailableAPI(t *testing.T) {
 		}
 		return nil
 	})
+
 	s.unlist("things")
 	s.list("shop", storageClass)
 	s.wantFailure("reading Thing ns/t of manifest things")
@@ -194,6 +199,7 @@ func TestJobWithTTL(t *testing.T) {
 		return "{apiVersion: batch/v1, kind: Job, metadata: {name: j}, spec: {ttlSecondsAfterFinished: 0, image: " +
 			image + "}}"
 	}
+
 	s.list("shop", job("one")).Timeout = "1s"
 	s.wantFailure("not ready after 1s: Job ns/j is not complete")
 	s.patch(job(""),

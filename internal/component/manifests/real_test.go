@@ -60,6 +60,7 @@ func TestRealAPIServerWithControllers(t *testing.T) {
 			t.Fatal(why, err)
 		}
 	}
+
 	for range 2 { // the second StatefulSet takes the claim over
 		s.list("shop", statefulSet("1"))
 		s.apply()
@@ -168,13 +169,16 @@ func large(s *site) {
 	for i := range 2000 {
 		objects = append(objects, configMap(fmt.Sprint("c", i), "one"))
 	}
+
 	for i := range 1000 {
 		fields = append(fields, fmt.Sprintf("f%d: {type: string, description: %s}", i, strings.Repeat("x", 1000)))
 	}
+
 	for i := range 10 {
 		objects = append(objects,
 			strings.ReplaceAll(definition(strings.Join(fields, ", "), "v1"), "$NS.", fmt.Sprintf("$NS%d.", i)))
 	}
+
 	s.list("shop", objects...)
 	for _, phase := range []struct {
 		name string
@@ -194,9 +198,11 @@ func removal(s *site) {
 		small = append(small, strings.Replace(deployment("a", ""), "web", fmt.Sprint("web", i), 1),
 			fmt.Sprintf("{apiVersion: v1, kind: Service, metadata: {name: s%d}, spec: {ports: [{port: 80}]}}", i))
 	}
+
 	for i := range 42 {
 		small = append(small, configMap(fmt.Sprint("c", i), "one"))
 	}
+
 	for i, size := range []int{8000, 1500, 100} {
 		fields := make([]string, size)
 		for j := range fields {
@@ -205,6 +211,7 @@ func removal(s *site) {
 		definitions = append(definitions,
 			strings.ReplaceAll(definition(strings.Join(fields, ", "), "v1"), "$NS.", fmt.Sprintf("$NS%d.", i)))
 	}
+
 	s.list("shop", slices.Concat(definitions, small)...)
 	s.apply()
 	s.unlist("shop")
@@ -212,6 +219,7 @@ func removal(s *site) {
 	s.apply()
 	s.Logf("the removal took %s", time.Since(start))
 	s.wantAbsent(append(small, record("shop"))...)
+
 	for i, d := range definitions {
 		if live := s.live(d); live == "" || strings.Contains(live, "kubewright.dev/manifest") {
 			s.Errorf("definition %d is gone, or still has its label", i)
@@ -234,6 +242,7 @@ func customReady(s *site) {
 			s.Errorf("got %q, %v; want %q", why.Message, err, want)
 		}
 	}
+
 	wantReason("")
 	s.list("web", configMap("a", "one")).After = []string{"db"}
 	wantReason("has not reported a condition")

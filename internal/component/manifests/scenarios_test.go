@@ -63,6 +63,7 @@ func secrets(s *site) {
 		return "{apiVersion: v1, kind: Secret, metadata: {name: s, annotations: {copy: '{\"was\": \"" + data +
 			"\"}'}}, stringData: {" + data + "}}"
 	}
+
 	s.put(`{apiVersion: v1, kind: Secret, metadata: {name: s, annotations: ` +
 		`{kubectl.kubernetes.io/last-applied-configuration: hunter0}}, data: {a: aHVudGVyMA==}}`)
 	s.list("shop", secret("a: hunter1, b: hunter2"))
@@ -86,6 +87,7 @@ func secretValues(s *site) {
 				"DATABASE_URL: 'postgres://shop:" + v + "@db/shop'}}",
 		}
 	}
+
 	s.list("shop", objects("hunter1")...)
 	s.apply()
 	s.list("shop", objects("hunter2")...)
@@ -125,6 +127,7 @@ func rename(s *site) {
 	s.list("new", storageClass, "{apiVersion: v1, kind: Mistake, metadata: {name: m}}").Namespace = "default"
 	s.wantFailure("no kind Mistake in v1")
 	s.wantPresent(record("old"))
+
 	s.list("new", storageClass).Namespace = "default"
 	s.apply()
 	s.list("new", storageClass)
@@ -147,6 +150,7 @@ func leftBehind(s *site) {
 	s.list("old", kept...)
 	s.wantPlan("ConfigMap $NS/theirs: unmanaged → adopted", "data.k: one → two", "Node $NS: unmanaged → adopted",
 		"!kubewright.dev")
+
 	s.apply()
 	s.unlist("old")
 	s.list("new", kept...)

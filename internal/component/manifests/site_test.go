@@ -83,6 +83,7 @@ func (s *site) steps() ([]plan.Step, []plan.Finding) {
 	if err := plan.Check(plan.Wire(steps), nil); err != nil {
 		s.Fatal(err)
 	}
+
 	for _, step := range steps {
 		for i, r := range step.Resources {
 			encoded, err := resource.Encode(r)
@@ -105,6 +106,7 @@ func (s *site) plan() string {
 	for _, f := range findings {
 		lines = append(lines, "finding: "+f.Message)
 	}
+
 	for _, step := range steps {
 		for _, r := range step.Resources {
 			o, err := r.Observe(s.Context(), s.env)
@@ -198,6 +200,7 @@ func (s *site) status() string {
 	if err != nil {
 		s.Fatal(err)
 	}
+
 	text := ""
 	for _, state := range states.([]application.State) {
 		text += fmt.Sprintf("%s is %s: %s\n", state.Name, state.Phase, state.Why)
@@ -259,6 +262,7 @@ func (s *site) live(object string) string {
 	if err != nil {
 		s.Fatal(err)
 	}
+
 	u.SetManagedFields(nil)
 	text, err := json.Marshal(u.Object)
 	if err != nil {

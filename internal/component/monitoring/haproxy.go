@@ -48,6 +48,7 @@ frontend metrics
 		fmt.Fprintf(&front, "    http-request return content-type application/json file %s if { path /targets }\n",
 			targetsPath)
 	}
+
 	for _, s := range sources(c, h) {
 		server := net.JoinHostPort(s.host, strconv.Itoa(s.port))
 		if s.tls {

@@ -29,6 +29,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	if !in.Cluster.Monitoring.Wanted() {
 		return nil, nil
 	}
+
 	const haproxy = bundle.HostImagePrefix + "haproxy"
 	if _, found := in.Bundle.Image(haproxy); !found {
 		return nil, []plan.Finding{{Blocks: true,
@@ -37,6 +38,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle) + ", or remove monitoring from the cluster file"}}
 	}
+
 	for _, h := range in.Reachable(in.Cluster.Hosts) {
 		if wanted(in.Cluster, h) {
 			// Unpack a separate copy, because another step installs and removes the load balancer's copy.

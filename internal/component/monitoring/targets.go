@@ -31,6 +31,7 @@ func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 			}
 		}
 	}
+
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		list = append(list, source{"kube-controller-manager", loopback, 10257, true},
 			source{"kube-scheduler", loopback, 10259, true})

@@ -31,6 +31,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 			}
 		}
 	}
+
 	// etcd is a static Pod, so only the kubelet can start it.
 	kubelet := []string{systemd.KubeletUnit}
 	mainEtcd := directory{data: "the etcd data", units: kubelet}
@@ -41,6 +42,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	if slices.Contains(c.Etcd.Events.Hosts, h.Name) {
 		add(eventsEtcd, c.Etcd.Events.DataDir)
 	}
+
 	add(mainEtcd, f.Kubernetes.Etcd.DataDir)
 	add(eventsEtcd, f.Kubernetes.Events.DataDir)
 	volumes := directory{data: "the kubelet's data", units: kubelet}
@@ -48,6 +50,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	if c.HasKubelet(h) || f.Kubernetes.Runtime != "" {
 		add(volumes, facts.VolumesDir, f.Kubernetes.KubeletRoot)
 	}
+
 	if c.HasKubelet(h) {
 		add(volumes, c.KubeletOf(h).RootDir)
 		r := c.RuntimeOf(h)
@@ -58,6 +61,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 			add(runtime, r.Root)
 		}
 	}
+
 	add(runtime, f.Kubernetes.RuntimeRoot)
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.Backup.Disabled && !c.Etcd.External.Wanted() {
 		add(directory{data: "backups", ownStep: true,

@@ -19,9 +19,11 @@ func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
 			byUnit[unit] = append(byUnit[unit], d.path)
 		}
 	}
+
 	if len(byUnit) == 0 {
 		return nil
 	}
+
 	var list []resource.Resource
 	reload := systemd.Reloaded{Name: "mount dependencies"}
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
@@ -54,6 +56,7 @@ func dropIn(dirs []string, all facts.Mounts) string {
 			lines = append(lines, `RequiresMountsFor="`+unitQuoter.Replace(path)+`"`)
 		}
 	}
+
 	slices.Sort(lines)
 	return "# Written by Kubewright. After changing mounts, run \"kubewright apply\" to update it.\n[Unit]\n" +
 		strings.Join(slices.Compact(lines), "\n") + "\n"

@@ -38,6 +38,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Order:      plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}}})
 		}
 	}
+
 	for _, l := range in.Leaving {
 		if l.Host != nil { // a reset would miss the data on the unmounted disk
 			problems = append(problems, Blockers(in.Cluster, l.Name, *l.Host)...)

@@ -47,6 +47,7 @@ func calico(c *cluster.Cluster) plugin {
 	default:
 		p.hint += "TCP port 179 is open between them; without encapsulation, any routers between them must be BGP peers"
 	}
+
 	process := "bird"
 	if _, v6 := families(c.Network); v6 {
 		process = "" // bird6 also listens on the port
@@ -128,6 +129,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if len(problems) > 0 {
 		return nil, problems
 	}
+
 	var stepErr error
 	step := func(name string, list []map[string]any) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name},
@@ -137,12 +139,14 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		stepErr = errors.Join(stepErr, err)
 		return s
 	}
+
 	definitions := step(definitionsStep, r.definitions)
 	pools := step(poolsStep, calicoPools(n))
 	objects, err := calicoWorkloads(in, r)
 	if err = errors.Join(stepErr, err); err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
+
 	nodes, others := calicoRollouts(in.Cluster, in.API)
 	all := in.OnlyObjects(calicoOwner, objects)
 	workloads := plan.Step{
@@ -151,11 +155,13 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Health:    plan.Health{Ensures: component.AsProbes(nodes)},
 		Order:     plan.Order{Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked}},
 	}
+
 	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts, so the old key must stay valid
 	// until that restart.
 	if in.Keys.Key(rotation.ServiceAccounts).Stage == rotation.Issued && !in.Urgent {
 		workloads.Provides = append(workloads.Provides, component.KeysInUse)
 	}
+
 	// The pools select the encapsulation. BGP must run on all nodes before the pools depend on it, and until they no
 	// longer do.
 	steps := []plan.Step{definitions, pools, workloads}
@@ -168,6 +174,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		pools.HealthyFor = 25 * time.Second
 		steps = []plan.Step{definitions, workloads, pools}
 	}
+
 	// Prune last, because Typha must keep running while any node uses it.
 	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: all[len(all)-1:],
 		Health: plan.Health{Ensures: component.AsProbes(others)}})
@@ -197,6 +204,7 @@ func calicoRemovalSteps(in component.Context) []plan.Step {
 			Resources: []resource.Resource{podnetwork.Calico{Record: *k.Calico, Gone: true}},
 		})
 	}
+
 	if len(steps) == 0 {
 		return nil
 	}

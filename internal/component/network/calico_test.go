@@ -118,6 +118,7 @@ func TestOtherRelease(t *testing.T) {
 			t.Errorf("want %q: %v, %v", says, problems, r.images)
 		}
 	}
+
 	_, problems := Steps(input(t, "network: {policy: true}\n"))
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
 		t.Errorf("bundle without Calico: got findings %v", problems)

@@ -27,9 +27,11 @@ func calicoGuard(in component.Context) []plan.Finding {
 			had = cmp.Or(had, k.Calico)
 		}
 	}
+
 	routed := had != nil && len(had.BlockSizes) > 0
 	switch {
 	case !joined || !in.Running:
+
 	case routed != (n.Plugin == v1alpha1.Calico):
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
@@ -37,6 +39,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 			Remedy: "Revert the change. To use NetworkPolicies with flannel or routed, set network.policy: true",
 			Reason: condition.PluginChange,
 			Loss:   "Pods cannot reach each other until you have rebooted every node"}}
+
 	case routed:
 		for _, cidr := range slices.Sorted(maps.Keys(had.BlockSizes)) {
 			if size := had.BlockSizes[cidr]; size != blockSizes(n)[cidr] {
@@ -46,18 +49,22 @@ func calicoGuard(in component.Context) []plan.Finding {
 					Remedy: "Restore the previous network.podRanges and the block size in network.calico"}}
 			}
 		}
+
 		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
 			return []plan.Finding{{Warning: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
 				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s",
 				had.Tunnel, kind, pluginOf(in.Cluster).hint)}}
 		}
+
 	case n.Policy && had == nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will be enforced (network.policy): " + evictions}}
+
 	case n.Plugin == v1alpha1.NoPlugin && had != nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
 				"own network plugin"}}
+
 	case !n.Policy && had != nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictions}}
@@ -83,6 +90,7 @@ func checkIPSets(in component.Context) []plan.Finding {
 			}
 		}
 	}
+
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -28,6 +28,7 @@ func checkContainerLayout(name string, container map[string]any) error {
 	if !used {
 		return nil
 	}
+
 	for _, field := range []struct {
 		path    []string
 		program string

@@ -64,6 +64,7 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 		ipam = map[string]any{"type": "host-local", "ranges": ranges}
 		mtu = podMTU(in, h)
 	}
+
 	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers always encode
 		"cniVersion": "1.0.0", "name": name,
 		"plugins": []map[string]any{

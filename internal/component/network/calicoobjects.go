@@ -53,11 +53,13 @@ func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, e
 	if n.Plugin == v1alpha1.Calico {
 		manifests = append(manifests, controllersManifest)
 	}
+
 	var started any
 	if speaksBGP(n) { // not -bird-ready: the first node to start BGP has no peer and would stall the rollout
 		started = map[string]any{"periodSeconds": 5, "timeoutSeconds": 20, "failureThreshold": 60,
 			"exec": map[string]any{"command": []string{"/bin/calico-node", "-bird-live"}}}
 	}
+
 	values := map[string]any{
 		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 		"env": calicoEnv(in.Cluster), "started": started, "replicas": n.Calico.Typha,
@@ -66,6 +68,7 @@ func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, e
 	for container := range calicoImages() {
 		values[container] = r.images[container]
 	}
+
 	roles, rolesErr := asObjects(in, calicoOwner, r.roles)
 	objects, err := kubeapi.ObjectsOf(in.API, calicoOwner, strings.Join(manifests, "---\n"), values)
 	return append(roles, objects...), errors.Join(rolesErr, err)
@@ -87,6 +90,7 @@ func calicoEnv(c *cluster.Cluster) []any {
 		// Both need eBPF programs, which bundles do not contain.
 		"FELIX_XDPENABLED": "false", "FELIX_BPFENABLED": "false",
 	}
+
 	if n.Calico.Typha > 0 {
 		env["FELIX_TYPHAK8SSERVICENAME"] = "calico-typha"
 	}
@@ -96,6 +100,7 @@ func calicoEnv(c *cluster.Cluster) []any {
 		env["CALICO_NETWORKING_BACKEND"] = "none"
 		env["USE_POD_CIDR"] = "true"
 	}
+
 	list := []any{map[string]any{"name": "NODENAME",
 		"valueFrom": map[string]any{"fieldRef": map[string]any{"apiVersion": "v1", "fieldPath": "spec.nodeName"}}}}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
@@ -111,6 +116,7 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 	if speaksBGP(n) {
 		env["CALICO_NETWORKING_BACKEND"] = "bird"
 	}
+
 	for name, has := range map[string]bool{"IP": v4, "IP6": v6} {
 		env[name] = "none"
 		if has {
@@ -118,6 +124,7 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 			env[name+"_AUTODETECTION_METHOD"] = "kubernetes-internal-ip"
 		}
 	}
+
 	if !v4 {
 		env["CALICO_ROUTER_ID"] = "hash"
 	}
@@ -140,6 +147,7 @@ func calicoPools(n v1alpha1.Network) (pools []map[string]any) {
 		} else if kind != "none" {
 			spec[kind+"Mode"] = "Always"
 		}
+
 		name := "default-ipv4-ippool"
 		if strings.Contains(cidr, ":") {
 			name = "default-ipv6-ippool"

@@ -43,6 +43,7 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 	if own != "" {
 		text = in.Cluster.CalicoManifest
 	}
+
 	r, err := readRelease(text)
 	for _, container := range slices.Sorted(maps.Keys(calicoImages())) {
 		if part, _ := in.Bundle.Image(calicoImages()[container]); own == "" {
@@ -80,6 +81,7 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 		} else if err != nil {
 			return r, fmt.Errorf("document %d: %w", n, err)
 		}
+
 		switch object["kind"] {
 		case "CustomResourceDefinition":
 			// The API omits this field when it is false, so every plan would need a dry run to confirm that nothing
@@ -89,6 +91,7 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 		case "ClusterRole":
 			r.roles = append(r.roles, object)
 		}
+
 		for _, field := range []string{"initContainers", "containers"} {
 			containers, _, _ := unstructured.NestedSlice(object, "spec", "template", "spec", field)
 			for _, item := range containers {
@@ -101,6 +104,7 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 			}
 		}
 	}
+
 	if len(r.definitions) == 0 || len(r.roles) == 0 {
 		return r, errors.New("the manifest lacks Calico's CRDs or ClusterRoles")
 	}

@@ -26,6 +26,7 @@ func flannel(c *cluster.Cluster) plugin {
 		rollouts: flannelRollouts, nodeSteps: flannelNodeSteps, problems: flannelFindings,
 		hint: "check that flannel is running on both nodes", nodePods: "-n kube-flannel -l app=flannel",
 	}
+
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
 		// the outer IPv6 header is 20 bytes longer
@@ -47,6 +48,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot encode the flannel configuration: %w", err)
 	}
+
 	configuration := string(b) + "\n"
 	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
 		"configuration":  configuration,
@@ -74,6 +76,7 @@ func flannelArguments(c *cluster.Cluster) []string {
 	default:
 		arguments = append(arguments, "--iface=$(HOST_IP)")
 	}
+
 	if *c.Network.Masquerade {
 		arguments = append(arguments, "--ip-masq")
 	}
@@ -119,6 +122,7 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 			config.Network = r
 		}
 	}
+
 	if n.Flannel.Backend == v1alpha1.VXLAN {
 		config.Backend.Port = n.Flannel.Port
 		config.Backend.DirectRouting = n.Flannel.DirectRouting
@@ -152,6 +156,7 @@ func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if size := podMTU(in, h); size > 0 && (in.Cluster.Network.MTU > 0 || PodOverhead(in.Cluster) > overhead) {
 		mtu = fmt.Sprintf(",\n        \"mtu\": %d", size)
 	}
+
 	directory := files.Directory{Path: "/run/flannel", Purge: true}
 	return []resource.Resource{directory, files.NewFile(configurations+flannelConflist, `{
   "cniVersion": "1.0.0",

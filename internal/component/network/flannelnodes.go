@@ -43,6 +43,7 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 			}
 			steps = append(steps, s)
 		}
+
 		// This step has no group: the node's Pods are cut off already, so no node should wait for another.
 		if routesDirectly(c) && f.Kubernetes.Flannel {
 			steps = append(steps,
@@ -94,6 +95,7 @@ func flannelFindings(in component.Context) (list []plan.Finding) {
 			networkd = append(networkd, h.Name)
 		}
 	}
+
 	if !routesDirectly(in.Cluster) || len(networkd) == 0 {
 		return list
 	}

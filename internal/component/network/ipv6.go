@@ -36,6 +36,7 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 	if _, v6 := families(in.Cluster.Network); !v6 || f.Kubernetes.Joined {
 		return nil
 	}
+
 	for _, a := range in.Cluster.PodFamilyAddresses(h) {
 		family := "IPv4"
 		unrouted := f.NoDefaultRoute.IPv4
@@ -49,6 +50,7 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 					"Pods cannot reach other networks over %[1]s", family),
 				Remedy: "Add an " + family + " default route to the host's network configuration"})
 		}
+
 		if mtu, overhead := f.MTUOf(a), PodOverhead(in.Cluster); a.Is6() && mtu > 0 && mtu-overhead < minIPv6MTU {
 			name, _, _ := f.InterfaceOf(a)
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,

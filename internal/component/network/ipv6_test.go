@@ -17,6 +17,7 @@ func TestHostFindings(t *testing.T) {
 		all := f.Interfaces[1].Addresses
 		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: all[:1]}, {Name: "eth1", Addresses: all[1:]}}
 	}
+
 	mtu := func(n int) func(*facts.Host) { return func(f *facts.Host) { f.Interfaces[1].MTU = n } }
 	unrouted := func(f *facts.Host) { f.NoDefaultRoute.IPv4 = true }
 	networkd := func(f *facts.Host) { f.Networkd = true }

@@ -20,6 +20,7 @@ func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
 	if !usesFlannelTunnel(c) || patchesFlannel(c) {
 		return nil
 	}
+
 	p := flannel(c)
 	for _, t := range f.PodNetwork.Tunnels {
 		limit := t.ParentMTU - p.overhead4 // the kernel accepts no more

@@ -135,10 +135,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: component.Recreate(in.Bundle)}}
 		}
 	}
+
 	steps, problems := calicoSteps(in)
 	if len(problems) > 0 {
 		return nil, problems
 	}
+
 	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
@@ -146,10 +148,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
 			Provides: []plan.Goal{component.Networked}},
 	})
+
 	problems = slices.Concat(calicoGuard(in), checkIPSets(in), interruptions(in))
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
 		return steps, problems
 	}
+
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if in.Cluster.Network.UsesCalico() {
 			steps = append(steps, calicoRecord(in, h))
@@ -161,6 +165,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		problems = append(problems, ipv6Findings(in, h)...)
 	}
+
 	if p.nodeSteps != nil {
 		steps = append(steps, p.nodeSteps(in)...)
 	}
@@ -182,11 +187,13 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.files != nil {
 		s.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
 	}
+
 	if !in.Cluster.Network.UsesCalico() {
 		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})
 		return s
 	}
 	s.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
+
 	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
 	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
 	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
@@ -207,6 +214,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		Order: plan.Order{Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
 			Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 	}
+
 	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration
 		s.Resources = []resource.Resource{podnetwork.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
 			To: in.Restored.At}}
@@ -217,6 +225,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.syncPodCIDR != nil {
 		s.Resources = append(s.Resources, p.syncPodCIDR(in, h))
 	}
+
 	s.Resources = append(s.Resources, leases(in.Cluster, h, asKubelet(in, h)), podnetwork.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
 		Policy: in.Cluster.Network.Policy,

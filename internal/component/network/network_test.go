@@ -43,12 +43,14 @@ func input(t *testing.T, more string) component.Context {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp1",
 		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "ghcr.io/flannel-io/flannel:v0.28.4"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
+
 	for _, h := range spec.Hosts {
 		var addresses []netip.Prefix
 		for _, text := range h.InternalAddresses {

@@ -27,6 +27,7 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 	if c.DNSCacheAddress().IsValid() || len(in.Hosts[h.Name].DNSCache) > 0 {
 		dnsField = "addons.nodeLocalDNS"
 	}
+
 	for _, pods := range state.Pods {
 		if mtu > 0 && pods.MTU > 0 && pods.MTU != mtu {
 			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
@@ -37,9 +38,11 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 				State: "Pods keep the name server " + pods.NameServer})
 		}
 	}
+
 	if c.Network.Plugin != v1alpha1.Flannel && c.Network.Plugin != v1alpha1.Routed {
 		return list
 	}
+
 	for _, r := range state.Ranges {
 		field := "network.nodeMask"
 		mask := c.Network.NodeMask
@@ -47,6 +50,7 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 			field = "network.nodeMaskIPv6"
 			mask = c.Network.NodeMaskIPv6
 		}
+
 		if r.Bits() != mask {
 			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)
 			if mask < r.Bits() { // several nodes share one bit of the allocator, and deleting any of them clears it
@@ -72,6 +76,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 	}
 	isFlannel := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c)
 	isCalico := n.Plugin == v1alpha1.Calico
+
 	// The user's own flannel would write the subnet file again, which the apply removes.
 	dropsFlannel := n.Plugin == v1alpha1.NoPlugin && (has(facts.OwnFlannel) || len(state.Ranges) == 0)
 	for _, rule := range []struct {
@@ -115,6 +120,7 @@ func interruptions(in component.Context) (list []plan.Finding) {
 			list = append(list, f)
 		}
 	}
+
 	for _, h := range c.Nodes() {
 		state := in.Hosts[h.Name].PodNetwork
 		if usesFlannelTunnel(c) && !patchesFlannel(c) &&

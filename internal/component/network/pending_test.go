@@ -18,11 +18,13 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		s.Tunnels[0].MTU = 1300
 		s.Tunnels = append(s.Tunnels, facts.Tunnel{Name: "flannel-v6.1", Port: 8472, MTU: 1300, ParentMTU: 1450})
 	}
+
 	calico := func(s *state) {
 		s.Tunnels = nil
 		s.CalicoMTU = 1400
 		s.Parts = []facts.NetworkPart{facts.CalicoVXLANRoutes}
 	}
+
 	for _, c := range []struct {
 		file   string
 		change func(*state)
@@ -68,6 +70,7 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		if c.change != nil {
 			c.change(&f.PodNetwork)
 		}
+
 		in.Hosts[h.Name] = f
 		var list []string
 		for _, r := range configuration(in, pluginOf(in.Cluster), h).Resources {
@@ -75,9 +78,11 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 				list = append(list, fmt.Sprint(mtu))
 			}
 		}
+
 		for _, p := range Pending(in, h) {
 			list = append(list, p.Field+" "+string(p.Needs))
 		}
+
 		for _, warning := range interruptions(in) {
 			list = append(list, warning.Subject+" interrupts")
 		}

@@ -83,6 +83,7 @@ func routedConfiguration(mtu int) string {
 	if mtu > 0 {
 		size = fmt.Sprintf("\n      \"mtu\": %d,", mtu)
 	}
+
 	return `{
   "cniVersion": "1.0.0",
   "name": "` + cniNetwork + `",
@@ -136,11 +137,13 @@ func masqueradeRules(c *cluster.Cluster) string {
 		line("        %s saddr != %s return", family, pods)
 		line("        %s daddr %s return", family, pods)
 		line("        %s daddr %s return", family, multicast)
+
 		for _, p := range cluster.Prefixes(c.Network.Routed.Unmasqueraded) {
 			if p.Addr().Is4() == pods.Addr().Is4() {
 				line("        %s daddr %s return", family, p)
 			}
 		}
+
 		line("        masquerade fully-random")
 		line("    }")
 		line("}")
@@ -156,9 +159,11 @@ func routesWanted(in component.Context) []plan.Finding {
 			names = append(names, h.Name)
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}
+
 	who := strings.Join(names, ", ")
 	if len(names) > 8 {
 		who = fmt.Sprintf("%s and %d others", strings.Join(names[:7], ", "), len(names)-7)

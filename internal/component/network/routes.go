@@ -30,6 +30,7 @@ func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
 		if len(n.PodRanges) == 0 {
 			without = append(without, n.Name+" has no Pod CIDR yet")
 		}
+
 		for _, text := range n.PodRanges {
 			to, err := netip.ParsePrefix(text)
 			if err != nil {
@@ -45,6 +46,7 @@ func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
 			routes = append(routes, Route{n.Name, to, via})
 		}
 	}
+
 	slices.SortFunc(routes, func(a, b Route) int {
 		return cmp.Or(a.To.Addr().Compare(b.To.Addr()), a.To.Bits()-b.To.Bits())
 	})

@@ -19,6 +19,7 @@ func TestRoutes(t *testing.T) {
 		"w3 has no Pod CIDR yet"}; !slices.Equal(without, want) {
 		t.Errorf("missing routes = %q, want %q", without, want)
 	}
+
 	for format, want := range map[string]string{
 		"text": `PODS              VIA         NODE
 10.244.2.0/24     10.0.0.21   w1
@@ -49,6 +50,7 @@ protocol static kubernetes_pods_ipv6 {
 			t.Errorf("format %s: got\n%s%v; want\n%s", format, &out, err, want)
 		}
 	}
+
 	var out strings.Builder
 	if err := RouteFormats()["json"](&out, nil); err != nil || out.String() != "[]\n" {
 		t.Errorf("JSON for no routes = %q, %v", &out, err)

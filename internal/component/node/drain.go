@@ -40,6 +40,7 @@ func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 			joined.Of = append(joined.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})
 		}
 	}
+
 	s.Needs = append(s.Needs, component.Kubelet(h.Name))
 	if len(joined.Of) > 0 {
 		s.Requires = []plan.Prerequisite{joined}

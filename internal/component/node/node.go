@@ -50,6 +50,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		for _, handler := range in.Cluster.RuntimeOf(h).Handlers {
 			node.Labels[cluster.HandlerLabel(handler.Name)] = "true"
 		}
+
 		if transition.ChangesRuntime(in, h) {
 			node.Runtime = in.Runtime(h).Name
 		}
@@ -58,6 +59,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		d.Node = h.Name
 		d.Returns = true
 		d.Unreachable = unreachable
+
 		if transition.Drains(in, h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
 			if transition.DropsCheckpointsLast(in, h) {
@@ -67,6 +69,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} else if tainted {
 			steps = append(steps, taintStep(in, h, d))
 		}
+
 		s := plan.NodeStep(in.Executor, Key, h.Name)
 		s.Resources = []resource.Resource{node}
 		s.Needs = []plan.Goal{component.Kubelet(h.Name), component.Access}
@@ -76,6 +79,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if tainted {
 			s.Requires = []plan.Prerequisite{plan.After(steps[len(steps)-1].StepID)}
 		}
+
 		s.Uncordons = true
 		if becomesNode(in, h) {
 			s.Provides = []plan.Goal{component.PlanesAreNodes}
@@ -84,6 +88,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !component.Prerequisites(in.Cluster).Plugin {
 			s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
 		}
+
 		// A provider may select nodes by their labels. A drain waits for the providers anyway.
 		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) && !tainted {
 			joined := in.Hosts[h.Name].Kubernetes.Joined

@@ -41,6 +41,7 @@ func TestSteps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			steps, _ := Steps(component.Context{
 				// cp3 and w2 are unreachable.
 				Cluster: model, Hosts: map[string]facts.Host{"cp1": {}, "cp4": {}, "cp2": {}, "w1": {}, "lb1": {}},

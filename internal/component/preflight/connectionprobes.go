@@ -38,6 +38,7 @@ func probeTCP(all []Connection, collect Collect) (results []Connection) {
 			targets[c.To] = []measure.Target{}
 		}
 	}
+
 	reached := query[[]measure.Reached](collect, targets, func(_ string, to []measure.Target) resource.Report {
 		return kernel.ReachReport{Targets: to}
 	})
@@ -61,6 +62,7 @@ func probeUDP(all []Connection, collect Collect) (results []Connection) {
 		senders[c.To] = append(senders[c.To], c.From)
 		targets[c.From] = append(targets[c.From], c.At)
 	}
+
 	query[bool](collect, ports, func(_ string, at netip.AddrPort) resource.Report {
 		return kernel.ListenUDPReport{At: at}
 	})

@@ -55,6 +55,7 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 	if len(tested) == 0 {
 		return nil
 	}
+
 	added := map[Connection]bool{}
 	add := func(protocol string, port int, clients []v1alpha1.Host, servers ...v1alpha1.Host) {
 		for _, to := range servers {
@@ -62,6 +63,7 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 			if !a.IsValid() || OpensFirewall(c, to, hosts[to.Name]) {
 				continue
 			}
+
 			for _, from := range clients {
 				one := Connection{From: from.Name, To: to.Name, Protocol: protocol,
 					At: netip.AddrPortFrom(a, uint16(port))}
@@ -75,12 +77,14 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 			}
 		}
 	}
+
 	planes := c.With(v1alpha1.ControlPlane)
 	nodes := c.Nodes()
 	for _, e := range c.EtcdClusters() {
 		add("tcp", e.ClientPort, planes, e.Hosts...)
 		add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
 	}
+
 	add("tcp", c.Cluster.APIServer.Port, nodes, planes...)
 	add("tcp", kubeletPort, planes, nodes...)
 	if port, always := network.VXLANPort(c); always {
@@ -126,6 +130,7 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 		host string
 		port uint16
 	}
+
 	useOf := func(r Connection) use {
 		switch {
 		case !running:
@@ -135,12 +140,14 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 		}
 		return use{r.From, r.At.Port()}
 	}
+
 	withMember := func(r Connection) bool { return running && IsNew(hosts[r.From]) != IsNew(hosts[r.To]) }
 	ofEtcd := map[int]bool{} // a new member that cannot reach all others endangers the quorum
 	for _, e := range c.EtcdClusters() {
 		ofEtcd[e.ClientPort] = true
 		ofEtcd[e.PeerPort] = true
 	}
+
 	works := map[use]bool{}
 	for _, r := range results {
 		if u := useOf(r); r.Failure != "" {
@@ -149,6 +156,7 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 			works[u] = true
 		}
 	}
+
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
 		f := plan.Finding{Host: host, Reason: condition.PortUnreachable, Message: DescribeClosed(byHost[host]),
 			Remedy: ClosedRemedy}
@@ -180,6 +188,7 @@ func DescribeClosed(failed []Connection) string {
 		}
 		pairs[port] = append(pairs[port], pair)
 	}
+
 	return "required ports are unreachable: " + strings.Join(lists.Map(ports, func(port string) string {
 		return port + " from " + words.Join(pairs[port], 3)
 	}), "; ")

@@ -51,6 +51,7 @@ func dropping(c *cluster.Cluster, rule, lost string) preflight.Collect {
 					return strings.Contains(from+">"+c.Host(host).Address+":8472", rule)
 				})
 			}
+
 			var found resource.Found
 			if host != lost {
 				found.Add(list[0].ID(), result, nil)
@@ -98,6 +99,7 @@ func TestClosedPortsBlockNewHosts(t *testing.T) {
 			f.Firewall = "ufw"
 			hosts[c.ufw] = f
 		}
+
 		got := preflight.ClosedPorts(spec, hosts, preflight.ProbeConnections(
 			preflight.Connections(spec, hosts, preflight.IsNew), dropping(spec, c.rule, c.lost)))
 		if c.want == "" && len(got) == 0 {
@@ -118,6 +120,7 @@ func TestConnectionsGrowLinearly(t *testing.T) {
 			c.Hosts = append(c.Hosts, v1alpha1.Host{Name: fmt.Sprint("w", i), Roles: []v1alpha1.Role{v1alpha1.Worker},
 				InternalAddresses: []string{fmt.Sprintf("10.1.%d.%d", i/256, i%256)}})
 		}
+
 		if got := len(preflight.Connections(c, hostsOf(c, 3), preflight.IsNew)); got != 10*tested {
 			t.Errorf("%d workers join: %d connections; want %d", workers, got, 10*tested)
 		}

@@ -23,6 +23,7 @@ func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	if c.Endpoint.Kind != v1alpha1.ExternalEndpoint {
 		return nil
 	}
+
 	var users, planes []string
 	for _, h := range c.Nodes() {
 		switch k := hosts[h.Name].Kubernetes; {
@@ -34,6 +35,7 @@ func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 			planes = append(planes, h.Name)
 		}
 	}
+
 	switch {
 	case len(planes) == 0: // no API server is running
 		return nil
@@ -53,6 +55,7 @@ func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 			why = unhealthy[host]
 		}
 	}
+
 	if len(from) == 0 {
 		return nil
 	}

@@ -19,6 +19,7 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 	plane.Identity.Cluster = "id"
 	claimed := plane
 	claimed.Kubernetes.Adoption = facts.AdoptionClaimed
+
 	all := map[string]facts.Host{"cp1": plane, "cp2": plane, "cp3": plane, "w1": joined, "w2": joined}
 	for _, c := range []struct {
 		name, endpoint string

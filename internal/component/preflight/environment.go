@@ -45,12 +45,14 @@ func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime
 			}
 			reports[h.Name] = []resource.Report{paths}
 		}
+
 		if reachable && c.IsNode(h) {
 			for _, server := range lists.AppendNew(f.DNS.Reachable(), upstreams(c)...) {
 				users[server] = append(users[server], h.Name)
 			}
 		}
 	}
+
 	queries := map[string][]string{}
 	for server, nodes := range users {
 		n := min(len(nodes), nodesPerNameServer)
@@ -59,6 +61,7 @@ func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime
 			queries[node] = append(queries[node], server)
 		}
 	}
+
 	for node, servers := range queries {
 		reports[node] = append(reports[node],
 			kernel.NameServersReport{Servers: servers, Name: localName, Limit: dnsTime})
@@ -87,6 +90,7 @@ func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
 		return []plan.Finding{plan.NewFinding(plan.SeverityWarning, host, condition.New(condition.NotChecked, "",
 			"could not check the paths that Pods need: "+why), "Check that path on the host")}
 	}
+
 	var paths kubenode.Paths
 	_ = found.Get(id, &paths) // an unreachable host has its own finding
 	for _, m := range paths.Missing {
@@ -99,6 +103,7 @@ func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
 		findings = append(findings, plan.NewFinding(plan.SeverityError, host,
 			condition.Newf(condition.PathMissing, m.Path, "%s %s, so new Pods cannot start", m.Path, state), remedy))
 	}
+
 	for _, r := range paths.Rooms {
 		if fault, remedy := Unwritable(r); fault.Failed() {
 			findings = append(findings, plan.NewFinding(plan.SeverityError, host, fault, remedy))
@@ -147,11 +152,13 @@ func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (fi
 			responded[r.Address] = responded[r.Address] || r.Why == ""
 		}
 	}
+
 	resolves := slices.ContainsFunc(upstreams(c), func(server string) bool { return responded[server] })
 	for _, server := range slices.Sorted(maps.Keys(silent)) {
 		if responded[server] {
 			continue
 		}
+
 		fault := silent[server]
 		severity := plan.SeverityWarning
 		source := "the hosts' resolver settings"
@@ -165,6 +172,7 @@ func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (fi
 				effect = ", so Pods cannot resolve external names"
 			}
 		}
+
 		fault = fault.Prefixed(fmt.Sprintf("name server %s does not respond to %s%s: ", server,
 			strings.Join(fault.Peers(), ", "), effect))
 		findings = append(findings, plan.NewFinding(severity, "", fault,

@@ -24,6 +24,7 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		if !IsNew(f) {
 			continue
 		}
+
 		for _, node := range c.PodFamilyAddresses(h) {
 			own := lists.Filter(f.Addresses, func(a netip.Addr) bool { return a.Is4() == node.Is4() })
 			// VXLAN listens on all addresses of the family, and not only on the node address.
@@ -36,6 +37,7 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 			}
 		}
 	}
+
 	if len(exposed) == 0 {
 		return nil
 	}
@@ -43,6 +45,7 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	if port != 0 {
 		ports = fmt.Sprintf("%d/udp", port)
 	}
+
 	f := plan.Finding{Warning: true, Reason: condition.PodNetworkPublic,
 		Message: "the Pod network will be open on public addresses: anyone who reaches " + ports + " on " +
 			words.Join(exposed, 3) + " may be able to send packets to Pods",

@@ -19,6 +19,7 @@ func extraArgs(c *cluster.Cluster) []plan.Finding {
 			problems = append(problems, plan.Finding{Message: o.Field + ".extraArgs." + said,
 				Remedy: "Remove it from the cluster file unless this is intended"})
 		}
+
 		for _, f := range staticpod.Files(o.Args) {
 			if !path.IsAbs(f.Path) {
 				problems = append(problems, plan.Finding{Blocks: true,

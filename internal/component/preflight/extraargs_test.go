@@ -22,6 +22,7 @@ etcd: {extraArgs: {feature-gates: InitialCorruptCheck=false}}
 		}
 		got = append(got, p.Message)
 	}
+
 	want := []string{
 		"etcd.extraArgs.feature-gates contains InitialCorruptCheck=false: an etcd member with corrupt data starts " +
 			"and serves that data",

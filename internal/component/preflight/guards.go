@@ -74,6 +74,7 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 	if !c.Adopted {
 		return nil
 	}
+
 	for _, h := range c.Hosts {
 		f, reachable := hosts[h.Name]
 		if f.Kubernetes.Formed ||
@@ -97,6 +98,7 @@ func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.F
 	if !c.Adopted || !joining {
 		return nil
 	}
+
 	joined := lists.Count(nodes, func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Joined })
 	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
 		mask := c.Network.NodeMask

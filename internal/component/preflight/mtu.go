@@ -25,6 +25,7 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		if mtu == 0 {
 			continue
 		}
+
 		fits := mtu - network.PodOverhead(c)
 		most = max(most, fits)
 		if least == 0 || fits < least {
@@ -35,6 +36,7 @@ func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 				Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
 		}
 	}
+
 	if c.Network.MTU > 0 {
 		most = c.Network.MTU
 	}

@@ -44,6 +44,7 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			nodeAddresses[a] = true
 		}
 	}
+
 	var list []plan.Finding
 	for i, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		prefix, _ := netip.ParsePrefix(cidr) // the cluster file was validated
@@ -61,6 +62,7 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 					"This is harmless if your network uses no address in the CIDR. Otherwise, renumber those machines"))
 			}
 		}
+
 		list = slices.Concat(list, groupOverlaps(conflicts), groupOverlaps(covered))
 	}
 	return list
@@ -73,12 +75,14 @@ func (r clusterRange) finding(host, relation string, items []overlap, remedy str
 		name = "Pod"
 		field = "podRanges"
 	}
+
 	var texts []string
 	var c condition.Condition
 	for _, o := range items {
 		texts = append(texts, o.text)
 		c = c.WithPeers(o.captures)
 	}
+
 	return plan.Finding{Reason: condition.NetworkOverlap, Host: host, Subject: r.String(), Peer: c.Peer,
 		Message: fmt.Sprintf("the %s CIDR %s %s %s", name, r.Prefix, relation,
 			strings.Join(words.Truncate(texts, maxOverlaps), ", ")),
@@ -93,6 +97,7 @@ func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f
 		if !n.Prefix.Overlaps(r.Prefix) {
 			continue
 		}
+
 		covers := n.Prefix.Bits() < r.Bits()
 		switch {
 		case !n.Route:

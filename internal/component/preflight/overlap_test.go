@@ -21,6 +21,7 @@ func TestOverlaps(t *testing.T) {
 		return facts.Host{Networks: []facts.Network{{Prefix: netip.MustParsePrefix(prefix), Link: "x", Route: true,
 			Gateway: via}}}
 	}
+
 	const pods, services = "the Pod CIDR 10.244.0.0/16 ", "the Service CIDR 10.96.0.0/16 "
 	const flannel, none, routed = v1alpha1.Flannel, v1alpha1.NoPlugin, v1alpha1.Routed
 	for _, c := range []struct {
@@ -59,6 +60,7 @@ func TestOverlaps(t *testing.T) {
 				t.Errorf("%+v is not a warning about w1", f)
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("with plugin %s and %v: got %q, want %q", c.plugin, c.host.Networks, got, c.want)
 		}

@@ -23,6 +23,7 @@ func pendingOn(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host)
 	if !hosts[h.Name].Kubernetes.Joined {
 		return nil
 	}
+
 	list := network.Pending(component.Context{Cluster: c, Hosts: hosts}, h)
 	state := hosts[h.Name].PodNetwork
 	limits := strings.TrimSpace(cluster.LimitDirectives(c.PreparationOf(h)))
@@ -62,6 +63,7 @@ func PendingSettings(c *cluster.Cluster, hosts map[string]facts.Host) (list []pl
 			s.count += p.Pods.Count
 		}
 	}
+
 	for _, s := range all {
 		list = append(list, s.finding())
 	}
@@ -112,6 +114,7 @@ func OverlappingNodes(n v1alpha1.Network, nodes []kubenode.NodeFound) (list []pl
 			owners[r] = append(owners[r], node.Name)
 		}
 	}
+
 	var outer netip.Prefix
 	for _, r := range slices.SortedFunc(maps.Keys(owners), netip.Prefix.Compare) {
 		for _, name := range owners[r] {

@@ -25,11 +25,13 @@ hosts:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	node := func(mtu, count int, pods string) facts.Host {
 		return facts.Host{Kubernetes: facts.Kubernetes{Joined: true}, PodNetwork: facts.PodNetwork{
 			Ranges: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")},
 			Pods:   []facts.PodGroup{{MTU: mtu, Count: count, Names: strings.Fields(pods)}}}}
 	}
+
 	c := &cluster.Cluster{Cluster: spec}
 	hosts := map[string]facts.Host{"cp1": node(1300, 1, "x"), "w1": node(1450, 1, "a"),
 		"w2": node(1450, 9, "b c d e f")}
@@ -40,6 +42,7 @@ hosts:
 			t.Errorf("not a warning: %+v", f)
 		}
 	}
+
 	for _, want := range []string{"on cp1, w1, w2: existing nodes keep their /24", "kubectl delete node",
 		"overlapping Pod CIDR", "kube-controller-manager",
 		"network.mtu needs new Pods on w1, w2: Pods keep the MTU 1450", "re-create a, b, c, d, e and 5 more"} {
@@ -47,11 +50,13 @@ hosts:
 			t.Errorf("%q is missing from:\n%s", want, text)
 		}
 	}
+
 	for _, h := range c.Hosts {
 		if got := NeedsReboot(c, hosts, h); got != (h.Name != "cp1") {
 			t.Errorf("%s needs a reboot: %t", h.Name, got)
 		}
 	}
+
 	const defaults = "LimitNOFILE=1024:1048576"
 	for i, state := range []facts.PodNetwork{
 		{Limits: defaults, Confines: new(false), Pods: []facts.PodGroup{{}}}, // only this one is up to date

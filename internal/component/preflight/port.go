@@ -54,12 +54,14 @@ func PortsInUse(c component.Context) []plan.Finding {
 		if len(has) == 0 {
 			continue
 		}
+
 		var who []string
 		for _, p := range ListenPorts(c, h) {
 			if process := has[p.String()]; process != "" {
 				who = append(who, p.String()+" by "+process)
 			}
 		}
+
 		if len(who) > 0 {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: PortsMessage + strings.Join(who, "; "), Remedy: PortsRemedy,

@@ -52,6 +52,7 @@ func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
 		for _, p := range preflight.ListenPorts(declared(model), *model.Host(c.host)) {
 			got = append(got, p.String())
 		}
+
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("%s has %q; want %q", c.host, got, c.want)
 		}

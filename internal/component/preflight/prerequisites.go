@@ -28,6 +28,7 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,
 			port)
 	}
+
 	var list []plan.Finding
 	if missing.Plugin {
 		list = append(list, plan.Finding{
@@ -38,6 +39,7 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 				mtuForPlugin(c, hosts) + api,
 		})
 	}
+
 	if missing.CloudController {
 		list = append(list, plan.Finding{
 			Reason: condition.NotInstalled,
@@ -76,6 +78,7 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 			all = append(all, mtu)
 		}
 	}
+
 	if len(all) == 0 {
 		return ""
 	}

@@ -43,6 +43,7 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	if request == nil {
 		return nil
 	}
+
 	var named, left []string
 	for _, h := range c.Hosts {
 		if _, listed := request.Hosts[h.Name]; !listed {
@@ -53,6 +54,7 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 			left = append(left, h.Name)
 		}
 	}
+
 	message := fmt.Sprintf("a reboot of %s is unfinished", words.Count(len(named), "host"))
 	if len(left) > 0 {
 		message += " (still to do: " + words.Join(left, 5) + ")"
@@ -63,6 +65,7 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 			Message: "a reboot is unfinished, and its hosts have left the cluster file",
 			Remedy:  "Run " + cancel}}
 	}
+
 	arguments := strings.Join(named, " ")
 	if request.Scope == facts.RebootAll || request.Scope == facts.RebootNeeded {
 		arguments = "--" + string(request.Scope)

@@ -20,6 +20,7 @@ func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubenod
 			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime
 		}
 	}
+
 	if len(report.Leaves) == 0 || !hosts[host].Kubernetes.API {
 		return report, ""
 	}

@@ -32,6 +32,7 @@ func steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		s.Needs = append(s.Needs, component.ApplicationReady(name))
 	}
+
 	s.Timeout = in.Cluster.Applications.ProviderWait()
 	if in.Running { // a new cluster is planned again once its API responds
 		s.Ensures = []resource.Probe{workload.Provided{API: in.API, Prerequisites: component.Provided(in.Cluster)}}
@@ -48,9 +49,11 @@ func ports(in component.Context, h v1alpha1.Host) (all []component.Port) {
 	for _, m := range in.Cluster.Manifests {
 		listed = append(listed, m.Ports...)
 	}
+
 	for _, c := range in.Cluster.Charts {
 		listed = append(listed, c.Ports...)
 	}
+
 	for _, text := range listed {
 		r, _ := v1alpha1.ParsePortRange(text) // the cluster file is valid
 		p := component.Port{Protocol: r.Protocol, Number: r.First, Open: true}

@@ -22,6 +22,7 @@ charts: [{name: b, chart: b, ports: [9962-9964/tcp, 80-80/tcp]}]
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := component.Context{Cluster: &cluster.Cluster{Cluster: spec}}
 	if got := ports(in, spec.Hosts[0]); fmt.Sprint(got) != "[8472/udp 9962-9964/tcp 80/tcp]" || !got[0].Open {
 		t.Errorf("got %#v on a node", got)

@@ -81,6 +81,7 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(r, h))}
 	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
 		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
+
 	// never purged, because the images are user data
 	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user}
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: []resource.ID{data.ID()},
@@ -88,6 +89,7 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 	for _, one := range read {
 		unit.RestartOn = append(unit.RestartOn, one.ID())
 	}
+
 	return slices.Concat([]resource.Resource{mount.Required{Dir: r.DataDir}, files.Directory{Path: configDir}, data,
 		certificate}, read,
 		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(r)), unit})
@@ -120,6 +122,7 @@ func settingsFile(in component.Context, h v1alpha1.Host) files.File {
 			s.Peers[peer.Name] = c.RegistryAt(peer)
 		}
 	}
+
 	if len(s.Peers) > 0 {
 		s.Sources = source.Allowed(c, in.Hosts, c.With(v1alpha1.RegistryRole))
 	}

@@ -81,6 +81,7 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 		if !answered {
 			steps = ifReachable(in, h.Name)
 		}
+
 		all[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
@@ -124,6 +125,7 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 	if err != nil {
 		return plan.Step{}, err
 	}
+
 	file := files.NewFile(renewal.SettingsPath, string(text)+"\n")
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
@@ -131,6 +133,7 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 	if !in.Urgent { // the step waits for the backup step, which must not delay an urgent rotation
 		s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have moved to the kubelet CA
 	}
+
 	for _, other := range from {
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {
@@ -140,6 +143,7 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 			}
 		}
 	}
+
 	s.Resources = append(append(s.Resources, file), timer(program.Path, in.Cluster.CertificateValidity())...)
 	if signs(in.Cluster, h) {
 		s.Resources = append(s.Resources, signer(program.Path, granted)...)

@@ -30,6 +30,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 		return e
 	}
 	s.Host = h.Name
+
 	// Go backward, so that the kubelet restarts last. Otherwise it would start Pods that are then stopped again.
 	for _, step := range slices.Backward(from) {
 		var leaves []resource.ID
@@ -42,6 +43,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 				restarts = true
 				s.Readers = append(s.Readers, encoded(resource.Encode(reader)))
 			}
+
 			if own, ok := r.(credential.Certificate); ok && !hasKeys(h) && own.Request.CommonName == h.Name {
 				if !slices.Contains(own.Request.DNSNames, registry.PeerName) {
 					s.Identities = append(s.Identities, own.Path)
@@ -51,6 +53,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 				}
 			}
 		}
+
 		// skip registries: they are only reloaded, and replication may lag for other reasons
 		for _, p := range step.Ensures {
 			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest && step.Group != cluster.RegistryHosts {
@@ -58,6 +61,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 			}
 		}
 	}
+
 	if hasKeys(h) {
 		s.Lock = lock(in.Cluster)
 		s.Grants = granted.grants
@@ -65,6 +69,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 		return s, failed
 	}
+
 	if own, restricted := granted.sources[h.Name]; restricted {
 		s.Sources = source.Addresses{h.Name: own}
 	}
@@ -101,6 +106,7 @@ func readerOf(r resource.Resource, leaves []resource.ID) resource.Resource {
 	if !ok {
 		return nil
 	}
+
 	other := func(id resource.ID) bool { return !slices.Contains(leaves, id) }
 	by := slices.DeleteFunc(slices.Clone(t.TriggeredBy()), other)
 	if len(by) == 0 {

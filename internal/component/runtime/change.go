@@ -43,6 +43,7 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		}
 		s.Resources = append(s.Resources, copied)
 	}
+
 	if selected := selectCollected(in, h); selected.forProvider {
 		s.Resources = append(s.Resources, collectedResource(in, h, selected))
 	}
@@ -51,6 +52,7 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		changed.Unmount = changed.Pods.Namespaces // Docker never unmounts the host's network namespace
 	}
 	s.Resources = append(s.Resources, changed)
+
 	// The probes test the new runtime, so they say nothing about the host's health before the change.
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
@@ -59,6 +61,7 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		s.Stops = stoppedWithPods(in, h)
 		return s
 	}
+
 	s.Restarts = stoppedWithPods(in, h)
 	s.Needs = append(append(s.Needs, transition.Settled(in, h)...), component.Images(h.Name),
 		component.APIServer(h.Name), component.Drained(h.Name))
@@ -102,6 +105,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy: "Keep runtime.name: " + from.Name +
 				" until the upgrade is complete, and change the runtime afterwards"}
 	}
+
 	if (from.Name == v1alpha1.CRIO && from.External()) || (to.Name == v1alpha1.CRIO && to.External()) {
 		return plan.Finding{Host: h.Name, Blocks: true,
 			Message: change + ", but Pods cannot be migrated to or from the host's own CRI-O",
@@ -114,6 +118,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Set runtime.root to a separate directory",
 			Message: fmt.Sprintf("%s, but the two runtimes cannot share the directory %s", change, from.Root)}
 	}
+
 	if copiesImages(from, to) && in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " will be lost"
 		if from.Docker.External {
@@ -123,6 +128,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Message: change + ", but Docker is not responding, so its images cannot be copied",
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
+
 	pods := "all Pods on the host restart without a drain"
 	images := "images that are not in the bundle are pulled again"
 	if transition.Drains(in, h) {
@@ -131,6 +137,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if copiesImages(from, to) {
 		images = "images are copied"
 	}
+
 	rest := fmt.Sprintf(
 		"Afterwards %s is removed with everything in %s, including containers and volumes that do not belong to Pods",
 		from.Name, from.Root)

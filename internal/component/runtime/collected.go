@@ -34,6 +34,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return nil, nil // earlier images are orphaned, which unpins them
 	}
+
 	unloadable := map[obstacle][]string{} // image names, by reason
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		selected := selectCollected(in, h)
@@ -42,12 +43,14 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 				unloadable[reason] = append(unloadable[reason], name)
 			}
 		}
+
 		if len(selected.images)+len(in.Hosts[h.Name].Kubernetes.CollectedImages) == 0 {
 			continue
 		}
 		if selected.forProvider && transition.ChangesRuntime(in, h) {
 			continue // changeStep loads the images
 		}
+
 		s := plan.Step{
 			StepID:      plan.StepID{Host: h.Name, Name: CollectedImages},
 			Application: CollectedImages,
@@ -55,6 +58,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 			Resources:   []resource.Resource{collectedResource(in, h, selected)},
 			Order:       plan.Order{Needs: []plan.Goal{component.Images(h.Name), component.RuntimeChanged(h.Name)}},
 		}
+
 		if selected.forProvider && in.Restored != nil {
 			s.Application = "" // a restore runs no steps of applications, but waits for the nodes to become Ready
 		} else {
@@ -84,6 +88,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 	if !s.known || !in.Cluster.IsNode(h) {
 		return s
 	}
+
 	s.unloadable = map[string]obstacle{}
 	own := namesOf(imagesOf(in, h))
 	b := in.BundleOf(h)
@@ -95,6 +100,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 		if part, found := b.ImageNamed(image.Name); found {
 			manifest = part.Digest
 		}
+
 		switch {
 		case manifest == "":
 			s.unloadable[image.Name] = obstacle{why: "the collection does not have them for " + b.Platform}
@@ -106,6 +112,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
 			s.users = append(s.users, image.Users...)
 		}
 	}
+
 	s.users = slices.Compact(slices.Sorted(slices.Values(s.users)))
 	providers := application.Providers(in.Cluster.Cluster)
 	s.forProvider = slices.ContainsFunc(s.users, func(entry string) bool { return providers[entry] })
@@ -137,6 +144,7 @@ func collectedResource(in component.Context, h v1alpha1.Host, s selection) (r co
 	if !s.known {
 		return r
 	}
+
 	r.Names = namesOf(s.images)
 	switch images := engineOf(in.Cluster.RuntimeOf(h)).images(in, h, s.images).(type) {
 	case containerd.Images:
@@ -156,6 +164,7 @@ func collectedFindings(c *application.Collected, unloadable map[obstacle][]strin
 	if c == nil {
 		return nil
 	}
+
 	again := fmt.Sprintf("Run \"%s\" on a connected machine", c.Command)
 	warn := func(message, remedy string) {
 		findings = append(findings, plan.Finding{Application: CollectedImages, Message: message, Remedy: remedy})
@@ -167,6 +176,7 @@ func collectedFindings(c *application.Collected, unloadable map[obstacle][]strin
 		warn("nodes may have to pull the images of "+words.List(c.Outdated, 5)+
 			", which changed after the images were collected", again)
 	}
+
 	byText := func(a, b obstacle) int { return cmp.Compare(a.why, b.why) }
 	for _, reason := range slices.SortedFunc(maps.Keys(unloadable), byText) {
 		remedy := again + ", with --platform for every platform of the nodes, unless these nodes do not run the images"
@@ -187,6 +197,7 @@ func AwaitCollectedImages(steps []plan.Step) {
 			}
 		}
 	}
+
 	for i, s := range steps {
 		if goal := component.ApplicationImages(s.Application); provided[goal] {
 			steps[i].Needs = append(slices.Clip(s.Needs), goal)

@@ -61,6 +61,7 @@ func TestCollectedSteps(t *testing.T) {
 					got += fmt.Sprintf("%s %s ", s.Host, r.Names)
 				}
 			}
+
 			if got != c.want ||
 				!strings.Contains(fmt.Sprint(findings), c.warning) ||
 				(c.warning == "" && findings != nil) {
@@ -69,6 +70,7 @@ func TestCollectedSteps(t *testing.T) {
 			if pinned := collectedNames(in, *in.Cluster.Host("w1")); len(pinned) != c.pinned {
 				t.Errorf("pinned: %q", pinned)
 			}
+
 			steps = append([]plan.Step{{Application: "web"}, {Application: "other"}, {}}, steps...)
 			AwaitCollectedImages(steps)
 			if slices.Contains(steps[0].Needs, component.ApplicationImages("web")) != (c.collected == all) ||

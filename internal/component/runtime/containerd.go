@@ -47,6 +47,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 				files.Directory{Path: "/run/nri", Mode: 0o700, Purge: true},
 				files.Directory{Path: "/etc/containerd"},
 			}
+
 			if rootMoves(in, h) {
 				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
@@ -57,6 +58,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 				list = append(list, file)
 				restart = append(restart, file.ID())
 			}
+
 			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart}
 			// The time of the directory shows that a drop-in was deleted.
 			inputs := systemd.InputsOf(service, append(resource.TrustStores(), systemd.ContainerdDropIns)...)
@@ -97,6 +99,7 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 	line(`imports = ["/etc/containerd/conf.d/*.toml"]`)
 	line("root = %s", quote(r.Root))
 	line("# It is for installing programs by containerd, below /opt.")
+
 	line(`disabled_plugins = ["io.containerd.internal.v1.opt"]`)
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.images")+".pinned_images")
 	line("sandbox = %s", quote(pause))
@@ -107,6 +110,7 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 		"# Every second, as containerd 2.4 has it, each container is asked twice what it uses; kubelets and " +
 			"metrics-server ask less often.")
 	line(`stats_collect_period = "10s"`)
+
 	if selinux {
 		line("enable_selinux = true")
 	}
@@ -114,12 +118,14 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 		line("# This machine may not let processes be spared when memory runs out.")
 		line("restrict_oom_score_adj = true")
 	}
+
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.runtime")+".containerd.runtimes.runc.options")
 	line("BinaryName = %s", quote(bundle.ProgramPath("runc")))
 	line("SystemdCgroup = true")
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.runtime")+".cni")
 	line(`bin_dirs = ["/opt/cni/bin"]`)
 	line(`conf_dir = "/etc/cni/net.d"`)
+
 	// Setting these in the CRI plugin would make containerd fall back to the legacy pull path.
 	line("\n[plugins.%s]", quote("io.containerd.transfer.v1.local"))
 	line("max_concurrent_downloads = %d", r.MaxConcurrentDownloads)
@@ -134,6 +140,7 @@ func containerdService(in component.Context, h v1alpha1.Host, f facts.Host) stri
 	if !f.RaisePriority {
 		spared = "" // systemd would fail to start the unit
 	}
+
 	return `# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=containerd container runtime

@@ -43,6 +43,7 @@ func crioEngine(r v1alpha1.Runtime) engine {
 			return crio.Images{Images: images, Root: r.Root, Importer: bundle.ProgramPath("crio-import")}
 		},
 	}
+
 	if r.External() {
 		return onExternalCRIO(e)
 	}
@@ -61,6 +62,7 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 		list = append(list, wrapper)
 		runc = wrapper.Path
 	}
+
 	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
 		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))+
 			crioHandlers(in.Cluster.RuntimeOf(h).Handlers)),
@@ -69,12 +71,14 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 		file.Path = crioProxyPath
 		atStart = append(atStart, file)
 	}
+
 	unit := systemd.Unit{Name: crioUnit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{files.Program{Name: "crio"}.ID()}}
 	for _, file := range atStart {
 		list = append(list, file)
 		unit.RestartOn = append(unit.RestartOn, file.ID())
 	}
+
 	pinned := append(namesOf(imagesOf(in, h)), collectedNames(in, h)...)
 	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(pinned)} {
 		list = append(list, file)
@@ -97,9 +101,11 @@ func crioDirectories(root string) []resource.Resource {
 	for _, dir := range []string{"/run/nri", "/var/log/crio", "/var/lib/containers/cache", "/var/cache/containers"} {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700, Purge: true})
 	}
+
 	for _, dir := range append(crioNamespaces(), "/run/crio") {
 		list = append(list, files.Directory{Path: dir, Purge: true})
 	}
+
 	for _, dir := range []string{"/etc/crio", "/etc/crio/crio.conf.d", "/etc/crio/policies",
 		"/usr/share/containers/oci/hooks.d"} {
 		list = append(list, files.Directory{Path: dir})

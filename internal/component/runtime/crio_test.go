@@ -95,6 +95,7 @@ func TestCRIORunc(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		got, err := exec.Command("sh", filepath.Join(dir, "wrapper"), "create", "--bundle", dir).CombinedOutput()
 		if err != nil || string(got) != cmp.Or(want, asked) {
 			t.Errorf("%s became %s: %v", asked, got, err)

@@ -96,6 +96,7 @@ func crioService(in component.Context, h v1alpha1.Host, f facts.Host) string {
 	if f.RaisePriority { // otherwise systemd would fail to start the unit
 		settings += "OOMScoreAdjust=-999\n"
 	}
+
 	return crioHeader + `[Unit]
 Description=CRI-O container runtime
 Documentation=https://cri-o.io

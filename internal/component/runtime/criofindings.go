@@ -34,6 +34,7 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 			Message: "runtime.root " + r.Root + " contains podman's storage, which a reset would delete",
 			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}
+
 	for _, p := range in.BundleOf(h).Parts {
 		minor := semver.MajorMinor(p.Version)
 		kubernetes := semver.MajorMinor(in.Bundle.Kubernetes)
@@ -43,10 +44,12 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 				Remedy: "Use containerd if you need a supported combination"})
 		}
 	}
+
 	if r.MaxConcurrentDownloads != 3 { // 3 is the default, so the user did not set it
 		list = append(list, plan.Finding{Host: h.Name, Remedy: "Remove the setting, unless other hosts need it",
 			Message: "runtime.maxConcurrentDownloads has no effect on CRI-O, which downloads 6 layers at once"})
 	}
+
 	for _, registry := range in.Cluster.Registries {
 		_, unusable := crioMirrors(registry)
 		for _, m := range unusable {

@@ -51,6 +51,7 @@ func crioRegistries(c *cluster.Cluster) files.File {
 	for _, r := range c.Registries {
 		insecure[r.Host] = r.Insecure
 	}
+
 	var b strings.Builder
 	b.WriteString(crioHeader + `unqualified-search-registries = ["docker.io"]` + "\n")
 	for _, r := range c.Registries {
@@ -95,6 +96,7 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 		for _, m := range mirrors {
 			hosts[m.host] = true
 		}
+
 		for host := range hosts {
 			dir := crioCAsDir + "/" + host
 			if len(r.CAs) > 0 {
@@ -105,6 +107,7 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 			}
 		}
 	}
+
 	list := []resource.Resource{files.Directory{Path: crioCAsDir}}
 	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
 		list = append(append(list, files.Directory{Path: dir}), byDir[dir]...)

@@ -53,6 +53,7 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 				Root: cmp.Or(in.Hosts[h.Name].Docker.Root, r.Root)}
 		},
 	}
+
 	if !r.Docker.External { // in /usr/local/bin these would shadow an external Docker's binaries
 		e.programs = append(e.programs, "runc", "containerd-shim-runc-v2", "containerd")
 		e.ensures = append(e.ensures, systemd.UnitActive{Name: facts.DockerContainerdUnit})
@@ -72,6 +73,7 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 		Tasks:      criDockerdRoot + "/sandbox",
 		Namespaces: criDockerdRoot + "/", // matches nothing: Pod namespaces share a directory with the user's
 	}
+
 	if !r.Docker.External {
 		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
 		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " stop $id; done"
@@ -92,6 +94,7 @@ func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []
 	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
 		list = append(list, file)
 	}
+
 	return append(list, dockerService(in, h, known.Unit, `Description=CRI for Docker
 Wants=`+facts.DockerUnit+`
 After=`+facts.DockerUnit+`
@@ -111,6 +114,7 @@ func dockerService(in component.Context, h v1alpha1.Host, name, head string, rea
 	if in.Hosts[h.Name].RaisePriority { // otherwise systemd would fail to start the unit
 		head += "OOMScoreAdjust=-999\n"
 	}
+
 	unit := files.NewFile(facts.UnitDir+"/"+name, dockerHeader+"[Unit]\n"+head+`Type=notify
 Delegate=yes
 KillMode=process
@@ -126,6 +130,7 @@ WantedBy=multi-user.target
 	for _, file := range component.DropIns(in.Cluster, h, name) {
 		reads = append(reads, file.ID())
 	}
+
 	service := systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: reads}
 	return []resource.Resource{unit, service, systemd.InputsOf(service)}
 }

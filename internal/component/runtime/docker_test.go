@@ -24,6 +24,7 @@ func TestDockerSteps(t *testing.T) {
 		b.Parts = append(b.Parts,
 			bundle.Part{Kind: bundle.Image, Name: "kubewright.dev/host-" + name + ":1", Digest: hash("f").String()})
 	}
+
 	returned := fitDocker()
 	returned.ContainerdRoot = "/srv/containerd"
 	returned.ContainerdBundled = true

@@ -38,6 +38,7 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		files.Directory{Path: dockerState, Mode: 0o700, Purge: true},
 		files.Directory{Path: "/etc/docker"}, config,
 	}
+
 	if !f.RaisePriority {
 		list = append(list, dockerRunc())
 	}
@@ -49,6 +50,7 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		list = append(list, files.Directory{Path: dir},
 			files.NewFile(dir+"/kubewright.conf", dockerHeader+"[Scope]\nDelegate=blkio cpuacct devices\n"))
 	}
+
 	reads := []resource.ID{home.ID(), config.ID()}
 	proxy := ""
 	for _, file := range proxyFiles(in.Cluster, h) {
@@ -57,6 +59,7 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		reads = append(reads, file.ID())
 		proxy = "EnvironmentFile=" + file.Path + "\n"
 	}
+
 	return slices.Concat(list, dockerCAs(in.Cluster), dockerContainerd(in, h, r),
 		dockerService(in, h, facts.DockerUnit, `Description=Docker
 Wants=`+facts.DockerContainerdUnit+`
@@ -78,6 +81,7 @@ func dockerConfig(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f fac
 			insecure = append(insecure, registry.Host)
 		}
 	}
+
 	config := map[string]any{
 		"data-root": r.Root, "containerd": dockerContainerdSocket, "live-restore": true,
 		"storage-driver":   "overlay2", // no fallback to vfs, which copies the image for each container
@@ -88,6 +92,7 @@ func dockerConfig(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f fac
 		// Pods use CNI. Docker's own networking would claim a CIDR and may set the FORWARD policy to DROP.
 		"bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false, "ip-masq": false,
 	}
+
 	if !f.RaisePriority {
 		config["default-runtime"] = "restricted"
 		config["runtimes"] = map[string]any{"restricted": map[string]string{"path": dockerRuncPath}}
@@ -137,6 +142,7 @@ address = "`+dockerContainerdSocket+`.ttrpc"
 [plugins."io.containerd.shim.v1.manager"]
 socket_dir = "`+dockerState+`/containerd/s"
 `)
+
 	return append([]resource.Resource{config},
 		dockerService(in, h, facts.DockerContainerdUnit, `Description=containerd for Docker
 After=local-fs.target dbus.service

@@ -32,12 +32,14 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	} else {
 		list = append(bundledDockerConflicts(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
+
 	if f.Kubernetes.Runtime != v1alpha1.Docker { // warn only before the host first uses Docker
 		list = append(list, plan.Finding{Message: "cri-dockerd implements the CRI of Kubernetes 1.30, so Pods " +
 			"cannot use user namespaces or image volumes. Docker cannot pin images: when the disk fills up, the " +
 			"kubelet removes any unused image, including your own, and apply reloads those from the bundle",
 			Remedy: "Use containerd on hosts where these limits matter"})
 	}
+
 	for i := range list {
 		list[i].Host = h.Name
 	}
@@ -75,6 +77,7 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 			}
 		}
 	}
+
 	if len(ignored) > 0 {
 		list = append(list, plan.Finding{Message: "Docker ignores mirrors for " +
 			strings.Join(slices.Compact(ignored), ", ") + ": it supports only docker.io mirrors without a /v2/ path",
@@ -93,6 +96,7 @@ func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
 	if !check.responds(d.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO, d.External, d.Unreachable) {
 		return check.findings
 	}
+
 	if semver.Compare("v"+d.API, "v"+oldestDockerAPI) < 0 || semver.Compare("v"+d.OldestAPI, "v"+newestDockerAPI) > 0 {
 		check.unfit(fmt.Sprintf(
 			"the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
@@ -100,6 +104,7 @@ func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
 			oldestDockerAPI, newestDockerAPI),
 			"Install a Docker release that supports one of these versions (Docker 23 or later)")
 	}
+
 	check.cgroupDriver(d.CgroupDriver, set(`"exec-opts": ["native.cgroupdriver=systemd"]`))
 	for _, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		p, _ := netip.ParsePrefix(cidr) // the cluster file was validated
@@ -109,6 +114,7 @@ func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
 					facts.DockerConfig)
 		}
 	}
+
 	if d.LogDriver != "json-file" {
 		check.note("the host's Docker uses the log driver "+d.LogDriver+", so \"kubectl logs\" does not work",
 			set(`"log-driver": "json-file"`))

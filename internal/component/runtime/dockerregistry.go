@@ -53,6 +53,7 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 				hosts = append(hosts, host)
 			}
 		}
+
 		for _, host := range hosts {
 			dir := dockerCAsDir + "/" + host
 			if file := dockerCAsPath(r.Host, host); len(r.CAs) > 0 {
@@ -65,6 +66,7 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 			}
 		}
 	}
+
 	var list []resource.Resource
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
 		list = append(list, byPath[path])
@@ -87,6 +89,7 @@ func kubeletLogins(c *cluster.Cluster) []resource.Resource {
 		}
 		logins[host] = map[string]string{"username": r.Credentials.Username, "password": r.Password}
 	}
+
 	if len(logins) == 0 {
 		return nil
 	}

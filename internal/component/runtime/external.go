@@ -83,11 +83,13 @@ func ignoredSettings(c *cluster.Cluster, h v1alpha1.Host, root string) []plan.Fi
 	for _, name := range []string{"containerLogMaxSize", "containerLogMaxFiles"} {
 		ignored["kubelet.config."+name] = r.Name == v1alpha1.Docker && c.KubeletOf(h).Config[name] != nil
 	}
+
 	for _, registry := range c.Registries {
 		ignored["mirrors for "+registry.Host] = len(registry.Mirrors) > 0
 		ignored["the CA for "+registry.Host] = len(registry.CAs) > 0 || registry.HostCAs != ""
 		ignored["insecure for "+registry.Host] = registry.Insecure
 	}
+
 	maps.DeleteFunc(ignored, func(_ string, set bool) bool { return !set })
 	if len(ignored) == 0 {
 		return nil

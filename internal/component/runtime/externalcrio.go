@@ -26,6 +26,7 @@ func onExternalCRIO(e engine) engine {
 		own := in.Hosts[h.Name].CRIO
 		return crio.Images{Images: images, Root: own.Root, RunRoot: own.RunRoot, Importer: crio.Skopeo}
 	}
+
 	// podman shares the storage and the state of crun or runc, so Pods are counted by their UTS namespaces. Containers
 	// stop first, because CRI-O leaves them running if the network teardown fails.
 	e.pods.Tasks = "/run/utsns"
@@ -48,6 +49,7 @@ func externalCRIOFindings(in component.Context, h v1alpha1.Host) []plan.Finding 
 		check.unfit("the host lacks skopeo, which loads the bundle's images into its CRI-O",
 			"Install the package skopeo")
 	}
+
 	if check.responds(own.Bundled, own.External, own.Unreachable) {
 		check.cgroupDriver(own.CgroupDriver, set(`cgroup_manager = "systemd"`))
 		if own.StorageDriver != "overlay" || own.ImageStore != "" {
@@ -63,6 +65,7 @@ func externalCRIOFindings(in component.Context, h v1alpha1.Host) []plan.Finding 
 				set("pause_image = "+quote(pause.Name)))
 		}
 	}
+
 	list := append(check.findings, ignoredSettings(in.Cluster, h, own.Root)...)
 	for i := range list {
 		list[i].Host = h.Name

@@ -91,6 +91,7 @@ func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		classes = append(classes, class...)
 	}
+
 	if len(classes) == 0 {
 		return nil, nil
 	}

@@ -23,6 +23,7 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.P
 		// The binaries share blobs with image layers, so this order transfers them only once.
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
+
 	// With standalone control planes, the first rollouts would time out while slow workers are prepared.
 	if in.Hosts[h.Name].Kubernetes.Joined ||
 		(!in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h)) {

@@ -29,6 +29,7 @@ func registries(c *cluster.Cluster) []resource.Resource {
 	for _, r := range c.Registries {
 		byHost[r.Host] = r
 	}
+
 	for _, r := range c.Registries {
 		list = append(list, files.Directory{Path: registryDir(r)})
 		if len(r.CAs) > 0 {
@@ -62,6 +63,7 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 		line("\n[%s.header]", table)
 		line("Authorization = %s", quote(basic(of)))
 	}
+
 	line("# Kubewright wrote this, and writes it again when it is changed here: change registries in the cluster file.")
 	trust(line, []cluster.Registry{r}, r.Insecure)
 	seen := map[string]bool{}
@@ -70,6 +72,7 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 		if err != nil || seen[m] {
 			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
+
 		seen[m] = true
 		own, known := byHost[u.Host]
 		settings := func() {
@@ -85,10 +88,12 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 				trust(line, of, own.Insecure)
 			}
 		}
+
 		withLogin(m, own, settings)
 		line("\n[host.%s]", quote(m))
 		settings()
 	}
+
 	address, unverified := serverOf(r.Host)
 	if seen[address] {
 		address += "#server" // the registry is also listed as its own mirror
@@ -123,6 +128,7 @@ func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 			paths = append(paths, quote(r.HostCAs))
 		}
 	}
+
 	if len(paths) > 0 {
 		line("ca = [%s]", strings.Join(paths, ", "))
 	}

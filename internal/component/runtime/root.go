@@ -28,6 +28,7 @@ func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	if component.HasAPIServer(f) {
 		goals = append(goals, component.APIServer(h.Name))
 	}
+
 	if f.Kubernetes.Manifests[facts.MainEtcd+".yaml"] != "" {
 		goals = append(goals, component.Member(in.Cluster.MainEtcd(), h.Name))
 	}

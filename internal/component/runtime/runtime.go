@@ -66,12 +66,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if lacking := Lacking(in.Cluster, in.Bundle); lacking != nil {
 		return nil, lacking
 	}
+
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
 		if _, answered := in.Hosts[h.Name]; !answered || !needed(h) {
 			continue
 		}
+
 		e := engineOf(in.Cluster.RuntimeOf(h))
 		if keepsContainerd(in, h) {
 			e = onContainerd(e, in, h)
@@ -80,10 +82,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if len(lacking) > 0 {
 			return nil, lacking
 		}
+
 		problems = append(problems, handlerFindings(in, h)...)
 		if e.findings != nil {
 			problems = append(problems, e.findings(in, h)...)
 		}
+
 		s := plan.Step{
 			StepID:     plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)},
@@ -92,6 +96,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Health: plan.Health{Ensures: e.ensures},
 			Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
+
 		if transition.ChangesRuntime(in, h) {
 			s = changeStep(in, h, s)
 			problems = append(problems, changeFinding(in, h))
@@ -99,10 +104,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Restarts = stoppedWithPods(in, h)
 			problems = append(problems, moveFinding(in, h))
 		}
+
 		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged && !transition.ChangesRuntime(in, h) {
 			s = rebuildStep(in, h, s, len(programs))
 			problems = append(problems, f)
 		}
+
 		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
 		// how a reset must stop its Pods.
 		s.Resources = append(s.Resources, podNetwork(in, h), e.pods, crictlConfig(in.Runtime(h)))
@@ -131,6 +138,7 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 					what),
 				Remedy: component.Recreate(in.Bundle)})
 	}
+
 	for _, name := range e.programs {
 		p, found := component.Program(b, name)
 		if !found {
@@ -140,6 +148,7 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 		p.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
 		programs = append(append(programs, component.Members(b, name)...), p)
 	}
+
 	image, found := b.Image("pause")
 	if !found {
 		lacks("pause image")

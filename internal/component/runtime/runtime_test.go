@@ -60,6 +60,7 @@ func testBundle() *bundle.Bundle {
 		}
 		b.Parts = append(b.Parts, p)
 	}
+
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: "cni",
 		Blobs: []bundle.Blob{{Digest: hash("b"), Size: 2000, MediaType: bundle.ProgramLayer, Title: "cni",
 			Commands: []string{"bridge", "host-local"}}}})
@@ -70,6 +71,7 @@ func testBundle() *bundle.Bundle {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + n,
 			Digest: hash("c").String()})
 	}
+
 	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/e2e-test-images/agnhost:2.66.1",
 		Digest: hash("d").String(), Test: true})
 	return b
@@ -149,6 +151,7 @@ func TestPasswordsAreSecret(t *testing.T) {
 			secret = append(secret, f.Path)
 		}
 	}
+
 	want := []string{"/etc/containerd/certs.d/docker.io/hosts.toml",
 		"/etc/containerd/certs.d/harbor.example/hosts.toml",
 		// This file has no password now, but its old content may have had one.
@@ -175,6 +178,7 @@ func TestBundlesAreKnown(t *testing.T) {
 	if err != nil || len(components) == 0 {
 		t.Fatal(err, len(components))
 	}
+
 	place := regexp.MustCompile(`(?m)path: ([^,\s]+)`)
 	name := regexp.MustCompile(`name: ([^,\s]+), package`)
 	placed := 0
@@ -186,6 +190,7 @@ func TestBundlesAreKnown(t *testing.T) {
 		if strings.Contains(string(content), "\ntest: true\n") {
 			continue
 		}
+
 		for line := range strings.Lines(string(content)) {
 			n := name.FindStringSubmatch(line)
 			p := place.FindStringSubmatch(line)
@@ -196,6 +201,7 @@ func TestBundlesAreKnown(t *testing.T) {
 				}
 			}
 		}
+
 		if strings.Contains(c, "/cni/") {
 			placed++
 			if !strings.Contains(string(content), "path: "+bundle.ProgramPath("cni")[1:]+"\n") {
@@ -203,6 +209,7 @@ func TestBundlesAreKnown(t *testing.T) {
 			}
 		}
 	}
+
 	if placed != len(containerdEngine(v1alpha1.Runtime{}).programs) {
 		t.Errorf("found the paths of %d of %d binaries", placed, len(containerdEngine(v1alpha1.Runtime{}).programs))
 	}
@@ -213,12 +220,14 @@ func TestBundlesHaveThePackages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": {AppArmor: true}}}
 	for _, name := range packages(in, *in.Cluster.Host("cp1")) {
 		if !regexp.MustCompile(`(?m)^- ` + regexp.QuoteMeta(name) + `\b`).Match(collected) {
 			t.Errorf("distro/debian-12.yaml does not list %s", name)
 		}
 	}
+
 	if !slices.Contains(packages(in, *in.Cluster.Host("cp1")), "apparmor") {
 		t.Errorf("a host with AppArmor gets %q", packages(in, *in.Cluster.Host("cp1")))
 	}
@@ -243,6 +252,7 @@ func TestBundlesThatLackSomething(t *testing.T) {
 		}
 		got = append(got, p.Message)
 	}
+
 	want := []string{"the bundle for Kubernetes v1.37.1 does not contain the binary runc",
 		"the bundle for Kubernetes v1.37.1 does not contain the pause image"}
 	if len(steps) > 0 || !reflect.DeepEqual(got, want) {

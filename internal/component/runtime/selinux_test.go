@@ -24,6 +24,7 @@ func TestSELinux(t *testing.T) {
 		}) {
 			t.Errorf("%s: no configuration file turns SELinux on", name)
 		}
+
 		position := func(of resource.Resource) int {
 			return slices.IndexFunc(list, func(r resource.Resource) bool { return r.ID().Kind == of.ID().Kind })
 		}

@@ -37,6 +37,7 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 	if store.Damage == "" {
 		return plan.Finding{}, false
 	}
+
 	finding := plan.Finding{Host: h.Name, Message: corruptStore(f)}
 	finding.Remedy = manualRebuild(c, h, f)
 	if finding.Remedy != "" {
@@ -44,6 +45,7 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 		finding.Blocks = f.Kubernetes.Runtime == v1alpha1.Containerd
 		return finding, true
 	}
+
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
 	finding.Warning = store.OnlyBundle
@@ -62,6 +64,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 	if store.Damage == "" {
 		return plan.Finding{}, false
 	}
+
 	finding := plan.Finding{Severity: plan.SeverityError, Reason: condition.CorruptStore, Host: h.Name,
 		Message: corruptStore(f), Remedy: manualRebuild(c, h, f)}
 	const effect = " to set the store aside and reload the bundle's images. All Pods on the host restart"
@@ -90,6 +93,7 @@ func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
 		return "Containers in containerd namespace " + strings.Join(k.Store.Sharing, ", ") + " also run from it, and " +
 			"Kubewright does not stop them. Reboot the host first"
 	}
+
 	dir := c.RuntimeOf(h).Root
 	if r := c.RuntimeOf(h); r.External() {
 		dir = titleOf(r.Name) + "'s data directory"

@@ -20,6 +20,7 @@ func TestCorruptStore(t *testing.T) {
 	f.Kubernetes.Runtime = "containerd"
 	f.Kubernetes.RuntimeRoot = c.Cluster.Runtime.Root
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
+
 	member := plan.Step{
 		Disruption: plan.Disruption{Group: cluster.ControlPlanes, Outages: []plan.Outage{{Service: "etcd"}}},
 		Order:      plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}}}
@@ -39,6 +40,7 @@ func TestCorruptStore(t *testing.T) {
 		if len(findings) != 1 || findings[0].Blocks != want.blocks || findings[0].Override().Blocks != want.forced {
 			t.Errorf("%+v: the findings are %v", want.store, findings)
 		}
+
 		s := plan.Wire(append(steps, member))[0]
 		if len(s.AllOutages()) != 1 || !slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
 			rebuilt, ok := r.(containerd.StoreRebuilt)
@@ -50,6 +52,7 @@ func TestCorruptStore(t *testing.T) {
 			t.Errorf("%+v: status suggests %q", want.store, got.Remedy)
 		}
 	}
+
 	f.Kubernetes.Runtime = "cri-o"
 	if got, corrupt := StoreHealth(c, c.Hosts[0], f); !corrupt || strings.Contains(got.Remedy, "apply") {
 		t.Errorf("for CRI-O, status suggests %q", got.Remedy)

@@ -27,6 +27,7 @@ func Problems(in Input) []plan.Finding {
 	if ours {
 		list = append(list, ourProblem)
 	}
+
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
@@ -35,6 +36,7 @@ func Problems(in Input) []plan.Finding {
 		skew := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
 		wrong := skewed(f) && !ours
 		t := in.Cluster.TimeSync
+
 		follows := in.runs(f)
 		if follows && !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
@@ -43,6 +45,7 @@ func Problems(in Input) []plan.Finding {
 					", which adds chrony for all hosts, or set timeSync.mode: leave"})
 			continue
 		}
+
 		switch {
 		case wrong && follows && len(t.Servers) > 0:
 			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name,
@@ -116,6 +119,7 @@ func workstationSkewed(in Input) (bool, plan.Finding) {
 		if !skewed(f) {
 			return false, plan.Finding{}
 		}
+
 		if n == 0 {
 			first = f.ClockOffset
 			last = f.ClockOffset
@@ -125,6 +129,7 @@ func workstationSkewed(in Input) (bool, plan.Finding) {
 		slack = max(slack, f.ClockError)
 		n++
 	}
+
 	if n < 2 || last-first-slack > maxOffset {
 		return false, plan.Finding{}
 	}

@@ -38,10 +38,12 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			serverSteps = append(serverSteps, plan.StepID{Host: s.Name, Name: Step})
 		}
 	}
+
 	serves := map[string]bool{}
 	for _, s := range servers {
 		serves[s.Name] = true
 	}
+
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
@@ -56,6 +58,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			Health:     plan.Health{Ensures: []resource.Probe{d.syncProbe(serves[h.Name])}},
 			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
+
 		if !serves[h.Name] && len(serverSteps) > 0 {
 			s.Requires = []plan.Prerequisite{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}
 		}
@@ -105,12 +108,14 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 			line("server %s iburst", s)
 		}
 	}
+
 	for _, s := range servers {
 		if s.Name != h.Name {
 			// Time servers also poll each other, so that they agree when no external server is reachable.
 			line("server %s iburst", address(s))
 		}
 	}
+
 	if serves {
 		line(
 			"# Hosts may ask it. When nobody outside answers, one of the hosts that serve time is right, and the " +
@@ -118,6 +123,7 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 		line("allow")
 		line("local stratum 10 orphan")
 	}
+
 	line(
 		"# A clock that is off by more than a second is set at any time: virtual machines that were stopped have to " +
 			"be right soon after.")

@@ -85,6 +85,7 @@ func TestSteps(t *testing.T) {
 				t.Error(err)
 			}
 			plantest.Golden(t, c.name, steps, problems)
+
 			for _, h := range model.Hosts {
 				runs := false
 				for _, s := range steps {
@@ -177,6 +178,7 @@ func TestClocks(t *testing.T) {
 			other.ClockOffset = c.others
 			w1 := other
 			w1.ClockOffset += c.w1
+
 			in := Input{Context: component.Context{Cluster: model,
 				Hosts: fleet(model, map[string]facts.Host{"cp1": c.cp1, "cp": other, "w1": w1, "w": other})}}
 			if c.lacks {
@@ -189,12 +191,14 @@ func TestClocks(t *testing.T) {
 					of = append(of, p)
 				}
 			}
+
 			reason := condition.ClockSkew
 			if c.lacks {
 				reason = "" // the finding is about packages
 			} else if c.right {
 				reason = condition.NoTimeSync
 			}
+
 			switch {
 			case c.says == "" && len(of) > 0:
 				t.Errorf("got findings %v; want none", of)

@@ -32,12 +32,14 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 			findings = append(findings, w.missingPatches(b)...)
 		}
 	}
+
 	for i := range findings {
 		f := &findings[i]
 		f.Reason = condition.VersionMismatch
 		f.Blocks = !w.Restoring
 		f.Warning = w.Restoring
 	}
+
 	blocked := slices.ContainsFunc(slices.Concat(problems, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
 	if len(downgrades) > 0 && !blocked {
@@ -111,11 +113,13 @@ func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string
 		// Stage reports changes of Kubernetes.
 		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))
 	})
+
 	// The record also covers unreachable hosts, but earlier releases keep none.
 	newest := maps.Collect(maps.All(recorded))
 	if runs, _ := w.newestEtcd(); semver.Compare(runs, newest["etcd"]) > 0 && !w.Cluster.Etcd.External.Wanted() {
 		newest["etcd"] = runs
 	}
+
 	var downgrades []string
 	for _, name := range target.Names() {
 		if isOlder(target[name], newest[name]) {

@@ -34,9 +34,11 @@ func (v Preview) Reports() map[string][]resource.Report {
 			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
 		}
 	}
+
 	if !slices.ContainsFunc(v.Servers(), func(s Server) bool { return s.EffectiveMinor < Minor(v.To) }) {
 		return all
 	}
+
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if !v.Hosts[h.Name].Kubernetes.API {
 			continue

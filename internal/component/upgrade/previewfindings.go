@@ -36,6 +36,7 @@ func (v Preview) Findings() []plan.Finding {
 			list = append(list, v.previewFailed(h.Name, why, reports[h.Name]...))
 			continue
 		}
+
 		var (
 			rooms      []measure.Room
 			apis       []kubeapi.EndingAPI
@@ -48,15 +49,18 @@ func (v Preview) Findings() []plan.Finding {
 			drain.Report{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
 			drain.EvictionsReport{}.ID().Kind: &obstacles,
 		}
+
 		for _, r := range reports[h.Name] {
 			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
 				list = append(list, v.previewFailed(h.Name, why, r))
 			}
 		}
+
 		for _, a := range apis {
 			a.By = slices.Compact(slices.Sorted(slices.Values(append(a.By, ending[a.Name].By...))))
 			ending[a.Name] = a
 		}
+
 		for _, why := range hindrances {
 			list = append(list, plan.Finding{Warning: true, Message: why})
 		}
@@ -120,6 +124,7 @@ func (v Preview) imageSize(f facts.Host) (size int64) {
 		if i < 0 {
 			continue
 		}
+
 		for _, p := range v.Bundles[i].Parts {
 			for _, blob := range p.Blobs {
 				if p.Kind == bundle.Image && !has[blob.Digest.Hex] {
@@ -139,6 +144,7 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		why, remedy, kubelet string
 		blocks               bool
 	}
+
 	var order []group
 	names := map[group][]string{}
 	for _, n := range nodes {
@@ -146,6 +152,7 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 			Minor(v.To)-Minor(n.Kubelet) <= MaxKubeletSkew {
 			continue
 		}
+
 		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet, false}
 		if v.Cluster.Host(n.Name) != nil {
 			g.why = "is unreachable"
@@ -160,6 +167,7 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		}
 		names[g] = append(names[g], n.Name)
 	}
+
 	var list []plan.Finding
 	for _, g := range order {
 		message := fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+

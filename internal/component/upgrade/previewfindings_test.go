@@ -29,6 +29,7 @@ func TestPreview(t *testing.T) {
 					{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 			}}})
 	}
+
 	disk := kernel.RoomReport{}.ID()
 	nodes := kubenode.NodesReport{}.ID()
 	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }
@@ -71,6 +72,7 @@ func TestPreview(t *testing.T) {
 			}
 			v.Found[host] = found
 		}
+
 		got := v.Findings()
 		if (c.says == "" && len(got) > 0) ||
 			(c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says))) {

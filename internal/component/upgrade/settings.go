@@ -36,9 +36,11 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 				registry.Lacking(c.Cluster, s), addons.Lacking(c.Cluster, s))
 		}
 	}
+
 	for _, b := range others {
 		list = append(list, settings(c, withSettings(c, bundle.NewSet(b, w.Bundles...)))...)
 	}
+
 	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
 	// it.
 	if c.NextBundle != nil {
@@ -77,6 +79,7 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 		}
 		s.flags(of, o.Program, o.Field+".extraArgs", o.Args)
 	}
+
 	if s.emulated {
 		s.alphaAPIs(f.APIServer.ExtraArgs["runtime-config"])
 	}
@@ -88,6 +91,7 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 			s.config("kubelet", prefix+"kubelet.config", "KubeletConfiguration", p.Kubelet.Config)
 		}
 	}
+
 	if !f.KubeProxy.Disabled {
 		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)
 	}
@@ -128,6 +132,7 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		}
 		return
 	}
+
 	who := program + " " + version
 	emulates := s.emulated && of == "kubernetes" && program != "kubelet"
 	for _, name := range slices.Sorted(maps.Keys(args)) {
@@ -144,9 +149,11 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		case flag.Deprecated != "":
 			s.warn(at, "--%s of %s is deprecated and may be removed in a later version: %s", name, who, flag.Deprecated)
 		}
+
 		if name != "feature-gates" {
 			continue
 		}
+
 		for gate := range strings.SplitSeq(args[name], ",") {
 			gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
 			on, err := strconv.ParseBool(strings.TrimSpace(value))
@@ -180,6 +187,7 @@ func enabledAlphaAPIs(config string) (keys []string) {
 		key, value, _ := strings.Cut(entry, "=")
 		enabled[strings.TrimSpace(key)], _ = strconv.ParseBool(cmp.Or(strings.TrimSpace(value), "true"))
 	}
+
 	_, overridden := enabled["api/alpha"]
 	for _, key := range slices.Sorted(maps.Keys(enabled)) {
 		_, rest, _ := strings.Cut(key, "/")
@@ -241,6 +249,7 @@ func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields
 				below = every
 				found = true
 			}
+
 			switch {
 			case found:
 				s.fields(who, at, value[name], below)

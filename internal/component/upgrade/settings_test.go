@@ -117,11 +117,13 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 			t.Errorf("%s: got %v; want %q", c.name, got, c.want)
 			continue
 		}
+
 		for i, p := range got {
 			if !strings.Contains(p.Message, c.want[i]) || p.Blocks != c.blocks {
 				t.Errorf("%s: got %+v; want %q", c.name, p, c.want[i])
 			}
 		}
+
 		if said := settingsOf(w, clustertest.Everything()); len(said) > 0 {
 			t.Errorf("%s: a bundle without recorded settings gives %v", c.name, said)
 		}
@@ -184,6 +186,7 @@ func TestOwnSettings(t *testing.T) {
 	for _, f := range names {
 		bundles[f] = readSettings(t, f).bundle()
 	}
+
 	for _, b := range bundlesIn(t, *store) {
 		var r recordedSettings
 		r.Kubernetes, _ = b.Settings("kubernetes")
@@ -197,6 +200,7 @@ func TestOwnSettings(t *testing.T) {
 			writeSettings(t, path.Join("testdata/settings", semver.MajorMinor(b.Kubernetes)+".json"), r)
 		}
 	}
+
 	checked := map[string]bool{}
 	seen := map[string]bool{}
 	for name, topology := range alltest.Topologies(t) {
@@ -219,6 +223,7 @@ func TestOwnSettings(t *testing.T) {
 			}
 		}
 	}
+
 	for _, name := range []string{
 		"etcd.yaml", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml", "kubeadm-flags.env",
 		"10-kubeadm.conf", "config.yaml",
@@ -239,6 +244,7 @@ func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, t
 	for _, m := range ownFlag.FindAllStringSubmatch(string(f.Content), -1) {
 		flags[m[1]] = m[2]
 	}
+
 	tells = len(flags) > 0
 	name := strings.TrimSuffix(path.Base(f.Path), ".yaml")
 	switch {
@@ -256,6 +262,7 @@ func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, t
 	case strings.Contains(f.Path, "kubelet"):
 		findings = upgrade.CheckFlags(b, "kubernetes", "kubelet", name, flags)
 	}
+
 	for _, p := range findings {
 		if p.Blocks {
 			list = append(list, p.Message)
@@ -269,6 +276,7 @@ func bundlesIn(t *testing.T, dir string) []*bundle.Bundle {
 	if dir == "" {
 		return nil
 	}
+
 	s, err := bundle.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -290,6 +298,7 @@ func writeSettings(t *testing.T, file string, r recordedSettings) {
 			}
 		}
 	}
+
 	b, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		t.Fatal(err)
@@ -314,6 +323,7 @@ func TestFirstStageChecksCalicoOfTargetBundle(t *testing.T) {
 			}
 		}
 	}
+
 	if upgrades == 0 {
 		t.Error("no topology is in that stage")
 	}
@@ -335,6 +345,7 @@ func TestSettingsOnTheWay(t *testing.T) {
 		w.Bundles = append(w.Bundles, &bundle.Bundle{Kubernetes: v,
 			Parts: []bundle.Part{{Component: "kubernetes", Version: v, Settings: known}}})
 	}
+
 	c := contextOf(w, w.Bundles[0])
 	got := stateOf(w).CheckSettingsOnUpgradePath(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||

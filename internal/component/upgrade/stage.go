@@ -81,6 +81,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 	if other < 0 {
 		return last, w.checkEtcdDowngrade(wanted)
 	}
+
 	if is := servers[other]; w.Cluster.KubernetesVersion == "" {
 		return last, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + is.Version +
 			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
@@ -91,6 +92,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 	if w.Restoring {
 		return last, nil // skip the upgrade checks, because the restore discards the stored data
 	}
+
 	servers, problems := w.checkDowngrade(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
 		return last, problems
@@ -105,6 +107,7 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 			programs = s
 		}
 	}
+
 	if reached.EffectiveMinor == to {
 		// Some API servers may already run the new version, after an unfinished run.
 		older := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
@@ -115,12 +118,14 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 					"To roll back, set kubernetesVersion: %s and apply",
 				from.Version, wanted.Kubernetes, from.Version)}}
 	}
+
 	now, problems := w.minorStage(wanted, servers, reached.EffectiveMinor,
 		Minor(programs.Version) > reached.EffectiveMinor)
 	via, lacks := w.intermediateBundles(wanted)
 	if lacks != nil {
 		return last, lacks
 	}
+
 	if len(via) > 0 {
 		way := fmt.Sprintf("1.%d", reached.EffectiveMinor)
 		for _, b := range append(via, wanted) {
@@ -149,6 +154,7 @@ func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle
 	for _, s := range servers {
 		reached = min(reached, s.EffectiveMinor)
 	}
+
 	for version := reached + 1; version < to; version++ {
 		b, lacks := w.bundleForMinor(version, wanted, servers)
 		if lacks != nil {
@@ -172,6 +178,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 	if lacks != nil && !began {
 		return Stage{Bundle: wanted}, lacks
 	}
+
 	if on := w.olderKubelet(reached); on != "" && !began &&
 		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > reached }) {
 		return Stage{Bundle: before}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
@@ -179,6 +186,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
 			on, next.Kubernetes)}}
 	}
+
 	waits := w.secondStageBlockers(wanted, servers)
 	if began || (ahead && waits == nil) {
 		now := Stage{Bundle: next}
@@ -189,10 +197,12 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, 
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
 				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
 	}
+
 	now := Stage{Bundle: before, NextBundle: next}
 	if ahead {
 		return now, waits
 	}
+
 	// An API server with the older binary exists, because the case in which all are upgraded returned above.
 	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == reached })
 	return now, []plan.Finding{{Warning: true,
@@ -230,6 +240,7 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 					s.Host, s.Version, wanted.Kubernetes)}}
 		}
 	}
+
 	if on := w.newerEtcd(wanted); on != "" && len(newer) == 0 {
 		return nil, []plan.Finding{{Blocks: true,
 			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
@@ -297,6 +308,7 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 		return []plan.Finding{{Message: "the upgrade is waiting, because a rollback does not continue it",
 			Remedy: `To finish it, run "kubewright apply"`}}
 	}
+
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
@@ -305,11 +317,13 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 				Remedy: "Bring the host back, or remove it from the cluster file"}}
 		}
 	}
+
 	if host := w.hostWithoutBundle(wanted); host != "" {
 		return []plan.Finding{{
 			Message: "the upgrade is waiting: " + host + " has no usable bundle, so it could not be upgraded",
 			Remedy:  "Get the bundle with the command that is shown for " + host + ", then apply"}}
 	}
+
 	soak, err := time.ParseDuration(w.Cluster.Upgrade.Soak)
 	if err != nil {
 		return nil // validation has already checked the duration
@@ -318,6 +332,7 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 	for _, s := range servers {
 		left = max(left, soak-s.unchanged)
 	}
+
 	if left == 0 {
 		return nil
 	}
@@ -347,6 +362,7 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	if version == Minor(wanted.Kubernetes) {
 		return wanted, nil
 	}
+
 	runs := "" // the newest patch version in use
 	patch := func(v string) {
 		if Minor(v) == version && (runs == "" || semver.Compare(v, runs) > 0) {
@@ -356,9 +372,11 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	for _, s := range servers {
 		patch(s.Version)
 	}
+
 	for _, h := range w.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
 		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
+
 	var found *bundle.Bundle
 	for _, b := range w.Bundles { // the bundles are sorted newest first
 		if Minor(b.Kubernetes) != version ||
@@ -370,6 +388,7 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 			found = b
 		}
 	}
+
 	if found != nil {
 		return found, nil
 	}
@@ -377,6 +396,7 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	request := wanted.Request()
 	request.Kubernetes = "v" + like
 	request.With = w.Cluster.OptionalComponents()
+
 	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so their patches may not fit.
 	request.Versions = maps.Clone(request.Versions)
 	delete(request.Versions, "etcd")

@@ -22,6 +22,7 @@ func TestStages(t *testing.T) {
 		all = append(all, &bundle.Bundle{Kubernetes: v, Platform: "linux/amd64",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:" + etcd}}})
 	}
+
 	for _, c := range []struct{ name, servers, wanted, stage, says string }{
 		{"a new cluster", "", "v1.37.3", "v1.37.3", ""},
 		{"the same", "v1.37.3 v1.37.3 v1.37.3", "v1.37.3", "v1.37.3", ""},
@@ -73,6 +74,7 @@ func TestStages(t *testing.T) {
 		if c.wanted != "" {
 			file += "kubernetesVersion: " + c.wanted + "\n"
 		}
+
 		w := alltest.InputFor(t, file, func(name string, f *facts.Host) {
 			if len(servers) == 0 {
 				return
@@ -85,11 +87,13 @@ func TestStages(t *testing.T) {
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + version,
 					"etcd.yaml": "registry.k8s.io/etcd:" + etcd}}
 		})
+
 		for i, s := range servers {
 			if s == "?" {
 				delete(w.Hosts, w.Cluster.Hosts[i].Name)
 			}
 		}
+
 		w.Bundles = all
 		wanted := all[0]
 		for _, b := range all {
@@ -97,18 +101,21 @@ func TestStages(t *testing.T) {
 				wanted = b
 			}
 		}
+
 		got, problems := stateOf(w).Stage(wanted)
 		stage := got.Bundle.Kubernetes
 		says := ""
 		if got.NextBundle != nil {
 			stage += ", ahead " + got.NextBundle.Kubernetes
 		}
+
 		for _, p := range problems {
 			if p.Blocks {
 				says += "!"
 			}
 			says += p.Message
 		}
+
 		if stage != c.stage || (says == "") != (c.says == "") ||
 			!strings.Contains(says, strings.TrimPrefix(c.says, "!")) ||
 			strings.HasPrefix(says, "!") != strings.HasPrefix(c.says, "!") {
@@ -138,6 +145,7 @@ func TestRollbackNeverEndsEmulation(t *testing.T) {
 				Settings:  map[string]string{facts.Emulated: "1.36"},
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.3"}}
 		})
+
 	w.Bundles = []*bundle.Bundle{clustertest.EverythingOf("v1.37.3"), clustertest.EverythingOf("v1.36.8")}
 	state := stateOf(w)
 	for _, state.RollingBack = range []bool{false, true} {
@@ -173,6 +181,7 @@ func TestSecondStageWaitsForTheBundleOfAWorker(t *testing.T) {
 		!strings.Contains(says[0].Message, "w2 has no usable bundle") {
 		t.Errorf("without the bundle, got the wrong stage or findings %v", says)
 	}
+
 	arm64 := clustertest.Everything()
 	arm64.Platform = "linux/arm64"
 	w.Bundles = []*bundle.Bundle{wanted, arm64, older}

@@ -39,6 +39,7 @@ func (r Result) checkManifests(manifests []application.Manifest) {
 	for i, m := range manifests {
 		objects[i], errs[i] = objectset.ObjectsOf(m)
 	}
+
 	for i, namesakes := range objectset.Namesakes(objects) {
 		field := fmt.Sprintf("manifests[%d]", i)
 		if errs[i] != nil {
@@ -88,6 +89,7 @@ func (r Result) checkChart(field string, c application.Chart, kubernetes string)
 	if info.KubeVersion == "" {
 		return
 	}
+
 	const excludes = "%s: kubeVersion %.100q in Chart.yaml excludes %s, so Helm cannot install or upgrade the " +
 		"release; use another version of the chart"
 	accepted, err := semver.NewConstraint(info.KubeVersion)

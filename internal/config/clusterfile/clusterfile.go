@@ -36,6 +36,7 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 			behind = i
 		}
 	}
+
 	for _, h := range hosts {
 		names, err := v1alpha1.Names(h.Name)
 		if err != nil {
@@ -65,6 +66,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 		}
 		delete(want, name)
 	}
+
 	isPlane := func(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(want)), isPlane) {
 		return nil,
@@ -72,6 +74,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 				"cannot remove %s: a cluster needs at least one control plane node; to delete the whole cluster, "+
 					"run \"kubewright reset --all\"", strings.Join(names, ", "))
 	}
+
 	for _, it := range f.items {
 		var kept []string
 		begin := 0
@@ -88,6 +91,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 			}
 			begin = i + 1
 		}
+
 		if len(kept) == 0 {
 			f.dropComment(it)
 		}
@@ -106,6 +110,7 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	if as == "" {
 		as = name
 	}
@@ -114,16 +119,19 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	if _, taken := want[as]; taken {
 		return nil, fmt.Errorf("%s already has a host named %s", file, as)
 	}
+
 	was := f.hosts[name]
 	if was.Address == address && as == name {
 		return content, nil
 	}
+
 	for _, key := range addressLists() {
 		if len(it.value(key).Content) > 0 {
 			return nil, fmt.Errorf("host %s has %s, which cannot be derived for the new machine: edit the address and this field manually in %s",
 				name, key, file)
 		}
 	}
+
 	want[as] = v1alpha1.Host{Name: as}
 	var lines []string
 	at := slices.Index(it.names, name)
@@ -141,6 +149,7 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 		}
 		lines = append(lines, part...)
 	}
+
 	it.lines = lines
 	return f.assemble(want)
 }
@@ -175,6 +184,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 	if err := refuseIncluded(content, func(name string) bool { return slices.Contains(changed, name) }); err != nil {
 		return nil, err
 	}
+
 	own, repack := splitOwn(content)
 	body, save, err := editable(file, own)
 	if err != nil {
@@ -185,6 +195,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 	for _, h := range spec.Hosts {
 		f.hosts[h.Name] = h
 	}
+
 	var document yaml.Node
 	if err := yaml.Unmarshal(own, &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -195,6 +206,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		func(l string) bool { return strings.HasPrefix(l, "---") || strings.HasPrefix(l, "...") }); i >= 0 {
 		end = root.Line + i // end-of-document marker
 	}
+
 	var list *yaml.Node
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		switch {
@@ -204,6 +216,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 			end = min(end, root.Content[i].Line-1)
 		}
 	}
+
 	if list == nil || len(list.Content) == 0 {
 		if err := refuseIncluded(content, func(string) bool { return true }); err != nil {
 			return nil, fmt.Errorf("%s lists no hosts itself: %w", file, err)
@@ -213,6 +226,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		list.Style&yaml.FlowStyle != 0 {
 		return nil, fmt.Errorf("%s: %w", file, errByHand)
 	}
+
 	for i, n := range list.Content {
 		it := &item{node: n, first: n.Line - 1, last: end}
 		if i+1 < len(list.Content) {
@@ -226,6 +240,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		if it.names, err = v1alpha1.Names(name.Value); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", file, n.Line, err)
 		}
+
 		// Trailing blank lines, and comments that are not indented more than the dash, do not belong to the entry.
 		for it.last-1 > it.first {
 			line := f.lines[it.last-1]
@@ -274,6 +289,7 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		node *yaml.Node
 		to   string
 	}
+
 	var changes []change
 	of := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
 		to, err := part(n.Value, i, j)
@@ -283,6 +299,7 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		changes = append(changes, change{n, to})
 		return err
 	}
+
 	err := errors.Join(of(it.value("name"), "name", v1alpha1.PartOfNames), of(it.value("address"), "address",
 		v1alpha1.PartOfAddresses))
 	for _, key := range addressLists() {
@@ -293,6 +310,7 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 	if err != nil {
 		return nil, err
 	}
+
 	// Apply the changes from last to first, so that earlier positions stay valid.
 	slices.SortFunc(changes, func(a, b change) int {
 		if a.node.Line != b.node.Line {
@@ -300,6 +318,7 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		}
 		return b.node.Column - a.node.Column
 	})
+
 	lines := slices.Clone(f.lines[it.first:it.last])
 	for _, c := range changes {
 		at := c.node.Line - 1 - it.first
@@ -325,6 +344,7 @@ func withScalar(line string, n *yaml.Node, to string) (string, bool) {
 	case yaml.SingleQuotedStyle:
 		quote = "'"
 	}
+
 	rest, ok := strings.CutPrefix(line[at:], quote+n.Value+quote)
 	if !ok {
 		return "", false
@@ -359,6 +379,7 @@ func (f *text) formatHost(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []
 	for _, r := range roles {
 		names = append(names, string(r))
 	}
+
 	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address), "roles: [" + strings.Join(names,
 		", ") + "]"}
 	if h.Pool != "" {
@@ -367,6 +388,7 @@ func (f *text) formatHost(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []
 	if like.node.Style&yaml.FlowStyle != 0 {
 		return []string{begin + "{" + strings.Join(fields, ", ") + "}" + end}
 	}
+
 	var lines []string
 	for _, field := range fields {
 		lines = append(lines, begin+field+end)
@@ -416,18 +438,21 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 			b.WriteString(l)
 		}
 	}
+
 	for _, it := range f.items {
 		piece(f.lines[at:it.first])
 		piece(it.lines)
 		piece(it.after)
 		at = it.last
 	}
+
 	piece(f.lines[at:])
 	made := f.save(b.String())
 	spec, err := v1alpha1.Parse(f.file, made)
 	if err != nil {
 		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", f.file, err)
 	}
+
 	is := map[string]v1alpha1.Host{}
 	for _, h := range spec.Hosts {
 		is[h.Name] = h
@@ -436,6 +461,7 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 			return nil, fmt.Errorf("%s: %w", f.file, errByHand)
 		}
 	}
+
 	if len(is) != len(want) {
 		return nil, fmt.Errorf("%s: %w", f.file, errByHand)
 	}

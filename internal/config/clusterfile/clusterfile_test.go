@@ -72,6 +72,7 @@ func TestEdits(t *testing.T) {
 			return Add("cluster.yaml", content, roles, hosts...)
 		}
 	}
+
 	remove := func(names ...string) func([]byte) ([]byte, error) {
 		return func(content []byte) ([]byte, error) { return Remove("cluster.yaml", content, names...) }
 	}
@@ -188,6 +189,7 @@ func TestEdits(t *testing.T) {
 			if strings.Count(c.before, c.old) != 1 && c.old != "" {
 				t.Fatalf("%q does not occur exactly once", c.old)
 			}
+
 			got, err := c.edit([]byte(c.before))
 			if c.wrong != "" {
 				if err == nil || !strings.Contains(err.Error(), c.wrong) {
@@ -198,11 +200,13 @@ func TestEdits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if want := strings.Replace(c.before, c.old, c.made, 1); string(got) != want {
 				t.Errorf("got\n%s\nwant\n%s", got, want)
 			}
 		})
 	}
+
 	_, err := Remove("cluster.yaml", []byte(flow), "m1")
 	if !errors.As(err, &v1alpha1.InvalidError{}) {
 		t.Errorf("the error for an invalid result has type %T", err)

@@ -32,6 +32,7 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 			return s
 		}
 	}
+
 	for form, save := range map[string]func(string) string{
 		"Windows line endings": windows, "carriage returns": strings.NewReplacer("\n", "\r").Replace,
 		"byte order mark": func(s string) string { return "\ufeff" + s },

@@ -68,6 +68,7 @@ func IsFragment(text string) bool {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		settings[name] = name != "apiVersion" && name != "kind"
 	}
+
 	known := 0
 	keys := len(documents[0].Content) / 2
 	for i := range keys {

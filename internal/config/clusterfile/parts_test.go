@@ -19,6 +19,7 @@ func TestEditsChangeOnlyTheIncludingFile(t *testing.T) {
 	add := func(b []byte) ([]byte, error) {
 		return Add("f", b, []v1alpha1.Role{v1alpha1.Worker}, v1alpha1.Host{Name: "w2", Address: "192.0.2.12"})
 	}
+
 	remove := func(name string) func([]byte) ([]byte, error) {
 		return func(b []byte) ([]byte, error) { return Remove("f", b, name) }
 	}

@@ -18,6 +18,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if _, err := v1alpha1.Parse(file, content); err != nil {
 		return nil, err
 	}
+
 	own, repack := splitOwn(content)
 	whole, save, err := editable(file, own)
 	if err != nil {
@@ -28,6 +29,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if err := yaml.Unmarshal([]byte(body), &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+
 	keys := strings.Split(path, ".")
 	root := document.Content[0]
 	s := newSetter(body, root, number)
@@ -37,6 +39,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 		return nil, fmt.Errorf("this command cannot edit the YAML syntax used in %s: set %s to %d manually",
 			file, path, number)
 	}
+
 	made = repack(made)
 	if _, err := v1alpha1.Parse(file, made); err != nil {
 		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", file, err)
@@ -101,6 +104,7 @@ func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 		if key.Value != keys[0] {
 			continue
 		}
+
 		if i+2 < len(fields) {
 			last = fields[i+2].Line - 1
 		}
@@ -116,10 +120,12 @@ func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 		}
 		return s.block(key.Line, key.Column-1+s.step, keys[1:])
 	}
+
 	if flow {
 		return s.intoFlow(mapping, keys)
 	}
 	indent := fields[0].Column - 1
+
 	// Blank lines, and comments that are not indented more than the mapping, belong to what follows.
 	for last = min(last, len(s.lines)); last > 1; last-- {
 		line := s.lines[last-1]

@@ -14,6 +14,7 @@ func TestSet(t *testing.T) {
 		_, rest, _ = strings.Cut(rest, to)
 		return strings.NewReplacer("«", "", "»", "", "‹", "", "›", "").Replace(before + rest)
 	}
+
 	const all = "certificates:\n  serviceAccounts:\n    generation: 12\n"
 	texts := []string{`{«"certificates": {"serviceAccounts": {"generation": 12}}, »"kind": "Cluster", "name": "a",
 "apiVersion": "kubewright.dev/v1alpha1", "hosts": [{"name": "m", "address": "10.0.0.1", "roles": ["control-plane"]}]}`}
@@ -34,6 +35,7 @@ func TestSet(t *testing.T) {
 	} {
 		texts = append(texts, oneHost+tail)
 	}
+
 	for _, text := range texts {
 		for _, text := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
 			got, err := Set("cluster.yaml", []byte(without(text, "«", "»")), "certificates.serviceAccounts.generation",

@@ -22,11 +22,13 @@ func ParseHost(argument string) (Host, error) {
 		h.User = login[:at]
 		login = login[at+1:]
 	}
+
 	address, port, hasPort := splitPort(login)
 	h.Address = address
 	if address == "" {
 		return h, errors.New("missing address")
 	}
+
 	if hasPort {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {

@@ -21,12 +21,14 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	// username is a required field, so it is marshalled even for empty credentials.
 	content = bytes.ReplaceAll(content, []byte(`"credentials":{"username":""}`), []byte(`"credentials":{}`))
 	var root yaml.Node // a Node preserves the field order
 	if err := yaml.Unmarshal(content, &root); err != nil {
 		return "", err
 	}
+
 	tidy(&root, true)
 	keepEmptyOverrides(root.Content[0])
 	var b strings.Builder
@@ -51,6 +53,7 @@ func tidy(n *yaml.Node, prune bool) {
 		}
 		return
 	}
+
 	var kept []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
@@ -61,6 +64,7 @@ func tidy(n *yaml.Node, prune bool) {
 			kept = append(kept, key, value)
 		}
 	}
+
 	n.Content = kept
 }
 
@@ -79,6 +83,7 @@ func overrideMissing(parent *yaml.Node, key string, top *yaml.Node) {
 	if top.IsZero() || key == "config" { // config is only ever extended
 		return
 	}
+
 	own := child(parent, key)
 	if own.IsZero() {
 		*own = yaml.Node{Kind: top.Kind, Tag: top.Tag,

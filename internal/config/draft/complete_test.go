@@ -23,6 +23,7 @@ func TestComplete(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		valid++
 		text, err := Complete(c)
 		if err != nil || !strings.HasPrefix(text, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\n") ||
@@ -36,6 +37,7 @@ func TestComplete(t *testing.T) {
 			t.Errorf("%s: %v; the first pass produced\n%s\nand the second\n%s", file, err, text, again)
 		}
 	}
+
 	if valid < 3 {
 		t.Errorf("only %d files are valid", valid)
 	}
@@ -53,6 +55,7 @@ pools: [{name: a, runtime: {proxy: {}}, rollout: {oneZoneAtATime: false, beforeD
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := Complete(c)
 	if err == nil {
 		c, err = v1alpha1.Parse("printed", []byte(text))
@@ -60,6 +63,7 @@ pools: [{name: a, runtime: {proxy: {}}, rollout: {oneZoneAtATime: false, beforeD
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
+
 	if r := c.Pools[0].Rollout; r.OneZoneAtATime || len(r.BeforeDrain) > 0 || r.CanaryPause != "" ||
 		c.Pools[0].Runtime.Proxy.URL != "" {
 		t.Errorf("the pool inherits settings again:\n%s", text)

@@ -83,6 +83,7 @@ func File(in Input) (string, error) {
 	if len(in.Hosts) == 0 {
 		return "", errors.New("a cluster needs at least one host")
 	}
+
 	planes, workers := Split(len(in.Hosts))
 	if in.ControlPlanes != 0 {
 		planes = in.ControlPlanes
@@ -91,6 +92,7 @@ func File(in Input) (string, error) {
 	if planes < 0 || planes > len(in.Hosts) {
 		return "", tooMany(len(in.Hosts), planes)
 	}
+
 	hosts := orderHosts(in.Hosts)
 	assignNames(hosts, planes)
 	inside := internalAddresses(hosts)
@@ -105,6 +107,7 @@ func File(in Input) (string, error) {
 		line("# To upgrade, change this version and apply.")
 		line("kubernetesVersion: %s", in.Version)
 	}
+
 	common := commonLogin(in)
 	if common != (v1alpha1.SSH{}) {
 		line("ssh: %s", login(common))
@@ -113,6 +116,7 @@ func File(in Input) (string, error) {
 		line("# sudo rights also works.")
 		line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
 	}
+
 	line("hosts:")
 	switch n := CountMachines(hosts[:planes]); {
 	case in.EtcdHosts > 0:
@@ -125,9 +129,11 @@ func File(in Input) (string, error) {
 	default:
 		line("# %d control plane nodes tolerate the loss of %d.", n, quorum.Tolerance(n))
 	}
+
 	if workers {
 		line("# The control plane also runs your workloads, as there are no other hosts.")
 	}
+
 	for i, h := range hosts {
 		carriesEtcd := i >= planes && i < planes+in.EtcdHosts
 		switch {
@@ -137,11 +143,13 @@ func File(in Input) (string, error) {
 		case i == planes && CountMachines(hosts) == len(hosts):
 			line("# Ranges work too: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
 		}
+
 		moved := i >= planes && slices.ContainsFunc(in.Hosts[:planes],
 			func(o Host) bool { return o.Address == h.Address })
 		for _, r := range h.remarks(inside[i], i < planes, moved) {
 			line("# %s", r)
 		}
+
 		roles := "worker"
 		more := ""
 		switch {
@@ -152,6 +160,7 @@ func File(in Input) (string, error) {
 		case carriesEtcd:
 			roles = "etcd"
 		}
+
 		if inside[i] != "" {
 			more = ", internalAddresses: [" + quoted(inside[i]) + "]"
 		}
@@ -160,11 +169,13 @@ func File(in Input) (string, error) {
 		}
 		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), more, roles)
 	}
+
 	if len(in.Network.PodRanges) == 0 && usesIPv6(hosts, inside) {
 		line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
 		in.Network.PodRanges = []string{"fd00:10:244::/56"}
 		in.Network.ServiceRanges = []string{"fd00:10:96::/112"}
 	}
+
 	settings, err := toJSONObject(struct {
 		Network v1alpha1.Network `json:"network"`
 		Kubelet v1alpha1.Kubelet `json:"kubelet"`
@@ -172,6 +183,7 @@ func File(in Input) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	present := []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if text := InLine(settings[name]); text != "" {
@@ -179,10 +191,12 @@ func File(in Input) (string, error) {
 			present = append(present, name)
 		}
 	}
+
 	c, err := v1alpha1.Parse("cluster.yaml", []byte(b.String()))
 	if err != nil {
 		return "", err
 	}
+
 	if in.networkChart != "" {
 		section, err := in.networkChart.Section(c)
 		if err != nil {
@@ -191,6 +205,7 @@ func File(in Input) (string, error) {
 		b.WriteString(section)
 		present = append(present, "charts")
 	}
+
 	if in.Full {
 		rest, err := remainingFields(c, present)
 		if err != nil {
@@ -277,6 +292,7 @@ func remainingFields(c *v1alpha1.Cluster, present []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var b strings.Builder
 	w := writer{b: &b, schema: s}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
@@ -304,6 +320,7 @@ func (w writer) field(indent, name string, n *schema.Node, value any) {
 		}
 		return
 	}
+
 	if value == nil {
 		value = empty(n)
 	}

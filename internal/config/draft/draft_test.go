@@ -28,6 +28,7 @@ func TestFile(t *testing.T) {
 	for i := range named {
 		named[i] = Host{Name: fmt.Sprintf("m%d", i+1), Address: fmt.Sprintf("198.18.0.1%d", i+1)}
 	}
+
 	for name, in := range map[string]Input{
 		"one":   {Name: "home", Hosts: hosts(1)},
 		"two":   {Name: "home", Hosts: hosts(2)},
@@ -52,6 +53,7 @@ func sameFile(t *testing.T, name string, in Input) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join("testdata", name+".golden.yaml")
 	if *update {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
@@ -77,6 +79,7 @@ func TestFullIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	head, rest, _ := strings.Cut(full, "\n\n")
 	// An empty placeholder for an unset list, map or string would not pass validation, so leave those fields without a
 	// value.
@@ -85,6 +88,7 @@ func TestFullIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want, err := v1alpha1.Parse("cluster.yaml", []byte(short))
 	if err != nil {
 		t.Fatal(err)
@@ -103,6 +107,7 @@ func TestFileRefuses(t *testing.T) {
 	if _, err := File(Input{Name: "prod"}); err == nil {
 		t.Error("File accepted a cluster without hosts")
 	}
+
 	var invalid v1alpha1.InvalidError
 	for what, in := range map[string]Input{
 		"invalid cluster name": {Name: "My cluster", Hosts: hosts(3)},

@@ -13,6 +13,7 @@ func examples(c *v1alpha1.Cluster) string {
 	if strings.Contains(c.Network.ServiceRanges[0], ":") {
 		pool = "2001:db8:ffff::200-2001:db8:ffff::220"
 	}
+
 	return `# Optional add-ons. For loadBalancer, list free addresses in the nodes' subnet.
 #addons:
 #  localStorage: {enabled: true}  # volumes on the nodes' own disks

@@ -21,6 +21,7 @@ func TestExamplesAreValidWhenUncommented(t *testing.T) {
 		if err != nil || len(warnings) > 0 {
 			t.Fatalf("%v, %v\n%s", err, warnings, text)
 		}
+
 		if a := c.Addons; !a.LocalStorage.Enabled || !a.LoadBalancer.Enabled() || !a.Ingress.Enabled ||
 			len(c.Manifests) != 1 || len(c.Charts) != 1 {
 			t.Errorf("an example is missing:\n%s", text)
@@ -41,6 +42,7 @@ func TestCompleteKeepsChartValues(t *testing.T) {
 	if text, err = Complete(before); err != nil {
 		t.Fatal(err)
 	}
+
 	after, err := v1alpha1.Parse("printed", []byte(text))
 	if err != nil || !reflect.DeepEqual(before.Charts, after.Charts) {
 		t.Errorf("%v\n%s", err, text)

@@ -65,12 +65,14 @@ func assignNames(hosts []Host, planes int) {
 		}
 		hostnameCount[h.hostname()]++
 	}
+
 	for i := range hosts {
 		if own := hosts[i].hostname(); hosts[i].Name == "" && own != "" && hostnameCount[own] == 1 && !taken[own] {
 			hosts[i].Name = own
 			taken[own] = true
 		}
 	}
+
 	role := "cp"
 	number := 1
 	for i, h := range hosts {
@@ -78,6 +80,7 @@ func assignNames(hosts []Host, planes int) {
 			role = "w"
 			number = 1
 		}
+
 		for n := number; hosts[i].Name == ""; n++ {
 			name, names := byRole(role, n, h.size())
 			if !slices.ContainsFunc(names, func(name string) bool { return taken[name] }) {
@@ -87,6 +90,7 @@ func assignNames(hosts []Host, planes int) {
 				}
 			}
 		}
+
 		number += h.size()
 	}
 }
@@ -124,6 +128,7 @@ func internalAddresses(hosts []Host) []string {
 		list[i] = of[0].String()
 		times[list[i]]++
 	}
+
 	for i, a := range list {
 		if times[a] > 1 { // a duplicate means that each host is behind its own NAT router
 			list[i] = ""
@@ -153,6 +158,7 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 			list = append(list, fmt.Sprintf("This host has several addresses: %s.", has))
 		}
 	}
+
 	needs := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", minCPUs,
 		units.BytesSize(minMemory))
 	switch {
@@ -161,6 +167,7 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 	case moved:
 		list = append(list, "This host was listed first, but is too small for the control plane: "+needs+".")
 	}
+
 	if w := h.Warning(); w != "" {
 		list = append(list, w)
 	}

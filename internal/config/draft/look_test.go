@@ -103,6 +103,7 @@ func TestArranged(t *testing.T) {
 	if got := order(orderHosts(list)); got != "23514" {
 		t.Errorf("hosts are in the order %s", got)
 	}
+
 	list[4].Name = "worker"
 	if got := order(orderHosts(list)); got != "12345" {
 		t.Errorf("explicitly named hosts were reordered to %s", got)
@@ -115,6 +116,7 @@ func TestLookingChangesNothingElse(t *testing.T) {
 	for _, h := range hosts(5) {
 		looked = append(looked, inspectedHost(h.Address, "", nil))
 	}
+
 	parse := func(in Input) *v1alpha1.Cluster {
 		text, err := File(in)
 		if err != nil {
@@ -126,6 +128,7 @@ func TestLookingChangesNothingElse(t *testing.T) {
 		}
 		return c
 	}
+
 	a := parse(Input{Name: "prod", Hosts: hosts(5)})
 	b := parse(Input{Name: "prod", Hosts: looked})
 	if !slices.EqualFunc(a.Hosts, b.Hosts, func(a, b v1alpha1.Host) bool {

@@ -55,12 +55,14 @@ func (n NetworkChart) Section(c *v1alpha1.Cluster) (string, error) {
 			data.IPv4 = true
 		}
 	}
+
 	for _, h := range c.Hosts {
 		if slices.Contains(h.Roles, v1alpha1.Worker) ||
 			(slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.ControlPlane.Standalone) {
 			data.Nodes++
 		}
 	}
+
 	// The agents restart one at a time. Allow a minute for each, up to the field's limit.
 	data.TimeoutMinutes = min(max(10, data.Nodes), 120)
 	section, err := template.ParseFS(networkTemplates, "networks/"+string(n)+".tmpl")

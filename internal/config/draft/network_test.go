@@ -38,6 +38,7 @@ func TestNetworkChartsFitTheCluster(t *testing.T) {
 		if err := in.SetNetwork(c.network); err != nil {
 			t.Fatal(err)
 		}
+
 		text, err := File(in)
 		if err != nil {
 			t.Fatal(err)

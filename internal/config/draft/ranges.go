@@ -47,6 +47,7 @@ func ByMachines(in Input) (Input, error) {
 	if planes < 0 || planes > all {
 		return in, tooMany(all, planes)
 	}
+
 	hosts := in.Hosts
 	in.Hosts = nil
 	in.ControlPlanes = 0

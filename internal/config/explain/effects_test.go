@@ -20,6 +20,7 @@ func TestEveryFieldHasAnEffect(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for queue := find(t, s, "").Fields; len(queue) > 0; queue = queue[1:] {
 		f := find(t, s, queue[0].Field)
 		queue = append(queue, f.Fields...)
@@ -33,6 +34,7 @@ func TestEveryFieldHasAnEffect(t *testing.T) {
 			t.Errorf("%s has the contradictory effects %v", f.Field, f.Effects)
 		}
 	}
+
 	for _, rule := range EffectRules() {
 		for _, path := range rule.Fields {
 			find(t, s, path)

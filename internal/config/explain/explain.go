@@ -69,6 +69,7 @@ func (s Schema) Find(path string) (Field, error) {
 	if path == "" {
 		return f, nil
 	}
+
 	for _, name := range strings.Split(listIndex.ReplaceAllString(path, ""), ".") {
 		inside := s.objectNode(at)
 		next := inside.Properties[name]
@@ -120,6 +121,7 @@ func (s Schema) brief(path string, n *schema.Node, required bool) Field {
 	} else if len(s.objectNode(n).Properties) == 0 {
 		f.Said = s.valueInFile(path)
 	}
+
 	// Remove the default value from the description, where it is meant for editors, because explain shows it
 	// separately.
 	if f.Default != nil {
@@ -155,6 +157,7 @@ func (s Schema) holds(n *schema.Node, many bool) string {
 		"string": {"text", "texts"}, "integer": {"number", "numbers"}, "boolean": {"true or false", "true or false"},
 		"object": {"object", "objects"}, "": {"object", "objects"},
 	}
+
 	if n.Type == "array" {
 		return "list of " + s.holds(n.Items, true)
 	}

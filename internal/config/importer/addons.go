@@ -31,11 +31,13 @@ func kubesprayAddons(f *field, vars *node) {
 			}
 		}
 	}
+
 	if addresses.isSet() {
 		apply(f, vars, rule{"metallb_enabled metallb_speaker_enabled", notNeeded("implied by addons.loadBalancer")})
 		addresses.note = "MetalLB needs a bundle from \"kubewright bundle pull --with metallb\". Its addresses must " +
 			"be unused, but the old cluster may still hold them."
 	}
+
 	apply(f, vars,
 		rule{"metallb_*", unlessDefault("layer2 metallb-system", notCarried(onlyLayer2))},
 		rule{"ingress_nginx_enabled", either("addons.ingress.enabled=true", "")},

@@ -231,6 +231,7 @@ func TestCases(t *testing.T) {
 			if len(r.Problems) > 0 || (c.complete && r.Count(NotCarried) > 0) {
 				t.Errorf("%d keys were not carried over; problems: %v", r.Count(NotCarried), r.Problems)
 			}
+
 			expect := func(text string, present, absent []string) {
 				text = strings.Join(strings.Fields(text), " ")
 				for _, part := range slices.Concat(present, absent) {
@@ -239,6 +240,7 @@ func TestCases(t *testing.T) {
 					}
 				}
 			}
+
 			expect(settings(r), c.has, c.lacks)
 			expect(r.Summary(), c.says, c.omits)
 			if t.Failed() {
@@ -274,6 +276,7 @@ func checkWorks(t *testing.T, r *Report) {
 	if c.KubeProxy.Disabled && c.Network.Plugin != v1alpha1.NoPlugin {
 		t.Errorf("nothing replaces kube-proxy:\n%s", r.Content)
 	}
+
 	version := upstream.MinorOf(c.KubernetesVersion)
 	for flag := range c.APIServer.ExtraArgs {
 		if problem := version.FlagProblem("kube-apiserver", flag); problem != "" {

@@ -33,6 +33,7 @@ func (f *field) child(name string) *field {
 	if k := f.byName[name]; k != nil {
 		return k
 	}
+
 	k := &field{name: name, parent: f, typ: f.typ}
 	switch f.typ.Kind() {
 	case reflect.Map, reflect.Slice:
@@ -43,6 +44,7 @@ func (f *field) child(name string) *field {
 		}
 		k.typ = f.typ.Field(k.rank).Type
 	}
+
 	if k.typ.Kind() == reflect.Pointer {
 		k.typ = k.typ.Elem()
 	}
@@ -90,6 +92,7 @@ func (f *field) set(text string, from ...*node) {
 		f.child(text).set(text, from...)
 		return
 	}
+
 	value, want := f.typed(text, len(from) == 1 && from[0] != nil && from[0].quoted)
 	for _, n := range from {
 		switch {
@@ -105,6 +108,7 @@ func (f *field) set(text string, from ...*node) {
 				f.from[0].line)
 		}
 	}
+
 	if f.value == nil {
 		f.value = value
 	}
@@ -121,6 +125,7 @@ func (f *field) typed(text string, quoted bool) (value any, want string) {
 	if i, err := strconv.ParseInt(text, 10, 64); err == nil && (kind == reflect.Int || kind == reflect.Interface) {
 		return i, ""
 	}
+
 	switch kind {
 	case reflect.Bool:
 		return nil, "true or false"

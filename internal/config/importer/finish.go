@@ -17,6 +17,7 @@ func (c *conversion) finish() {
 	if len(c.Versions) > 0 {
 		c.assume("kubernetesVersion="+c.Versions[0], "the newest version that Kubewright supports")
 	}
+
 	c.finishHosts()
 	c.fitEtcdMembers()
 	c.finishEndpoint()
@@ -44,6 +45,7 @@ func (c *conversion) finishEndpoint() {
 		}
 		return
 	}
+
 	port := endpoint.at("port")
 	local := endpoint.at("local")
 	apiPort := cmp.Or(c.file.at("apiServer.port").value, any(int64(6443)))
@@ -108,6 +110,7 @@ func (c *conversion) removeClusterDNS() {
 			coreDNS = append(coreDNS, address.String())
 		}
 	}
+
 	for _, server := range c.file.at("kubelet.clusterDNS").kids {
 		switch {
 		case slices.Contains(coreDNS, server.String()):
@@ -165,6 +168,7 @@ func (c *conversion) noteRequirements() {
 			at.note = strings.TrimSpace(at.note + " " + n.note)
 		}
 	}
+
 	if c.choseCilium() {
 		c.file.at("network.plugin").note = "" // apply installs this plugin
 	}
@@ -193,6 +197,7 @@ func (c *conversion) noteFlags() {
 			}
 		}
 	}
+
 	c.file.at("kubelet.extraArgs.image-credential-provider-config").note = "The kubelet's credential provider and " +
 		"its configuration must exist on every node."
 	for _, name := range []string{"resolvConf", "imageCredentialProviderConfigPath"} {
@@ -213,6 +218,7 @@ func (c *conversion) removeObsolete() {
 			"\"kubewright plan\" does that.")
 		return
 	}
+
 	for _, p := range programs {
 		section := p[0]
 		program := p[1]
@@ -220,12 +226,14 @@ func (c *conversion) removeObsolete() {
 		if program == "etcd" {
 			gates = upstream.EtcdGates
 		}
+
 		args := c.file.at(section + ".extraArgs")
 		for _, flag := range args.kids {
 			if problem := v.FlagProblem(program, flag.name); problem != "" {
 				flag.remove(problem)
 			}
 		}
+
 		for _, gate := range args.child("feature-gates").kids {
 			name, value, _ := strings.Cut(strings.TrimPrefix(gate.String(), "kube:"), "=")
 			if problem := v.GateProblem(gates, strings.TrimSpace(name), strings.TrimSpace(value)); problem != "" {
@@ -233,6 +241,7 @@ func (c *conversion) removeObsolete() {
 			}
 		}
 	}
+
 	for _, section := range []string{"kubelet", "kubeProxy"} {
 		for _, gate := range c.file.at(section + ".config.featureGates").kids {
 			if problem := v.GateProblem(upstream.KubernetesGates, gate.name, fmt.Sprint(gate.value)); problem != "" {

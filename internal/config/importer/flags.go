@@ -30,6 +30,7 @@ func flags(rules ...rule) action {
 				}
 			}
 		}
+
 		for _, flag := range all {
 			flag.quoted = false // flags are always text; the target field decides the type
 			if flag.kind == scalar && flag.empty() {
@@ -49,6 +50,7 @@ func splitCommandLine(n *node) {
 	if n.refused {
 		return
 	}
+
 	n.kind = list
 	n.raw = ""
 	for i, word := range all {
@@ -235,6 +237,7 @@ func configField(component, shape string) action {
 			}
 			parts[i] = strings.ToUpper(parts[i][:1]) + parts[i][1:]
 		}
+
 		target := f.at(component + ".config." + strings.Join(parts, "") + shape)
 		target.ifUnknown = "the importer knows no configuration field for this flag: if there is one, set it in " +
 			component + ".config"
@@ -287,6 +290,7 @@ func featureGate(f *field, name string, value *node, sections []string, from ...
 		}
 		return
 	}
+
 	for _, section := range sections {
 		if section == "kubelet" || section == "kubeProxy" {
 			gate := f.at(section + ".config.featureGates{}").child(name)

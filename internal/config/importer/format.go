@@ -18,6 +18,7 @@ func (c *conversion) load() error {
 	if c.Format != "" && !slices.Contains(Formats(), c.Format) {
 		return fmt.Errorf("--format %q: expected one of %s", c.Format, strings.Join(Formats(), ", "))
 	}
+
 	text, err := c.decode(c.File, c.Content)
 	switch {
 	case err != nil:
@@ -35,12 +36,14 @@ func (c *conversion) load() error {
 	if len(c.roots) == 0 {
 		return errors.New(c.File + " is empty")
 	}
+
 	for _, doc := range c.roots {
 		c.Format = cmp.Or(c.Format, detectFormat(doc))
 		if apiGroup(doc) == "kubewright.dev" {
 			return errors.New(c.File + " is already a Kubewright cluster file")
 		}
 	}
+
 	if c.Format == "" {
 		return fmt.Errorf("%s: %s", c.File, unknownFormat(c.roots[0]))
 	}

@@ -73,6 +73,7 @@ func bastion(f *field, address, user, port *node) {
 	if text == "" {
 		return
 	}
+
 	from := []*node{address}
 	if isIP(text) && strings.Contains(text, ":") {
 		text = "[" + text + "]"
@@ -111,6 +112,7 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 				lacks[role.name] = lacks[role.name] || n == nil
 			}
 		}
+
 		if _, seen := values[n]; n != nil && !seen {
 			values[n] = n.fingerprint()
 			all = append(all, n)
@@ -119,6 +121,7 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 			votes[values[n]]++
 		}
 	}
+
 	whole := slices.ContainsFunc([]string{"control-plane", "worker", "etcd"},
 		func(role string) bool { return has[role] && !lacks[role] })
 	winner := slices.MaxFunc(all, func(a, b *node) int { return votes[values[a]] - votes[values[b]] })
@@ -160,6 +163,7 @@ func (c *conversion) hostsFromFlags() {
 		if given.User != "" {
 			h.at("ssh.user").set(given.User)
 		}
+
 		if given.Port != 0 {
 			h.at("ssh.port").set(strconv.Itoa(given.Port))
 		}
@@ -179,6 +183,7 @@ func (c *conversion) finishHosts() {
 	for _, h := range hosts {
 		taken[h.at("name").String()] = true
 	}
+
 	for _, h := range hosts {
 		name := h.at("name")
 		address := h.at("address")
@@ -192,6 +197,7 @@ func (c *conversion) finishHosts() {
 		if !name.isSet() && nodeName(address.String()) != "" {
 			name.set(nodeName(address.String()))
 		}
+
 		for !name.isSet() {
 			role := "worker"
 			if hasRole(h, "control-plane") {
@@ -207,9 +213,11 @@ func (c *conversion) finishHosts() {
 			}
 		}
 	}
+
 	if c.User != "" {
 		c.file.at("ssh.user").set(c.User)
 	}
+
 	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
 		all := c.file.at(path)
 		same := !slices.ContainsFunc(hosts, func(h *field) bool {

@@ -55,12 +55,14 @@ func Convert(in Input) (*Report, error) {
 		return nil, fmt.Errorf("%s lists its own hosts: --control-plane and --worker apply only to kubeadm "+
 			"and k0s configurations", c.File)
 	}
+
 	c.file.setAll("apiVersion=" + v1alpha1.APIVersion + " kind=" + v1alpha1.Kind)
 	if c.Name != "" {
 		c.file.at("name").set(c.Name)
 	}
 	c.hostsFromFlags()
 	var err error
+
 	switch c.Format {
 	case "rke":
 		c.rke(c.roots[0])

@@ -79,12 +79,14 @@ func TestSamples(t *testing.T) {
 			strings.Contains(all, "0123456789abcdef") {
 			t.Errorf("%s: a secret is shown:\n%s", name, r.Content)
 		}
+
 		got := r.Content + "\n# Carried over:\n"
 		for _, k := range r.Keys {
 			if k.Outcome == Carried {
 				got += fmt.Sprintf("#   %s:%d: %s -> %s\n", k.File, k.Line, k.Key, strings.Join(k.Fields, " "))
 			}
 		}
+
 		golden := filepath.Join("testdata", name+".golden")
 		if *update {
 			if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -106,6 +108,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for how, saved := range map[string]string{
 			"BOM": "\ufeff" + text, "UTF-16": wide, "CRLF": strings.ReplaceAll(text, "\n", "\r\n"),
 			"CR": strings.ReplaceAll(text, "\n", "\r"), "no-break spaces": strings.ReplaceAll(text, " ", "\u00a0"),
@@ -124,6 +127,7 @@ func TestRefusals(t *testing.T) {
 	for i := range 12 {
 		bomb += fmt.Sprintf("a%d: &a%d [%s]\n", i+1, i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 8))
 	}
+
 	for text, want := range map[string]string{
 		"# nothing\n":                             "source is empty",
 		"a: b\n":                                  "--format",

@@ -36,6 +36,7 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 		section = &node{place: at, name: part, kind: mapping}
 		root.kids = append(root.kids, &node{place: at, name: name, kind: mapping, kids: []*node{section}})
 	}
+
 	for line := range strings.Lines(text) {
 		at.line++
 		line = strings.TrimSpace(line)
@@ -49,9 +50,11 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 			begin(m[1], cmp.Or(m[2], "hosts"))
 			continue
 		}
+
 		if section == nil {
 			begin("ungrouped", "hosts")
 		}
+
 		into := section
 		assignments := []string{line}
 		if section.name != "vars" {
@@ -66,6 +69,7 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 			assignments = all[1:]
 			section.kids = append(section.kids, into)
 		}
+
 		for _, assignment := range assignments {
 			at.column++
 			v, err := r.iniVariable(at, assignment)
@@ -87,6 +91,7 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	if literal := iniLiteral().FindStringSubmatch(v.raw); literal != nil {
 		v.raw = literal[1] + literal[2] + literal[3]
 	}
+
 	// Python lists and dictionaries are also valid YAML. As in Ansible, a value that does not parse remains a string.
 	if strings.IndexAny(v.raw, "[{") == 0 && v.withheld() == "" {
 		if docs, err := r.yaml(at.file, "v: "+v.raw); err == nil && len(docs) == 1 {

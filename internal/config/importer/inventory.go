@@ -43,11 +43,13 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 		g.explain(NotNeeded, "groups are resolved to the roles and settings of their hosts")
 	}
 	inv.vars[name] = append(inv.vars[name], variables(g.get("vars"))...)
+
 	for _, child := range g.get("children").children() {
 		if err := c.readGroup(inv, child, name); err != nil {
 			return err
 		}
 	}
+
 	for _, n := range g.get("hosts").children() {
 		if g.get("hosts").kind != mapping {
 			return n.errorf("expected hosts as keys (\"node1:\"), as Ansible does, not as a list")
@@ -56,12 +58,14 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			n.refuse("the host name is a template or looks like a secret: add the host manually")
 			continue
 		}
+
 		pattern := n.name
 		port := ""
 		if m := hostAndPort().FindStringSubmatch(pattern); m != nil {
 			pattern = m[1]
 			port = m[2]
 		}
+
 		names, err := expand(pattern)
 		if err != nil {
 			return n.errorf("%v", err)
@@ -69,6 +73,7 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 		if err := c.spend(n.place, len(names)*(1+len(n.kids)+len(pattern)/32)); err != nil {
 			return err
 		}
+
 		for _, host := range names {
 			h := inv.byName[host]
 			if h == nil {
@@ -81,6 +86,7 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			}
 			h.mentions[name], h.vars = append(h.mentions[name], n), append(h.vars, variables(n)...)
 		}
+
 		if len(inv.hosts) > maxHosts {
 			return n.errorf("more than %d hosts", maxHosts)
 		}
@@ -114,6 +120,7 @@ func expand(pattern string) (names []string, err error) {
 	from, _ := strconv.Atoi(m[2])
 	last, _ := strconv.Atoi(m[3])
 	step, _ := strconv.Atoi(cmp.Or(m[6], "1"))
+
 	format := "%s%d%s"
 	if m[4] != "" {
 		from = int(m[4][0])
@@ -122,6 +129,7 @@ func expand(pattern string) (names []string, err error) {
 	} else if strings.HasPrefix(m[2], "0") {
 		format = "%s%0" + strconv.Itoa(len(m[2])) + "d%s"
 	}
+
 	rests, err := expand(m[7])
 	switch {
 	case err != nil:
@@ -131,6 +139,7 @@ func expand(pattern string) (names []string, err error) {
 	case ((last-from)/step+1)*len(rests) > maxHosts:
 		return nil, fmt.Errorf("the range has more than %d hosts", maxHosts)
 	}
+
 	for i := from; i <= last; i += step {
 		for _, rest := range rests {
 			names = append(names, fmt.Sprintf(format, m[1], i, rest))
@@ -148,6 +157,7 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 	} else if err != nil {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
+
 	// Ansible reads only the first of NAME, NAME.yml, NAME.yaml and NAME.json that exists.
 	extensions := []string{"", ".yml", ".yaml", ".json"}
 	first := map[string]string{}
@@ -158,6 +168,7 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 			}
 		}
 	}
+
 	for _, e := range entries {
 		name := e.Name()
 		ext := path.Ext(e.Name())
@@ -165,6 +176,7 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") {
 			continue
 		}
+
 		whose := owner
 		known := slices.Contains(extensions, ext)
 		if owner == "" {
@@ -174,6 +186,7 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 			whose = dir + "/" + groupName(name)
 			known = first[name] == e.Name() && (known || inv.byName[name] != nil)
 		}
+
 		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
 		err = cmp.Or(err, c.spend(at, 10))
 		switch {
@@ -202,6 +215,7 @@ func (c *conversion) readVariableFile(inv *inventory, name, owner string, at pla
 	if err = errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
+
 	text, err := c.decode(at.file, content)
 	if isVault(text) {
 		c.roots = append(c.roots, &node{place: at, outcome: NotCarried,
@@ -230,6 +244,7 @@ func (inv *inventory) groups(h *ansibleHost) map[string]int {
 		}
 		return depths[name]
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
 		depth(name)
 	}

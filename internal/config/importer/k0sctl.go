@@ -28,6 +28,7 @@ func (c *conversion) k0sctl() {
 			doc.explain(NotCarried, notAnAddon)
 		}
 	}
+
 	if !c.listsHosts() && len(c.ControlPlanes) == 0 {
 		c.note("A k0s configuration lists no hosts. Add them to the cluster file, or import again with " +
 			"--control-plane, --worker and --user.")
@@ -44,6 +45,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			n.explain(NotCarried, "the host is skipped because it is marked for reset or runs Windows")
 			continue
 		}
+
 		h := c.file.at("hosts").next()
 		var kubelet *node
 		untaint := func(h *field, flag *node) {
@@ -53,6 +55,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			}
 			flag.explain(NotNeeded, "the host's roles determine this taint")
 		}
+
 		apply(h, n, append(k0sHost(), rule{"noTaints", untaint}, rule{"installFlags", flags(
 			rule{"no-taints", untaint},
 			rule{"enable-worker", notNeeded("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
@@ -65,6 +68,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			rule{"profile", notCarried(k0sProfiles)},
 			rule{"kubelet-root-dir", notCarried(hostRoot)},
 			rule{"data-dir", notCarried(ownPaths)})})...)
+
 		if n.get("role").peek() == "controller" {
 			c.note("k0s controllers have no Node objects. In the imported cluster they are tainted Nodes, so that " +
 				"API servers can reach webhooks without konnectivity; controlPlane.standalone is closer to the " +
@@ -73,6 +77,7 @@ func (c *conversion) k0sHosts(all []*node) {
 		hosts = append(hosts, h)
 		kubelets = append(kubelets, withoutNodeFlags(kubelet))
 	}
+
 	if slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
 		for _, args := range c.shared(hosts, kubelets, func(n *node, why string) {
 			for _, flag := range n.kids {

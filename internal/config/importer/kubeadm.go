@@ -19,12 +19,14 @@ func (c *conversion) kubeadm() {
 			doc.explain(NotCarried, "documents of this kind have no equivalent in a cluster file")
 		}
 	}
+
 	c.assumeCIDRs("", "10.96.0.0/12")
 	c.assume("network.podRanges=10.244.0.0/16", "Kubewright's default; kubeadm has none")
 	if c.file.at("kubeProxy.disabled").isSet() {
 		c.assume("network.plugin=none", "the source disables kube-proxy, so its network plugin, such as Cilium, "+
 			"replaced it. To use flannel or calico instead, also remove kubeProxy.disabled")
 	}
+
 	c.assume("network.plugin=flannel", "Kubewright's default, which does not enforce NetworkPolicies; kubeadm "+
 		"installs no network plugin. You can also choose calico, or none to install your own")
 	if len(c.ControlPlanes) == 0 {
@@ -46,6 +48,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		}
 		address = nil
 	}
+
 	hosts := c.file.at("hosts")
 	role := "worker"
 	flagged := c.Workers
@@ -53,22 +56,26 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		role = "control-plane"
 		flagged = c.ControlPlanes
 	}
+
 	h := hosts.byName[address.peek()]
 	for i := 0; h == nil && nodeName(name.peek()) != "" && i < len(hosts.kids); i++ {
 		if hosts.kids[i].at("name").String() == nodeName(name.peek()) {
 			h = hosts.kids[i]
 		}
 	}
+
 	if h == nil && address != nil && len(flagged) == 0 {
 		h = hosts.child(address.peek())
 		h.at("address").take(address)
 	}
+
 	// A document without an address belongs to the host that ran "kubeadm init", or to the only host of its role.
 	if isInit := doc.get("kind").peek() == "InitConfiguration"; h == nil && address == nil &&
 		(len(flagged) == 1 || (isInit && len(flagged) > 0)) && (name.empty() || flagged[0].Name == "") {
 		h = hosts.byName[flagged[0].Address]
 		c.note("The %s was applied to %s, the first host in --%s.", doc.get("kind").peek(), flagged[0].Address, role)
 	}
+
 	if h == nil {
 		advice := "import again with --" + role + " NAME=ADDRESS, using this document's name or advertiseAddress"
 		if name.empty() && address == nil {
@@ -82,6 +89,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 		}
 		return
 	}
+
 	h.setAll("roles=" + role)
 	internalAddresses(h, address)
 	apply(h, doc.get("nodeRegistration"), rule{"name", hostName}, rule{"kubeletExtraArgs", nodeFlags()})

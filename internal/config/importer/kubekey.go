@@ -17,6 +17,7 @@ func (c *conversion) kubekey() error {
 		return fmt.Errorf("%s has no KubeKey document of kind Cluster, such as config-sample.yaml of KubeKey 1 to 3. "+
 			"The Inventory and Config of KubeKey 4 cannot be imported; %s", c.File, startAfresh)
 	}
+
 	doc, spec := c.roots[i], c.roots[i].get("spec")
 	for _, other := range slices.Delete(slices.Clone(c.roots), i, i+1) {
 		if apiGroup(other) == "installer.kubesphere.io" {
@@ -24,6 +25,7 @@ func (c *conversion) kubekey() error {
 		}
 		other.explain(NotCarried, "only the first Cluster document is converted")
 	}
+
 	if err := c.kubekeyHosts(spec); err != nil {
 		return err
 	}
@@ -61,6 +63,7 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 			byName[n.get("name").peek()] = h
 		}
 	}
+
 	delete(byName, "")
 	if etcd := spec.get("etcd.type").peek(); etcd == "kubeadm" || etcd == "external" {
 		for _, n := range spec.find("roleGroups.etcd") {
@@ -68,6 +71,7 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 			n.explain(NotNeeded, "KubeKey ignores this group with this etcd.type")
 		}
 	}
+
 	for _, r := range [][2]string{{"control-plane", "control-plane"}, {"master", "control-plane"}, {"etcd", "etcd"},
 		{"worker", "worker"}} {
 		for _, item := range spec.get("roleGroups." + r[0]).items() {
@@ -84,6 +88,7 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 			}
 		}
 	}
+
 	for i, n := range spec.get("hosts").children() {
 		if !hosts[i].isSet() {
 			n.explain(NotCarried, "the host is left out, because it is not in the role group control-plane, "+
@@ -186,6 +191,7 @@ func kubekeyEndpoint(f *field, n *node) {
 	if n.get("externalDNS").isTrue() && address.empty() {
 		address = domain
 	}
+
 	switch {
 	case balancer.peek() == "haproxy" || address.empty() || address.peek() == "127.0.0.1":
 		apply(f, n, rule{"address port externalDNS internalLoadbalancer", notNeeded(localBalancers)})
@@ -198,6 +204,7 @@ func kubekeyEndpoint(f *field, n *node) {
 		externalEndpoint(f, address)
 		apply(f, n, rule{"port", unlessZero(endpointPort)})
 	}
+
 	apply(f, n, rule{"externalDNS", notNeeded("implied by endpoint.address")},
 		rule{"kubevip.mode", only("arp", "keepalived announces the virtual IP with ARP, within one subnet")})
 	if domain.peek() == "lb.kubesphere.local" {
@@ -258,6 +265,7 @@ func kubekeyEtcd(f *field, n *node) {
 		n.explain(NotNeeded, "it does not apply to an external etcd")
 		return
 	}
+
 	flag := func(name string) action { return to("etcd.extraArgs." + name) }
 	apply(f, n, []rule{
 		{"type", notNeeded("etcd runs as a static Pod")},
@@ -302,6 +310,7 @@ func (c *conversion) kubekeyNetwork(f *field, n *node) {
 	case "kubeovn", "hybridnet":
 		apply(f, n, rule{chosen, notCarried(ownPlugin)})
 	}
+
 	apply(f, n, rule{"calico flannel kubeovn hybridnet cilium", notNeeded(otherPlugin)})
 }
 

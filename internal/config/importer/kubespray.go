@@ -23,6 +23,7 @@ func (c *conversion) kubespray(doc *node) error {
 			return err
 		}
 	}
+
 	for _, dir := range []string{"group_vars", "host_vars"} {
 		if c.Beside == nil {
 			c.note("%s was not read: the inventory came from standard input.", dir)
@@ -30,6 +31,7 @@ func (c *conversion) kubespray(doc *node) error {
 			return err
 		}
 	}
+
 	var hosts []*field
 	byName := map[string][]*node{}
 	counts := map[*node]bool{}
@@ -41,10 +43,12 @@ func (c *conversion) kubespray(doc *node) error {
 		if lookups > maxLookups {
 			return fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it", c.File, maxLookups)
 		}
+
 		vars := map[string]*node{}
 		for _, v := range layers {
 			vars[v.name] = v
 		}
+
 		f, own := c.kubesprayHost(inv, h, vars)
 		for _, v := range own {
 			if err := c.spend(v.place, 1+len(v.kids)); err != nil {
@@ -53,25 +57,30 @@ func (c *conversion) kubespray(doc *node) error {
 			counts[v] = true
 			delete(vars, v.name)
 		}
+
 		if f == nil {
 			continue
 		}
+
 		for name, v := range vars {
 			counts[v] = true
 			byName[name] = append(append(byName[name], make([]*node, len(hosts)-len(byName[name]))...), v)
 		}
 		hosts = append(hosts, f)
 	}
+
 	var common []*node
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		of := append(byName[name], make([]*node, len(hosts)-len(byName[name]))...)
 		common = append(common, c.shared(hosts, of, func(n *node, why string) { n.refuse("%s", why) })...)
 	}
+
 	all := slices.Concat(slices.Concat(slices.Collect(maps.Values(inv.vars))...),
 		slices.Concat(slices.Collect(maps.Values(inv.files))...))
 	for _, h := range inv.hosts {
 		all = append(all, h.vars...)
 	}
+
 	for _, v := range all {
 		if !counts[v] {
 			v.explain(NotNeeded, "it applies to no host in the cluster: it is overridden, or is meant for other hosts")
@@ -91,17 +100,20 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 			hostVars = append(hostVars, v)
 		}
 	}
+
 	f := c.file.at("hosts").next()
 	v := group(hostVars)
 	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
 		mentions = append(mentions, h.mentions[name]...)
 	}
+
 	groups := inv.groups(h)
 	for _, r := range [][2]string{{"kube_control_plane", "control-plane"}, {"etcd", "etcd"}, {"kube_node", "worker"}} {
 		if _, member := groups[r[0]]; member {
 			f.at("roles").set(r[1], h.mentions[r[0]]...)
 		}
 	}
+
 	address := v.get("ansible_host ansible_ssh_host")
 	if h.name == "bastion" && !f.isSet() {
 		bastion(c.file, address, v.get("ansible_user ansible_ssh_user"), v.get("ansible_port ansible_ssh_port"))
@@ -116,6 +128,7 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		}
 		return nil, nil
 	}
+
 	if name := nodeName(h.name); name != "" {
 		if f.at("name").set(name, mentions...); name != h.name {
 			f.at("name").note = renamedHosts
@@ -124,6 +137,7 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 	if vars["ansible_host"] == nil && vars["ansible_ssh_host"] == nil {
 		f.at("address").set(h.name, mentions...)
 	}
+
 	apply(f, v, []rule{
 		{"ansible_host ansible_ssh_host", to("address")},
 		{"ansible_user ansible_ssh_user", to("ssh.user")},
@@ -172,6 +186,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			rule{"cilium_version", notCarried("set the version of the chart cilium")},
 			rule{"cilium_*", notCarried(ciliumValues)})
 	}
+
 	c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
 	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright has no DNS cache by default")
 	if vars.get("ipv6_stack").isTrue() || vars.get("enable_dual_stack_networks").isTrue() {
@@ -190,6 +205,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	} else {
 		apply(f, vars, rule{"kube_*_ipv6", notNeeded("the cluster does not use IPv6")})
 	}
+
 	if c.uses("calico") {
 		calicoTunnel(f, vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode"), "Never", "Always")
 		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
@@ -198,11 +214,13 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			rule{"calico_wireguard_enabled", only("false", noWireGuard)},
 			rule{"calico_*", notCarried(calicoResources)})
 	}
+
 	if c.uses("flannel") {
 		apply(f, vars, rule{"flannel_backend_type", to("network.flannel.backend")},
 			rule{"flannel_vxlan_port", to("network.flannel.port")},
 			rule{"flannel_interface* canal_iface", notCarried(byAddress)})
 	}
+
 	if vars.get("kube_vip_enabled").isTrue() && vars.get("kube_vip_controlplane_enabled").isTrue() &&
 		vars.get("kube_vip_address").peek() != "" {
 		const replaced = "the virtual IP in kube_vip_address is used as the endpoint instead"
@@ -211,6 +229,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 		f.setAll("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
 		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
 	}
+
 	c.kubesprayRuntime(vars)
 	kubesprayAddons(f, vars)
 	if chosen := vars.get("kube_network_plugin").peek(); !c.uses("calico") && chosen != "flannel" {
@@ -218,6 +237,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}[chosen],
 			notCarried("it configures a network plugin that Kubewright does not install")})
 	}
+
 	apply(f, vars,
 		rule{"kube_vip_*", notCarried("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
 		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", notNeeded(otherPlugin)},
@@ -238,6 +258,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 			apply(r, n, rule{"skip_verify", only("false", "the mirror has no host")})
 		}
 	}
+
 	byRuntime := map[string][]rule{
 		"containerd": {
 			{"containerd_storage_dir", to("runtime.root")},
@@ -263,6 +284,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 			{"docker_insecure_registries", insecureRegistries},
 		},
 	}
+
 	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
 	apply(c.file, vars, append(byRuntime[name],
 		rule{strings.ReplaceAll(name, "-", "") + "_*", notCarried("Kubewright configures the container runtime itself; add drop-in files under files")},

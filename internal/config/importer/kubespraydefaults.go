@@ -17,6 +17,7 @@ func ignoreDisabledAddons(vars *node) {
 	for addon := range strings.FieldsSeq(optionalAddons) {
 		off[addon] = vars.get(addon+"_enabled") == nil
 	}
+
 	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus kube_oidc_auth") {
 		if n.isFalse() {
 			n.explain(NotNeeded, isDisabled)
@@ -24,6 +25,7 @@ func ignoreDisabledAddons(vars *node) {
 			off[strings.TrimSuffix(strings.TrimSuffix(addon, "_enabled"), "_auth")] = true
 		}
 	}
+
 	const longestAddon = 64
 	for _, n := range vars.children() {
 		for i := range min(len(n.name), longestAddon) {

@@ -41,10 +41,12 @@ func (c *conversion) fitEtcdMembers() {
 	if len(members) == 0 {
 		members = c.hostsWith("control-plane")
 	}
+
 	keep := min(len(members)-1+len(members)%2, maxMembers)
 	if keep <= 0 || keep == len(members) {
 		return
 	}
+
 	// Dedicated etcd hosts keep the role first, because they would otherwise leave the cluster.
 	rank := func(h *field) int {
 		switch {
@@ -55,15 +57,18 @@ func (c *conversion) fitEtcdMembers() {
 		}
 		return 0
 	}
+
 	slices.SortStableFunc(members, func(a, b *field) int { return rank(a) - rank(b) })
 	for _, h := range members[:keep] {
 		h.setAll("roles=etcd")
 	}
+
 	var names []string
 	for _, h := range members[keep:] {
 		names = append(names, h.at("name").String())
 		removeEtcdRole(h, "etcd needs 1, 3, 5 or 7 members, so this host does not run it")
 	}
+
 	c.note("etcd runs on %d of the source's %d etcd hosts, and not on %s: it needs 1, 3, 5 or 7 members, because an "+
 		"even number tolerates no more failures than one fewer. To choose other hosts, move the role etcd.",
 		keep, len(members), strings.Join(names, ", "))

@@ -151,6 +151,7 @@ func (n *node) items() []*node {
 	if !strings.Contains(text, ",") {
 		return []*node{n}
 	}
+
 	n.kind = list
 	n.raw = ""
 	for part := range strings.SplitSeq(text, ",") {

@@ -65,6 +65,7 @@ func checkReport(t *testing.T, r *Report) {
 		t.Fatalf("the cluster file is not one document:\n%s", r.Content)
 	}
 	walk(docs[0], "", 0, func(_ *yaml.Node, path string, _ int) { has[path] = true })
+
 	for _, k := range r.Keys {
 		if (k.Outcome == Carried) != (k.Reason == "") ||
 			k.Outcome == "" ||
@@ -74,6 +75,7 @@ func checkReport(t *testing.T, r *Report) {
 			t.Errorf("%+v in\n%s", k, r.Content)
 		}
 	}
+
 	if _, err := v1alpha1.Parse("", []byte(r.Content)); err != nil && len(r.Problems) == 0 {
 		t.Errorf("the report has no problems, but the cluster file is invalid: %v", err)
 	}
@@ -93,10 +95,12 @@ func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Repor
 			t.Fatal(err)
 		}
 		in.Beside = files
+
 		for name, file := range files {
 			if !strings.HasSuffix(name, "ml") || strings.Contains(name, "vault") {
 				continue
 			}
+
 			original := file.Data
 			docs := documents(original)
 			for i, doc := range docs {
@@ -106,6 +110,7 @@ func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Repor
 					if path == "apiVersion" || !change(y) {
 						return
 					}
+
 					file.Data = nil
 					for _, doc := range docs {
 						text, err := yaml.Marshal(doc)
@@ -114,6 +119,7 @@ func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Repor
 						}
 						file.Data = append(append(file.Data, "---\n"...), text...)
 					}
+
 					in.Content = files[in.File].Data
 					r := convert(t, in)
 					checkReport(t, r)
@@ -163,6 +169,7 @@ func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	seen := map[bool]int{}
 	check := func(r *Report, path string, keys []Key) {
 		written := strings.Contains(strings.ToLower(settings(r)), canary)
@@ -171,6 +178,7 @@ func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 			t.Errorf("%s: in the file: %t, in the report: %+v", path, written, keys)
 		}
 	}
+
 	mutations(t, func(y *yaml.Node) bool {
 		y.Content = append(slices.Clip(y.Content), &yaml.Node{Kind: yaml.ScalarNode, Value: canary},
 			&yaml.Node{Kind: yaml.ScalarNode, Value: "1"})
@@ -187,6 +195,7 @@ func TestSecretsAndTemplatesGoNowhere(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	texts := []string{"https://me:canary@example.com", "-----BEGIN PRIVATE KEY-----\ncanary",
 		"{{ canary }}", "${canary}"}
 	mutations(t, func(y *yaml.Node) bool { return replaceBy(texts[(y.Line+y.Column)%len(texts)])(y) },
@@ -195,6 +204,7 @@ func TestSecretsAndTemplatesGoNowhere(t *testing.T) {
 				t.Errorf("%s is used or shown: %+v", path, keys)
 			}
 		})
+
 	r := convert(t, input("nodes:\n- {password:canary, token: {canary: 1}, labels: {secret:canary}}"))
 	if strings.Contains(shown(t, r), canary) {
 		t.Errorf("a secret that became a key is shown:\n%s", r.Content)
@@ -211,6 +221,7 @@ func TestTextStaysText(t *testing.T) {
 			t.Errorf("%s:\n%s", path, r.Content)
 		}
 	})
+
 	in := input(fmt.Sprintf("nodes: []\n%q: 1\n", text))
 	in.File = text
 	if r := convert(t, in); strings.Contains(settings(r), "injected") || strings.Contains(r.Summary(), "\x1b") {
@@ -222,9 +233,11 @@ func FuzzConvert(f *testing.F) {
 	for _, in := range samples(f) {
 		f.Add(in.Content)
 	}
+
 	for _, c := range importCases {
 		f.Add([]byte(c.source))
 	}
+
 	f.Fuzz(func(t *testing.T, content []byte) {
 		r, err := Convert(input(string(content)))
 		if err != nil {
@@ -238,12 +251,14 @@ func FuzzConvert(f *testing.F) {
 		if again := convert(t, input(string(content))); again.Content != r.Content {
 			t.Errorf("the second conversion produced\n%s\ninstead of\n%s", again.Content, r.Content)
 		}
+
 		// Skip input whose keys may not match literally: the reader normalizes other characters, and the report
 		// shortens long keys.
 		if bytes.ContainsFunc(content, func(r rune) bool { return r != '\n' && (r < ' ' || r > '~' || r == '`') }) ||
 			isINI(string(content)) {
 			return
 		}
+
 		for _, doc := range documents(content) {
 			walk(doc, "", 0, func(y *yaml.Node, path string, line int) {
 				if y.Kind == yaml.ScalarNode && plainPath().MatchString(path) &&

@@ -47,6 +47,7 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 		return "", fmt.Errorf("%s: the source is larger than %d MiB; check that this is the right file", printable(file),
 			MaxBytes>>20)
 	}
+
 	content, _, err := transform.Bytes(encoding.BOMOverride(encoding.UTF8.NewDecoder()), content)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", printable(file), err)
@@ -73,6 +74,7 @@ func (r *reader) yaml(file, text string) (docs []*node, err error) {
 		} else if err != nil {
 			return nil, syntaxError(file, text, err)
 		}
+
 		root := &node{place: place{file, doc.Content[0].Line, 0}}
 		if err := r.fill(root, doc.Content[0], 0); err != nil {
 			return nil, err
@@ -102,10 +104,12 @@ func syntaxError(file, text string, err error) error {
 		at.line += strings.Count(before, "\n")
 		return at.errorf("invalid YAML: alias to an undefined anchor; quote values that start with *")
 	}
+
 	if m := yamlLine().FindStringSubmatch(err.Error()); m != nil {
 		at.line, _ = strconv.Atoi(m[1])
 		cause = m[2]
 	}
+
 	// The parser may report the line before the actual mistake.
 	lines := strings.Split(text, "\n")
 	for i := max(0, at.line-1); i < min(len(lines), at.line+2); i++ {
@@ -116,6 +120,7 @@ func syntaxError(file, text string, err error) error {
 			return place{file: file, line: i + 1}.errorf("invalid YAML: the line has a full-width colon; use \": \"")
 		}
 	}
+
 	if template().MatchString(text) {
 		cause += "; if the file is a template, render it first"
 	}
@@ -127,6 +132,7 @@ func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/32); err != nil {
 		return err
 	}
+
 	switch {
 	case depth > maxDepth:
 		return n.errorf("nested more than %d levels deep, or an alias refers to itself", maxDepth)
@@ -168,6 +174,7 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 		if err := r.fill(k, y.Content[i+1], depth+1); err != nil {
 			return err
 		}
+
 		switch {
 		case key.ShortTag() == "!!merge" && k.kind == mapping:
 			merged = append(merged, k.kids...)
@@ -184,6 +191,7 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 			n.kids = append(n.kids, k)
 		}
 	}
+
 	for _, k := range merged {
 		if own := byName[k.name]; own != nil {
 			k.overriddenBy(own)

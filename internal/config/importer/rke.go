@@ -14,12 +14,14 @@ func (c *conversion) rke(doc *node) {
 	for _, n := range doc.get("nodes").children() {
 		apply(c.file.at("hosts").next(), n, rkeNode()...)
 	}
+
 	apply(c.file, doc, c.rkeCluster()...)
 	c.assumeCIDRs("10.42.0.0/16", "10.43.0.0/16")
 	c.assume("network.plugin=flannel network.policy=true", "equivalent to Canal, RKE's default")
 	if c.uses("calico") {
 		c.assume("network.calico.encapsulation=ipip", "RKE's default, kept instead of Kubewright's vxlan")
 	}
+
 	c.note("The container runtime is containerd, Kubewright's default, instead of Docker. To keep using the Docker " +
 		"installed on the hosts, set runtime: {name: docker, docker: {external: true}}.")
 	if doc.get("ingress.provider").empty() {

@@ -103,6 +103,7 @@ func (c *conversion) version(f *field, n *node) {
 		version.set("v"+m[1]+m[2], n)
 		return
 	}
+
 	if i := slices.IndexFunc(c.Versions, func(v string) bool {
 		return newestLabel().MatchString(text) || (m != nil && strings.HasPrefix(v, "v"+m[1]+"."))
 	}); i >= 0 {
@@ -125,6 +126,7 @@ func plugin(f *field, n *node) {
 			"NetworkPolicies. To install the plugin yourself, set network.plugin: none")
 		return
 	}
+
 	choose(cases{"flannel": "network.plugin=flannel", "calico": "network.plugin=calico", "canal": withPolicies,
 		"none": own, "custom": own, "cni": own, "custom_cni": own, "cilium": own, "kube-ovn": own, "aci": own,
 		"kubeovn": own, "hybridnet": own, "macvlan": own},
@@ -153,10 +155,12 @@ func encapsulate(f *field, kind string, from ...*node) {
 			kind = ""
 		}
 	}
+
 	if len(from) > 0 && kind != "" {
 		f.at("network.calico.encapsulation").set(kind, from...)
 		return
 	}
+
 	for _, n := range from {
 		n.explain(NotCarried, "set network.calico.encapsulation manually")
 	}

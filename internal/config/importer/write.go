@@ -44,9 +44,11 @@ func (w *written) node(f *field, path string) *yaml.Node {
 	for _, n := range f.from {
 		w.targets[n] = append(w.targets[n], path)
 	}
+
 	if f.value != nil {
 		return scalarNode(f.value)
 	}
+
 	kids := slices.DeleteFunc(slices.Clone(f.kids), func(k *field) bool { return !k.isSet() })
 	slices.SortStableFunc(kids, func(a, b *field) int { return cmp.Compare(a.rank, b.rank) })
 	y := &yaml.Node{Kind: yaml.MappingNode}
@@ -61,10 +63,12 @@ func (w *written) node(f *field, path string) *yaml.Node {
 			y.Content = append(y.Content, scalarNode(k.name), w.node(k, strings.TrimPrefix(path+"."+k.name, ".")))
 		}
 	}
+
 	if joined != nil {
 		w.byPath[path] = f // the path refers to the field, not to its items
 		return scalarNode(strings.Join(joined, ","))
 	}
+
 	if short := width(y) <= 90; short && ((f.parent != nil && f.parent.isList) ||
 		(f.isList && kids[0].value != nil) ||
 		f.name == "ssh") {
@@ -121,6 +125,7 @@ func (c *conversion) removeInvalid() (*written, error) {
 			if f == nil || !f.isSet() || round == maxRounds {
 				continue
 			}
+
 			reason := withoutPosition(p)
 			if p.Ignored() {
 				cause = cmp.Or(cause, f.ifUnknown)
@@ -129,11 +134,13 @@ func (c *conversion) removeInvalid() (*written, error) {
 			if f.parent.parent != nil && f.parent.parent.name == "taints" {
 				f = f.parent // remove the whole taint, because a partial one has another meaning
 			}
+
 			removed = true
 			if !f.remove(reason) {
 				c.note("A value implied by %s was omitted: %s.", c.Format, reason)
 			}
 		}
+
 		if !removed {
 			return w, nil
 		}
@@ -175,6 +182,7 @@ func (w *written) culprit(path string) (f *field, cause string) {
 	if f := w.byPath[path]; f != nil {
 		return f, ""
 	}
+
 	dot := max(0, strings.LastIndex(path, "."))
 	parent := path[:dot]
 	f = w.byPath[parent]

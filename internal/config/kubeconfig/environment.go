@@ -20,6 +20,7 @@ func WithoutCredentials(config *api.Config) (file []byte, variable string, err e
 	if err != nil {
 		return nil, "", err
 	}
+
 	*user = api.AuthInfo{Exec: &api.ExecConfig{APIVersion: version, Command: "printenv", Args: []string{name},
 		InteractiveMode: api.NeverExecInteractiveMode}}
 	file, err = clientcmd.Write(*config)

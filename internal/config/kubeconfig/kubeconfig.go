@@ -19,6 +19,7 @@ func ServerURL(address string, port int) (string, error) {
 		}
 		address = "https://" + address
 	}
+
 	u, err := url.Parse(address)
 	switch {
 	case err != nil:

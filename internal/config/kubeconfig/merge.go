@@ -71,6 +71,7 @@ func merge(existing, add *api.Config, former []string) (*api.Config, error) {
 		}
 		merged.Clusters[name] = c
 	}
+
 	maps.Copy(merged.AuthInfos, add.AuthInfos)
 	for name, x := range add.Contexts {
 		if was := merged.Contexts[name]; was != nil {

@@ -103,6 +103,7 @@ func editsFor(lost []setting, packageManager string) (edits []edit) {
 			flags = append(flags, fmt.Sprintf("--%s=%s", s.flag(), s.value))
 		}
 	}
+
 	if len(flags) > 0 {
 		target := debianKubeletFlags
 		if oneOf(packageManager, "dnf zypper") {
@@ -111,10 +112,12 @@ func editsFor(lost []setting, packageManager string) (edits []edit) {
 		edits = append(edits,
 			hostFile(target, attachment{"kubelet.env", `KUBELET_EXTRA_ARGS="` + strings.Join(flags, " ") + "\"\n"}))
 	}
+
 	if len(limits) > 0 {
 		edits = append(edits, hostFile("/etc/systemd/system/"+containerdUnit+".d/00-imported.conf",
 			attachment{"containerd-limits.conf", "[Service]\n" + strings.Join(limits, "")}))
 	}
+
 	// Settings that cannot be encoded remain obstacles.
 	if text, err := toml.Marshal(put(dropIn, []string{"version"}, 3)); dropIn != nil && err == nil {
 		edits = append(edits,
@@ -171,6 +174,7 @@ func fieldFor(s setting) *edit {
 			return new(f.edit(s))
 		}
 	}
+
 	m, _ := s.value.(mount)
 	switch section := sections[s.area]; {
 	case section != "" && s.flag() != "":
@@ -195,6 +199,7 @@ func fieldFor(s setting) *edit {
 	case s.area == registry && oneOf(s.path[1], "mirrors insecure"):
 		return new(setField("registries", s.value, entryWith("host", s.path[0]), s.path[1]))
 	}
+
 	ref, isObject := lists.Find(comparedObjects(), func(ref kube.Ref) bool { return ref.String() == s.area })
 	// A budget cannot have both minAvailable and Kubewright's maxUnavailable.
 	if !isObject || isImmutable(s) || s.leaf() == "minAvailable" {

@@ -36,6 +36,7 @@ func (r *reader) containerd() {
 	if toml.Unmarshal([]byte(r.details.ContainerdDefaults), &document) != nil {
 		r.invalid = append(r.invalid, `the output of "containerd config default"`)
 	}
+
 	defaults := settings{}
 	defaults.addContainerd(document)
 	r.addContainerd(document)
@@ -48,6 +49,7 @@ func (r *reader) containerd() {
 			queue = lists.AppendNew(queue, r.glob(relativeTo(queue[i], pattern))...)
 		}
 	}
+
 	r.registries()
 	r.remove(containerdConfig, func(s setting) bool {
 		switch {
@@ -59,6 +61,7 @@ func (r *reader) containerd() {
 		}
 		return defaults.keeps(s) || isFormerDefault(s) || (!defaults.has(s.area, s.path...) && isZero(s.value))
 	})
+
 	if s, set := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; set {
 		delete(r.settings, s.key())
 		r.set(containerdConfig, s.value, "plugins", transferPlugin, downloads)
@@ -120,6 +123,7 @@ func (all settings) addContainerd(config map[string]any) {
 			// A host that joins later has plugins only in the standard directory.
 			*last, s.value = "bin_dirs", lists.AppendNew(stringsIn(s.value), cniBinaries)
 		}
+
 		all[s.key()] = s
 	}
 }

@@ -70,6 +70,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 		return nil, fmt.Errorf("cannot read any Node with the label %s; check that the control plane nodes have it, "+
 			"and that SSH reaches them", cluster.ControlPlaneRole)
 	}
+
 	c := &conversion{observed: o, Options: options, listed: slices.Clone(hosts), reference: o.hosts[first.Name]}
 	version := c.version()
 	c.begin(version)
@@ -80,6 +81,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 		c.keys()
 		c.authentication()
 	}
+
 	text, d, err := c.load()
 	if err == nil {
 		c.carry(o.render(d, version))
@@ -94,6 +96,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	} else if err != nil {
 		return nil, err
 	}
+
 	r.Findings = append(r.Findings, o.findings(d, versions{kubernetes: version})...)
 	for _, registry := range d.Registries {
 		if login := registry.Credentials; login != nil {
@@ -119,6 +122,7 @@ func validationFindings(file, text string) (list []plan.Finding) {
 		}
 		list = append(list, obstacle("", p.String(), remedy+", and import the cluster again"))
 	}
+
 	for _, p := range warnings {
 		list = append(list, warning("", p.String(), ""))
 	}
@@ -132,6 +136,7 @@ func (c *conversion) version() string {
 		c.notes = append(c.notes, warning("", "images such as "+image+" are replaced by those in the bundle",
 			`If you cannot reach registry.k8s.io or GitHub, use "kubewright bundle pull --mirror"`))
 	}
+
 	running := imageVersion(image)
 	supported, found := lists.Find(c.Versions,
 		func(v string) bool { return semver.MajorMinor(v) == semver.MajorMinor(running) })
@@ -158,11 +163,13 @@ func (c *conversion) begin(version string) {
 	if !current.has(controllerManager, "--cluster-cidr") && c.FirstPod.IsValid() {
 		edits = append(edits, setField("network.podRanges", []string{covering(c.FirstPod, c.LastPod).String()}))
 	}
+
 	for key, f := range networkFields {
 		if s, set := current[key]; set {
 			edits = append(edits, f.edit(s))
 		}
 	}
+
 	for feature, wanted := range map[string]bool{"addons.metricsServer": false,
 		"addons.coreDNS": c.exists(dnsDeployment), "kubeProxy": c.exists(proxyDaemonSet),
 		"audit": current.has(auditPolicy, "policy")} {
@@ -211,6 +218,7 @@ func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{u.Hostname()}}}))
 		}
 	}
+
 	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", address)}
 	if port := asNumber(cmp.Or(u.Port(), "443")); port != spec.APIServer.Port {
 		edits = append(edits, setField("endpoint.port", port), setField("endpoint.local", true))
@@ -251,6 +259,7 @@ func (c *conversion) authentication() {
 	if current.has(apiServer, "--authentication-config") || current.has(apiServer, "--anonymous-auth") {
 		return
 	}
+
 	config := map[string]any{"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration",
 		"anonymous": map[string]any{"enabled": true}}
 	if jwt, set := current[keyOf(authentication, "jwt")]; set {
@@ -272,6 +281,7 @@ func (c *conversion) load() (text string, _ desired, _ error) {
 	for name, attached := range c.draft.attachments {
 		content[name] = []byte(attached)
 	}
+
 	loaded := &cluster.Cluster{Cluster: spec, AuditPolicy: content[spec.Audit.Policy],
 		Corefile: content[spec.Addons.CoreDNS.Corefile]}
 	for _, f := range spec.Files {
@@ -279,6 +289,7 @@ func (c *conversion) load() (text string, _ desired, _ error) {
 			loaded.Files = append(loaded.Files, cluster.File{File: f, Content: content[f.Source]})
 		}
 	}
+
 	for _, r := range spec.Registries {
 		_, password, _ := basicLogin(c.reference.settings.text(registry, r.Host, "credentials"))
 		loaded.Registries = append(loaded.Registries,
@@ -293,6 +304,7 @@ func (c *conversion) carry(r rendered) {
 	for _, e := range editsFor(c.lostInObjects(r), "") {
 		c.try("", e)
 	}
+
 	needs := make([][]edit, len(r.Hosts))
 	demand := map[string]int{}
 	planes := 0
@@ -314,6 +326,7 @@ func (c *conversion) carry(r rendered) {
 			demand[id]++
 		}
 	}
+
 	tried := map[string]bool{}
 	pools := map[string]string{}
 	for i, edits := range needs {
@@ -328,6 +341,7 @@ func (c *conversion) carry(r rendered) {
 			}
 		}
 	}
+
 	for i, edits := range needs {
 		id := encode(lists.Map(edits, edit.id))
 		if _, exists := pools[id]; !exists {

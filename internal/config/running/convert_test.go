@@ -199,6 +199,7 @@ func FuzzHostFilesCannotEscapeTheAttachmentDirectory(f *testing.F) {
 	for i, name := range names {
 		f.Add(uint(i), files[name])
 	}
+
 	f.Fuzz(func(t *testing.T, i uint, content string) {
 		changed := maps.Clone(files)
 		changed[names[i%uint(len(names))]] = content
@@ -208,6 +209,7 @@ func FuzzHostFilesCannotEscapeTheAttachmentDirectory(f *testing.F) {
 				t.Errorf("%q has control characters", s)
 			}
 		}
+
 		for name := range newDraft("test", "dir").with("", editsFor(all, "apt")...).attachments {
 			if strings.Count(name, "/") != 1 || strings.Contains(name, "..") {
 				t.Errorf("attachment %q", name)

@@ -82,6 +82,7 @@ func put(document any, path []string, value any) any {
 		fields[path[0]] = put(fields[path[0]], path[1:], value)
 		return fields
 	}
+
 	list, _ := document.([]any)
 	list = slices.Clone(list)
 	i := slices.IndexFunc(list, func(entry any) bool {

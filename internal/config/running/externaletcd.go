@@ -44,6 +44,7 @@ func (c *conversion) externalEtcd() {
 		!strings.Contains(urls, ",") {
 		edits = append(edits, setField(section, strings.Split(urls, ";"), "eventsEndpoints"))
 	}
+
 	for field, a := range current.etcdAccess {
 		if a.Content != "" { // validation reports the others
 			edits = append(edits, setField(section, a, field))
@@ -60,6 +61,7 @@ func (c *checker) checkExternalEtcd(h v1alpha1.Host) {
 			"Set etcd.external, or give all control plane nodes an etcd Pod")
 		return
 	}
+
 	if c.hosts[h.Name].facts.Kubernetes.CAs[pki.Etcd].Key {
 		c.refuse(h.Name, "etcd is external, but Kubewright would copy "+credential.CAKeyPath(pki.Etcd)+
 			" to all control plane nodes, and delete it with them", "Move the key out of /etc/kubernetes")

@@ -28,6 +28,7 @@ func TestImportKeepsExternalEtcds(t *testing.T) {
 			firstKey = key
 		}
 	}
+
 	r := f.importsCleanly()
 	expect(t, r.Content, "endpoints: - https://e1:2379 - https://e2:2379",
 		"eventsEndpoints: - https://e4:2379 - https://e5:2379", "!PRIVATE")
@@ -35,6 +36,7 @@ func TestImportKeepsExternalEtcds(t *testing.T) {
 	if r.Attachments["cluster-files/etcd-client.key"] != firstKey {
 		t.Error("the client key of cp1 was not copied")
 	}
+
 	r.Content = strings.Replace(r.Content, "/registry", "/other", 1)
 	expect(t, describe(f.check(r, "v1.34.4"), true), "--etcd-prefix=/registry would be lost")
 	f.replace("cp1 cp2", manifestPath(apiServer), "e5:2379", "e5:2379,/pods#https://e6:2379")

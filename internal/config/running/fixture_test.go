@@ -78,6 +78,7 @@ func planeFiles(t testing.TB) map[string]string {
 		"/usr/lib/systemd/system/containerd.service":                testdata(t, "containerd/containerd.service"),
 		configTOML: strings.Replace(testdata(t, "containerd/default.toml"), "Cgroup = false", "Cgroup = true", 1),
 	}
+
 	noError(t, fs.WalkDir(os.DirFS("testdata/kubeadm"), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			files["/"+name] = testdata(t, "kubeadm/"+name)
@@ -103,6 +104,7 @@ func newFixture(t *testing.T, names string) *fixture {
 				}
 			}
 		}
+
 		h := clustertest.Debian(v1alpha1.Host{Name: name, Address: address})
 		h.DNS.Servers = []string{"192.0.2.53"}
 		n := survey.Node{Name: name, Ready: true, Addresses: h.Addresses, Kubelet: "v1.34.3",
@@ -153,6 +155,7 @@ func (f *fixture) answer(ctx context.Context, host string, r resource.Report) (a
 		}
 		return c, nil
 	}
+
 	m := hosttest.New(host, nil)
 	m.SetProgram("/usr/bin/containerd", hosttest.Prints(f.defaults))
 	env := m.Env(nil)
@@ -161,6 +164,7 @@ func (f *fixture) answer(ctx context.Context, host string, r resource.Report) (a
 			return nil, err
 		}
 	}
+
 	m.Before = func(op string) error {
 		if op != "run /usr/bin/containerd config default" {
 			f.t.Errorf("the survey changes %s: %s", host, op)
@@ -256,6 +260,7 @@ func (f *fixture) check(r *Result, version string) []plan.Finding {
 	for name, content := range r.Attachments {
 		noError(f.t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
+
 	spec, err := v1alpha1.Parse(r.File, []byte(r.Content))
 	noError(f.t, err)
 	c, err := cluster.Load(f.t.Context(), spec, dir)

@@ -22,6 +22,7 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 			return nil, fmt.Errorf("the cluster has no Node %q; give the host as NODE=%s", login.Name, login.Address)
 		}
 	}
+
 	var planes, workers []v1alpha1.Host
 	for _, n := range slices.SortedFunc(slices.Values(nodes),
 		func(a, b survey.Node) int { return strings.Compare(a.Name, b.Name) }) {
@@ -31,6 +32,7 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 			o.First.Address != endpointOf(first).Hostname() {
 			h.Address = o.First.Address
 		}
+
 		login := lists.First(o.Logins, func(l v1alpha1.Host) bool { return l.Name == n.Name })
 		h.Address = cmp.Or(login.Address, h.Address)
 		h.SSH = o.First.SSH
@@ -64,12 +66,14 @@ func hostOf(n survey.Node) v1alpha1.Host {
 	if controlPlane {
 		h.Roles = append(h.Roles, v1alpha1.ControlPlane)
 	}
+
 	for key, value := range n.Labels {
 		prefix, _, hasPrefix := strings.Cut(key, "/")
 		if key != cluster.ControlPlaneRole && (!hasPrefix || oneOf(prefix, roleDomain+" topology.kubernetes.io")) {
 			h.Labels[key] = value
 		}
 	}
+
 	worker := true
 	for _, t := range n.Taints {
 		taint := v1alpha1.Taint{Key: t.Key, Value: t.Value, Effect: v1alpha1.TaintEffect(t.Effect)}
@@ -80,6 +84,7 @@ func hostOf(n survey.Node) v1alpha1.Host {
 			h.Taints = append(h.Taints, taint)
 		}
 	}
+
 	if worker {
 		h.Roles = append(h.Roles, v1alpha1.Worker)
 	}
@@ -101,6 +106,7 @@ func hostsEdit(hosts []v1alpha1.Host, common v1alpha1.SSH) edit {
 		v1alpha1.Host
 		SSH v1alpha1.SSH `json:"ssh,omitzero"`
 	}
+
 	return setField("hosts", lists.Map(hosts, func(h v1alpha1.Host) entry {
 		if slices.Equal(h.InternalAddresses, []string{h.Address}) {
 			h.InternalAddresses = nil

@@ -20,6 +20,7 @@ func (r *reader) kubelet() {
 		return oneOf(s.leaf(), "--pod-infra-container-image --node-labels --register-with-taints") ||
 			isContainerdSocket(s.value)
 	})
+
 	// Many guides set these. The first repeats the configuration, and no program reads the second.
 	r.remove(kubeletUnit, func(s setting) bool {
 		return (s.flag() == "cgroup-driver" && s.value == "systemd") || s.field() == "Environment.KUBE_PROXY_MODE"
@@ -34,10 +35,12 @@ func (r *reader) kubelet() {
 			isContainerdSocket(s.value) ||
 			oneOf(s.field(), "serverTLSBootstrap registerWithTaints")
 	})
+
 	for field, value := range map[string]any{"address": "0.0.0.0", "port": 10250, "enableServer": true,
 		"registerNode": true} {
 		r.setDefault(kubeletConfig, value, field)
 	}
+
 	if len(objectAt(config, "evictionHard")) > 0 { // Kubewright's default would add thresholds
 		r.setDefault(kubeletConfig, false, "mergeDefaultEvictionSettings")
 	}

@@ -25,17 +25,20 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
 	}
+
 	if (current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == "") ||
 		!current.settings.has(kubeletConfig, "kind") {
 		c.refuse(h.Name, "cannot find the configuration of the kubelet or of containerd",
 			"Start their binaries directly from kubelet.service and containerd.service, as kubeadm's packages do")
 	}
+
 	for _, unit := range current.replacedUnits() {
 		if adopted.binaries[unit] != bundle.ProgramPath(programOf(unit)) {
 			c.refuse(h.Name, adopted.startedBy[unit]+" sets ExecStart, and would keep starting "+adopted.binaries[unit],
 				"Remove ExecStart from that file, and move its flags to the program's configuration")
 		}
 	}
+
 	c.checkDropIns(h, adopted)
 	c.checkStaticPods(h, replacement)
 	c.checkOperatingSystem(h)
@@ -47,15 +50,18 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 			c.warn(h.Name, s.String()+unmanaged, "To manage it, add the file that sets it to files")
 		}
 	}
+
 	for _, file := range []string{debianKubeletFlags, rpmKubeletFlags} {
 		if len(c.file.KubeletOf(h).ExtraArgs) > 0 && replacement.files[file] == "" &&
 			strings.Contains(adopted.files[file], "--") {
 			c.warn(h.Name, "the flags in "+file+" override kubelet.extraArgs", "Remove them after the adoption")
 		}
 	}
+
 	if !isControlPlane(h) {
 		return
 	}
+
 	for _, options := range component.AllOptions(c.file.Cluster) {
 		for _, required := range options.Required(c.file.Cluster, h, options.Program) {
 			c.warn(h.Name, required.(files.Required).Path+unmanaged, "To manage it, add it to files")
@@ -73,6 +79,7 @@ func (c *checker) remedy(s setting, packageManager string) string {
 	if e := fieldFor(s); e != nil { // the user may enter a value that an import does not copy
 		edits = []edit{*e}
 	}
+
 	const remove = "remove it from the running cluster"
 	switch {
 	case s.area == apiServer && s.flag() == "bind-address" && c.differsBetweenHosts(s):

@@ -49,6 +49,7 @@ func objectSettings(ref kube.Ref, object map[string]any) settings {
 			oneOf(s.leaf(), derivedFields) ||
 			(s.leaf() == "image" && slices.Contains(s.path, entryWith("name", ref.Name)))
 	})
+
 	var config map[string]any
 	if text := all.text(area, "data", "config.conf"); ref == proxyConfigMap && text != "" &&
 		unmarshalYAML([]byte(text), &config) == nil {

@@ -75,6 +75,7 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 				`Add a host with that name. If the machine is gone, run "kubectl delete node `+n.Name+`"`)
 		}
 	}
+
 	c.checkAddons()
 	var planes []v1alpha1.Host
 	for _, h := range d.Hosts {
@@ -89,6 +90,7 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 		}
 		c.checkSettings(h)
 	}
+
 	if len(planes) > 0 {
 		c.checkPodRanges(o.hosts[planes[0].Name])
 	}
@@ -105,6 +107,7 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 		}
 		c.checkVersion(h.Name, "the kubelet", imageVersion(":"+n.Kubelet), c.target.kubernetes)
 	}
+
 	switch {
 	case !surveyed:
 		c.refuse(h.Name, "cannot read the host: "+c.failures[h.Name], "Every node must be reachable over SSH. "+
@@ -163,12 +166,14 @@ func (c *checker) checkControlPlane(h v1alpha1.Host) {
 	for _, program := range []string{apiServer, controllerManager, scheduler} {
 		c.checkVersion(h.Name, program, imageVersion(k.Manifests[program+".yaml"]), c.target.kubernetes)
 	}
+
 	for _, ca := range []string{pki.Kubernetes, pki.FrontProxy, pki.Etcd} {
 		if !k.CAs[ca].Key && (ca != pki.Etcd || current.runs(etcd)) {
 			c.refuse(h.Name, fmt.Sprintf("the CA key %s/%s.key is missing", credential.PKIDir, ca),
 				"Copy the key to the host; Kubewright signs all certificates itself")
 		}
 	}
+
 	server := k.Settings[facts.Endpoint]
 	if server != c.file.EndpointURL() && !controlplane.KeepsOldEndpoint(c.file.Cluster, server) {
 		c.refuse(h.Name, fmt.Sprintf("the endpoint would change from %q to %s", server, c.file.EndpointURL()),
@@ -182,12 +187,14 @@ func (c *checker) checkEtcd(h v1alpha1.Host) {
 		c.checkExternalEtcd(h)
 		return
 	}
+
 	k := c.hosts[h.Name].facts.Kubernetes
 	c.checkVersion(h.Name, etcd, imageVersion(k.Manifests[etcd+".yaml"]), c.target.etcd)
 	if !k.Etcd.Quorum || len(k.Etcd.Alarms) > 0 {
 		c.refuse(h.Name, "etcd is unhealthy: "+cmp.Or(k.Etcd.Unhealthy, strings.Join(k.Etcd.Alarms, ", "), "no quorum"),
 			repairAdvice)
 	}
+
 	for _, m := range k.Etcd.Members {
 		if owner := c.file.Host(m.Name); owner == nil || !c.file.HasMember(*owner) {
 			c.refuse(h.Name, fmt.Sprintf("the etcd member %q is not a control plane node in the cluster file", m.Name),
@@ -235,6 +242,7 @@ func (c *checker) checkAddons() {
 				"Set "+a.setting)
 		}
 	}
+
 	c.list = append(c.list, c.file.failedPatches...)
 	for _, s := range c.lostInObjects(c.file) {
 		c.refuseLoss("", s)

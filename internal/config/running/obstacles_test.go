@@ -72,6 +72,7 @@ func TestImportAndAdoptListAllObstacles(t *testing.T) {
 	for _, s := range obstructed() {
 		combined.want = append(combined.want, s.want...)
 	}
+
 	for _, s := range append(obstructed(), combined) {
 		t.Run(s.name, func(t *testing.T) {
 			f := newFixture(t, allHosts)
@@ -125,6 +126,7 @@ func TestClaimedHostsAreNoObstacle(t *testing.T) {
 	r := f.imported()
 	f.certify("api.prod.internal")
 	f.write(allPlanes, credential.EncryptionConfig, f.files["cp1"]["/srv/enc/enc.yaml"])
+
 	for name, h := range f.facts {
 		h.Identity = facts.Identity{Cluster: "id", ClusterName: "prod"}
 		h.Kubernetes.Formed = true

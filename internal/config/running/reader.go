@@ -48,6 +48,7 @@ func read(files map[string]string, details survey.Details) *reader {
 	for _, program := range []string{etcd, apiServer, controllerManager, scheduler} {
 		r.staticPod(program)
 	}
+
 	r.patterns = append(r.patterns, hostsPath, staticpod.Dir+"/[^.]*") // for the checks in surroundings.go
 	r.kubelet()
 	r.runtime()

@@ -25,11 +25,13 @@ func (r *reader) registries() {
 	if dirs == "" {
 		r.mirrorFiles = nil
 	}
+
 	for _, s := range r.sorted() {
 		if s.area == containerdConfig && len(s.path) > 5 && s.path[1] == imagesPlugin && s.path[2] == "registry" {
 			r.legacyRegistry(s)
 		}
 	}
+
 	// The standard directory is always read, because Kubewright overwrites the files in it.
 	for _, dir := range slices.Backward(lists.AppendNew(strings.Split(dirs, ":"), registriesDir)) {
 		if dir == "" {
@@ -71,6 +73,7 @@ func (r *reader) legacyRegistry(s setting) {
 	default:
 		return
 	}
+
 	delete(r.settings, s.key())
 }
 
@@ -85,12 +88,14 @@ func (r *reader) hostsFile(file string) {
 	for _, match := range header.FindAllStringSubmatch(r.files[file], -1) {
 		addresses = lists.AppendNew(addresses, match[1])
 	}
+
 	for _, address := range lists.AppendNew(addresses, slices.Sorted(maps.Keys(tables))...) {
 		r.registryServer(file, address, objectAt(tables, address))
 		if !strings.HasSuffix(address, "#login") { // Kubewright repeats a server that has credentials
 			mirrors = append(mirrors, address)
 		}
 	}
+
 	server := append(stringsIn(config["server"]), name)[0]
 	delete(config, "server")
 	delete(config, "host")

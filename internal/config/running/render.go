@@ -52,6 +52,7 @@ func (o *observed) render(d desired, version string) rendered {
 		h.facts.Identity = facts.Identity{}
 		in.Hosts[name] = h.facts
 	}
+
 	var steps []plan.Step
 	for _, stepsOf := range []func(component.Context) ([]plan.Step, []plan.Finding){
 		runtime.Steps, kubelet.Steps, etcdcomponent.Steps, controlplane.Steps, kubeproxy.Steps, dns.Steps,
@@ -59,6 +60,7 @@ func (o *observed) render(d desired, version string) rendered {
 		more, _ := stepsOf(in)
 		steps = append(steps, more...)
 	}
+
 	r := rendered{desired: d, resources: map[string][]resource.Resource{}, objects: map[kube.Ref]map[string]any{}}
 	// A blocking finding makes Apply skip the patches of the add-ons that are not rendered here.
 	r.failedPatches = patches.Apply(d.Cluster, steps, []plan.Finding{{Blocks: true}})
@@ -97,11 +99,13 @@ func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host
 	if pool := r.PoolOf(h); pool != nil {
 		supplied = slices.Concat(supplied, pool.Files)
 	}
+
 	for _, f := range supplied {
 		if (cluster.File{File: f}).IsFor(h) {
 			contents[f.Path] = r.sources[f.Source]
 		}
 	}
+
 	var certificates []credential.Certificate
 	for _, each := range r.resources[h.Name] {
 		switch each := each.(type) {
@@ -114,10 +118,12 @@ func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host
 			}
 		}
 	}
+
 	after := read(contents, current.Details)
 	for _, c := range certificates {
 		after.subjectNames(servingCertificates[c.Path], c.Request.DNSNames, words.Strings(c.Request.Addresses))
 	}
+
 	p := r.PreparationOf(h)
 	after.preparation(*p.Swap, p.SELinux != v1alpha1.Permissive, !*p.Hostname)
 	// The user may choose another name for the cluster.

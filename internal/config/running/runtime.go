@@ -28,6 +28,7 @@ func (r *reader) runtime() {
 		r.containerd()
 		return
 	}
+
 	r.take(kubeletUnit, "--container-runtime-endpoint")
 	r.take(kubeletConfig, "containerRuntimeEndpoint")
 	r.set(runtimeChoice, name, "name")

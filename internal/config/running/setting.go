@@ -144,6 +144,7 @@ func (all settings) addFlags(area string, args []string) {
 		case !hasValue:
 			value = "true"
 		}
+
 		name = strings.ReplaceAll(name, "_", "-")
 		if earlier := all.text(area, "--"+name); extraargs.Lookup(name).List {
 			value = strings.Join(extraargs.Entries(earlier+","+value), ",")

@@ -233,6 +233,7 @@ func TestCommonSetupsAreImportedAtOnceOrAfterTheirRemedies(t *testing.T) {
 					func(o plan.Finding) bool { return strings.Contains(o.Remedy, r.advice) })
 				r.follow(f)
 			}
+
 			if len(left) > 0 {
 				t.Fatalf("unexpected obstacles:\n%s", describe(left, true))
 			}
@@ -270,6 +271,7 @@ func TestRemovalKeepsTheRoutesOfAHostInThePodCIDR(t *testing.T) {
 				removed = append(removed, leftovers.Ranges)
 			}
 		}
+
 		expect(t, fmt.Sprint(removed), want)
 	}
 }

@@ -31,6 +31,7 @@ func (r *reader) staticPod(program string) {
 	if r.file(name) == "" {
 		return
 	}
+
 	var pod corev1.Pod
 	if unmarshalYAML([]byte(r.file(name)), &pod) != nil || len(pod.Spec.Containers) == 0 {
 		r.invalid = append(r.invalid, name)
@@ -40,6 +41,7 @@ func (r *reader) staticPod(program string) {
 	if command := slices.Concat(c.Command, c.Args); len(command) > 0 {
 		r.addFlags(program, command[1:])
 	}
+
 	r.remove(program, func(s setting) bool {
 		// etcd ignores its initial-cluster flags once it has data.
 		return strings.HasPrefix(s.flag(), "initial-cluster") ||
@@ -48,6 +50,7 @@ func (r *reader) staticPod(program string) {
 	for _, m := range c.VolumeMounts {
 		r.mount(program, m, lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }))
 	}
+
 	c.Image = ""
 	c.ImagePullPolicy = ""
 	c.Command = nil
@@ -61,6 +64,7 @@ func (r *reader) staticPod(program string) {
 	r.remove(program, func(s setting) bool { // these follow from flags
 		return slices.Contains(s.path, "httpGet") || strings.HasPrefix(s.leaf(), "kubeadm.kubernetes.io/")
 	})
+
 	switch program {
 	case etcd:
 		const flag = "--auto-compaction-retention"
@@ -80,6 +84,7 @@ func (r *reader) mount(program string, m corev1.VolumeMount, v corev1.Volume) {
 	if m.Name == "flexvolume-dir" { // kubeadm itself drops it in 1.36
 		return
 	}
+
 	var value mount
 	if p := v.HostPath; p != nil {
 		value.HostPath = path.Join(p.Path, m.SubPath)
@@ -121,6 +126,7 @@ func (r *reader) apiServerFiles() {
 		points = append(points, point)
 		return cmp.Or(m.HostPath, name)
 	}
+
 	r.externalEtcd(move)
 	r.request.Encryption = move("--encryption-provider-config")
 	if policy := move("--audit-policy-file"); policy != "" {
@@ -134,6 +140,7 @@ func (r *reader) apiServerFiles() {
 		config := r.document(m.HostPath, unmarshalYAML)
 		r.flatten(authentication, map[string]any{"jwt": config["jwt"], "anonymous": config["anonymous"]})
 	}
+
 	for _, point := range points { // a mount that served only these files is not needed any more
 		if !slices.ContainsFunc(r.sorted(), func(s setting) bool {
 			return s.area == apiServer && s.flag() != "" && strings.Contains(encode(s.value), point)
@@ -155,10 +162,12 @@ func (r *reader) oidcAuthenticator(ca string) any {
 	} else if prefix == "-" {
 		prefix = ""
 	}
+
 	issuer := map[string]any{"url": url, "audiences": []any{flag("client-id")}}
 	if ca != "" {
 		issuer["certificateAuthority"] = ca
 	}
+
 	mappings := map[string]any{"username": map[string]any{"claim": claim, "prefix": prefix}}
 	if claim, prefix := flag("groups-claim"), flag("groups-prefix"); claim != "" {
 		mappings["groups"] = map[string]any{"claim": claim, "prefix": prefix}

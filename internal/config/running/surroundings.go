@@ -79,6 +79,7 @@ func (c *checker) checkOperatingSystem(h v1alpha1.Host) {
 			words.Join(slices.Sorted(maps.Keys(aliases)), 10),
 			"Unless DNS has them, add them to hostPreparation.hostAliases")
 	}
+
 	if p.Firewall == v1alpha1.Open && c.hasFirewallInPodRange(c.file.Cluster.Cluster, h) {
 		c.warn(h.Name, "the firewall would accept all traffic from the Pod CIDR, which includes the host's network",
 			"Set hostPreparation.firewall: leave")
@@ -119,6 +120,7 @@ func (c *checker) checkStaticPods(h v1alpha1.Host, replacement *reader) {
 				"Move the copy to another directory")
 			continue
 		}
+
 		subject := "the static Pod " + file
 		if replacement.files[file] == "" {
 			c.warn(h.Name, subject+unmanaged, "Copy it to each new host that needs it. If it serves the API's "+
@@ -131,6 +133,7 @@ func (c *checker) checkStaticPods(h v1alpha1.Host, replacement *reader) {
 			c.warn(h.Name, subject+" mounts a kubeconfig that Kubewright replaces without restarting the Pod",
 				"Give the Pod its own kubeconfig, or restart it after each certificate renewal and rotation")
 		}
+
 		if slices.ContainsFunc(pod.Spec.Containers,
 			func(each corev1.Container) bool { return each.ImagePullPolicy == corev1.PullAlways }) {
 			c.warn(h.Name, subject+" cannot restart without its registry", "Set imagePullPolicy: IfNotPresent")

@@ -83,6 +83,7 @@ func Check(ctx context.Context, q Querier, c *cluster.Cluster, hosts map[string]
 	if err := o.readHosts(ctx, q, c.Hosts, hosts, nil); err != nil {
 		return nil, err
 	}
+
 	d := desired{Cluster: c, sources: map[string]string{}}
 	for _, f := range c.Files {
 		d.sources[f.Source] = string(f.Content)
@@ -102,6 +103,7 @@ func Import(ctx context.Context, f Fleet, options Options) (*Result, error) {
 		return nil, fmt.Errorf("%s already belongs to the Kubewright cluster %q; use that cluster's file",
 			options.First.Address, first.Identity.ClusterName)
 	}
+
 	o, err := readAPI(ctx, f, options.First.Name)
 	if err != nil {
 		return nil, err
@@ -113,6 +115,7 @@ func Import(ctx context.Context, f Fleet, options Options) (*Result, error) {
 	if err := f.Add(ctx, hosts); err != nil {
 		return nil, err
 	}
+
 	reachable, missing = f.Facts()
 	if err := o.readHosts(ctx, f, hosts, reachable, missing); err != nil {
 		return nil, err
@@ -124,6 +127,7 @@ func Import(ctx context.Context, f Fleet, options Options) (*Result, error) {
 func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+
 	h, err := readHost(ctx, q, name, facts.Host{})
 	switch {
 	case err != nil:
@@ -134,6 +138,7 @@ func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 		return nil, fmt.Errorf("%s is not a control plane node of a kubeadm cluster: it has no %s", name,
 			manifestPath(apiServer))
 	}
+
 	server := net.JoinHostPort(h.settings.text(apiServer, "--advertise-address"),
 		cmp.Or(h.settings.text(apiServer, "--secure-port"), "6443"))
 	o := &observed{hosts: map[string]host{}, failures: map[string]string{}}
@@ -163,6 +168,7 @@ func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Ho
 			return ctx.Err()
 		})
 	}
+
 	err := group.Wait()
 	for i, h := range hosts {
 		if errs[i] != nil {
@@ -178,6 +184,7 @@ func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Ho
 func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+
 	h := host{facts: f, files: map[string]string{}}
 	fetched := map[string]bool{}
 	detailed := false
@@ -192,6 +199,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 			h.invalid = r.invalid
 			return h, nil
 		}
+
 		if len(patterns) == 0 {
 			if err := q.Query(ctx, name, r.request, &h.Details); err != nil {
 				return h, err
@@ -199,6 +207,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 			detailed = true
 			continue // containerd's defaults can name further directories
 		}
+
 		var contents map[string]string
 		if err := q.Query(ctx, name, survey.FilesReport{Patterns: patterns}, &contents); err != nil {
 			return h, err

@@ -29,11 +29,13 @@ func (r *reader) unit(name string) {
 		variable, value, _ := strings.Cut(assignment, "=")
 		env[variable] = value
 	}
+
 	for _, file := range directives["EnvironmentFile"] {
 		for _, a := range assignments(r.file(strings.TrimPrefix(file, "-"))) {
 			env[a.name] = strings.Join(splitWords(a.value), " ")
 		}
 	}
+
 	unused := maps.Clone(env)
 	command := splitWords(os.Expand(strings.Join(directives["ExecStart"], " "), func(variable string) string {
 		delete(unused, variable)
@@ -43,9 +45,11 @@ func (r *reader) unit(name string) {
 		r.binaries[name] = command[0]
 		r.addFlags(name, command[1:])
 	}
+
 	for variable, value := range unused {
 		r.set(name, value, "Environment", variable)
 	}
+
 	for directive, values := range directives {
 		switch last := values[len(values)-1]; {
 		case oneOf(directive, "Environment EnvironmentFile ExecStart "+packagingDirectives):
@@ -77,6 +81,7 @@ func (r *reader) directives(unit string) map[string][]string {
 			files[path.Base(dropIn)] = dropIn
 		}
 	}
+
 	all := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		for _, a := range assignments(r.files[files[name]]) {
@@ -127,6 +132,7 @@ func splitWords(text string) (list []string) {
 		}
 		word.Reset()
 	}
+
 	for _, c := range text {
 		switch {
 		case c == quote:

@@ -93,22 +93,26 @@ func For(nodes, podsPerNode int) (Size, error) {
 	if podsPerNode < 1 || podsPerNode > mostPods {
 		return Size{}, fmt.Errorf("%d Pods per node: expected 1 to %d", podsPerNode, mostPods)
 	}
+
 	s := Size{Nodes: nodes, ControlPlanes: 3}
 	if nodes < 3 {
 		s.ControlPlanes = 1
 	}
 	s.ControlPlane = ControlPlane(nodes)
+
 	for _, row := range etcdHosts {
 		s.Etcd = row.EtcdHost
 		if nodes <= row.nodes {
 			break
 		}
 	}
+
 	if nodes > stackedNodes {
 		s.EtcdHosts = 5
 	} else if s.ControlPlane.Memory < s.Etcd.Memory+4 { // leave 4 GB for the API server
 		s.ControlPlane.Memory = s.Etcd.Memory + 4
 	}
+
 	// Allow two addresses per Pod, to cover terminating Pods, plus the network, gateway and broadcast addresses.
 	s.NodeMask = 32 - bits.Len(uint(2*podsPerNode+3-1))
 	nodeBits := bits.Len(uint(2*nodes - 1))
@@ -154,6 +158,7 @@ func (n Node) Allocatable() (cpu, memory, disk resource.Quantity, err error) {
 		q.Sub(threshold)
 		return q
 	}
+
 	cpu = left(n.CPU, "cpu", resource.Quantity{})
 	memory = left(n.Memory, "memory", n.EvictionMemory)
 	disk = left(n.Disk, "ephemeral-storage", n.EvictionDisk)

@@ -38,6 +38,7 @@ func TestFor(t *testing.T) {
 			t.Errorf("%d nodes: got %+v; want %+v", c.nodes, got, c.want)
 		}
 	}
+
 	for _, c := range [][2]int{{0, 110}, {5001, 110}, {10, 0}, {10, 1001}, {5000, 1000}, {5000, 300}} {
 		if got, err := For(c[0], c[1]); err == nil {
 			t.Errorf("%d nodes with %d Pods each: got %+v; want an error", c[0], c[1], got)
@@ -56,6 +57,7 @@ func TestAllocatable(t *testing.T) {
 	if err != nil || cpu.Cmp(q("30")) != 0 || disk.Cmp(q("88Gi")) != 0 || memory.Cmp(q("61964Mi")) != 0 { // 60.5 GiB
 		t.Errorf("%s, %s, %s, %v", cpu.String(), memory.String(), disk.String(), err)
 	}
+
 	n.Memory = q("3Gi")
 	if _, _, _, err := n.Allocatable(); err == nil {
 		t.Error("Allocatable accepted reservations that exceed the capacity")

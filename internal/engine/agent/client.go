@@ -91,6 +91,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	c.conn = protocol.NewConn(stream, func() { c.stop(errConnClosed) })
 	var used atomic.Bool
 	var err error
+
 	c.grpc, err = grpc.NewClient("passthrough:///"+host,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // SSH already secures the stream
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
@@ -109,6 +110,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	if err != nil {
 		return nil, errors.Join(err, stream.Close())
 	}
+
 	session, err := c.grpc.NewStream(c.ctx, &grpc.StreamDesc{StreamName: "Session", ServerStreams: true,
 		ClientStreams: true}, methodPath("Session"))
 	if err != nil {
@@ -124,6 +126,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 func (c *Client) sendLoop(session grpc.ClientStream) {
 	tick := time.NewTicker(protocol.BeatEvery)
 	defer tick.Stop()
+
 	say := func(m protocol.SessionUp) bool {
 		err := session.SendMsg(&m)
 		if err != nil {
@@ -131,6 +134,7 @@ func (c *Client) sendLoop(session grpc.ClientStream) {
 		}
 		return err == nil
 	}
+
 	for ok := say(protocol.SessionUp{}); ok; {
 		select {
 		case <-c.ctx.Done():
@@ -159,6 +163,7 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 			c.goroutines.Go(func() { c.give(*m.Ask) })
 			continue
 		}
+
 		// Discard a reply that no caller waited for. Blocking here would hold up the blob requests behind it.
 		select {
 		case <-c.answers:
@@ -175,18 +180,21 @@ func (c *Client) supply(digest string, number int) {
 		c.send(protocol.SessionUp{Cached: number})
 		return
 	}
+
 	ctx := metadata.AppendToOutgoingContext(c.ctx, protocol.NumberKey, strconv.Itoa(number))
 	put, sendErr := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Put", ClientStreams: true}, methodPath("Put"))
 	if sendErr != nil {
 		c.stop(sendErr) // otherwise the agent would wait for the blob forever
 		return
 	}
+
 	if r, err := c.blobs.Open(digest); err != nil {
 		_ = put.SendMsg(&protocol.Chunk{Failed: err.Error()}) // if this fails, the agent is no longer waiting
 	} else {
 		sendChunks(put, r)
 		_ = r.Close()
 	}
+
 	// The agent detects a truncated blob by its digest.
 	_ = put.CloseSend()
 	_ = put.RecvMsg(&protocol.PutReply{})
@@ -257,6 +265,7 @@ func (c *Client) explain(err error) error {
 	if !ok {
 		return err
 	}
+
 	switch s.Code() {
 	case codes.OK:
 		return nil
@@ -352,6 +361,7 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 		return protocol.SessionDown{}, ctx.Err()
 	}
 	defer func() { <-c.asking }()
+
 	c.asked++ // guarded by c.asking
 	m.Question = c.asked
 	select {
@@ -361,6 +371,7 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 	case <-c.ctx.Done():
 		return protocol.SessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
 	}
+
 	for {
 		select {
 		case a := <-c.answers:
@@ -497,6 +508,7 @@ func stream[Reply any](ctx context.Context, c *Client, method string, request an
 func receive(ctx context.Context, c *Client, method string, request any, next func(grpc.ClientStream) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	s, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: method, ServerStreams: true}, methodPath(method))
 	if err != nil {
 		return c.explain(err)
@@ -504,6 +516,7 @@ func receive(ctx context.Context, c *Client, method string, request any, next fu
 	if err := errors.Join(s.SendMsg(request), s.CloseSend()); err != nil && !errors.Is(err, io.EOF) {
 		return c.explain(err)
 	}
+
 	for {
 		err := next(s)
 		if errors.Is(err, io.EOF) {

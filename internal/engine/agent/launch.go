@@ -41,6 +41,7 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 	o.Patience = cmp.Or(o.Patience, 30*time.Second)
 	o.home = cmp.Or(o.home, protocol.Home)
 	o.self = cmp.Or(o.self, "/proc/self/status")
+
 	host, stream, err := probe(ctx, c, o, false)
 	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
 	// right size.
@@ -69,6 +70,7 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 	if host.uid != 0 {
 		v.prompt = promptFor(token)
 	}
+
 	var up progress
 	for {
 		line, err := v.next(ctx)
@@ -79,6 +81,7 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
 			return stream, err
 		}
+
 		switch {
 		case line == token+" ready":
 			o.Progress(fmt.Sprintf("uploading the agent to %s (%s)", host.dir, megabytes(size)))
@@ -133,9 +136,11 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 	if host.uid != 0 {
 		run = "sudo -S -p kubewright-$t-password: -- " + run
 	}
+
 	// sudo's messages are parsed, so they must be in English.
 	head := "t=" + token + "; LC_ALL=C; export LC_ALL; "
 	const cut = "{ echo; echo $t cut; exit 1; }"
+
 	// SSH protects the transfer, so this checksum only detects faulty disks and is skipped if sha256sum is missing.
 	// With gzip, its own checksum is enough.
 	unpack := ""
@@ -145,6 +150,7 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 		unpack = "| gzip -dc "
 		broken = ":"
 	}
+
 	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
 	// pass on immediately, which dominates the upload time on a small host. This also makes it harmless if head reads
 	// ahead, because no further data is available.
@@ -209,6 +215,7 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return failed
 	}
+
 	switch {
 	case errors.Is(err, errLost) && up == uploading:
 		return v.launchError(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
@@ -218,12 +225,14 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	case !errors.Is(err, errEnded) && !errors.Is(err, errNoOutput) && !errors.Is(err, errTooMuchOutput):
 		return err // the context's error
 	}
+
 	stderr := v.Stderr()
 	if host.uid != 0 {
 		if reason, what, fix := sudoRefusal(stderr); reason != "" {
 			return v.launchError(reason, errors.New(what), fix)
 		}
 	}
+
 	all := v.outputSuffix()
 	full := slices.ContainsFunc([]string{"No space left on device", "Disk quota exceeded", "File too large"},
 		func(s string) bool {

@@ -94,6 +94,7 @@ func listPacked(dir fs.FS) ([]candidate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var candidates []candidate
 	for _, name := range names {
 		header, err := readEmbedded(dir, name, packed.ReadHeader)

@@ -38,6 +38,7 @@ func TestEmbeddedBinaries(t *testing.T) {
 	for i := range results {
 		all.Go(func() { results[i], _ = agents.For("linux/arm64") })
 	}
+
 	all.Wait()
 	b, err := agents.For("linux/arm64")
 	if err != nil || results != [4]*Binary{b, b, b, b} {
@@ -85,6 +86,7 @@ func TestLaunchChoosesByPlatform(t *testing.T) {
 			if err := os.Remove(filepath.Join(h.dir, "uname")); err != nil {
 				t.Fatal(err)
 			}
+
 			h.script("uname", "echo "+each.uname)
 			s, err := Launch(t.Context(), h.c, LaunchOptions{Host: "h", Patience: h.patience, self: noSelf,
 				Binaries: EmbeddedBinaries(packedAgents(t, each.embedded...))})

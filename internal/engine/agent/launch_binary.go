@@ -38,6 +38,7 @@ func OpenBinary(path string) (*Binary, error) {
 			}
 		}
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("opening the agent binary: %w", err)
@@ -55,6 +56,7 @@ func (b *Binary) read() error {
 	if err != nil {
 		return fmt.Errorf("not a Linux executable: %w", err)
 	}
+
 	arch, ok := map[elf.Machine]string{
 		elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_PPC64: "ppc64le",
 		elf.EM_S390: "s390x", elf.EM_RISCV: "riscv64", elf.EM_LOONGARCH: "loong64",
@@ -62,6 +64,7 @@ func (b *Binary) read() error {
 	if !ok {
 		return fmt.Errorf("unsupported architecture %s", e.Machine)
 	}
+
 	b.Platform = "linux/" + arch
 	hash := sha256.New()
 	if b.Size, err = io.Copy(hash, io.NewSectionReader(b.file, 0, 1<<62)); err != nil {
@@ -83,6 +86,7 @@ func (b *Binary) content(compressed bool) (io.Reader, int64, error) {
 	if !compressed {
 		return b.Reader(), b.Size, nil
 	}
+
 	b.once.Do(func() {
 		var gz bytes.Buffer
 		var w *gzip.Writer

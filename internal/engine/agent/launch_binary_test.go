@@ -21,6 +21,7 @@ func TestBinary(t *testing.T) {
 	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, path := range []string{script, script + ".none"} {
 		if _, err := OpenBinary(path); err == nil {
 			t.Errorf("OpenBinary(%s) succeeded, want an error", path)
@@ -35,6 +36,7 @@ func checkBinary(t *testing.T, b *Binary) {
 	if b.Platform != "linux/"+runtime.GOARCH {
 		t.Errorf("Platform = %s", b.Platform)
 	}
+
 	for _, compressed := range []bool{false, true, true} {
 		r, size, err := b.content(compressed)
 		if err != nil {
@@ -47,6 +49,7 @@ func checkBinary(t *testing.T, b *Binary) {
 				t.Fatal(err)
 			}
 		}
+
 		hash := sha256.New()
 		n, err := io.Copy(hash, r)
 		if err != nil || n != b.Size || hex.EncodeToString(hash.Sum(nil)) != b.Digest || counted.n != size {

@@ -47,6 +47,7 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	if err != nil {
 		return probed{}, nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: err}
 	}
+
 	// The platform is not known yet, so the script looks for every agent, and for enough space for the largest.
 	var cached []string
 	need := int64(0)
@@ -56,12 +57,14 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 			cached = append(cached, fmt.Sprintf("%s:%d", each.Digest, each.Size))
 		}
 	}
+
 	// The script is sent on standard input, because login shells differ in how they quote multiple lines.
 	token := newToken()
 	v, err := converse(ctx, c, "/bin/sh -s "+protocol.UploadPrefix, token, o)
 	if err != nil {
 		return probed{}, nil, err
 	}
+
 	v.prompt = promptFor(token)
 	v.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s", token, o.home, strings.Join(cached, " "), need,
 		o.self, probeScript))
@@ -70,9 +73,11 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 		return probed{}, stream, nil
 	}
 	defer func() { _ = v.Close() }()
+
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return probed{}, nil, failed
 	}
+
 	f, parseErr := parseFacts(lines)
 	switch {
 	case err != nil && f.runs:
@@ -82,6 +87,7 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	case parseErr != nil:
 		return f, nil, v.launchError(NoShell, fmt.Errorf("probing the host: %w%s", parseErr, v.outputSuffix()), "")
 	}
+
 	if f.binary, err = o.Binaries.For(parsePlatform(f.system)); err != nil {
 		if _, missing := errors.AsType[*MissingBinaryError](err); missing {
 			return f, nil, v.launchError(WrongPlatform, fmt.Errorf("the host is %s, but %w", f.system, err), "")
@@ -118,6 +124,7 @@ func (v *conversation) listen(ctx context.Context) (lines []string, agent *Strea
 				"Log in as a user whose shell runs commands (on the host: usermod --shell /bin/bash USER), and "+
 					"check that the shell's startup files neither print endlessly nor wait for input")
 		}
+
 		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
 			return lines, stream, err
 		}
@@ -138,6 +145,7 @@ func (f probed) check(v *conversation, need int64) error {
 	if f.dir != "" {
 		return nil
 	}
+
 	var why []string
 	for _, kind := range []struct{ why, words string }{
 		{"full", "not enough disk space"}, {"noexec", "cannot execute binaries (mounted noexec?)"},
@@ -155,6 +163,7 @@ func (f probed) check(v *conversation, need int64) error {
 			why = append(why, kind.words+": "+strings.Join(dirs, ", "))
 		}
 	}
+
 	all := strings.Join(why, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
 		return v.launchError(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
@@ -203,6 +212,7 @@ func parseFacts(lines []string) (probed, error) {
 			f.refused = append(f.refused, r)
 		}
 	}
+
 	if f.uid < 0 || (f.system == "" && !f.runs) {
 		return f, errors.New("the host did not report the user ID and platform")
 	}

@@ -22,6 +22,7 @@ func TestFacts(t *testing.T) {
 		f.refused[1] != (refusedDir{"/tmp", "full", 300 * 1024}) {
 		t.Errorf("%+v, %v", f, err)
 	}
+
 	for _, said := range [][]string{nil, {"uid 0"}, {"uid x", "system Linux x86_64"}, {"system Linux x86_64"},
 		{"uid 0", "system Linux x86_64", "dir full /tmp x"}} {
 		if f, err := parseFacts(said); err == nil {
@@ -73,6 +74,7 @@ func TestLaunchInPlace(t *testing.T) {
 				each.uid), 0o644); err != nil {
 				t.Fatal(err)
 			}
+
 			if each.sudo != "" {
 				h.script("sudo", each.sudo)
 			}
@@ -81,6 +83,7 @@ func TestLaunchInPlace(t *testing.T) {
 			if err := os.MkdirAll(home, 0o755); err != nil {
 				t.Fatal(err)
 			}
+
 			program := each.program
 			if program == "" {
 				program = agentEchoes
@@ -92,10 +95,12 @@ func TestLaunchInPlace(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			// stat is called as "-L -c FORMAT DIR HOME FILE" or, for a file system, as "-f -c FORMAT DIR".
 			if err := os.Remove(filepath.Join(h.dir, "stat")); err != nil {
 				t.Fatal(err)
 			}
+
 			h.script("stat",
 				fmt.Sprintf(
 					`case "$1" in -L) echo >>looked; printf "%%s\n%%s\n%%s\n" "%s" "%s" "%s" ;; *) echo 1000000 \* 4096 / 1024 ;; esac`,
@@ -107,6 +112,7 @@ func TestLaunchInPlace(t *testing.T) {
 					}
 				}
 			}
+
 			h.checkEcho(Launch(t.Context(), h.c, LaunchOptions{
 				Host: "h", Patience: 2 * time.Second, SudoPassword: h.secret, home: home, self: self,
 				Binaries: BinariesOf(&Binary{Platform: "linux/other", Digest: strings.Repeat("0", 64), Size: 1}, b),

@@ -57,6 +57,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	errsEnded := make(chan struct{})
 	go func() {
 		defer close(errsEnded)
+
 		b := make([]byte, 4<<10)
 		for {
 			n, err := p.Stderr.Read(b)
@@ -73,9 +74,11 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 			}
 		}
 	}()
+
 	go func() {
 		defer close(r.out)
 		defer func() { <-errsEnded }() // readers need the complete standard error when they see the end
+
 		b := make([]byte, 32<<10)
 		for {
 			n, err := p.Read(b)
@@ -90,6 +93,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 			}
 		}
 	}()
+
 	go func() {
 		r.code, r.err = p.Wait()
 		close(r.ended)
@@ -157,6 +161,7 @@ func (s *Stream) Read(b []byte) (int, error) {
 			return 0, io.ErrClosedPipe
 		}
 	}
+
 	n := copy(b, s.rest)
 	s.rest = s.rest[n:]
 	return n, nil
@@ -171,6 +176,7 @@ func (s *Stream) Write(b []byte) (int, error) {
 	case <-s.process.ended:
 		return 0, io.EOF
 	}
+
 	select {
 	case err := <-s.written:
 		if err != nil {
@@ -218,6 +224,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 		p   *process
 		err error
 	}
+
 	done := make(chan started, 1)
 	go func() { // exits with the connection at the latest
 		p, err := startProcess(c, command)
@@ -226,6 +233,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 		}
 		done <- started{p, err}
 	}()
+
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -243,6 +251,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 	const interval = time.Second
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	idle := time.Duration(0)
 	sent := v.sent.Load()
 	for {
@@ -258,6 +267,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 		if v.heard+len(v.buffer) > maxNoise {
 			return "", errTooMuchOutput
 		}
+
 		select {
 		case b, ok := <-v.out:
 			if !ok {
@@ -315,6 +325,7 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 		v.stderr = append(v.stderr[:len(v.stderr)-len(last)], '\n')
 	}
 	v.mu.Unlock()
+
 	switch {
 	case !waits:
 		return false, nil
@@ -324,17 +335,20 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	case v.o.SudoPassword == nil:
 		return true, v.noPassword()
 	}
+
 	password, err := v.o.SudoPassword(ctx, v.o.Host)
 	defer clear(password)
 	if err != nil {
 		return true, err
 	}
+
 	line := append(make([]byte, 0, len(password)+1), bytes.TrimRight(password, "\r\n")...)
 	defer clear(line[:cap(line)])
 	if len(line) == 0 {
 		return true, v.noPassword()
 	}
 	v.prompted = true
+
 	// on io.EOF the command has exited, and next reports why
 	if _, err := v.p.Write(append(line, '\n')); err != nil && !errors.Is(err, io.EOF) {
 		return true, fmt.Errorf("sending the password to sudo: %w", err)
@@ -367,6 +381,7 @@ func (v *conversation) upload(content io.Reader, size int64) {
 			if _, failed := v.p.Write(b[:n]); failed != nil {
 				return
 			}
+
 			if sent := v.sent.Add(int64(n)); n > 0 && sent%uploadPart == 0 {
 				select {
 				case <-v.part:

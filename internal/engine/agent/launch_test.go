@@ -61,6 +61,7 @@ func newHost(t *testing.T, more ...string) *host {
 			t.Fatal(err)
 		}
 	}
+
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +70,7 @@ func newHost(t *testing.T, more ...string) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	block, err := xssh.MarshalPrivateKey(key, "")
 	if err != nil {
 		t.Fatal(err)
@@ -76,12 +78,14 @@ func newHost(t *testing.T, more ...string) *host {
 	if err := os.WriteFile(filepath.Join(h.dir, "key"), pem.EncodeToMemory(block), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	config := &xssh.ServerConfig{NoClientAuth: true}
 	config.AddHostKey(signer)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var served sync.WaitGroup
 	served.Go(func() {
 		for {
@@ -89,6 +93,7 @@ func newHost(t *testing.T, more ...string) *host {
 			if err != nil {
 				return
 			}
+
 			served.Go(func() {
 				defer func() { _ = conn.Close() }()
 				_, channels, requests, err := xssh.NewServerConn(conn, config)
@@ -102,6 +107,7 @@ func newHost(t *testing.T, more ...string) *host {
 			})
 		}
 	})
+
 	dialer, err := ssh.NewDialer(ssh.Config{
 		Home: h.dir, KnownHosts: []string{filepath.Join(h.dir, "known_hosts")}, Agent: ssh.NoAgent,
 		FirstContact: func(context.Context, ssh.FirstContact) (bool, error) { return true, nil },
@@ -114,6 +120,7 @@ func newHost(t *testing.T, more ...string) *host {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		h.c.Close()
 		dialer.Close()
@@ -138,6 +145,7 @@ func (h *host) session(n xssh.NewChannel) {
 		return
 	}
 	defer func() { _ = ch.Close() }()
+
 	r := <-requests
 	go xssh.DiscardRequests(requests)
 	command := string(r.Payload[4:])
@@ -147,6 +155,7 @@ func (h *host) session(n xssh.NewChannel) {
 		h.tokens = append(h.tokens, token)
 		h.mu.Unlock()
 	}
+
 	cmd := exec.Command(h.shell, "-c", command)
 	cmd.Dir = h.dir
 	cmd.Env = []string{"PATH=" + h.dir, "HOME=" + h.dir}
@@ -155,6 +164,7 @@ func (h *host) session(n xssh.NewChannel) {
 	if err == nil {
 		err = cmd.Start()
 	}
+
 	_ = r.Reply(err == nil, nil)
 	if err != nil {
 		h.t.Error(err)
@@ -164,6 +174,7 @@ func (h *host) session(n xssh.NewChannel) {
 		_, _ = io.Copy(stdin, ch)
 		_ = stdin.Close()
 	}()
+
 	code := uint32(0)
 	if exit, ok := errors.AsType[*exec.ExitError](cmd.Wait()); ok {
 		code = uint32(exit.ExitCode())
@@ -230,6 +241,7 @@ func (h *host) checkEcho(s *Stream, err error) {
 		h.t.Error(err)
 		return
 	}
+
 	sent := make([]byte, 1<<20)
 	_, _ = rand.Read(sent)
 	go func() { _, _ = s.Write(sent) }()
@@ -240,6 +252,7 @@ func (h *host) checkEcho(s *Stream, err error) {
 	if !strings.HasSuffix(s.Stderr(), "hello") {
 		h.t.Errorf("Stderr = %q", s.Stderr())
 	}
+
 	if err := s.Close(); err != nil {
 		h.t.Error(err)
 	}
@@ -360,6 +373,7 @@ func TestLaunchFails(t *testing.T) {
 			if each.shell != "" {
 				h.shell = h.script("shell", each.shell)
 			}
+
 			b := h.program(each.program)
 			if each.change != nil {
 				each.change(b)
@@ -385,6 +399,7 @@ func TestCloseUnblocksWriteToAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	full := make(chan error, 1)
 	go func() {
 		for {
@@ -394,12 +409,14 @@ func TestCloseUnblocksWriteToAgent(t *testing.T) {
 			}
 		}
 	}()
+
 	select {
 	case err := <-full:
 		t.Fatalf("Write failed before Close: %v", err)
 	// the SSH window should be full by now; if not, the test merely checks less
 	case <-time.After(300 * time.Millisecond):
 	}
+
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
@@ -424,6 +441,7 @@ func TestLaunchedCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
+
 	if rest, err := io.ReadAll(s); err != nil || string(rest) != "last" {
 		t.Errorf("output = %q, %v", rest, err)
 	}
@@ -450,6 +468,7 @@ func TestLaunchEndsWithItsContext(t *testing.T) {
 		}
 		cancel()
 	})
+
 	start := time.Now()
 	if _, err := Launch(ctx, h.c, LaunchOptions{Host: "h", Binaries: BinariesOf(b), self: noSelf}); !errors.Is(err,
 		context.Canceled) || time.Since(start) > 4*time.Second {
@@ -469,6 +488,7 @@ func TestStartCommand(t *testing.T) {
 		if !ok || !end || strings.ContainsAny(inner, "'\\!\n") {
 			t.Errorf("the command is not safely quoted for all shells: %s", command)
 		}
+
 		if strings.Contains(command, promptFor(token)) || strings.Contains(command, magicLine(token)) ||
 			strings.Contains(command, token+" ") {
 			t.Errorf("a shell that echoes this command would be mistaken for sudo or the agent: %s", command)

@@ -37,6 +37,7 @@ func (c *Client) Fetch(ctx context.Context, r protocol.FetchRequest) (protocol.C
 func (c *Client) Upload(ctx context.Context, b protocol.Blob, content io.Reader) (protocol.CacheReply, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var reply protocol.CacheReply
 	s, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Upload", ClientStreams: true}, methodPath("Upload"))
 	if err != nil {
@@ -45,6 +46,7 @@ func (c *Client) Upload(ctx context.Context, b protocol.Blob, content io.Reader)
 	if err := s.SendMsg(&b); err != nil && !errors.Is(err, io.EOF) {
 		return reply, c.explain(err)
 	}
+
 	sendChunks(s, content)
 	_ = s.CloseSend() // it never fails
 	err = s.RecvMsg(&reply)

@@ -32,6 +32,7 @@ func (c *Client) Forward(ctx context.Context, address string, use func(local str
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var tunnels sync.WaitGroup
 	tunnels.Go(func() {
@@ -44,6 +45,7 @@ func (c *Client) Forward(ctx context.Context, address string, use func(local str
 			tunnels.Go(func() { _ = c.Tunnel(ctx, address, from) })
 		}
 	})
+
 	err = errors.Join(use(l.Addr().String()), l.Close())
 	cancel()
 	tunnels.Wait()

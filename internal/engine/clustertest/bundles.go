@@ -18,6 +18,7 @@ func EverythingOf(version string) *bundle.Bundle {
 	if semver.Compare(semver.MajorMinor(version), "v1.37") < 0 {
 		etcd = "3.6.17-0"
 	}
+
 	hash := func(letter string) v1.Hash { return v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(letter, 64)} }
 	b := &bundle.Bundle{Kubernetes: version, Platform: "linux/amd64", Parts: []bundle.Part{
 		{Kind: bundle.Packages, Name: "debian-12",
@@ -28,6 +29,7 @@ func EverythingOf(version string) *bundle.Bundle {
 			{Digest: hash("b"), Size: 1000, MediaType: bundle.ProgramLayer, Title: n, Commands: []string{"kubelet",
 				"kubectl", "kubeadm"}}}})
 	}
+
 	for _, n := range []string{"coredns/coredns:v1.14.6", "etcd:" + etcd, "kube-apiserver:" + version,
 		"kube-controller-manager:" + version, "kube-proxy:" + version,
 		"kube-scheduler:" + version, "metrics-server/metrics-server:v0.9.0", "pause:3.10.2", "flannel:v0.28.4",

@@ -26,6 +26,7 @@ func OverSSH(d *ssh.Dialer, agents *agent.Binaries,
 		if err != nil {
 			return nil, err
 		}
+
 		progress("starting the agent")
 		s, err := agent.Launch(ctx, c, agent.LaunchOptions{Host: h.Name, Binaries: agents, SudoPassword: password,
 			Progress: progress})

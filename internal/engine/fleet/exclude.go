@@ -18,6 +18,7 @@ func (f *Fleet) Exclude(name string, reason error) {
 	if m.client != nil {
 		m.client.Close()
 	}
+
 	m.client = nil
 	m.everConnected = false
 	m.dead = true

@@ -95,6 +95,7 @@ func (f *Fleet) RecordRun(ctx context.Context, name string, self history.Run) er
 	if last.ID == self.ID {
 		return nil
 	}
+
 	last = last.FollowedBy(self)
 	content, err := json.Marshal(last)
 	if err != nil {
@@ -103,6 +104,7 @@ func (f *Fleet) RecordRun(ctx context.Context, name string, self history.Run) er
 	if err := f.WriteHistory(ctx, name, protocol.HistoryLastRun, content); err != nil {
 		return err
 	}
+
 	f.fence.mu.Lock()
 	defer f.fence.mu.Unlock()
 	f.fence.known[m] = last

@@ -143,6 +143,7 @@ func (f *Fleet) gatherHostFacts(ctx context.Context, m *member) {
 			return err
 		}
 		defer m.release()
+
 		if again := m.client != nil; offline != nil {
 			m.err = offline
 		} else if f.ensure(ctx, m) == nil && again {
@@ -225,6 +226,7 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 		}
 		return err
 	}
+
 	m.client = client
 	m.facts = of
 	f.mu.Lock()
@@ -254,6 +256,7 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 	if holder == nil {
 		return nil, errors.New("internal error, please report it: the run holds no locks")
 	}
+
 	m := f.members[name]
 	if err := cmp.Or(f.beforeReconnect(ctx, m), f.Superseded()); err != nil {
 		return nil, err
@@ -265,6 +268,7 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 		return nil, err
 	}
 	defer m.release()
+
 	if err := f.reconnect(ctx, m); err != nil {
 		return nil, err
 	}
@@ -347,6 +351,7 @@ func (f *Fleet) Rename(ctx context.Context, was, name string) error {
 		return err
 	}
 	defer m.release()
+
 	f.mu.Lock()
 	delete(f.members, was)
 	delete(f.locked, was)
@@ -354,6 +359,7 @@ func (f *Fleet) Rename(ctx context.Context, was, name string) error {
 	if other := f.members[name]; other != nil && other.client != nil {
 		other.client.Close() // close the second connection that was opened under this name to remove the host
 	}
+
 	m.host.Name, f.members[name] = name, m
 	f.coreHosts = slices.Clone(f.coreHosts)
 	if i := slices.Index(f.coreHosts, was); i >= 0 {
@@ -391,6 +397,7 @@ func (f *Fleet) Close() {
 			m.client = nil
 		})
 	}
+
 	all.Wait()
 }
 

@@ -35,12 +35,14 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 		coreHosts = append(coreHosts, k)
 		names = append(names, h.Name)
 	}
+
 	f.mu.Lock()
 	f.coreHosts = names
 	f.mu.Unlock()
 	// The timeout covers only the wait for another run, not the work before and after it.
 	waiting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
 	var limit *time.Timer
 	err := run.Lock(waiting, coreHosts, holder, func(busy *run.BusyError) {
 		if limit == nil && timeout > 0 {
@@ -58,6 +60,7 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 	if err := f.lockRemaining(ctx, holder); err != nil {
 		return err
 	}
+
 	f.fence.arm()
 	f.setPauseState(pauses{command: ctx})
 	f.Event(event.Event{Kind: event.LockTaken})
@@ -125,11 +128,13 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 		return ctx.Err()
 	}
 	defer func() { <-f.relocking }()
+
 	var unreachable []error
 	for _, name := range f.coreHosts {
 		if f.holdsMajority() {
 			return nil
 		}
+
 		busy, err := lockHost{f, f.members[name]}.Lock(ctx, h)
 		switch {
 		case f.Superseded() != nil:
@@ -142,6 +147,7 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 			unreachable = append(unreachable, fmt.Errorf("%s: %w", name, errAgentFinishing))
 		}
 	}
+
 	if f.holdsMajority() {
 		return nil
 	}
@@ -160,6 +166,7 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 	if f.holds(m.host.Name, m.client) {
 		return nil
 	}
+
 	said := false
 	for start := time.Now(); ; {
 		busy, err := m.client.Lock(ctx, h)
@@ -171,6 +178,7 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 		case time.Since(start) > agentExitTime:
 			return &run.BusyError{Host: m.host.Name, Holder: *busy}
 		}
+
 		if !said {
 			said = true
 			f.Event(event.Event{Kind: event.LockWaiting, Host: m.host.Name,
@@ -210,12 +218,14 @@ func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, erro
 		return nil, err
 	}
 	defer l.m.release()
+
 	if err := l.f.ensure(ctx, l.m); err != nil {
 		return nil, &agent.LostError{Host: l.m.host.Name, Err: err}
 	}
 	if l.f.holds(l.m.host.Name, l.m.client) {
 		return nil, nil
 	}
+
 	busy, err := l.m.client.Lock(ctx, h)
 	if busy == nil && err == nil {
 		err = l.f.acceptLock(ctx, l.m, h)

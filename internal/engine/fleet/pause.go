@@ -95,6 +95,7 @@ func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	if before.command == nil || len(clients) < 2 || (!before.active() && before.command.Err() != nil) {
 		return nil
 	}
+
 	// Cleanups ignore an interrupt, but must not wait for the network after one.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -105,12 +106,14 @@ func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err() // a goroutine of a lost client must not redial, because closing that client waits for it
 	}
+
 	select {
 	case f.resuming <- struct{}{}:
 		defer func() { <-f.resuming }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if now := f.pauseState(); now.ended != before.ended || now.expired != nil {
 		return now.expired
 	}
@@ -147,6 +150,7 @@ func (f *Fleet) pause(ctx context.Context, members []*member) error {
 		p.since = time.Now()
 		f.setPauseState(p)
 	}
+
 	for n := min(sampleSize, len(members)); ; members = slices.Concat(members[n:], members[:n]) {
 		err := f.redial(ctx, members[:n])
 		_, fromSSH := errors.AsType[*ssh.Error](err)
@@ -170,6 +174,7 @@ func (f *Fleet) pause(ctx context.Context, members []*member) error {
 			f.Event(event.Event{Kind: event.Note, Message: fmt.Sprintf("paused for up to %.0f minutes, because no "+
 				"host is reachable; check this workstation's network, VPN and bastion. %v", maxPause.Minutes(), err)})
 		}
+
 		if err := resource.Sleep(ctx, redialEvery); err != nil {
 			return err
 		}
@@ -191,6 +196,7 @@ func (f *Fleet) redial(ctx context.Context, members []*member) error {
 			return failures[i]
 		})
 	}
+
 	if err := logins.Wait(); !slices.Contains(failures, nil) {
 		return err
 	}
@@ -208,6 +214,7 @@ func (f *Fleet) resume(ctx context.Context, members []*member) error {
 	if errors.Is(err, errAgentFinishing) {
 		f.Event(event.Event{Kind: event.Note, Message: "reconnected; waiting for the work in progress on the hosts"})
 	}
+
 	for start := time.Now(); errors.Is(err, errAgentFinishing) && time.Since(start) < agentExitTime &&
 		resource.Sleep(ctx, time.Second) == nil; {
 		err = f.restoreMajority(ctx, holder)

@@ -62,6 +62,7 @@ func linkedFleet(t *testing.T, links map[string]*link, events event.Sink) *Fleet
 	for name := range links {
 		hosts = append(hosts, v1alpha1.Host{Name: name})
 	}
+
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
 	f := New(hosts, func(ctx context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {
@@ -163,6 +164,7 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 							}
 							return err
 						})
+
 						err = errors.Join(err, f.Offline())
 						if (err == nil) != (c.err == "") || (err != nil && !strings.Contains(err.Error(), c.err)) {
 							t.Errorf("%s: got %v, want %q", host, err, c.err)

@@ -28,6 +28,7 @@ func (f *Fleet) Retry(ctx context.Context, tries *errgroup.Group) error {
 		if err := m.acquire(ctx); err != nil {
 			return err
 		}
+
 		if !f.connectedTo(m) && !m.connecting {
 			// If the concurrency limit is reached, the next call tries again.
 			m.connecting = tries.TryGo(func() error {

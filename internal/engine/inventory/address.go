@@ -46,6 +46,7 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 			}
 		}
 	}
+
 	whole := *c
 	whole.Cluster = &spec
 	return &whole
@@ -97,6 +98,7 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 			had[a]++
 		}
 	}
+
 	owners := newAddressOwners(c, hosts, known)
 	return func(h v1alpha1.Host) []string {
 		var candidates []netip.Addr
@@ -105,15 +107,18 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 				candidates = append(candidates, a)
 			}
 		}
+
 		for _, a := range hosts[h.Name].Addresses {
 			if have[a] == 1 && owners.allow(h, a) {
 				candidates = append(candidates, a)
 			}
 		}
+
 		if c.PodsUseIPv6() { // the first address is the node address, which must be in the primary family
 			secondary := func(a netip.Addr) bool { return a.Is6() != c.IPv6First() }
 			candidates = append(slices.DeleteFunc(slices.Clone(candidates), secondary), candidates...)
 		}
+
 		var list []string
 		families := map[bool]bool{}
 		for _, a := range candidates {
@@ -170,6 +175,7 @@ func SharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 	for _, h := range c.Hosts {
 		owners[cluster.NodeAddress(h)] = h.Name
 	}
+
 	var list []plan.Finding
 	for _, h := range c.Hosts {
 		f := hosts[h.Name]

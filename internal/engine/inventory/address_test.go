@@ -31,10 +31,12 @@ func TestAddressesBehindNAT(t *testing.T) {
 			known.Hosts = append(known.Hosts,
 				facts.InventoryHost{Name: spec.Hosts[i].Name, InternalAddresses: []string{s}})
 		}
+
 		host := func(own string) facts.Host {
 			return facts.Host{Inventory: known,
 				Addresses: []netip.Addr{netip.MustParseAddr(nat), netip.MustParseAddr(own)}}
 		}
+
 		hosts := map[string]facts.Host{"a": host(a), "b": host(b)}
 		if c.alone {
 			delete(hosts, "b")
@@ -61,6 +63,7 @@ endpoint: {kind: external, address: 10.0.0.100}
 apiServer: {extraSANs: [10.0.0.101]}
 network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
 `)
+
 	const own = "10.0.0.21"
 	choose := func(claimed netip.Addr, recorded ...string) string {
 		hosts := map[string]facts.Host{
@@ -70,6 +73,7 @@ network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
 		}
 		return strings.Join(WithInternalAddresses(c, hosts).Host("w1").InternalAddresses, " ")
 	}
+
 	for what, claimed := range map[string]string{
 		"the Service kubernetes": "10.96.0.1", "the same as IPv6": "::ffff:10.96.0.1", "a Service": "10.96.0.10",
 		"a Pod": "10.244.1.1", "loopback": "127.0.0.1", "multicast": "ff02::1", "a zone": "fd00::1%a\nserver b",
@@ -81,6 +85,7 @@ network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
 			t.Errorf("w1 reports the address of %s and gets %q, want %s", what, got, own)
 		}
 	}
+
 	if got := choose(netip.MustParseAddr("10.100.0.1"), "10.100.0.1"); got != "10.100.0.1" {
 		t.Errorf("a node that already has an address in the Service CIDR moves to %q", got)
 	}
@@ -95,6 +100,7 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 			m.Hosts[i].Address, m.Hosts[i].InternalAddresses = m.Hosts[i].Name+".example", nil
 		}
 	}
+
 	addressesOf := func(c *cluster.Cluster, name string) string {
 		return strings.Join(c.Host(name).InternalAddresses, " ")
 	}
@@ -106,6 +112,7 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
 		t.Errorf("c3 has %s", got)
 	}
+
 	known, _ := Desired(whole, hosts, nil, nil, nil)
 	c1 := member("c1", "x")
 	c1.Inventory = &known
@@ -114,6 +121,7 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 	if got := addressesOf(whole, "c3"); got != "10.0.0.3 2001:db8::3" {
 		t.Errorf("when it is unreachable, c3 has %q", got)
 	}
+
 	if again, _ := Desired(whole, unreachable, nil, nil, nil); !slices.EqualFunc(again.Hosts, known.Hosts,
 		func(a, b facts.InventoryHost) bool {
 			return a.Name == b.Name && slices.Equal(a.InternalAddresses, b.InternalAddresses)
@@ -123,6 +131,7 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 	if got := addressesOf(whole, "w2"); got != "" {
 		t.Errorf("w2 was never reached, but has the address %s", got)
 	}
+
 	m.Host("c3").Address = "elsewhere.example"
 	if got := addressesOf(WithInternalAddresses(m, unreachable), "c3"); got != "" {
 		t.Errorf("c3 has moved, but still has the address %s", got)
@@ -155,6 +164,7 @@ func TestSSHAddressBehindNATIsNotTheNodeAddress(t *testing.T) {
 		return facts.InventoryHost{Name: "w1", Address: address, InternalAddresses: []string{internal},
 			Machine: machine}
 	}
+
 	for _, c := range []struct {
 		name, field, has, want string
 		was                    facts.InventoryHost
@@ -179,6 +189,7 @@ hosts:
 - {name: cp1, address: 10.0.0.11, roles: [control-plane]}
 - {name: w1, address: `+public+`, internalAddresses: [`+c.field+`], roles: [worker]}
 `)
+
 		hosts := map[string]facts.Host{"cp1": {Inventory: &facts.Inventory{Hosts: []facts.InventoryHost{c.was}}}}
 		if c.has != "" {
 			hosts["w1"] = facts.Host{Identity: facts.Identity{Cluster: "id", Machine: "m"},

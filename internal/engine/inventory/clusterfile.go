@@ -23,6 +23,7 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 	if len(content) == 0 {
 		return nil
 	}
+
 	var steps []plan.Step
 	for _, remembered := range []struct {
 		step, path string

@@ -33,6 +33,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 			byID[i] = append(byID[i], h.Name)
 		}
 	}
+
 	switch {
 	case len(byID) > 1:
 		var all []string
@@ -57,15 +58,18 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 	case len(byID) == 0:
 		id = fresh
 	}
+
 	for i := range byID {
 		id = i
 	}
+
 	machines := map[string]string{}
 	for _, h := range c.Hosts {
 		f, ok := hosts[h.Name]
 		if !ok {
 			continue
 		}
+
 		if i := f.Identity.Cluster; i != "" && i != id {
 			problems = append(problems,
 				plan.Finding{Host: h.Name, Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)",
@@ -74,6 +78,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 						"free the host",
 					Blocks: true})
 		}
+
 		if m := f.Identity.Machine; m != "" && machines[m] != "" {
 			problems = append(problems,
 				plan.Finding{Host: h.Name,
@@ -99,6 +104,7 @@ func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 		keeps[h.Name] = true
 		known.Of = append(known.Of, plan.StepID{Host: h.Name, Name: IdentityStep})
 	}
+
 	known.AtLeast = quorum.Majority(len(known.Of))
 	var steps []plan.Step
 	for _, h := range c.Hosts {

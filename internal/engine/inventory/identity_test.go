@@ -80,6 +80,7 @@ func TestIdentityComesFirstWhereItIsLearnt(t *testing.T) {
 		}
 		got[s.Host] = waits
 	}
+
 	if len(got) != 3 || got["c1"] != "" || got["c2"] != "" ||
 		got["w1"] != "2 of [c1 identity c2 identity c3 identity]" {
 		t.Errorf("%q", got)

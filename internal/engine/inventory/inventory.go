@@ -67,6 +67,7 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 		}
 		all.Hosts = append(all.Hosts, i)
 	}
+
 	gone := NotInFile(c, hosts, forget)
 	for _, name := range slices.Sorted(maps.Keys(gone)) {
 		h := gone[name]
@@ -90,6 +91,7 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 							"--forget %s\"",
 						name, name)})
 		}
+
 		all.Hosts = append(all.Hosts, h)
 	}
 	slices.SortFunc(all.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
@@ -123,6 +125,7 @@ func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leav
 		done, _ := removalConditions(others, l.Name)
 		gone = append(gone, done...)
 	}
+
 	var steps []plan.Step
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if _, ok := hosts[h.Name]; ok {

@@ -27,6 +27,7 @@ func TestInventory(t *testing.T) {
 		{Name: "old2", Machine: "mo2"}}}
 	hosts := map[string]facts.Host{"c1": c1, "c2": c2, "w1": member("w1", "x")}
 	all, problems := Desired(clustertest.Model(t), hosts, []string{"old2"}, nil, nil)
+
 	// c3 is unreachable: its machine ID comes from the inventory, and its address from the file. c2 has the more
 	// complete entry for old1.
 	want := []string{"c1/machine of c1", "c2/machine of c2", "c3/m3", "old1/mo1", "w1/machine of w1", "w2/"}
@@ -38,6 +39,7 @@ func TestInventory(t *testing.T) {
 		`old1 is no longer in the cluster file`) {
 		t.Errorf("%v", problems)
 	}
+
 	steps, err := Steps(clustertest.Model(t), hosts, nil, all, nil)
 	if err != nil || len(steps) != 2 || steps[0].Host != "c1" || steps[1].Host != "c2" {
 		t.Fatalf("%v, %v", steps, err)
@@ -47,6 +49,7 @@ func TestInventory(t *testing.T) {
 	if err := json.Unmarshal(f.Content, &read); err != nil || !slices.Equal(names(read), want) || f.Mode != 0o600 {
 		t.Errorf("%v, %q, %v", err, names(read), f.Mode)
 	}
+
 	// The inventory is stable, so nothing changes from run to run.
 	again, _ := Desired(clustertest.Model(t), map[string]facts.Host{"c1": {Identity: c1.Identity, Inventory: &all},
 		"c2": c2,

@@ -52,11 +52,13 @@ func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 	if own.Machine == machine || len(m.owners[machine]) == 0 || m.cluster.RunsStaticPods(h) {
 		return owner, false
 	}
+
 	for _, name := range m.owners[machine] {
 		if m.known[name].Address == h.Address {
 			return owner, false
 		}
 	}
+
 	owner = m.known[m.owners[machine][0]]
 	stays := m.cluster.Host(owner.Name)
 	return owner, HadCoreRole(owner) ||

@@ -54,6 +54,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 			leaves[l.Name] = true
 		}
 	}
+
 	var all, planes, workers removalCount
 	for name, h := range known {
 		all.count(leaves[name])
@@ -64,11 +65,13 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 			workers.count(leaves[name])
 		}
 	}
+
 	mostPlanes := planes.removed >= 2 && planes.removed >= quorum.Majority(planes.total)
 	if !mostPlanes && !(workers.removed >= 2 && workers.removed == workers.total) &&
 		!(all.removed >= 3 && 2*all.removed >= all.total) {
 		return nil
 	}
+
 	p := plan.Finding{Blocks: true,
 		Message: fmt.Sprintf(
 			"this cluster file removes %d of %d hosts from the cluster (%d of %d control planes, %d of %d workers",
@@ -83,6 +86,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 		p.Message += fmt.Sprintf("; not counting %d unreachable", unreachable)
 	}
 	p.Message += "): it is probably the wrong file, or incomplete"
+
 	if mostPlanes && !c.Etcd.External.Wanted() {
 		n := len(c.EtcdHosts())
 		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members", quorum.Tolerance(n), n)

@@ -81,6 +81,7 @@ func TestMassRemovalIsReported(t *testing.T) {
 				known.Hosts = append(known.Hosts, facts.InventoryHost{Name: name, Machine: "machine of " + name,
 					Roles: roleOf(name)})
 			}
+
 			spec := &v1alpha1.Cluster{}
 			for _, name := range strings.Fields(c.file) {
 				h := v1alpha1.Host{Name: name}
@@ -89,6 +90,7 @@ func TestMassRemovalIsReported(t *testing.T) {
 				}
 				spec.Hosts = append(spec.Hosts, h)
 			}
+
 			hosts := map[string]facts.Host{spec.Hosts[0].Name: {Identity: facts.Identity{Machine: "machine of " +
 				spec.Hosts[0].Name}, Inventory: &known}}
 			model := &cluster.Cluster{Cluster: spec}
@@ -105,6 +107,7 @@ func TestMassRemovalIsReported(t *testing.T) {
 				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name},
 					Disruption: plan.Disruption{Leaves: name}})
 			}
+
 			problems := GuardMassRemoval(model, hosts, forget, leavers, steps)
 			if c.message == "" {
 				if len(problems) > 0 {
@@ -112,12 +115,14 @@ func TestMassRemovalIsReported(t *testing.T) {
 				}
 				return
 			}
+
 			if len(problems) != 1 || !problems[0].Blocks || problems[0].Host != "" || problems[0].Remedy == "" ||
 				!strings.Contains(problems[0].Message,
 					"this cluster file removes "+c.message) || problems[0].Loss == "" ||
 				(c.loss != "" && problems[0].Loss != c.loss) {
 				t.Errorf("got %+v", problems)
 			}
+
 			// Hosts that no step removes do not count toward the limit on removed hosts.
 			if problems := GuardMassRemoval(model, hosts, forget, leavers, nil); len(problems) > 0 {
 				t.Errorf("unexpected problems without steps: %v", problems)

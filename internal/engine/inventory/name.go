@@ -29,6 +29,7 @@ func FindForeign(c *cluster.Cluster, hosts map[string]facts.Host, names []string
 			ownIDs[i.Cluster] = true
 		}
 	}
+
 	f := Foreign{InFile: c.Name}
 	for _, name := range names {
 		i := hosts[name].Identity

@@ -25,6 +25,7 @@ func RenamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []stri
 		if !answered || machine == "" || known[h.Name].Machine == machine {
 			continue
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(known)) {
 			was := known[name]
 			// A clone has the same machine ID, but a different address and no cluster yet.
@@ -49,6 +50,7 @@ func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 		_, leaves := renamed[h.Name]
 		return leaves
 	})
+
 	rest := *c
 	rest.Cluster = &spec
 	var problems []plan.Finding
@@ -56,6 +58,7 @@ func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 		message := fmt.Sprintf("cannot rename %s to %s: %s", renamed[name].Name, name, why)
 		problems = append(problems, plan.Finding{Blocks: true, Message: message, Remedy: remedy})
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(renamed)) {
 		was := renamed[name].Name
 		if c.Host(was) != nil {
@@ -64,6 +67,7 @@ func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 					"apply again")
 			continue
 		}
+
 		for _, role := range c.Host(name).Roles {
 			if role != v1alpha1.Worker && len(rest.With(role)) == 0 {
 				refuse(name, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would "+
@@ -74,6 +78,7 @@ func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 				break
 			}
 		}
+
 		if len(c.EventsEtcd().Hosts) > 0 && len(rest.EventsEtcd().Hosts) == 0 {
 			refuse(name, "it runs the only member of the etcd for events",
 				fmt.Sprintf("Change the name back to %s; or add a member on "+

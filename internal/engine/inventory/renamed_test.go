@@ -17,6 +17,7 @@ func TestRenamed(t *testing.T) {
 		{Name: "w1", Address: "10.0.0.3", Machine: "m3"}, {Name: "w2", Address: "10.0.0.4", Machine: "m4"},
 		{Name: "dead", Address: "10.0.0.5", Machine: "m5", Left: true},
 	}
+
 	for _, c := range []struct {
 		name, hosts string            // "NAME ADDRESS MACHINE"; names that start with c are control planes
 		want        map[string]string // old names, by new name
@@ -54,6 +55,7 @@ func TestRenamed(t *testing.T) {
 					hosts[h[0]] = facts.Host{Identity: facts.Identity{Machine: h[2], Cluster: "x"}}
 				}
 			}
+
 			file := &cluster.Cluster{Cluster: spec}
 			got := RenamedHosts(file, hosts, nil)
 			for name, was := range got {
@@ -61,6 +63,7 @@ func TestRenamed(t *testing.T) {
 					t.Errorf("%s is %+v", name, was)
 				}
 			}
+
 			if len(got) != len(c.want) {
 				t.Errorf("got renamed hosts %+v", got)
 			}
@@ -72,6 +75,7 @@ func TestRenamed(t *testing.T) {
 					t.Errorf("the finding does not block the whole plan, or can be overridden: %+v", p)
 				}
 			}
+
 			if (c.refused == "") != (said == "") || !strings.Contains(said, c.refused) {
 				t.Errorf("got %q", said)
 			}

@@ -27,12 +27,14 @@ func CredibleFacts(c *cluster.Cluster, reported map[string]facts.Host) map[strin
 		f.Inventory = nil
 		hosts[name] = f
 	}
+
 	for _, h := range c.CoreHosts() {
 		if f := reported[h.Name]; f.Inventory != nil {
 			f.Inventory = &facts.Inventory{Hosts: slices.DeleteFunc(slices.Clone(f.Inventory.Hosts), malformed)}
 			hosts[h.Name] = f
 		}
 	}
+
 	trusted := trustedHosts(c, hosts)
 	for name, f := range hosts {
 		if !trusted[name] {
@@ -69,9 +71,11 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 			pending = append(pending, name)
 		}
 	}
+
 	for _, h := range slices.Concat(c.CoreHosts(), c.EventsEtcd().Hosts) {
 		trust(h.Name)
 	}
+
 	nameByAddress := map[string]string{}
 	known := Merged(hosts)
 	for _, name := range slices.Sorted(maps.Keys(known)) {
@@ -86,9 +90,11 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 			nameByAddress[a] = name
 		}
 	}
+
 	if c.Etcd.External.Wanted() {
 		return trusted
 	}
+
 	// Also trust the hosts in the etcd member lists. The inventory is not enough: it shows a host's new roles before
 	// its etcd member is removed, and does not record which hosts run the etcd for Events.
 	for ; len(pending) > 0; pending = pending[1:] {
@@ -117,6 +123,7 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 		names = append(names, m.Name)
 		urls = append(urls, m.PeerURLs...)
 	}
+
 	for _, s := range urls {
 		if u, err := url.Parse(s); err == nil {
 			addresses = append(addresses, u.Hostname())

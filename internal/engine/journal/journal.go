@@ -51,6 +51,7 @@ func (j *Journal) Record(v event.Event) {
 	if err == nil {
 		_, err = j.w.Write(append(b, '\n'))
 	}
+
 	// Flush after almost every event, so that a killed run leaves a usable journal. There are only a few per second.
 	j.err = errors.Join(j.err, err)
 	if j.err == nil && v.Kind != event.ResourceStarted {
@@ -74,12 +75,14 @@ func Runs(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var ids []string
 	for _, e := range entries {
 		if id, ok := strings.CutSuffix(e.Name(), ".jsonl"); ok {
 			ids = append(ids, id)
 		}
 	}
+
 	slices.Sort(ids)
 	slices.Reverse(ids)
 	return ids, nil
@@ -113,6 +116,7 @@ func readEvents(r io.Reader) ([]event.Event, error) {
 		}
 		events = append(events, v)
 	}
+
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return events, fmt.Errorf("line %d of the run journal is %w", len(events)+1,
 			limited.TooLargeError{Limit: maxEvent})

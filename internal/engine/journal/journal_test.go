@@ -51,10 +51,12 @@ func TestJournal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, v := range sampleRun {
 		j.Record(v)
 		j.Record(at(0, event.Event{Kind: event.ResourceProgress, Message: "12 %"}))
 	}
+
 	// The events must be readable before Close, in case the run is killed.
 	if got, err := journal.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, sampleRun) {
 		t.Errorf("ReadRun before Close = %+v, %v", got, err)
@@ -65,6 +67,7 @@ func TestJournal(t *testing.T) {
 	if _, err := journal.Create(dir, "20260301-120000-aaaaaa"); err == nil {
 		t.Error("Create overwrote an existing journal")
 	}
+
 	for _, id := range []string{"20260302-120000-bbbbbb", "20251231-235959-cccccc"} {
 		if j, err = journal.Create(dir, id); err != nil {
 			t.Fatal(err)
@@ -73,6 +76,7 @@ func TestJournal(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if ids, err := journal.Runs(dir); err != nil ||
 		!slices.Equal(ids, []string{"20260302-120000-bbbbbb", "20260301-120000-aaaaaa", "20251231-235959-cccccc"}) {
 		t.Errorf("Runs = %q, %v; want newest first", ids, err)
@@ -89,6 +93,7 @@ func TestDamagedJournal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, c := range map[string]struct {
 		content string
 		events  int
@@ -108,6 +113,7 @@ func TestDamagedJournal(t *testing.T) {
 			t.Errorf("%s: %d events, %v", name, len(got), err)
 		}
 	}
+
 	for _, id := range []string{"none", "../x", "a/b"} {
 		if _, err := journal.ReadRun(dir, id); err == nil {
 			t.Errorf("ReadRun(%s) succeeded, want an error", id)
@@ -125,6 +131,7 @@ func TestReport(t *testing.T) {
 	for _, s := range r.Critical {
 		path = append(path, strings.TrimSpace(s.Host+" "+s.Step)+" "+s.Begin.String()+" "+s.Elapsed.String())
 	}
+
 	// Step b on host m1 started when step a on m2 finished; no step waited for step a on m1.
 	if want := []string{"connecting, looking and planning 0s 2s", "m2 a 2s 4.5s", "m1 b 6.5s 2.5s",
 		"ending 9s 500ms"}; !slices.Equal(path, want) {
@@ -156,10 +163,12 @@ func TestReportOfRounds(t *testing.T) {
 		at(13, event.Event{Kind: event.StepDone, Host: "m1", Step: "b"}),
 		at(13, event.Event{Kind: event.RunDone}),
 	})
+
 	var path []string
 	for _, s := range r.Critical {
 		path = append(path, strings.TrimSpace(s.Host+" "+s.Step)+" "+s.Begin.String()+" "+s.Elapsed.String())
 	}
+
 	want := []string{"connecting, looking and planning 0s 1s", "m1 a 1s 2s", "m1 b 3s 3s",
 		"looking and planning again 6s 2s", "m1 b 9s 4s"}
 	if !slices.Equal(path, want) || r.Rounds != 2 {
@@ -183,6 +192,7 @@ func TestOutcomes(t *testing.T) {
 			t.Errorf("%s, want %s", r.Outcome, want)
 		}
 	}
+
 	if r := journal.MakeReport(nil); r.Outcome != "unfinished" {
 		t.Errorf("%+v", r)
 	}

@@ -59,6 +59,7 @@ func (t *Timeline) Report() Report {
 			r.Hosts++
 		}
 		r.Skipped += len(h.Skipped)
+
 		for _, s := range h.Steps {
 			switch s.State {
 			case Done:
@@ -69,11 +70,13 @@ func (t *Timeline) Report() Report {
 			r.Slowest = append(r.Slowest, s.Resources...)
 		}
 	}
+
 	for _, s := range t.Critical {
 		spent := s.Spent
 		spent.Resources = slices.SortedStableFunc(slices.Values(s.Resources), bySpent)
 		r.Critical = append(r.Critical, spent)
 	}
+
 	slices.SortStableFunc(r.Slowest, bySpent)
 	r.Slowest = r.Slowest[:min(len(r.Slowest), maxSlowest)]
 	return r

@@ -240,6 +240,7 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 		h.Lost = append(h.Lost, at)
 		return
 	}
+
 	s := g.connecting[v.Host]
 	if s == nil {
 		s = &Span{Spent: Spent{Host: v.Host, Step: "connecting", Begin: at - v.Elapsed}}
@@ -250,6 +251,7 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 		s.Said = append(s.Said, Moment{at, v.Message})
 		return
 	}
+
 	delete(g.connecting, v.Host)
 	s.Elapsed = at - s.Begin
 	s.State = Done
@@ -298,6 +300,7 @@ func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
 		s.SlotWait = at - could
 		s.before = g.current.latest
 	}
+
 	h := g.host(v.Host)
 	if since := max(h.since, g.current.begin); h.running == 0 && at-since >= startLatency {
 		h.Idle = append(h.Idle, Idle{Begin: since, Elapsed: at - since, Next: s})
@@ -319,6 +322,7 @@ func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
 		s = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
 		h.Steps = append(h.Steps, s)
 	}
+
 	s.endWait(at)
 	s.Elapsed = at - s.Begin
 	s.State = Done
@@ -364,6 +368,7 @@ func (g *timelineBuilder) end() {
 		}
 		g.phase(what, g.Elapsed)
 	}
+
 	g.endLockWait(g.Elapsed)
 	for _, h := range g.Hosts {
 		for _, s := range slices.Concat(h.Connecting, h.Steps) {
@@ -373,6 +378,7 @@ func (g *timelineBuilder) end() {
 			}
 		}
 	}
+
 	for i, s := range g.Critical {
 		s.Critical = i + 1
 	}

@@ -23,6 +23,7 @@ func lines(t *journal.Timeline) []string {
 		case journal.Unfinished:
 			line += " unfinished"
 		}
+
 		if s.After != "" {
 			line += " after " + s.After
 		}
@@ -32,41 +33,52 @@ func lines(t *journal.Timeline) []string {
 		if s.Critical > 0 {
 			line += fmt.Sprintf(" #%d", s.Critical)
 		}
+
 		say("%s", strings.TrimSpace(line))
 		for _, r := range s.Resources {
 			say("  %s %s+%s", r.Resource, r.Begin, r.Elapsed)
 		}
+
 		for _, w := range s.Waits {
 			say("  wait %s+%s %s", w.Begin, w.Elapsed, w.Why)
 		}
+
 		for _, m := range slices.Concat(s.Retries, s.Said) {
 			say("  said %s %s", m.At, m.Text)
 		}
 	}
+
 	for _, s := range t.Phases {
 		span(s)
 	}
+
 	for _, w := range t.Locks {
 		say("lock %s+%s %s", w.Begin, w.Elapsed, w.Why)
 	}
+
 	for _, h := range t.Hosts {
 		say("%s connected %t", h.Name, h.Connected)
 		for _, s := range slices.Concat(h.Connecting, h.Steps) {
 			span(s)
 		}
+
 		for _, i := range h.Idle {
 			say("  idle %s+%s until %s", i.Begin, i.Elapsed, i.Next.Step)
 		}
+
 		for _, at := range h.Lost {
 			say("  lost %s", at)
 		}
+
 		for _, v := range h.Skipped {
 			say("  skipped %s", v.Step)
 		}
 	}
+
 	for i, at := range t.Rounds {
 		say("round %d at %s", i+1, at)
 	}
+
 	for _, at := range t.Interrupts {
 		say("interrupted %s", at)
 	}

@@ -14,6 +14,7 @@ func TestOnlyEqualChangesAreShared(t *testing.T) {
 		file := files.NewFile(path, "a\n")
 		return []ResourceChange{{Resource: file.ID(), Changes: pool.diff(file, resource.PresentIf(false))}}
 	}
+
 	first := pool.share("a", changes("/a"))
 	same := pool.share("a", changes("/a"))
 	other := pool.share("a", changes("/b"))

@@ -19,6 +19,7 @@ func Check(steps []Step, groups []Group) error {
 		}
 		group[g.Name] = true
 	}
+
 	for _, s := range steps {
 		if known[s.StepID] {
 			return fmt.Errorf("duplicate step %s", s.StepID)
@@ -28,11 +29,13 @@ func Check(steps []Step, groups []Group) error {
 			return fmt.Errorf("step %s refers to unknown group %q", s.StepID, s.Group)
 		}
 	}
+
 	resources := map[string]map[resource.ID]bool{}
 	for _, s := range steps {
 		if s.Until != (StepID{}) && !known[s.Until] {
 			return fmt.Errorf("step %s disrupts its host until unknown step %s", s.StepID, s.Until)
 		}
+
 		for _, c := range s.Requires {
 			for _, id := range c.Of {
 				if !known[id] {
@@ -40,6 +43,7 @@ func Check(steps []Step, groups []Group) error {
 				}
 			}
 		}
+
 		if resources[s.Host] == nil {
 			resources[s.Host] = map[resource.ID]bool{}
 		}
@@ -60,6 +64,7 @@ func checkCycles(steps []Step) error {
 		step   int
 		needed int // number of steps that must still finish
 	}
+
 	unmet := make([]int, len(steps)) // number of unmet conditions of each step
 	by := map[StepID][]*waiting{}
 	var ready []int
@@ -74,10 +79,12 @@ func checkCycles(steps []Step) error {
 				by[id] = append(by[id], w)
 			}
 		}
+
 		if unmet[i] == 0 {
 			ready = append(ready, i)
 		}
 	}
+
 	done := map[StepID]bool{}
 	for ; len(ready) > 0; ready = ready[1:] {
 		id := steps[ready[0]].StepID
@@ -92,6 +99,7 @@ func checkCycles(steps []Step) error {
 			}
 		}
 	}
+
 	if len(done) == len(steps) {
 		return nil
 	}
@@ -104,6 +112,7 @@ func findCycle(steps []Step, done map[StepID]bool) []string {
 	for _, s := range steps {
 		byID[s.StepID] = s
 	}
+
 	open := func(id StepID) bool { return !done[id] }
 	var names []string
 	for s := steps[slices.IndexFunc(steps, func(s Step) bool { return open(s.StepID) })]; ; {

@@ -28,11 +28,13 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 		s.Requires = append(s.Requires, After(before.StepID))
 		s.Rollout = cmp.Or(s.Rollout, before.Rollout)
 	}
+
 	for _, id := range ids {
 		if by := replaced[id]; len(by) > 0 {
 			s.Requires = append(s.Requires, Prerequisite{Name: "the replacement of " + id.String(), Of: by})
 		}
 	}
+
 	if slices.ContainsFunc(ids, func(id resource.ID) bool { return slices.Contains(running, id) }) {
 		s.Group, s.Restores = groupAndProbes(host, steps)
 	}
@@ -67,6 +69,7 @@ func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
 		reader.Requires = append(slices.Clip(reader.Requires), After(first.StepID))
 		ids = append(ids, id)
 	}
+
 	if len(ids) > 0 {
 		p.remove(first, ids, nil, nil)
 	}
@@ -104,6 +107,7 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 	for _, s := range steps {
 		first.Rollout = cmp.Or(first.Rollout, s.Rollout)
 	}
+
 	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
 	for _, c := range d.steps {
 		filesInUse = filesInUse || c.changes(c.Together)
@@ -113,6 +117,7 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 			first.Requires = append(first.Requires, After(c.StepID))
 		}
 	}
+
 	var ids []resource.ID
 	for _, id := range d.removals {
 		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || (isPlainFile(id) && !filesInUse)
@@ -122,6 +127,7 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 			later = append(later, id)
 		}
 	}
+
 	if len(later) > 0 { // otherwise the digest of the plan need not depend on the host's health
 		first.Name = settingsCleanUp
 	}

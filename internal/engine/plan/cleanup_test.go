@@ -28,6 +28,7 @@ func checkCleanUp(t *testing.T, onM3 plan.Action) {
 	if len(p.Steps) != 2 {
 		t.Fatalf("got %d steps; want cleanups on m1 and m2, and none on the host whose steps are incomplete", len(p.Steps))
 	}
+
 	if s := p.Steps[0]; s.Group != "" || s.Disturbs() {
 		t.Errorf("a removal that stops nothing is disruptive or has the group %q", s.Group)
 	}
@@ -58,6 +59,7 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := ""
 		for _, s := range p.Steps[len(found.Resources):] {
 			for _, c := range s.Changes {
@@ -69,6 +71,7 @@ func TestSettingsOfASuspectHostAreRemovedFirst(t *testing.T) {
 			}
 			got += ";"
 		}
+
 		if got != " "+want {
 			t.Errorf("got %q, want %q", got, want)
 		}

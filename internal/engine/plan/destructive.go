@@ -74,10 +74,12 @@ func (p *Plan) Announcement() Announcement {
 	for _, f := range p.Problems {
 		warned[f.Host] = warned[f.Host] || (f.Warning && f.Host != "")
 	}
+
 	for _, s := range p.Graph {
 		a.leaving[s.Leaves] = warned[s.Leaves]
 		a.incomplete[s.Host] = a.incomplete[s.Host] || s.preventsCleanup()
 	}
+
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if s.Resets() && s.Leaves != "" { // the warning about a rename has no host, but the plan shows the reset
@@ -88,12 +90,15 @@ func (p *Plan) Announcement() Announcement {
 				a.targets[s.target(r.Resource)] = true
 			}
 		}
+
 		for _, t := range s.deletions() {
 			a.targets[t] = true
 		}
+
 		for _, e := range s.restarts() {
 			a.targets[target{host: s.Host, id: e.Fix}] = true
 		}
+
 		for _, r := range s.Unknown {
 			a.unobserved[s.target(r.Resource)] = true
 			if t := s.target(r.Resource); warned[t.host] {
@@ -138,6 +143,7 @@ func (a Announcement) unannouncedDeletions(s *StepChange) []Finding {
 			}
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}

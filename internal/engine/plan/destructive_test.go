@@ -20,6 +20,7 @@ func TestAnnouncement(t *testing.T) {
 	}
 	unknown := []plan.StepChange{{Step: step, Unknown: []plan.Remark{{Resource: stale.ID()}}}}
 	warning := []plan.Finding{{Host: "m1", Warning: true}}
+
 	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp), Phase: plan.CleanupPhase}, plantest.Config.ID())
 	for _, c := range []struct {
 		name      string

@@ -39,6 +39,7 @@ func (s *StepChange) escalations() []Escalation {
 	if !s.HasWork() {
 		return nil
 	}
+
 	var list []Escalation
 	for _, p := range s.Probes() {
 		why := s.failure(p)
@@ -55,6 +56,7 @@ func (s *StepChange) escalations() []Escalation {
 		default:
 			continue
 		}
+
 		// Several probes of one service share their escalation.
 		same := func(other Escalation) bool { return other.Fix == e.Fix && other.Advice == e.Advice }
 		if !slices.ContainsFunc(list, same) {

@@ -18,12 +18,14 @@ func TestRestartsMustBeAnnounced(t *testing.T) {
 	if hung().Digest() == healthy.Digest() {
 		t.Error("a plan that was saved without the restart would allow it")
 	}
+
 	for first, want := range map[*plan.Plan]int{hung(): 1, healthy: 0} {
 		later := hung()
 		if first.Announcement().Withhold(later); len(later.Steps[0].Escalations) != want {
 			t.Errorf("the later plan has the escalations %v; want %d", later.Steps[0].Escalations, want)
 		}
 	}
+
 	a := staticpod.Inputs{Name: "a"}
 	b := staticpod.Inputs{Name: "b"}
 	s := plan.StepChange{Step: plan.Step{Resources: []resource.Resource{a, b, systemd.Unit{}}},

@@ -133,6 +133,7 @@ func (f Finding) String() string {
 	if f.Remedy != "" {
 		s += ". " + f.Remedy
 	}
+
 	switch {
 	case f.Overridden():
 		s += ". Overridden (" + f.Reason.Flag() + "): " + f.Loss

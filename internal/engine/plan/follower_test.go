@@ -22,6 +22,7 @@ func TestFollower(t *testing.T) {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"type": "file", "mode": "0644",
 			"owner": "root:root", "digest": resource.DigestOf([]byte(content))}}
 	}
+
 	for _, c := range []struct {
 		name, content string
 		unhealthy     condition.Set
@@ -44,6 +45,7 @@ func TestFollower(t *testing.T) {
 		for _, u := range got.Unhealthy {
 			ids = append(ids, u.Resource)
 		}
+
 		if len(ids) != len(c.want) || (len(ids) > 0 && ids[0] != c.want[0]) {
 			t.Errorf("%s: failing probes = %v; want %v", c.name, ids, c.want)
 		}

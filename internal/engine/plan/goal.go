@@ -45,6 +45,7 @@ func Wire(steps []Step) []Step {
 		}
 		index[s.StepID] = i
 	}
+
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
 		s.Requires = slices.Clip(s.Requires)
@@ -54,16 +55,19 @@ func Wire(steps []Step) []Step {
 					Mostly: g.Mostly, ToInstall: j >= len(s.Needs)})
 			}
 		}
+
 		for _, g := range s.Stops {
 			for _, id := range by[g] {
 				s.stop(steps[index[id]])
 			}
 		}
+
 		for _, g := range s.Restarts {
 			for _, id := range by[g] {
 				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
 			}
 		}
+
 		s.Needs = nil
 		s.NeedsToInstall = nil
 		s.Provides = nil

@@ -54,6 +54,7 @@ func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 		step  StepID
 		spare int
 	}
+
 	waiters := map[StepID][]*waiter{}
 	for _, s := range g {
 		for _, c := range s.Requires {
@@ -63,6 +64,7 @@ func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 			}
 		}
 	}
+
 	return func(id StepID) (steps []StepID) {
 		for _, w := range waiters[id] {
 			w.spare--

@@ -42,16 +42,19 @@ func (p *Plan) Restrict(l Limit) {
 			kept = append(kept, s)
 			continue
 		}
+
 		if s.HasWork() {
 			p.Left = append(p.Left, s.StepID)
 		}
 		withheld[s.StepID] = slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Action != Remove })
+
 		// A broken host must still count against quorums. A service that is not installed yet is not broken.
 		isNew := s.Group == "" && len(s.Changes) > 0
 		if faults := slices.Concat(s.Unhealthy, s.Unknown, s.Blocked); len(faults) > 0 && !isNew {
 			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(), faults[0].Text)
 		}
 	}
+
 	split := splitChange(p.Steps, withheld)
 	p.Steps = kept
 	for i := range p.Graph {
@@ -60,6 +63,7 @@ func (p *Plan) Restrict(l Limit) {
 			s.Action = nil
 		}
 	}
+
 	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
 		if f.Reason == condition.ManualChange {
 			return !slices.ContainsFunc(kept, func(s StepChange) bool { return s.reverts(f) })
@@ -106,6 +110,7 @@ func splitChange(steps []StepChange, withheld map[StepID]bool) []Finding {
 			kept = append(kept, s.Display())
 		}
 	}
+
 	if len(kept) == 0 || len(left) == 0 {
 		return nil
 	}
@@ -140,6 +145,7 @@ func (p *Plan) LeftSummary() string {
 	if len(p.Left)+len(p.Unobserved()) == 0 {
 		return "no other host has changes left. Apply once more without the limit: " + unchecked
 	}
+
 	hosts := map[string][]string{}
 	var steps []string
 	for _, id := range p.Left {
@@ -148,9 +154,11 @@ func (p *Plan) LeftSummary() string {
 		}
 		hosts[id.Name] = append(hosts[id.Name], id.Host)
 	}
+
 	for i, name := range steps {
 		steps[i] = stepname.Display(name) + " on " + words.Join(hosts[name], maxNames)
 	}
+
 	if len(p.Skipped) > 0 {
 		steps = slices.Insert(steps, 0, "any changes on "+p.Skipped.String())
 	}

@@ -19,6 +19,7 @@ func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
 		p.Steps = append(p.Steps, plan.StepChange{Step: s, Changes: []plan.ResourceChange{{Action: verb}},
 			Unhealthy: unhealthy})
 	}
+
 	node := []resource.Resource{kubenode.Node{}}
 	add(plan.Step{StepID: id("m1", "kubelet")}, plan.Update)
 	add(plan.Step{StepID: id("m1", "node m1"), NodeKey: "node", Resources: node}, plan.Update)
@@ -30,6 +31,7 @@ func TestLimitKeepsOnlyChangesOfItsHosts(t *testing.T) {
 	add(plan.Step{StepID: id("m1", "drain m9"), Disruption: plan.Disruption{Leaves: "m9"}}, plan.Update)
 	add(plan.Step{StepID: id("m2", "etcd"), Disruption: plan.Disruption{Group: "g"}}, plan.Update, plan.Remark{})
 	p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}})
+
 	if left := fmt.Sprint(p.Left); len(p.Steps) != 2 || left != "[m1 node m2 m1 DNS m1 orphans m1 drain m9 m2 etcd]" {
 		t.Errorf("%d steps are kept, and these are left: %s", len(p.Steps), left)
 	}

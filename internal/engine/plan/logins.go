@@ -17,6 +17,7 @@ func (p *Plan) LoginWarnings(belongs func(host string) bool) []Finding {
 			hosts = append(hosts, host)
 		}
 	}
+
 	if len(hosts) == 0 {
 		return nil
 	}

@@ -25,12 +25,14 @@ func TestRepairs(t *testing.T) {
 		for _, pod := range c.down {
 			s.Unhealthy = append(s.Unhealthy, plan.Remark{Resource: systemd.HTTPAnswers{Name: pod}.ID()})
 		}
+
 		for _, pod := range c.replaced {
 			runs := staticpod.Runs{Name: pod, Manifest: pod + ".yaml"}
 			s.Ensures = append(s.Ensures, runs)
 			s.Changes = append(s.Changes,
 				plan.ResourceChange{Resource: runs.Follows(), Changes: []resource.Change{{Disturbs: true}}})
 		}
+
 		if got := s.Repairs(); got != c.want {
 			t.Errorf("%v down, %v replaced: got %t", c.down, c.replaced, got)
 		}

@@ -84,6 +84,7 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 			}
 		}
 	}
+
 	for _, rule := range rules {
 		warnings = append(warnings, Finding{Warning: true, Message: words.Join(hosts[rule], maxNames) + ": " + rule})
 	}

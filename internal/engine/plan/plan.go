@@ -139,6 +139,7 @@ func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference 
 	for i, s := range steps {
 		compared[i] = compare(&all.pool, s, o)
 	}
+
 	predictRestarts(compared, o)
 	dropRestartsOfNewServices(compared)
 	kept := compared[:0]
@@ -149,6 +150,7 @@ func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference 
 			kept = append(kept, c)
 		}
 	}
+
 	d.steps = append(d.steps, kept...) // a copy, so that the unchanged steps are freed
 	for _, seen := range o.Resources {
 		if seen.Warning != "" {
@@ -164,6 +166,7 @@ func Make(in Input) (*Plan, error) {
 	if err := Check(in.Steps, in.Groups); err != nil {
 		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}
+
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
 		Groups: in.Groups, Pacing: in.Pacing, Skipped: in.Skipped, Graph: slices.Clone(in.Steps)}
 	byHost := IndexByHost(in.Steps)
@@ -174,10 +177,12 @@ func Make(in Input) (*Plan, error) {
 			replaced[id] = append(replaced[id], s.StepID)
 		}
 	}
+
 	changed := 0
 	for _, d := range in.Found {
 		changed += len(d.steps)
 	}
+
 	p.Steps = slices.Grow(p.Steps, changed)
 	for _, h := range in.Hosts {
 		d, ok := in.Found[h]
@@ -189,6 +194,7 @@ func Make(in Input) (*Plan, error) {
 			w.Host = h
 			p.Problems = append(p.Problems, w)
 		}
+
 		steps := byHost.Of(h)
 		if i := slices.IndexFunc(steps, Step.Resets); i >= 0 {
 			if len(d.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
@@ -196,6 +202,7 @@ func Make(in Input) (*Plan, error) {
 			}
 			continue
 		}
+
 		d.removals = p.removeDropIns(h, d)
 		if slices.ContainsFunc(steps, Step.preventsCleanup) {
 			continue
@@ -205,6 +212,7 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.cleanUp(h, steps, d.removals, d.running, replaced)
 	}
+
 	if !slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.addsImages() }) {
 		p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool { return f.OnlyWithNewImages })
 	}
@@ -229,6 +237,7 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 		if seen && o.Note != "" {
 			c.Notes = append(c.Notes, Remark{Resource: id, Text: o.Note})
 		}
+
 		switch {
 		case seen && o.State == resource.Unknown:
 			c.Unknown = append(c.Unknown, Remark{Resource: id, Text: o.Reason})
@@ -238,6 +247,7 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 			c.Blocked = append(c.Blocked, Remark{Resource: id, Text: o.Blocked})
 			continue
 		}
+
 		var changes []resource.Change
 		if seen {
 			changes = pool.diff(r, o)
@@ -250,6 +260,7 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 				}
 			}
 		}
+
 		if len(changes) == 0 {
 			continue
 		}
@@ -260,6 +271,7 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 		}
 		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: action, Changes: changes})
 	}
+
 	for _, p := range s.Ensures {
 		if f, ok := p.(resource.Follower); ok && changed[f.Follows()] {
 			continue // the probe tests the new state, so it says nothing about what runs now
@@ -307,6 +319,7 @@ func (p *Plan) Counts() Counts {
 		if s.HasWork() {
 			hosts[s.Host] = true
 		}
+
 		if s.Group != "" && s.Disturbs() {
 			n.Disturb++
 		}
@@ -369,6 +382,7 @@ func (p *Plan) Digest() string {
 		// Restarts is omitted if empty, so that the digests of plans saved by older releases stay valid.
 		Restarts []Escalation `json:",omitempty"`
 	}
+
 	var all []change
 	for _, s := range p.Steps {
 		c := change{Step: s.StepID, Changes: displayed(s.Changes), Restarts: s.restarts()}
@@ -383,6 +397,7 @@ func (p *Plan) Digest() string {
 		}
 		all = append(all, c)
 	}
+
 	slices.SortStableFunc(all, func(a, b change) int { return cmp.Compare(a.Step.String(), b.Step.String()) })
 	b, err := json.Marshal(all)
 	if err != nil {
@@ -418,6 +433,7 @@ func (s *StepChange) Tally() (create, update, remove int) {
 				created++
 			}
 		}
+
 		switch {
 		case r.Action == Create:
 			created = max(created, 1)

@@ -26,6 +26,7 @@ func TestCounts(t *testing.T) {
 		"unwell":     {Update: 1, Disturb: 1, Unhealthy: 1, Hosts: 2},
 		"secret":     {Update: 2, Disturb: 1, Hosts: 1},
 	}
+
 	for name, w := range plantest.Scenarios() {
 		p := w.Plan(t)
 		if got := p.Counts(); got != want[name] {
@@ -107,6 +108,7 @@ func TestCleanUpComesLast(t *testing.T) {
 	if last.StepID != id("m2", plan.CleanUp) || len(last.Requires) != 2 {
 		t.Errorf("the last step is %s and requires %v; want the cleanup", last.StepID, last.Requires)
 	}
+
 	w := plantest.Scenarios()["drift"]
 	w.Replaces = resource.ID{Kind: "unit", Name: "old.service"}
 	p = w.Plan(t)
@@ -126,6 +128,7 @@ func TestDigest(t *testing.T) {
 		change(&w)
 		return w.Plan(t).Digest()
 	}
+
 	same := digest(func(*plantest.Scenario) {})
 	for name, change := range map[string]func(w *plantest.Scenario){
 		"a problem": func(w *plantest.Scenario) { w.Problems = []plan.Finding{{Message: "its clock is off"}} },
@@ -143,6 +146,7 @@ func TestDigest(t *testing.T) {
 			t.Errorf("%s changes the digest of a plan", name)
 		}
 	}
+
 	for name, change := range map[string]func(w *plantest.Scenario){
 		"another edit": func(w *plantest.Scenario) {
 			o := plantest.EditedConfig()
@@ -173,6 +177,7 @@ func TestSave(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		b, err := json.Marshal(s)
 		if err != nil {
 			t.Fatal(err)
@@ -180,12 +185,14 @@ func TestSave(t *testing.T) {
 		if strings.Contains(string(b), plantest.Secret) {
 			t.Errorf("the saved plan of %s contains a secret: %s", name, b)
 		}
+
 		got, ok, err := plan.ParseSaved(b)
 		if err != nil || !ok || got.Digest != w.Plan(t).Digest() || string(got.Content) != "x" ||
 			got.Counts != w.Plan(t).Counts() {
 			t.Errorf("ParseSaved of %s = %+v, %t, %v", name, got, ok, err)
 		}
 	}
+
 	for content, want := range map[string]string{
 		"kind: Cluster\n": "", `{"kind": "Cluster"}`: "", `{"kind": "SavedPlan", "version": 2}`: "version 2",
 	} {
@@ -206,11 +213,13 @@ func TestOverride(t *testing.T) {
 			t.Errorf("%+v becomes %+v", p, got)
 		}
 	}
+
 	want := plan.Finding{Message: plantest.Refusal.Message, Warning: true, Loss: plantest.Refusal.Loss}
 	if got := plantest.Refusal.Override(); got != want || !got.Overridden() || plantest.Refusal.Overridden() ||
 		got.Override() != got {
 		t.Errorf("%+v becomes %+v", plantest.Refusal, got)
 	}
+
 	of := func(problems ...plan.Finding) *plan.Plan {
 		return plantest.Scenario{Observed: map[string]resource.Observation{"m1": plantest.UpToDate(),
 			"m2": plantest.UpToDate(),
@@ -219,6 +228,7 @@ func TestOverride(t *testing.T) {
 	if p := of(careful, plantest.Refusal); !p.Blocked() || len(p.Overridden()) > 0 || p.BlockedHosts()[""] == "" {
 		t.Errorf("%+v", p.Problems)
 	}
+
 	if p := of(careful, want); p.Blocked() || len(p.Overridden()) != 1 || p.Overridden()[0] != want ||
 		len(p.BlockedHosts()) > 0 {
 		t.Errorf("%+v", p.Problems)
@@ -245,6 +255,7 @@ func TestCheckSeesMistakes(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+
 	if err := plan.Check(nil, []plan.Group{{Name: "g"}}); err == nil {
 		t.Error("Check accepted a group with AtOnce 0")
 	}

@@ -26,6 +26,7 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 			rest.Failed[s.StepID] = fmt.Errorf("%s is unhealthy", s.Display())
 		}
 	}
+
 	for i := range rest.Graph {
 		s := &rest.Graph[i]
 		if later[s.StepID] {
@@ -34,6 +35,7 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 			}
 			continue
 		}
+
 		// A postponed step must not count as done for a step that needs only some of its prerequisites.
 		s.Requires = slices.Clone(s.Requires)
 		for j, c := range s.Requires {

@@ -20,6 +20,7 @@ func TestPostponedStepsNeverCountAsDone(t *testing.T) {
 	for _, s := range p.Graph {
 		p.Steps = append(p.Steps, plan.StepChange{Step: s})
 	}
+
 	p.Steps[5].Unhealthy = []plan.Remark{{Text: "down"}}
 	for _, inTurn := range []bool{false, true} {
 		rest := p.Postpone(plan.Step.Drains, func(string) bool { return inTurn })

@@ -17,6 +17,7 @@ func (p *Plan) Removals(more ...resource.Subject) []resource.Subject {
 			all = append(all, resource.Subject{Kind: resource.SubjectHost, Name: cmp.Or(s.Leaves, s.Host)})
 		}
 	}
+
 	for i := range p.Steps {
 		for _, r := range p.Steps[i].Changes {
 			for _, c := range r.Changes {
@@ -24,6 +25,7 @@ func (p *Plan) Removals(more ...resource.Subject) []resource.Subject {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b resource.Subject) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})

@@ -27,6 +27,7 @@ func (s *StepChange) revertWarnings() (warnings []Finding) {
 				remedies = lists.AppendNew(remedies, s.howToKeep(r.Resource, c.What))
 			}
 		}
+
 		if len(fields) > 0 {
 			warnings = append(warnings, Finding{Reason: condition.ManualChange, Subject: r.Resource.Name,
 				Message: fmt.Sprintf("apply reverts a manual change to %s: %s, set by %s", r.Resource.Name,

@@ -31,11 +31,13 @@ func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
 		}
 		return p
 	}
+
 	manual := planFor(`"kubectl-edit"`)
 	ordinary := planFor("")
 	if len(manual.Warnings()) != 1 || len(ordinary.Warnings()) != 0 || manual.Digest() != ordinary.Digest() {
 		t.Errorf("got the warnings %v and %v, or different digests", manual.Warnings(), ordinary.Warnings())
 	}
+
 	text, err := json.Marshal(manual)
 	for _, want := range []string{`"reason":"ManualChange"`, `"reverts":["kubectl-edit"]`, "coreDNS.extraLines"} {
 		if !strings.Contains(string(text), want) {

@@ -52,6 +52,7 @@ func (p *Plan) Save(s Saved) (Saved, error) {
 	case own.Blocked() || n.Blocked > 0:
 		return s, errors.New("cannot save a blocked plan")
 	}
+
 	s.Kind = savedKind
 	s.Version = 1
 	s.Digest = p.Digest()

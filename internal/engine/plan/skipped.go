@@ -31,20 +31,24 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 			live = append(live, s.Host)
 		}
 	}
+
 	if live == nil {
 		return nil
 	}
+
 	// If some host needs no such change, the others only repair a manual edit or catch up.
 	changed := map[StepID]bool{}
 	spared := map[resource.ID]bool{}
 	for i := range p.Steps {
 		changed[p.Steps[i].StepID] = p.Steps[i].changes(p.Steps[i].Disconnects)
 	}
+
 	for i := range p.Graph {
 		if s := &p.Graph[i]; !changed[s.StepID] {
 			spared[s.Disconnects] = true
 		}
 	}
+
 	for i := range p.Steps {
 		if s := &p.Steps[i]; s.switchesTogether() || (s.disconnects() && !spared[s.Disconnects]) {
 			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
@@ -79,6 +83,7 @@ func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
 			others[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 		}
 	}
+
 	own := p.Postpone(func(s Step) bool { return others[s.StepID] || s.Drains() }, func(string) bool { return false })
 	reduced := map[StepID]Step{}
 	for _, s := range p.Steps {
@@ -88,6 +93,7 @@ func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
 			delete(own.Failed, s.StepID)
 		}
 	}
+
 	for i, s := range own.Graph {
 		if r, is := reduced[s.StepID]; is {
 			own.Graph[i] = r

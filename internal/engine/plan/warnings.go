@@ -59,6 +59,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	case "node-absent":
 		return fmt.Sprintf("Node %s is deleted", id.Name)
 	}
+
 	switch {
 	case c.Action == resource.Stop:
 		what += " stops"
@@ -67,6 +68,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	default:
 		return fmt.Sprintf("%s: %s", id, c)
 	}
+
 	if c.Why != "" {
 		what += " (" + c.Why + ")"
 	}
@@ -94,6 +96,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 	for _, g := range p.Groups {
 		groups[g.Name] = g
 	}
+
 	known := map[string]*Risk{}
 	listed := map[Warning]bool{}
 	var all []*Risk
@@ -109,6 +112,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 			risk.Hosts = append(risk.Hosts, host)
 		}
 	}
+
 	for _, q := range p.Problems {
 		if q.Warning {
 			host := q.Host
@@ -116,6 +120,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 			add(Severe, host, q.String())
 		}
 	}
+
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
@@ -125,6 +130,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 		for _, e := range s.restarts() {
 			add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
 		}
+
 		for _, r := range s.Changes {
 			impact := r.Impact()
 			switch {
@@ -140,6 +146,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 				add(impact, s.Host, what)
 				continue
 			}
+
 			host := s.Host
 			if ofCluster(r.Resource) {
 				host = "" // the host only applies the change and is not affected by it
@@ -148,6 +155,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 			if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
 				at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
 			}
+
 			for _, c := range r.Changes {
 				switch {
 				case !c.Disturbs || s.Application != "":
@@ -159,6 +167,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 				}
 			}
 		}
+
 		for _, o := range s.ExpectedOutages() {
 			if o.SideEffect != "" {
 				add(Disruptive, s.Host, o.SideEffect)
@@ -185,6 +194,7 @@ func (p *Plan) Warnings() (all []Warning) {
 			all = append(all, Warning{host, risk.Message})
 		}
 	}
+
 	for _, f := range p.Problems {
 		if host := f.Host; !f.Warning && !f.Harmless() {
 			f.Host = ""

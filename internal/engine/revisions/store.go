@@ -71,10 +71,12 @@ func (s *Store) Load(ctx context.Context, clusterID string, hosts []string) erro
 	for i, host := range hosts {
 		readers.Go(func() { _, errs[i] = s.copyOn(ctx, host) })
 	}
+
 	readers.Wait()
 	if s.updated || len(hosts) == 0 {
 		return nil
 	}
+
 	s.log = s.newestLog(clusterID)
 	if err := s.importUnrecorded(ctx); err != nil {
 		return err
@@ -133,6 +135,7 @@ func (s *Store) importUnrecorded(ctx context.Context) error {
 			newest = c
 		}
 	}
+
 	if newest.Applied == "" || newest.AppliedAt.Before(s.log.Latest().Time) ||
 		slices.Contains(s.log.Files(), newest.Applied) {
 		return nil
@@ -153,6 +156,7 @@ func (s *Store) File(ctx context.Context, name string) ([]byte, error) {
 	if known {
 		return content, nil
 	}
+
 	failure := ErrNoCopy
 	for _, host := range slices.Sorted(maps.Keys(copies)) {
 		if c := copies[host]; c.Applied != name && !slices.Contains(c.Names, name) {
@@ -191,16 +195,19 @@ func (s *Store) Save(ctx context.Context, host string, withFiles bool) error {
 	if err != nil || len(s.log.Revisions) == 0 {
 		return err
 	}
+
 	var wanted []string
 	if withFiles {
 		if wanted, err = s.saveFiles(ctx, host, c.Names); err != nil {
 			return err
 		}
 	}
+
 	log, err := json.Marshal(s.log)
 	if err == nil && !bytes.Equal(log, c.Files[protocol.HistoryLog]) {
 		err = s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, log)
 	}
+
 	for _, name := range c.Names {
 		if err == nil && path.Ext(name) == ".yaml" && !slices.Contains(wanted, name) {
 			err = s.hosts.WriteHistory(ctx, host, name, nil)

@@ -228,6 +228,7 @@ func TestRepairDoesNotDelayTheCheckOfItsHost(t *testing.T) {
 		l.turn(host, "etcd", repairs, id(host, "a"))
 		l.changes[len(l.changes)-1].Ensures = []resource.Probe{systemd.UnitActive{}}
 	}
+
 	l.apply = func(_ context.Context, s plan.StepID) error {
 		time.Sleep(map[string]time.Duration{"a": time.Second, "etcd": time.Minute}[s.Name])
 		return nil
@@ -288,6 +289,7 @@ func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 		repaired.Store(s.Name == "api")
 		return nil
 	}
+
 	if _, r := l.begun(t); len(r.Failed)+len(p.pending) > 0 {
 		t.Errorf("got the failures %v and the pending checks %v, want none", r.Failed, p.pending)
 	}
@@ -302,6 +304,7 @@ func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 		for _, host := range []string{"c1", "c2", "c3", "w1"} {
 			l.turn(host, "a", disrupts)
 		}
+
 		want := []string{"w1 a"}
 		if rollback {
 			want = append(want, "c1 a", "c2 a") // a new failure still stops it

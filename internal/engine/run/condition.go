@@ -67,6 +67,7 @@ func (c need) judge(t tally) (verdict, *becauseError) {
 	case c.Mostly:
 		needed -= (len(c.of) + 9) / 10
 	}
+
 	switch {
 	case t.clean >= needed:
 		return satisfied, nil
@@ -144,6 +145,7 @@ func (e *execution) considerWork(n, because *task) {
 			upstreamFailure = why
 		}
 	}
+
 	n.state = ready
 	n.upstreamFailure = upstreamFailure
 	n.recordEarlyStart()

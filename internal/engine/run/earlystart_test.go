@@ -38,12 +38,14 @@ func TestEarlyStartHidesNoFailure(t *testing.T) {
 				l.step(plan.Step{StepID: kubelet, Order: plan.Order{Requires: after(runtime)}}, disrupts)
 				l.step(plan.Step{StepID: labels, Order: plan.Order{Requires: after(kubelet)}}, adds)
 				l.step(plan.Step{StepID: id(c.host, "last"), Order: plan.Order{Requires: after(labels)}}, c.change)
+
 				l.check = func(plan.StepID) (map[string]string, error) {
 					if c.breaks && time.Since(l.start) > 2*time.Second {
 						return map[string]string{"containerd": "it crashed"}, nil
 					}
 					return nil, nil
 				}
+
 				r, err := l.run(t, t.Context())
 				if got := l.at("begin " + c.host + " last"); err != nil || r.Interrupted || got != c.start {
 					t.Errorf("the last step started after %d s, want %d: %+v, %v: %q", got, c.start, r, err, l.log)

@@ -33,6 +33,7 @@ func (s *escalator) due(probes []resource.Probe, unhealthy condition.Set, now ti
 			delete(s.failingSince, p.ID())
 			continue
 		}
+
 		if _, failing := s.failingSince[p.ID()]; !failing {
 			s.failingSince[p.ID()] = now
 		}
@@ -69,6 +70,7 @@ func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Pr
 				return false, ctx.Err()
 			}
 		}
+
 		if err := e.admit(ctx, n, n.change.OutagesOf(x)); err != nil {
 			return false, err
 		}
@@ -76,11 +78,13 @@ func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Pr
 		if unhealthy, err := h.Check(ctx, []resource.Probe{p}); err != nil || len(unhealthy) == 0 {
 			return false, err
 		}
+
 		if !repeated {
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 				Message: p.ID().String() + " is still unhealthy: " + x.Action})
 		}
 	}
+
 	progress := e.progress(n)
 	err = h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: []resource.Resource{x.Fix}}, func(v agent.Progress) {
 		changed = changed || (v.Phase == agent.End && v.Changed)

@@ -35,6 +35,7 @@ func TestEscalations(t *testing.T) {
 				if c.announced {
 					change.Escalations = []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}
 				}
+
 				var mu sync.Mutex
 				restarted := map[string]int{}
 				start := time.Now()
@@ -43,6 +44,7 @@ func TestEscalations(t *testing.T) {
 					l.step(plan.Step{StepID: id(h, "a"), Disruption: plan.Disruption{Group: "g"},
 						Health: plan.Health{Ensures: []resource.Probe{probe}}}, change)
 				}
+
 				l.apply = func(_ context.Context, s plan.StepID) error {
 					time.Sleep(70 * time.Second)
 					mu.Lock()
@@ -50,6 +52,7 @@ func TestEscalations(t *testing.T) {
 					restarted[s.Host]++
 					return nil
 				}
+
 				l.check = func(s plan.StepID) (map[string]string, error) {
 					mu.Lock()
 					defer mu.Unlock()
@@ -58,6 +61,7 @@ func TestEscalations(t *testing.T) {
 					}
 					return map[string]string{probe.ID().String(): "hangs"}, nil
 				}
+
 				r, err := l.run(t, t.Context())
 				if restarts := restarted["m1"] + restarted["m2"] + restarted["m3"]; err != nil || l.most > 1 ||
 					restarts != c.restarts || len(r.Failed) != c.failed {
@@ -83,12 +87,14 @@ func TestEscalationObeysOutages(t *testing.T) {
 				Service: "etcd", Instance: member("m1"), Others: []plan.Instance{member("m2")}, Needed: 1}}}},
 			plan.StepChange{Unhealthy: []plan.Remark{{Resource: probe.ID(), Text: "hangs"}},
 				Escalations: []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}})
+
 		l.check = func(s plan.StepID) (map[string]string, error) {
 			if s == id("m1", "etcd") {
 				return nil, nil
 			}
 			return map[string]string{"http-answers " + s.Name: "down"}, nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || l.most != 0 || len(r.Failed) != 1 ||
 			!strings.Contains(r.Failed[0].Err.Error(), "requires etcd") {
@@ -105,6 +111,7 @@ func TestRepeatedEscalationIsReportedOnce(t *testing.T) {
 		l.step(plan.Step{StepID: id("m1", "a"), Health: plan.Health{Ensures: []resource.Probe{probe}}},
 			plan.StepChange{Unhealthy: []plan.Remark{{Resource: probe.ID(), Text: "hangs"}},
 				Escalations: []plan.Escalation{{Fix: x.Fix.ID(), Disturbs: true}}})
+
 		l.check = func(plan.StepID) (map[string]string, error) {
 			return map[string]string{probe.ID().String(): "hangs"}, nil
 		}

@@ -83,6 +83,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	e.addSteps(p)
 	e.linkSteps()
 	e.addGroups(p)
+
 	for _, n := range e.order {
 		e.addDisruption(n)
 		e.addEviction(n)
@@ -91,6 +92,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 			n.target.sick = n.target.sick || (!n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0)
 		}
 	}
+
 	e.leader = newLeader(e.order)
 	e.inheritChecks()
 	e.initPacer(p)
@@ -103,6 +105,7 @@ func (e *execution) addSteps(p *plan.Plan) {
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
 	}
+
 	blocked := p.BlockedHosts()
 	unobserved := p.Unobserved()
 	for i := range p.Graph {
@@ -139,6 +142,7 @@ func (e *execution) addSteps(p *plan.Plan) {
 			n.state = waiting
 			n.change = c
 		}
+
 		e.tasks[s.StepID] = n
 		e.order = append(e.order, n)
 	}
@@ -165,9 +169,11 @@ func (e *execution) addGroups(p *plan.Plan) {
 	for _, g := range p.Groups {
 		e.groups[g.Name] = newGroup(g, e.o.Broken[g.Name], trials)
 	}
+
 	for host := range p.Unobserved() {
 		e.markUnreachable(host)
 	}
+
 	left := map[string]bool{} // by host: whether a step in a disruption group has work left
 	for _, n := range e.order {
 		g := e.groups[n.Group]
@@ -179,6 +185,7 @@ func (e *execution) addGroups(p *plan.Plan) {
 			trials.recordFailure(n.Key(), n.TargetHost(), g)
 		}
 	}
+
 	for _, g := range e.groups {
 		g.forgetRecovered(func(host string) bool { return left[host] })
 	}
@@ -191,12 +198,14 @@ func (e *execution) addDisruption(n *task) {
 			n.groups = append(n.groups, g)
 		}
 	}
+
 	e.joinRollout(n)
 	for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
 		if other := e.tasks[id]; other != nil {
 			n.affects = append(n.affects, other)
 		}
 	}
+
 	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
 	// hosts, because the steps after the drain disrupt it.
 	n.until = e.tasks[n.Until]

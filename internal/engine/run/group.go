@@ -138,6 +138,7 @@ func (g *group) end(host string, step plan.Key, tested, success bool) {
 		g.trials.passed[step] = g.trials.passed[step] || tested
 		return
 	}
+
 	g.markUnhealthy(host, step)
 	if tested {
 		g.failed[host] = true

@@ -39,6 +39,7 @@ func TestGroups(t *testing.T) {
 			return nil
 		}
 	}
+
 	for _, c := range []struct {
 		name   string
 		n      int
@@ -93,6 +94,7 @@ func TestGroups(t *testing.T) {
 					l.steps = slices.DeleteFunc(l.steps, func(s plan.Step) bool { return s.Host == c.gone })
 					l.changes = slices.DeleteFunc(l.changes, func(s plan.StepChange) bool { return s.Host == c.gone })
 				}
+
 				r, err := l.run(t, t.Context())
 				if err != nil || r.Done != c.done || len(r.Failed) != c.failed || len(r.Skipped) != c.skipped {
 					t.Errorf("%+v, %v", r, err)
@@ -117,6 +119,7 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 			options: run.Options{HealthyFor: 12 * time.Second},
 			groups:  []plan.Group{{Name: "members", Members: []string{"m1", "m2"}, AtOnce: 1, StopAfter: 1}},
 		}
+
 		healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
 		for _, host := range []string{"m1", "m2"} {
 			l.step(plan.Step{StepID: id(host, "etcd"), Disruption: plan.Disruption{Group: "members"},
@@ -124,6 +127,7 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 			l.step(plan.Step{StepID: id(host, "kubelet"), Disruption: plan.Disruption{Group: "members"},
 				Health: plan.Health{Ensures: healthy}, Order: plan.Order{Requires: after(id(host, "etcd"))}}, disrupts)
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 4 {
 			t.Errorf("%+v, %v", r, err)
@@ -152,6 +156,7 @@ func TestNoLongerHealthy(t *testing.T) {
 					options: run.Options{HealthyFor: 12 * time.Second, HealthyWithin: 30 * time.Second},
 					groups:  []plan.Group{{Name: "members", Members: []string{"m1"}, AtOnce: 1}},
 				}
+
 				healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
 				l.step(plan.Step{StepID: id("m1", "etcd"), Disruption: plan.Disruption{Group: "members"},
 					Health: plan.Health{Ensures: healthy, Steady: c.steady}},
@@ -160,6 +165,7 @@ func TestNoLongerHealthy(t *testing.T) {
 				l.step(plan.Step{StepID: id("m1", "kubelet"),
 					Order: plan.Order{Requires: after(id("m1", "etcd"), id("m2", "images"))}},
 					adds)
+
 				l.apply = func(_ context.Context, s plan.StepID) error {
 					if s.Host == "m2" {
 						time.Sleep(5 * time.Second)
@@ -168,12 +174,14 @@ func TestNoLongerHealthy(t *testing.T) {
 					}
 					return nil
 				}
+
 				l.check = func(plan.StepID) (map[string]string, error) {
 					if c.breaks && time.Since(l.start) > 3*time.Second {
 						return map[string]string{"etcd": "it ended"}, nil
 					}
 					return nil, nil
 				}
+
 				if _, err := l.run(t, t.Context()); err != nil {
 					t.Fatal(err)
 				}
@@ -197,6 +205,7 @@ func TestMostly(t *testing.T) {
 				all = append(all, id(fmt.Sprintf("w%d", i), "images"))
 				l.step(plan.Step{StepID: all[i]}, adds)
 			}
+
 			l.step(plan.Step{StepID: id("cp1", "kube-proxy"),
 				Order: plan.Order{Requires: []plan.Prerequisite{{Of: all, Mostly: true}}}},
 				adds)
@@ -207,6 +216,7 @@ func TestMostly(t *testing.T) {
 				}
 				return nil
 			}
+
 			if _, err := l.run(t, t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -249,18 +259,21 @@ func TestBrokenBefore(t *testing.T) {
 				if !c.first.HasWork() {
 					l.changes = l.changes[1:]
 				}
+
 				if c.broken {
 					l.options.Broken = map[string][]string{"members": {"m1"}}
 				}
 				if c.missing {
 					l.missing = map[string]string{"m1": "no route to host"}
 				}
+
 				l.check = func(s plan.StepID) (map[string]string, error) {
 					if c.fails && s.Host == "m1" {
 						return map[string]string{"kubelet": "it ended"}, nil
 					}
 					return nil, nil
 				}
+
 				r, err := l.run(t, t.Context())
 				if err != nil || r.Done != c.done || l.at("begin m2 restart") != c.second {
 					t.Errorf("%+v, %v; m2 begins after %d s, want %d", r, err, l.at("begin m2 restart"), c.second)
@@ -288,6 +301,7 @@ func TestBrokenElsewhere(t *testing.T) {
 					{Name: "control planes", Members: []string{"cp1", "cp2"}, AtOnce: 1, StopAfter: 1},
 					{Name: "workers", Members: []string{"w1", "w2"}, AtOnce: 1, StopAfter: 2},
 				}
+
 				for _, g := range l.groups {
 					for _, h := range g.Members {
 						change := disrupts
@@ -299,6 +313,7 @@ func TestBrokenElsewhere(t *testing.T) {
 								Ensures: []resource.Probe{systemd.UnitActive{Name: "kubelet"}}}}, change)
 					}
 				}
+
 				if c.disrupted {
 					l.options.Broken = map[string][]string{"workers": {"w1"}}
 				}
@@ -308,6 +323,7 @@ func TestBrokenElsewhere(t *testing.T) {
 					}
 					return nil, nil
 				}
+
 				if r, err := l.run(t, t.Context()); err != nil || l.at("begin cp2 kubelet") != c.second {
 					t.Errorf("cp2 begins after %d s, want %d: %+v, %v", l.at("begin cp2 kubelet"), c.second, r, err)
 				}
@@ -331,6 +347,7 @@ func TestFirstOfAllGroups(t *testing.T) {
 				}
 				l.groups = append(l.groups, g)
 			}
+
 			l.apply = func(context.Context, plan.StepID) error {
 				time.Sleep(time.Second)
 				if fails {
@@ -338,6 +355,7 @@ func TestFirstOfAllGroups(t *testing.T) {
 				}
 				return nil
 			}
+
 			r, err := l.run(t, t.Context())
 			if err != nil {
 				t.Error(err)
@@ -368,6 +386,7 @@ func TestMemberWithTwoSteps(t *testing.T) {
 			time.Sleep(map[string]time.Duration{"long": 5, "short": 1, "other": 7}[s.Name] * time.Second)
 			return nil
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 4 {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -388,6 +407,7 @@ func TestLostMemberIsNotCountedOn(t *testing.T) {
 			l.steps[i].Requires = after(id(l.steps[i].Host, "before"))
 			l.changes[i].Step = l.steps[i]
 		}
+
 		l.step(plan.Step{StepID: id("m1", "before")}, adds)
 		l.step(plan.Step{StepID: id("m2", "before")}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
@@ -397,6 +417,7 @@ func TestLostMemberIsNotCountedOn(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			return nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 2 || len(r.Failed) != 1 || len(r.Skipped) != 3 || l.at("begin m1 restart") >= 0 {
 			t.Errorf("%+v, %v: %q", r, err, l.log)

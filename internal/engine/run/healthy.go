@@ -41,11 +41,13 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 	if n.disrupts {
 		lasting = max(lasting, e.o.HealthyFor)
 	}
+
 	for _, p := range probes {
 		if slow, ok := p.(resource.Slow); ok {
 			within = max(within, slow.Takes())
 		}
 	}
+
 	deadline := time.Now().Add(within + lasting)
 	escalations := newEscalator(n.change)
 	pause := shortestPause
@@ -75,6 +77,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("%w%s", err, adviceFor(probes, unhealthy))
 		}
+
 		if why := describe(unhealthy); why != "" && why != lastReason {
 			lastReason = why
 			advice = adviceFor(probes, unhealthy)
@@ -84,6 +87,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if progress.advances(unhealthy) {
 			deadline = time.Now().Add(within + lasting)
 		}
+
 		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
 			x := p.Escalation(unhealthy[p.ID().String()])
 			start := time.Now()
@@ -96,11 +100,13 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 			if !x.Routine { // the time spent waiting for other hosts does not count
 				deadline = deadline.Add(time.Since(start))
 			}
+
 			// Give the service time to come up, even if the fix came late.
 			if least := time.Now().Add(min(within, time.Minute) + lasting); changed && deadline.Before(least) {
 				deadline = least
 			}
 		}
+
 		wait := min(pause, time.Until(deadline))
 		if healthy { // the last probe is due when the hold ends
 			wait = min(wait, max(lasting-time.Since(since), shortestPause))
@@ -110,6 +116,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if !e.pause(ctx, wait) {
 			return cmp.Or(ctx.Err(), errInterrupted)
 		}
+
 		pause = min(2*pause, longestPause)
 		switch {
 		case time.Now().Before(deadline):

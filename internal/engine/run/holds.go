@@ -90,6 +90,7 @@ func (e *execution) suspects(c *check, n *task) bool {
 	case c.order == othersFirst:
 		return false
 	}
+
 	// An earlier run left the check pending. Unless it found a regression, unhealthy hosts get their repairs.
 	return c.Failure.Failed() || !n.wasUnhealthy
 }

@@ -25,6 +25,7 @@ func (e *execution) renewJoinToken(ctx context.Context, n *task) {
 	if issuer == nil || time.Duration(now-last) < tokenCheckEvery || !e.tokenChecked.CompareAndSwap(last, now) {
 		return
 	}
+
 	err := AcrossPauses(ctx, e.o.Network, func() error {
 		h, err := e.o.Host(ctx, issuer.Host)
 		if err != nil {

@@ -89,9 +89,11 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	for _, s := range l.steps {
 		hosts[s.Host] = true
 	}
+
 	p := &plan.Plan{Steps: l.changes, Graph: l.steps, Groups: l.groups, Missing: l.missing, Problems: l.blocked,
 		Hosts: slices.Sorted(maps.Keys(hosts)), Pacing: l.pacing}
 	o := l.options
+
 	// tests that need a longer healthy period set it themselves
 	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond)
 	o.Host = func(ctx context.Context, name string) (run.Host, error) {
@@ -104,6 +106,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 				return nil, err
 			}
 		}
+
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.finish[name] == nil {
@@ -111,18 +114,21 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 		}
 		return &host{l, name, l.finish[name]}, nil
 	}
+
 	var events []event.Event
 	o.Events = func(v event.Event) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		events = append(events, v)
 	}
+
 	r, err = run.Run(ctx, p, o)
 	for _, v := range events {
 		if v.Time.IsZero() {
 			t.Errorf("event without a time: %+v", v)
 		}
 	}
+
 	begun := map[string]int{}
 	for _, v := range events {
 		switch v.Kind {
@@ -174,6 +180,7 @@ func (h *host) Apply(ctx context.Context, s plan.Step, progress func(agent.Progr
 	did := file
 	progress(agent.Progress{Resource: did, Phase: agent.Begin})
 	err := error(nil)
+
 	if l.apply != nil {
 		err = l.apply(ctx, s.StepID)
 	} else {
@@ -187,6 +194,7 @@ func (h *host) Apply(ctx context.Context, s plan.Step, progress func(agent.Progr
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	delete(l.busy, h.name)
 	l.record("end", s.StepID)
 	select {

@@ -41,6 +41,7 @@ func TestLeaderGoesLast(t *testing.T) {
 				l.step(plan.Step{StepID: drain.Until, Disruption: plan.Disruption{Group: "planes", Leads: h == leads},
 					Order: plan.Order{Requires: after(drain.StepID)}}, disrupts)
 			}
+
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 9 {
 				t.Fatal(err, r)
 			}

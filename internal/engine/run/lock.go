@@ -84,6 +84,7 @@ func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting fun
 		if err != nil || busy == nil {
 			return err
 		}
+
 		last = busy
 		if s := busy.Error(); s != said {
 			said = s
@@ -103,12 +104,14 @@ func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyEr
 			_ = k.Host.Unlock(ctx) // a closed connection has already released the lock
 		}
 	}
+
 	var unreachable []error
 	for _, k := range lockHosts {
 		if k.Host == nil {
 			unreachable = append(unreachable, fmt.Errorf("%s is unreachable", k.Name))
 			continue
 		}
+
 		busy, err := k.Host.Lock(ctx, h)
 		var lost *agent.LostError
 		switch {
@@ -124,6 +127,7 @@ func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyEr
 			held = append(held, k)
 		}
 	}
+
 	if len(held) < quorum.Majority(len(lockHosts)) {
 		release()
 		return nil, &FewLocksError{len(lockHosts), len(held), errors.Join(unreachable...)}

@@ -88,11 +88,13 @@ func TestLock(t *testing.T) {
 					}
 					lockHosts = append(lockHosts, k)
 				}
+
 				if c.err != nil {
 					hosts["b"].err = c.err
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
+
 				var waits []string
 				err := run.Lock(ctx, lockHosts, agent.Holder{Run: "mine"},
 					func(busy *run.BusyError) { waits = append(waits, busy.Error()) })
@@ -112,6 +114,7 @@ func TestLock(t *testing.T) {
 				} else if (err == nil) != (c.want == "") || (err != nil && err.Error() != c.want) {
 					t.Errorf("%v, want %q", err, c.want)
 				}
+
 				if got := strings.Join(asked, " "); got != c.asked {
 					t.Errorf("calls = %q, want %q", got, c.asked)
 				}

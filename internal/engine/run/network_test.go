@@ -71,6 +71,7 @@ func TestPauseRepeatsARebootOnlyIfItNeverBegan(t *testing.T) {
 				}
 				return nil, nil
 			}
+
 			l.step(plan.Step{StepID: id("m1", "a"), Action: plan.Reboot{Booted: booted, Timeout: time.Minute}}, adds)
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || requests != lostRequests+1 {
 				t.Errorf("%d requests, of which %d were lost: %v, %q", requests, lostRequests, err, failures(r.Failed))

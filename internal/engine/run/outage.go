@@ -75,6 +75,7 @@ func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) e
 			}
 			why, outdated = e.gate.enter(n, generation, outages, surveys)
 		}
+
 		switch {
 		case outdated:
 			continue
@@ -86,6 +87,7 @@ func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) e
 			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
 				"apply again", ErrUnsafe, why)
 		}
+
 		if why != said {
 			said = why
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
@@ -102,6 +104,7 @@ func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) e
 func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
+
 	s := survey{unhealthy: map[string]string{}}
 	down := false
 	var mu sync.Mutex
@@ -116,10 +119,12 @@ func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
 			}
 		})
 	}
+
 	probing.Wait()
 	if !down {
 		return s
 	}
+
 	s.downSince = previous.downSince
 	if s.downSince.IsZero() {
 		s.downSince = time.Now()
@@ -136,6 +141,7 @@ func (e *execution) probe(ctx context.Context, instance plan.Instance) (why stri
 	if instance.Probe == nil {
 		return "", true
 	}
+
 	h, err := e.o.Host(ctx, instance.Host)
 	if err != nil {
 		return err.Error(), false
@@ -183,6 +189,7 @@ func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []s
 	if generation != g.generation {
 		return "", true
 	}
+
 	holds := make([]bool, len(outages))
 	for i, o := range outages {
 		holds[i], why = g.service(o.Service).decide(o, surveys[i])
@@ -190,6 +197,7 @@ func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []s
 			return why, false
 		}
 	}
+
 	for i, o := range outages {
 		s := g.service(o.Service)
 		s.steps[n] = o.Instance.Name
@@ -231,6 +239,7 @@ func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
 			missing = append(missing, other.Name+": "+why)
 		}
 	}
+
 	if healthy := len(o.Others) - len(missing); healthy < o.Needed {
 		return fmt.Sprintf("stopping it on %s requires %s to be healthy on %d other hosts, but it is healthy on %d (%s)", o.Instance.Name,
 			o.Service, o.Needed, healthy, strings.Join(missing, "; "))

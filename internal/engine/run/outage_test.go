@@ -74,6 +74,7 @@ func TestOutages(t *testing.T) {
 					}
 					return nil, nil
 				}
+
 				r, err := l.run(t, t.Context())
 				refused := 0
 				for _, f := range r.Failed {
@@ -103,6 +104,7 @@ func TestOutageIsRefused(t *testing.T) {
 			}
 			return nil, nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || l.at("begin m1 etcd") >= 0 || len(r.Broken) > 0 {
 			t.Errorf("%+v, %v: %q", r, err, l.log)

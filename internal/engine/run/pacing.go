@@ -58,11 +58,13 @@ func (e *execution) initPacer(p *plan.Plan) {
 	if len(p.Pacing)+len(open) == 0 {
 		return
 	}
+
 	e.pacer = pacer{active: true, tried: map[groupChange]bool{}}
 	for name, pace := range p.Pacing {
 		h := e.host(name)
 		h.pace, h.paced = pace, e.o.Turns.Covers(name)
 	}
+
 	for _, n := range e.order {
 		if n.state == waiting && n.resumed() {
 			e.pacer.drained = append(e.pacer.drained, n.target)
@@ -71,9 +73,11 @@ func (e *execution) initPacer(p *plan.Plan) {
 			n.target.outOfReach = true
 		}
 	}
+
 	for name := range p.Unobserved() {
 		e.host(name).outOfReach = true
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(open)) {
 		e.setTurn(e.host(name), &hostTurn{canary: open[name].Canary, inherited: true, awaitsSteps: true,
 			recorded: true, begin: noHook})
@@ -111,11 +115,13 @@ func (e *execution) countTurns() {
 			p.withDrained.add(h.name, h.pace, canary)
 		}
 	}
+
 	for _, h := range p.drained {
 		if h.stillDrained() {
 			p.withDrained.add(h.name, h.pace, false)
 		}
 	}
+
 	for _, g := range e.groups {
 		for name := range g.failed {
 			zone := e.host(name).pace.Zone

@@ -63,6 +63,7 @@ func pacedLab(pace plan.Pace, changed ...string) *turnKeeper {
 		}
 		l.groups = append(l.groups, g)
 	}
+
 	for _, host := range changed {
 		l.turn(host, "a", disrupts)
 	}

@@ -51,6 +51,7 @@ func TestFailurePropagates(t *testing.T) {
 				c.step.StepID = id("m2", "last")
 				c.step.Requires = after(id("m2", "harmless"))
 				l.step(c.step, c.change)
+
 				r, err := l.run(t, t.Context())
 				if err != nil || l.at("end m2 harmless") < 0 {
 					t.Errorf("%+v, %v: %q", r, err, l.log)
@@ -78,6 +79,7 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"),
 					Order: plan.Order{Requires: after(id(host, "first"))}})
 			}
+
 			quorum := []plan.Prerequisite{{Of: members, AtLeast: 2}}
 			l.step(plan.Step{StepID: id("m4", "restart"), Order: plan.Order{Requires: quorum}}, disrupts)
 			l.apply = failing(firsts[:failed]...)
@@ -133,6 +135,7 @@ func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 				Order: plan.Order{Requires: after(id(host, "restart"))}},
 				repairs)
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 6 {
 			t.Errorf("%+v, %v", r, err)
 		}

@@ -29,6 +29,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot, 
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
 		return nil, err
 	}
+
 	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
 	unconfirmed := err != nil
@@ -40,6 +41,7 @@ func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot, 
 			paused = true
 			continue
 		}
+
 		// Another host's failure means that the run has lost its locks, for example with the workstation's network.
 		login, _ := errors.AsType[*ssh.Error](why)
 		unknown := login != nil && (ssh.FailedBeforeHost(login) || login.Host != n.Host)
@@ -77,6 +79,7 @@ func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, why, err error)
 	if err != nil {
 		return nil, err, nil
 	}
+
 	unhealthy, err := h.Check(e.connecting, []resource.Probe{r.Booted})
 	if err != nil && unhealthy == nil { // the call failed, not the probe
 		return nil, err, nil

@@ -21,6 +21,7 @@ func TestEndedConditionOrdersWithoutPropagatingFailure(t *testing.T) {
 		l.step(plan.Step{StepID: id("m5", "last"), Order: plan.Order{Requires: []plan.Prerequisite{{Ended: true,
 			Of: []plan.StepID{id("m1", "fails"), id("m2", "skipped"), id("m3", "slow"), id("m4", "unreachable")}}}}},
 			disrupts)
+
 		l.apply = func(_ context.Context, step plan.StepID) error {
 			switch step.Name {
 			case "fails":
@@ -30,6 +31,7 @@ func TestEndedConditionOrdersWithoutPropagatingFailure(t *testing.T) {
 			}
 			return nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if at := l.at("begin m5 last"); err != nil || at != 5 || r.Done != 2 {
 			t.Errorf("the last step began at %d, want 5; result %+v, error %v", at, r, err)

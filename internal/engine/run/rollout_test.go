@@ -49,12 +49,14 @@ func TestRollingStepsTakeTurns(t *testing.T) {
 			for _, h := range c.unhealthy {
 				l.step(plan.Step{StepID: id(h, "service"), Disruption: plan.Disruption{Group: h[:1]}}, repairs)
 			}
+
 			l.apply = func(_ context.Context, step plan.StepID) error {
 				if time.Sleep(time.Second); step == id(c.fails, "prepare") {
 					return errors.New("disk full")
 				}
 				return nil
 			}
+
 			_, err := l.run(t, t.Context())
 			var got []int
 			for _, h := range hosts {

@@ -102,6 +102,7 @@ func failuresStopRollingSteps(e *execution, n *task) string {
 	if !n.wasUnhealthy && !n.target.disruptedIn(g) {
 		broken = slices.Collect(maps.Keys(g.failed))
 	}
+
 	for other, of := range g.trials.broken[n.Key()] {
 		if of.failed[other] {
 			broken = append(broken, other)
@@ -126,6 +127,7 @@ func enoughStayHealthy(_ *execution, n *task, g *group) string {
 	if g.MinHealthy == 0 {
 		return ""
 	}
+
 	// Disrupting an unhealthy host costs its group nothing, and may repair it. A drain repairs nothing.
 	costs := n.beginsDisruption(g) && (g.isHealthy(n.TargetHost()) || n.until != nil)
 	// Another host may have been lost since this one was drained.
@@ -211,6 +213,7 @@ func drainCanEnd(_ *execution, n *task) string {
 	if !n.evicts() {
 		return ""
 	}
+
 	for _, next := range n.blocks {
 		if next.state != waiting {
 			continue

@@ -111,6 +111,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	if o.HealthyFor == 0 {
 		o.HealthyFor = timing.Hold
 	}
+
 	if o.Attempts == 0 {
 		o.Attempts = 5
 	}
@@ -123,6 +124,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	if o.Network == nil {
 		o.Network = NoPauses{}
 	}
+
 	e := newExecution(p, o)
 	e.tokenChecked.Store(time.Now().UnixNano())
 	if o.LeaseHolders != nil && e.leader.ordersReplicas() {
@@ -130,6 +132,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	}
 	err := e.run(ctx)
 	e.result.Broken = map[string][]string{}
+
 	for name, g := range e.groups {
 		if len(g.failed) > 0 {
 			e.result.Broken[name] = slices.Sorted(maps.Keys(g.failed))

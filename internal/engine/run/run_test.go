@@ -30,12 +30,14 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 			adds)
 		l.step(plan.Step{StepID: id("m4", "all"),
 			Order: plan.Order{Requires: after(id("m1", "a"), id("m2", "a"))}}, adds)
+
 		l.steps = append(l.steps, plan.Step{StepID: id("m5", "done")}) // a no-op step counts as done
 		l.step(plan.Step{StepID: id("m5", "b"), Order: plan.Order{Requires: after(id("m5", "done"))}}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5}[s.Host] * time.Second)
 			return nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 5 || len(r.Failed)+len(r.Skipped) > 0 || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
@@ -61,6 +63,7 @@ func TestOrderHoldsByWhatIsThere(t *testing.T) {
 			l.step(plan.Step{StepID: id(host, "last"),
 				Order: plan.Order{Requires: after(id(host, "there, too"))}}, adds)
 		}
+
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(2 * time.Second)
 			if s == id("m2", "first") {
@@ -68,6 +71,7 @@ func TestOrderHoldsByWhatIsThere(t *testing.T) {
 			}
 			return nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 3 || len(r.Failed) != 1 || len(r.Skipped) > 0 || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
@@ -98,6 +102,7 @@ func TestSkipped(t *testing.T) {
 			Order: plan.Order{
 				Requires: []plan.Prerequisite{{Name: "two",
 					Of: []plan.StepID{broken, id("m2", "fine")}, AtLeast: 2}}}}, adds)
+
 		cause := resource.BlockedError{Reason: "the disk is full"}
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s == broken {
@@ -105,6 +110,7 @@ func TestSkipped(t *testing.T) {
 			}
 			return nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 2 {
 			t.Errorf("%+v, %v", r, err)
@@ -114,6 +120,7 @@ func TestSkipped(t *testing.T) {
 			`m1 last: step "broken" failed on m1`,
 			`m1 next: step "broken" failed on m1`,
 			`m2 both: step "broken" failed on m1`)
+
 		for _, f := range r.Skipped {
 			if !errors.Is(f.Err, cause) {
 				t.Errorf("the error of %s does not wrap the original cause", f.Step)
@@ -138,6 +145,7 @@ func TestNotBegun(t *testing.T) {
 			Unknown: []plan.Remark{{Resource: file, Text: "input/output error"}}})
 		l.step(plan.Step{StepID: id("m3", "blocked")}, plan.StepChange{Changes: adds.Changes,
 			Blocked: []plan.Remark{{Resource: file, Text: "it is a directory"}}})
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 {
 			t.Errorf("%+v, %v", r, err)
@@ -145,6 +153,7 @@ func TestNotBegun(t *testing.T) {
 		checkLines(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
 			"m3 unknown: file /a: current state is unknown: input/output error")
+
 		// A step with a resource that could not be observed emits a skipped event, not a failed event.
 		checkLines(t, "StepFailed events", l.failed, "m3 blocked")
 		checkLines(t, "skipped", failures(r.Skipped),
@@ -166,6 +175,7 @@ func TestHostGivenUp(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "waits"), Disruption: plan.Disruption{Target: "m1"},
 			Order: plan.Order{Requires: after(id("m2", "other"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "builds on it"), Order: plan.Order{Requires: after(id("m2", "begun"))}}, adds)
+
 		l.apply = func(ctx context.Context, s plan.StepID) error {
 			switch s.Name {
 			case "etcd":
@@ -174,6 +184,7 @@ func TestHostGivenUp(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				return nil
 			}
+
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -181,6 +192,7 @@ func TestHostGivenUp(t *testing.T) {
 				return nil
 			}
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 || r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
@@ -208,6 +220,7 @@ func TestBadConnection(t *testing.T) {
 				return file
 			}}
 			l.step(plan.Step{StepID: id("m1", "a")}, adds)
+
 			l.apply = func(context.Context, plan.StepID) error {
 				lost++
 				if lost > 20 {
@@ -215,6 +228,7 @@ func TestBadConnection(t *testing.T) {
 				}
 				return &agent.LostError{Host: "m1", Err: errors.New("connection reset")}
 			}
+
 			r, err := l.run(t, t.Context())
 			if err != nil ||
 				(further && (r.Done != 1 || time.Since(l.start) > time.Minute)) ||
@@ -239,6 +253,7 @@ func TestLostLocksDoNotMarkHostAsLost(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || len(r.Failed) != 1 {
 			t.Errorf("got %+v, %v; want the step on m1 to fail, and the step about m1 on m2 to finish", r, err)
 		}
@@ -261,6 +276,7 @@ func TestHeldBack(t *testing.T) {
 			}
 			return resource.BlockedError{Reason: "no"}
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 {
 			t.Errorf("%+v, %v", r, err)
@@ -292,6 +308,7 @@ func TestInterrupt(t *testing.T) {
 		l.step(plan.Step{StepID: id("m3", "unwell"),
 			Health: plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: "unwell"}}}},
 			adds)
+
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			switch s.Name {
 			case "busy":
@@ -301,6 +318,7 @@ func TestInterrupt(t *testing.T) {
 			}
 			return nil
 		}
+
 		l.check = func(plan.StepID) (map[string]string, error) { return map[string]string{"x": "not yet"}, nil }
 		time.AfterFunc(5500*time.Millisecond, func() { close(interrupt) })
 		r, err := l.run(t, t.Context())
@@ -332,9 +350,11 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 				time.Sleep(20 * time.Second)
 			}
 		}
+
 		for _, h := range []string{"m1", "m2", "m3"} {
 			l.step(plan.Step{StepID: id(h, "a")}, adds)
 		}
+
 		l.step(plan.Step{StepID: id("m4", "quick")}, adds)
 		l.step(plan.Step{StepID: id("m9", "a")}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
@@ -343,6 +363,7 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 			}
 			return nil
 		}
+
 		time.AfterFunc(5*time.Second, func() { close(interrupt) })
 		r, err := l.run(t, t.Context())
 		if err != nil || !r.Interrupted || len(r.Failed)+len(r.Skipped) > 0 {
@@ -383,10 +404,12 @@ func TestCure(t *testing.T) {
 					}
 					return map[string]string{"static-pod etcd": "it is down"}, nil
 				}
+
 				r, err := l.run(t, t.Context())
 				if err != nil {
 					t.Error(err)
 				}
+
 				var want []string
 				if c.failed != "" {
 					want = []string{c.failed}

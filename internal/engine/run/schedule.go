@@ -74,9 +74,11 @@ func (e *execution) run(ctx context.Context) error {
 			e.fail(n, n.err)
 		}
 	}
+
 	for _, n := range e.order {
 		e.consider(n, nil)
 	}
+
 	interrupt := e.o.Interrupt
 	active := 0
 	changed := true            // whether anything changed since the last call of Options.Waits
@@ -85,6 +87,7 @@ func (e *execution) run(ctx context.Context) error {
 	e.connecting, e.stopConnecting = context.WithCancel(ctx)
 	defer e.goroutines.Wait()
 	defer e.stopConnecting()
+
 	for {
 		if !e.stopping {
 			for active < e.o.Parallel {
@@ -98,6 +101,7 @@ func (e *execution) run(ctx context.Context) error {
 			}
 			active += e.startChecks() + e.startTurnEnds()
 		}
+
 		if active == 0 {
 			if e.releasePostponed() {
 				continue
@@ -111,11 +115,13 @@ func (e *execution) run(ctx context.Context) error {
 			}
 			continue
 		}
+
 		if e.o.Waits != nil && changed && again == nil {
 			e.o.Waits(e.waits(active))
 			changed = false
 			again = time.After(waitsEvery)
 		}
+
 		select {
 		case <-again:
 			again = nil
@@ -149,6 +155,7 @@ func (e *execution) run(ctx context.Context) error {
 				changed = true
 				continue
 			}
+
 			active--
 			if end.err != nil || !e.awaitWorkloads(end.task) {
 				e.complete(end)
@@ -156,6 +163,7 @@ func (e *execution) run(ctx context.Context) error {
 			changed = true
 		}
 	}
+
 	e.clearDrainQueue(ctx)
 	if e.o.Waits != nil {
 		e.o.Waits(nil)
@@ -196,6 +204,7 @@ func (e *execution) resolveStall() bool {
 	for i, n := range refused {
 		reasons[i] = e.refusal(n)
 	}
+
 	for i, n := range refused {
 		e.skip(n, errors.New(reasons[i]))
 	}
@@ -210,6 +219,7 @@ func (e *execution) breakCycle() bool {
 		if n.state != waiting && n.state != idle {
 			continue
 		}
+
 		for _, c := range n.needs {
 			t := c.tally(n.Host)
 			why := cmp.Or(t.failure, t.upstreamFailure)
@@ -232,6 +242,7 @@ func (e *execution) interrupted() {
 	if e.stopping {
 		return
 	}
+
 	e.stopping = true
 	e.event(event.Event{Kind: event.RunInterrupted, Message: InterruptedMessage})
 	e.stopConnecting()
@@ -241,6 +252,7 @@ func (e *execution) interrupted() {
 			active[n.Host] = true
 		}
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for name, h := range e.connected {
@@ -264,6 +276,7 @@ func (e *execution) giveUp(host string) {
 		return
 	}
 	e.host(host).lost = true
+
 	for _, n := range e.order {
 		if n.Target != host {
 			continue
@@ -287,6 +300,7 @@ func (e *execution) complete(end stepUpdate) {
 	if lost != nil {
 		e.markUnreachable(n.Host)
 	}
+
 	e.settleSlots(n, end.err)
 	switch {
 	case end.err == nil:
@@ -306,6 +320,7 @@ func (e *execution) complete(end stepUpdate) {
 	default:
 		e.fail(n, end.err)
 	}
+
 	if lost != nil && lost.Host == n.Host { // a LostError for another host means that the run has lost its locks
 		e.giveUp(n.Host)
 	}

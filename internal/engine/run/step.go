@@ -24,6 +24,7 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	defer e.gate.leave(n)
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
+
 	start := time.Now()
 	pause := shortestRetry
 	lost := 0
@@ -38,6 +39,7 @@ func (e *execution) step(ctx context.Context, n *task) error {
 			e.updates <- stepUpdate{task: n, unhealthy: true}
 			continue
 		}
+
 		switch {
 		case err == nil:
 			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
@@ -49,6 +51,7 @@ func (e *execution) step(ctx context.Context, n *task) error {
 			// The run was not interrupted, so the agent canceled the call after missing heartbeats for too long.
 			err = &agent.LostError{Host: n.Host, Err: errors.New("the agent canceled the operation")}
 		}
+
 		if _, ok := errors.AsType[*agent.LostError](err); ok {
 			transient = time.Time{}
 			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
@@ -72,6 +75,7 @@ func (e *execution) step(ctx context.Context, n *task) error {
 		} else {
 			return err
 		}
+
 		e.event(event.Event{Kind: event.StepRetried, Host: n.Host, Step: n.Name, Message: err.Error()})
 		if !e.pause(ctx, pause) {
 			return errInterrupted
@@ -110,10 +114,12 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 		}
 		return err
 	}
+
 	e.renewJoinToken(e.connecting, n)
 	if err := e.admit(ctx, n, n.change.ExpectedOutages()); err != nil {
 		return err
 	}
+
 	step := e.prepared(n)
 	e.mu.Lock()
 	e.connected[n.Host] = h
@@ -123,6 +129,7 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 		return errInterrupted
 	default:
 	}
+
 	progress := e.progress(n)
 	var removals []resource.ID
 	for _, c := range n.change.Changes {
@@ -130,6 +137,7 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 			removals = append(removals, c.Resource)
 		}
 	}
+
 	switch reboot, reboots := n.Action.(plan.Reboot); {
 	case n.Action == plan.Reset{WithData: true}:
 		return h.ResetWithData(ctx, progress)

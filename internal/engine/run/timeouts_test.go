@@ -49,12 +49,14 @@ func TestRetries(t *testing.T) {
 					}
 					return c.err
 				}
+
 				l := lab{apply: func(context.Context, plan.StepID) error { return fails() }}
 				if c.connect {
 					l.apply, l.connect = func(context.Context, plan.StepID) error { return nil },
 						func(string) error { return fails() }
 				}
 				l.step(plan.Step{StepID: id("m1", "a")}, adds)
+
 				r, err := l.run(t, t.Context())
 				if seconds := int(time.Since(l.start).Seconds()); err != nil || seconds != c.seconds {
 					t.Errorf("after %d s: %v", seconds, err)
@@ -79,6 +81,7 @@ func TestRequestsDoNotWaitForAFailedControlPlane(t *testing.T) {
 		l.steps, node.Requires = []plan.Step{unchanged}, after(unchanged.StepID)
 		l.step(plan.Step{StepID: plane}, adds)
 		l.step(node, adds)
+
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			if s == plane {
 				return errors.New("unknown flag")
@@ -140,6 +143,7 @@ func TestEnsures(t *testing.T) {
 					}
 					return nil, c.err
 				}
+
 				r, err := l.run(t, t.Context())
 				if err != nil || l.at("begin m1 a") >= 0 {
 					t.Errorf("%v, %q", err, l.log)
@@ -155,6 +159,7 @@ func TestEnsures(t *testing.T) {
 						t.Errorf("after %v: %+v", time.Since(l.start), r)
 					}
 				}
+
 				if c.err == nil && l.at("step-waiting m1: unit-active a: cannot bind") != 0 {
 					t.Errorf("no event reports the failing probe: %q", l.log)
 				}
@@ -175,6 +180,7 @@ func TestHealthyForAWhile(t *testing.T) {
 			t.Errorf("after %s: %+v, %v", time.Since(l.start), r, err)
 		}
 	})
+
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{HealthyFor: 12 * time.Second}}
 		l.members(3, plan.Group{AtOnce: 1}, func(i int) plan.StepChange {
@@ -184,6 +190,7 @@ func TestHealthyForAWhile(t *testing.T) {
 		if err != nil || r.Done != 3 {
 			t.Errorf("%+v, %v", r, err)
 		}
+
 		if first, second, repaired := l.at("begin m1 restart"), l.at("begin m2 restart"),
 			l.at("begin m3 restart"); first != 0 || second != 13 || repaired != 0 {
 			t.Errorf("the steps started after %d, %d and %d s; want 0, 13 and 0: %q", first, second, repaired, l.log)
@@ -192,6 +199,7 @@ func TestHealthyForAWhile(t *testing.T) {
 			t.Errorf("the run took %s, want 2 × (1 s + 12 s)", took)
 		}
 	})
+
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{HealthyFor: 12 * time.Second}}
 		l.members(3, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disrupts })
@@ -201,6 +209,7 @@ func TestHealthyForAWhile(t *testing.T) {
 			}
 			return map[string]string{"scheduler": "unknown flag: --no-such-flag"}, nil
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 0 {
 			t.Errorf("%+v, %v", r, err)
@@ -231,6 +240,7 @@ func TestRestartIsNoticedSoonWithFewProbes(t *testing.T) {
 				}
 				return nil, nil
 			}
+
 			r, err := l.run(t, t.Context())
 			if took := time.Since(l.start); err != nil || r.Done != 1 || took > c.back+c.delay || probes > c.probes {
 				t.Errorf("a service that is back after %s took %s and %d probes: %+v, %v", c.back, took, probes, r, err)
@@ -249,6 +259,7 @@ func TestHangingCheck(t *testing.T) {
 			time.Sleep(3*time.Minute + time.Second)
 			return nil, context.DeadlineExceeded
 		}
+
 		r, err := l.run(t, t.Context())
 		if err != nil {
 			t.Error(err)

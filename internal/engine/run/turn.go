@@ -80,6 +80,7 @@ func (e *execution) start(ctx context.Context, n *task) bool {
 		e.complete(stepUpdate{task: n})
 		return false
 	}
+
 	e.drains.rank(n)
 	n.state = running
 	e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
@@ -106,6 +107,7 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 	if !n.needsTurn() {
 		return noHook
 	}
+
 	h := n.target
 	change := groupChange{h.pace.Group, n.Key()}
 	waits := h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
@@ -120,6 +122,7 @@ func (e *execution) joinTurn(n *task) (await func() error) {
 			err = e.beginTurn(h, t.recorded, canary)
 		})
 	}
+
 	h.turn.changes = append(h.turn.changes, change)
 	h.turn.canary = h.turn.canary || canary
 	e.pacer.zone = cmp.Or(h.pace.Zone, e.pacer.zone)

@@ -35,6 +35,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: w},
 					Order: plan.Order{Requires: after(id(w, "kubelet"))}}, adds)
 			}
+
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
 				t.Fatal(err, r)
 			}
@@ -44,6 +45,7 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 					begun = append(begun, words[3])
 				}
 			}
+
 			if got := strings.Join(slices.Compact(begun), ", "); got != want {
 				t.Errorf("already drained %q: step order = %s; want %s", before, got, want)
 			}
@@ -94,6 +96,7 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 		}
 		l.step(plan.Step{StepID: id("cp3", "control plane"), Disruption: plan.Disruption{Group: "planes"}}, disrupts)
 		l.step(plan.Step{StepID: id("w1", "runtime")}, adds)
+
 		for _, h := range []string{"cp2", "cp3"} {
 			drain := plan.Step{StepID: id("cp1", "drain "+h), NodeKey: plan.DrainKey,
 				Disruption: plan.Disruption{Group: "planes", Target: h, Until: id("cp1", "node "+h)},
@@ -106,6 +109,7 @@ func TestLeftOverDrainGoesFirst(t *testing.T) {
 			l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: h},
 				Order: plan.Order{Requires: after(drain.StepID)}}, adds)
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {
 			t.Fatal(err, r)
 		}
@@ -131,6 +135,7 @@ func TestNoDrainForAStepThatCannotRun(t *testing.T) {
 			Order: plan.Order{Requires: append(after(drain.StepID), after(id("cp2", "control plane"))...)}}, disrupts)
 		l.step(plan.Step{StepID: drain.Until, NodeKey: "node", Disruption: plan.Disruption{Target: "cp2"},
 			Order: plan.Order{Requires: after(id("cp2", "kubelet"))}}, adds)
+
 		r, err := l.run(t, t.Context())
 		if err != nil {
 			t.Fatal(err)

@@ -34,11 +34,13 @@ func (e *execution) waits(active int) []Wait {
 			listed[n.Host] = true
 		}
 	}
+
 	var list []Wait
 	for _, n := range e.order {
 		if listed[n.Host] || (n.state != waiting && n.state != ready) {
 			continue
 		}
+
 		listed[n.Host] = true
 		w := Wait{Step: n.StepID, For: Slot}
 		switch {
@@ -62,6 +64,7 @@ func (e *execution) pendingCondition(n *task) (name string, of []plan.StepID) {
 		if v, _ := c.judge(c.tally(n.Host)); v != pending {
 			continue
 		}
+
 		for _, other := range c.of {
 			switch other.state {
 			case idle, waiting, ready, running:

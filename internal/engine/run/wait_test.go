@@ -28,10 +28,12 @@ func TestWaits(t *testing.T) {
 		members := plan.Group{Name: "members", Members: []string{"m2", "m3"}, AtOnce: 1}
 		l.groups = append(l.groups, members)
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
+
 		// This step is not reported as waiting, because host m1 has a running step.
 		l.step(plan.Step{StepID: id("m1", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "a"), Disruption: plan.Disruption{Group: "members"}}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "a"), Disruption: plan.Disruption{Group: "members"}}, disrupts)
+
 		// This step is not reported as waiting, because only a host's first remaining step is.
 		l.step(plan.Step{StepID: id("m3", "b"), Order: plan.Order{Requires: after(id("m3", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
@@ -44,6 +46,7 @@ func TestWaits(t *testing.T) {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5, "m3": 4, "m4": 8, "m5": 1}[s.Host] * time.Second)
 			return nil
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 7 {
 			t.Errorf("%+v, %v", r, err)
 		}
@@ -79,6 +82,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 4}[s.Host] * time.Second)
 			return nil
 		}
+
 		time.AfterFunc(time.Second, func() { close(interrupt) })
 		if r, err := l.run(t, context.Background()); err != nil || r.Done != 0 || !r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
@@ -96,10 +100,12 @@ func TestWaitsAreToldNowAndThen(t *testing.T) {
 		for i := range 1000 {
 			l.step(plan.Step{StepID: id(fmt.Sprintf("m%d", i), "a")}, adds)
 		}
+
 		l.apply = func(context.Context, plan.StepID) error {
 			time.Sleep(time.Millisecond)
 			return nil
 		}
+
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1000 {
 			t.Errorf("%+v, %v", r, err)
 		}

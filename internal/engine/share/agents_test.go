@@ -75,6 +75,7 @@ func newWorkstation(t *testing.T, hosts int, ip string, window time.Duration) *w
 		defer w.mu.Unlock()
 		w.notes = append(w.notes, message)
 	}})
+
 	addresses := map[string]netip.AddrPort{}
 	for i := range hosts {
 		l, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
@@ -98,6 +99,7 @@ func (w *workstation) start(name string) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cache := peer.NewCache(t.TempDir(), func(string) (peer.Space, error) { return peer.Space{Free: m.free}, nil })
 	here, there := net.Pipe()
 	go func() {
@@ -112,6 +114,7 @@ func (w *workstation) start(name string) *machine {
 		t.Fatal(err)
 	}
 	t.Cleanup(m.stop)
+
 	if _, err := m.Lock(t.Context(), agent.Holder{}); err != nil {
 		t.Fatal(err)
 	}

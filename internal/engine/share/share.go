@@ -81,6 +81,7 @@ func (d *Distributor) Deliver(ctx context.Context, to Host, blob protocol.Blob) 
 	if blob.Size < minSize {
 		return false
 	}
+
 	m := d.join(ctx, to)
 	for m != nil && ctx.Err() == nil {
 		switch next := d.next(m, blob.Digest); next.action {
@@ -120,6 +121,7 @@ func (d *Distributor) join(ctx context.Context, h Host) *member {
 	if m == nil {
 		return nil
 	}
+
 	m.listen.Do(func() {
 		err := h.Listen(ctx, protocol.ListenRequest{Address: m.address, Key: d.key})
 		d.mu.Lock()
@@ -162,6 +164,7 @@ func (d *Distributor) transfer(ctx context.Context, l *lease, blob protocol.Blob
 		defer d.mu.Unlock()
 		l.release()
 	}
+
 	var reply protocol.CacheReply
 	var err error
 	if l.source == nil {
@@ -172,6 +175,7 @@ func (d *Distributor) transfer(ctx context.Context, l *lease, blob protocol.Blob
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer l.end()
+
 	switch {
 	case err != nil: // the direct transfer reports it
 		return false

@@ -103,6 +103,7 @@ func (n *network) install(ctx context.Context, blobs, parallel int, hosts ...*fa
 		})
 		synctest.Wait() // hosts start in order
 	}
+
 	all.Wait()
 	return time.Since(start)
 }
@@ -172,10 +173,12 @@ func TestHungReceiversDelayOthersForALimitedTime(t *testing.T) {
 				var hung sync.WaitGroup
 				defer hung.Wait()
 				defer disconnect()
+
 				for _, h := range n.hosts[c.healthy:][:c.hung] {
 					h.hangs = true
 					hung.Go(func() { n.Deliver(ctx, h, protocol.Blob{Digest: "0", Size: 1 << 20}) })
 				}
+
 				synctest.Wait()
 				if took := n.install(t.Context(), 1, 1, n.hosts[5]); took != c.want {
 					t.Errorf("another host needs %s, want %s", took, c.want)

@@ -90,6 +90,7 @@ func (s *swarm) choose(b *spread, m *member) (action, *member) {
 	case m.failures >= maxFailures, !s.succeeded && s.rejected >= maxRejected:
 		return direct, nil
 	}
+
 	var best *member
 	busy := b.sending[nil] > 0
 	for _, h := range slices.Backward(b.holders) {
@@ -103,6 +104,7 @@ func (s *swarm) choose(b *spread, m *member) (action, *member) {
 			best = h
 		}
 	}
+
 	switch {
 	case best != nil:
 		return transfer, best

@@ -27,6 +27,7 @@ func serveAgent(ctx context.Context, operands []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the agent was not started as root")
 	}
+
 	// The agent detects the end of the session by EOF on standard input, and then finishes the work in
 	// progress. Neither SIGHUP nor a write to the closed connection (SIGPIPE) may kill it meanwhile. The
 	// signals are caught rather than ignored, because child processes would inherit an ignored signal.
@@ -35,10 +36,12 @@ func serveAgent(ctx context.Context, operands []string) error {
 	if err := os.Chdir("/"); err != nil {
 		return err
 	}
+
 	stream, err := takeStdio()
 	if err != nil {
 		return err
 	}
+
 	// Install the agent binary before sending the greeting, because afterwards the client may be deleting the
 	// agent's directory.
 	if err := server.Install(ctx, protocol.Home); err != nil {
@@ -47,11 +50,13 @@ func serveAgent(ctx context.Context, operands []string) error {
 	if _, err := fmt.Fprintf(stream, "\n%s %s\n", protocol.Magic, operands[0]); err != nil {
 		return err
 	}
+
 	machine, err := local.New("/")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = machine.Close() }()
+
 	cache := peer.NewCache(resource.Dir, peer.DiskSpace)
 	defer cache.Close()
 	return server.Serve(ctx, stream, server.ServeOptions{Env: *machine.Env(), Facts: gather.Facts,
@@ -74,6 +79,7 @@ func takeStdio() (io.ReadWriteCloser, error) {
 		}
 		*f = os.NewFile(uintptr(taken), []string{"stdin", "stdout"}[fd])
 	}
+
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err

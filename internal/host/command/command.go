@@ -83,6 +83,7 @@ func dispatch(ctx context.Context, all []command, args []string, stdout, stderr 
 		printUsage(stdout, candidates)
 		return 0
 	}
+
 	c := candidates[i]
 	operands := args[len(c.name):]
 	isFlag := func(arg string) bool { return strings.HasPrefix(arg, "-") }
@@ -91,6 +92,7 @@ func dispatch(ctx context.Context, all []command, args []string, stdout, stderr 
 		printUsage(stderr, []command{c})
 		return exitUsage
 	}
+
 	err := c.run(ctx, operands)
 	if err == nil {
 		return 0

@@ -44,6 +44,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if f.OS.ID == "" {
 		f.OS = parseOS(g.text("/usr/lib/os-release"))
 	}
+
 	f.Kernel = g.text("/proc/sys/kernel/osrelease")
 	f.Memory = memory(g.text("/proc/meminfo"))
 	f.Cgroup = g.cgroup()
@@ -52,6 +53,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	capabilities := boundingSet(g.text("/proc/1/status"))
 	f.RaisePriority = capabilities&(1<<unix.CAP_SYS_RESOURCE) != 0
 	f.SetClock = capabilities&(1<<unix.CAP_SYS_TIME) != 0
+
 	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
 		f.Carries = append(f.Carries, manifests)
 	}
@@ -62,6 +64,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if f.Kubernetes.Runtime == "docker" {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root
 	}
+
 	f.Mounts = g.mounts(f)
 	f.EndpointServices = g.endpointServices()
 	f.Signer = g.signer()
@@ -73,12 +76,14 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if f.LoadModules {
 		f.MissingModules = g.missingModules()
 	}
+
 	f.FIPS = g.text("/proc/sys/crypto/fips_enabled") == "1"
 	f.KernelConfig = g.kernelConfig(f.Firewall)
 	f.SELinux = g.selinux()
 	if f.SELinux != "" {
 		f.ContainerPolicy = g.containerPolicy()
 	}
+
 	// the same check as containerd's pkg/apparmor
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
@@ -86,10 +91,12 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g.network(&f)
 	f.Reboot = g.reboot(f)
 	g.json(facts.ProofsFile, &f.Proofs)
+
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.recordError(err)
 	}
+
 	for _, dir := range append(facts.ProgramDirs(), cmp.Or(f.Kubernetes.KubeletRoot, facts.VolumesDir)) {
 		if env.Measure.NoExec(dir) || g.exists(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
 			f.NoExec = append(f.NoExec, dir)
@@ -230,6 +237,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	g.recordError(err)
 	f.Virtualization = about.Virtualization
 	f.Container = slices.Contains(containers, about.Virtualization)
+
 	// Versions look like "252.38-1~deb12u1" or "v255".
 	number := strings.TrimLeft(about.Version, "v")
 	if end := strings.IndexFunc(number, func(r rune) bool { return r < '0' || r > '9' }); end >= 0 {
@@ -243,6 +251,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	for i, u := range found {
 		units[names[i]] = u
 	}
+
 	f.Resolver = len(active([]string{resolver}, units)) > 0
 	f.Networkd = len(active([]string{networkd}, units)) > 0
 	f.Clocks = active(clocks, units)
@@ -250,6 +259,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	f.Services = g.services(units)
 	f.Docker = g.docker(units[facts.DockerUnit])
 	f.CRIO = g.crio(units[facts.CRIOUnit])
+
 	// A firewall counts even while it is stopped: traffic that passes now would be blocked when it starts again.
 	switch {
 	case g.used(firewalld, units):
@@ -257,6 +267,7 @@ func (g *gatherer) systemd(f *facts.Host) {
 	case g.exists("/usr/sbin/ufw") && ufwEnabled(g.text("/etc/ufw/ufw.conf")):
 		f.Firewall = "ufw"
 	}
+
 	for _, unit := range otherFirewalls {
 		if g.used(unit, units) {
 			f.OtherFirewalls = append(f.OtherFirewalls, unit)

@@ -37,6 +37,7 @@ func encryptionConfigPath(host resource.Files) string {
 	if inPod == "" || yaml.Unmarshal(manifest, &pod) != nil || pod.Annotations[resource.ManifestAnnotation] != "" {
 		return credential.EncryptionConfig
 	}
+
 	onHost := credential.EncryptionConfig
 	deepest := ""
 	for _, m := range pod.Spec.Containers[0].VolumeMounts {

@@ -29,11 +29,13 @@ func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
 	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
 	}
+
 	for _, name := range more {
 		if strings.HasSuffix(name, ".cfg") {
 			files = append(files, dir+"/"+name)
 		}
 	}
+
 	for _, file := range append(files, cloudConfigs...) {
 		for line := range strings.Lines(g.text(file)) {
 			value, ok := strings.CutPrefix(line, "manage_etc_hosts:")
@@ -49,6 +51,7 @@ func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
 			}
 		}
 	}
+
 	if source == "" {
 		return "", ""
 	}
@@ -71,6 +74,7 @@ func family(os facts.OS) string {
 	if own := ownFamilies[os.ID]; own != "" {
 		return own
 	}
+
 	for _, id := range append([]string{os.ID}, os.Like...) {
 		switch id {
 		case "debian", "ubuntu":

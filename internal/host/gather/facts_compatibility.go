@@ -21,6 +21,7 @@ func (g *gatherer) compatibility(f *facts.Host) {
 	if f.Kubernetes.Calico != nil {
 		f.CalicoSetRevision = ipsetRevision("cali40this-host")
 	}
+
 	stacks := g.settings("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined")
 	f.AppArmorStacks = f.AppArmor && strings.TrimSpace(stacks) == "1"
 	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
@@ -44,6 +45,7 @@ func ipsetRevision(name string) int {
 	if err != nil || len(replies) == 0 {
 		return 0
 	}
+
 	attributes, _ := nl.ParseRouteAttr(replies[0][nl.SizeofNfgenmsg:])
 	for _, a := range attributes {
 		if a.Attr.Type == nl.IPSET_ATTR_REVISION {

@@ -16,6 +16,7 @@ func (g *gatherer) crio(unit resource.UnitState) facts.CRIO {
 	if _, own := container.RootIn(g.content(crio.ConfigPath)); own || g.exists("/usr/local/bin/crio-import") {
 		return facts.CRIO{Bundled: true}
 	}
+
 	c, err := crio.Describe(g.ctx, g.env.CRI, facts.RuntimeNamed(v1alpha1.CRIO))
 	if err != nil {
 		c.Unreachable = err.Error()

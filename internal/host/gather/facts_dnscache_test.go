@@ -40,6 +40,7 @@ func TestDNSCacheInUse(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if got := g.dnsCache(facts.Kubernetes{RuntimeRoot: "/data"}); len(got) != 1 || got[0].InUse != c.want {
 			t.Errorf("%s: %v; want in use: %t", c.name, got, c.want)
 		}

@@ -23,6 +23,7 @@ func (g *gatherer) docker(unit resource.UnitState) facts.Docker {
 	case unit.Load != "loaded" || (!unit.Runs() && !g.hasProgram("dockerd")):
 		return facts.Docker{}
 	}
+
 	d := facts.Docker{External: true, Unreachable: facts.DockerUnit + " is " + unit.Active}
 	if unit.Active == "active" { // otherwise the query would start Docker through docker.socket
 		d = docker.API(facts.DockerSocket).Describe(g.ctx)

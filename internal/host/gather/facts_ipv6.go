@@ -24,11 +24,13 @@ func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink
 			learned[r.LinkIndex] = true
 		}
 	}
+
 	for _, a := range addresses {
 		if ip := prefixOf(a.IPNet).Addr(); ip.Is6() && ip.IsGlobalUnicast() && a.Flags&unix.IFA_F_PERMANENT == 0 {
 			learned[a.LinkIndex] = true
 		}
 	}
+
 	managed := parseSysctls(g.configText(facts.SysctlFilePath))
 	var list []facts.AutoconfiguredLink
 	for _, l := range links {
@@ -84,6 +86,7 @@ func resettingStanza(text, link string) int {
 			resets = words[1] == "1"
 		}
 	}
+
 	if !resets {
 		return 0
 	}

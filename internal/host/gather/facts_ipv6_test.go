@@ -73,6 +73,7 @@ func FuzzResettingStanza(f *testing.F) {
 		}
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		line := resettingStanza(text, "eth0")
 		if line > 0 && !strings.Contains(strings.Split(text, "\n")[line-1], "inet6") {

@@ -29,6 +29,7 @@ func (g *gatherer) kernelConfig(firewall string) facts.KernelConfig {
 		}
 		k.SysctlD = appendIfSet(k.SysctlD, g.sysctlFile(file))
 	}
+
 	if firewall == "ufw" {
 		for line := range strings.Lines(g.configText("/etc/default/ufw")) {
 			if key, value := setting(line, "="); key == "IPT_SYSCTL" {
@@ -36,10 +37,12 @@ func (g *gatherer) kernelConfig(firewall string) facts.KernelConfig {
 			}
 		}
 	}
+
 	for _, file := range g.dropIns("modprobe.d") {
 		k.DisabledModules = appendIfSet(k.DisabledModules,
 			facts.ConfigFile{Path: file, Settings: parseModprobe(g.configText(file))})
 	}
+
 	k.DisabledModules = appendIfSet(k.DisabledModules,
 		facts.ConfigFile{Path: "/proc/cmdline", Settings: parseCommandLine(g.configText("/proc/cmdline"))})
 	forwarding, _ := g.env.Kernel.Sysctl("net.ipv4.ip_forward") // the plan reports an unreadable parameter

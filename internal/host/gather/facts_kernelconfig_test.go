@@ -34,9 +34,11 @@ func TestKernelConfig(t *testing.T) {
 	} {
 		resourcetest.WriteFile(t, env, path, content)
 	}
+
 	if err := env.Files.Link("../sysctl.conf", "/etc/sysctl.d/99-sysctl.conf"); err != nil {
 		t.Fatal(err)
 	}
+
 	g := gatherer{ctx: t.Context(), env: env}
 	k := g.kernelConfig("ufw")
 	var got []string
@@ -45,6 +47,7 @@ func TestKernelConfig(t *testing.T) {
 			got = append(got, fmt.Sprint(f.Path, s))
 		}
 	}
+
 	want := []string{
 		"/run/sysctl.d/10-a.conf{1 net.*.x 1 false false}",
 		"/run/sysctl.d/10-a.conf{2 net.lo.x  false false}",
@@ -59,6 +62,7 @@ func TestKernelConfig(t *testing.T) {
 		"/proc/cmdline{1 a module_blacklist false false}",
 		"/proc/cmdline{1 b module_blacklist false false}",
 	}
+
 	if !slices.Equal(got, want) || !k.NoForwarding {
 		t.Errorf("got NoForwarding %t and\n%s", k.NoForwarding, strings.Join(got, "\n"))
 	}

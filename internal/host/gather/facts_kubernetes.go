@@ -49,6 +49,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 				".key")}
 		}
 	}
+
 	for _, file := range credential.SharedFiles() {
 		content, err := SharedContent(g.env.Files, file)
 		switch {
@@ -61,6 +62,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			g.recordError(err)
 		}
 	}
+
 	record, err := rotation.Parse(g.content(rotation.RecordPath))
 	k.Keys = record.State
 	if err != nil {
@@ -70,6 +72,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
 	k.Backups = g.exists(backup.SettingsPath)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
+
 	if content := g.content(facts.CalicoFile); content != nil {
 		if err := json.Unmarshal(content, &k.Calico); err != nil {
 			g.recordError(fmt.Errorf("%s is damaged: %w", facts.CalicoFile, err))
@@ -81,12 +84,14 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			g.recordError(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
 		}
 	}
+
 	names, err := resource.ListIfExists(g.env, manifests)
 	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", manifests, err))
 	}
 	port := ""
 	of := map[string]map[string]string{}
+
 	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
 	address := "127.0.0.1"
 	for _, name := range names {
@@ -100,6 +105,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 				k.Settings[setting] = value
 			}
 		}
+
 		switch name {
 		case facts.MainEtcd + ".yaml", facts.EventsEtcd + ".yaml":
 			of[strings.TrimSuffix(name, ".yaml")] = flags
@@ -111,6 +117,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			address = cmp.Or(flags["advertise-address"], address)
 		}
 	}
+
 	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
 		k.Settings[facts.Endpoint] = server
 	}
@@ -121,6 +128,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			k.EarlierCNI = append(k.EarlierCNI, facts.CNIDir+"/"+name)
 		}
 	}
+
 	config := g.content(container.ConfigPath)
 	if k.Runtime == "cri-o" {
 		config = g.content(crio.ConfigPath)
@@ -128,6 +136,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	if root, own := container.RootIn(config); own {
 		k.RuntimeRoot = root
 	}
+
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
@@ -137,12 +146,14 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		k.KubeletRoot = root
 	}
 	k.Flannel = k.Joined && g.exists(facts.FlannelSubnetFile)
+
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
 		unhealthy, err := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}.Check(g.ctx,
 			g.env)
 		k.Kubelet = !unhealthy.Failed() && err == nil
 	}
+
 	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
 	g.recordError(err)
 	if k.Runtime != "" {
@@ -153,6 +164,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
 		}
 	}
+
 	g.adoption(&k)
 	k.CollectedImages = collected.Recorded(g.env)
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
@@ -199,6 +211,7 @@ func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 		InitialCluster: flags["initial-cluster"], InitialClusterState: flags["initial-cluster-state"],
 		Forced: flags["force-new-cluster"] == "true",
 	}
+
 	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
 	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)
 	e.Log = g.hasEntries(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
@@ -211,6 +224,7 @@ func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 		}
 		g.member(&e, flags["listen-client-urls"], client)
 	}
+
 	// A log that cannot be read is no evidence of stale data, and must not keep the host from being repaired.
 	if owner, err := etcdmember.DataOwner(g.env, dataDir); err == nil {
 		e.DataMember = owner.Member
@@ -285,6 +299,7 @@ func SharedContent(files resource.Files, file string) ([]byte, error) {
 	if file == credential.EncryptionConfig {
 		file = encryptionConfigPath(files)
 	}
+
 	content, err := owned.ReadFile(files, file)
 	if file == credential.ServiceAccountPublic && errors.Is(err, fs.ErrNotExist) {
 		var private []byte
@@ -306,11 +321,13 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 	if yaml.Unmarshal(content, &pod) != nil || len(pod.Spec.Containers) == 0 {
 		return "", flags
 	}
+
 	c := pod.Spec.Containers[0]
 	if keys := pod.Annotations[facts.KeysAnnotation]; keys != "" {
 		// the annotation stands in for the content of the key files that flags refer to
 		flags[facts.KeysAnnotation] = keys
 	}
+
 	for _, arg := range append(c.Command, c.Args...) {
 		if name, value, ok := strings.Cut(strings.TrimPrefix(arg, "--"), "="); ok {
 			if before, again := flags[name]; again && staticpod.Repeated(name) {
@@ -344,6 +361,7 @@ func (g *gatherer) member(e *facts.Etcd, clients, client string) {
 		e.Unhealthy = "its manifest has no loopback address in --listen-client-urls"
 		return
 	}
+
 	found, err := etcdmember.Report{URL: at, Client: client}.Look(g.ctx, g.env)
 	s, _ := found.(etcd.Status)
 	if err != nil {
@@ -355,6 +373,7 @@ func (g *gatherer) member(e *facts.Etcd, clients, client string) {
 	e.Unhealthy = s.Unhealthy
 	e.Alarms = s.Alarms
 	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
+
 	for _, m := range s.Members {
 		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,
 			PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
@@ -383,12 +402,14 @@ const apiTime = 2 * time.Second
 func apiReady(ctx context.Context, at string, ca []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTime)
 	defer cancel()
+
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
 	// Every API server certificate includes the name "kubernetes" (kubeadm's pkiutil.GetAPIServerAltNames).
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "kubernetes",
 		MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz?"+cluster.WithoutEvents, nil)
 	if err != nil {
 		return false

@@ -74,6 +74,7 @@ func TestManifests(t *testing.T) {
 			t.Errorf("%s: %+v, %v; want %+v, %v", tt.name, f.Etcd, f.Manifests, tt.etcd, tt.manifests)
 		}
 	}
+
 	settings := gather(t, map[string]string{
 		"/etc/kubernetes/admin.conf": "clusters:\n- name: x\n  cluster: {server: \"https://api.x.internal:6443\"}\n" +
 			"users: [{user: {client-key-data: eA==}}]\n",
@@ -93,6 +94,7 @@ func TestManifests(t *testing.T) {
 		facts.EncryptedResources: "secrets,configmaps"}; !maps.Equal(settings, want) {
 		t.Errorf("its settings are %v; want %v", settings, want)
 	}
+
 	if s := gather(t, map[string]string{credential.EncryptionConfig: "resources:\n- resources:\n  - " +
 		"*.*\n"}).Kubernetes.Settings; !maps.Equal(s, map[string]string{facts.EncryptionProvider: "",
 		facts.EncryptedResources: ""}) {
@@ -106,6 +108,7 @@ func TestManifests(t *testing.T) {
 func TestEtcd(t *testing.T) {
 	c := etcdtest.New("cp1", "cp2", "cp3")
 	defer c.Close()
+
 	const dir = credential.PKIDir + "/etcd/"
 	ask := func(name string, without ...string) facts.Etcd {
 		t.Helper()
@@ -120,6 +123,7 @@ func TestEtcd(t *testing.T) {
 		}
 		return gather(t, files).Kubernetes.Etcd
 	}
+
 	members := membersOf(c)
 	check := func(what string, got, want facts.Etcd) {
 		t.Helper()
@@ -127,6 +131,7 @@ func TestEtcd(t *testing.T) {
 			t.Errorf("%s: got %+v; want %+v", what, got, want)
 		}
 	}
+
 	cp1 := c.ID("cp1")
 	cp2 := c.ID("cp2")
 	check("a member that is healthy", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp1, Members: members, Quorum: true})
@@ -135,10 +140,12 @@ func TestEtcd(t *testing.T) {
 		!strings.Contains(got.Unhealthy, "cannot load the credentials for etcd: ") {
 		t.Errorf("without credentials: %+v", got)
 	}
+
 	c.Stop("cp1")
 	if got := ask("cp1"); got.ID != "" || got.Members != nil || got.Quorum || got.Unhealthy == "" {
 		t.Errorf("stopped member: %+v", got)
 	}
+
 	check("one of three is gone", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp2, Members: members, Quorum: true})
 	elections := 0
 	c.SetFailure(func(_, question string) string {
@@ -148,6 +155,7 @@ func TestEtcd(t *testing.T) {
 		elections++
 		return []string{"etcdserver: leader changed", "etcdserver: no leader"}[elections%2]
 	})
+
 	check("a leader is being elected", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp2, Members: members, Quorum: true})
 	c.SetFailure(nil)
 	c.Stop("cp3")
@@ -157,6 +165,7 @@ func TestEtcd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if _, err := etcd.AddLearner(t.Context(), c.Client(), c.URL("cp1"),
 		[]string{"https://10.0.0.14:2380"}); err != nil {
 		t.Fatal(err)
@@ -164,6 +173,7 @@ func TestEtcd(t *testing.T) {
 	if err := c.Start("cp4", "https://10.0.0.14:2380"); err != nil {
 		t.Fatal(err)
 	}
+
 	check("a learner", ask("cp4"), facts.Etcd{ID: c.ID("cp4"), Leader: cp2, Learner: true})
 	if got := ask("cp2"); len(got.Members) != 4 || !got.Members[3].Learner {
 		t.Errorf("the member list lacks the learner: %+v", got)
@@ -200,6 +210,7 @@ func TestSharedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	of := func(files map[string]string) facts.Kubernetes { return gather(t, files).Kubernetes }
 	key := resource.DigestOf(private)
 	both := map[string]string{credential.ServiceAccountKey: resource.DigestOf(private),
@@ -226,6 +237,7 @@ func TestSharedFiles(t *testing.T) {
 			t.Errorf("%s: %v; want %v", tt.name, got, tt.want)
 		}
 	}
+
 	got := of(map[string]string{credential.PKIDir + "/ca.crt": "a", credential.PKIDir + "/ca.key": "b",
 		credential.PKIDir + "/etcd/ca.crt": "c", credential.PKIDir + "/front-proxy-ca.key": "d"}).CAs
 	if want := map[string]facts.CA{pki.Kubernetes: {Certificate: "a", Key: true},
@@ -244,6 +256,7 @@ func pair(t *testing.T, ca pki.KeyPair, r pki.Request, now time.Time) (certifica
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	request, err := pki.NewRequest(key)
 	if err != nil {
 		t.Fatal(err)
@@ -270,6 +283,7 @@ func TestJoined(t *testing.T) {
 		certificate, key := pair(t, ca, pki.Request{CommonName: "system:node:m", Client: true}, now)
 		return string(bytes.Join([][]byte{key, certificate}, nil)) // the key may come first
 	}
+
 	for _, tt := range []struct {
 		name  string
 		files map[string]string
@@ -321,10 +335,12 @@ func TestAPIIsReady(t *testing.T) {
 			server.Config.ErrorLog = nil
 			server.StartTLS()
 			defer server.Close()
+
 			_, port, err := net.SplitHostPort(server.Listener.Addr().String())
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			f := gather(t, map[string]string{
 				credential.PKIDir + "/ca.crt": string(ca.Certificate),
 				manifests + "/kube-apiserver.yaml": manifestOf("kube-apiserver:v1.37.1", "kube-apiserver",

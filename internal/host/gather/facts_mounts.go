@@ -20,6 +20,7 @@ func (g *gatherer) mounts(f facts.Host) facts.Mounts {
 			dirs = append(dirs, id.Name)
 		}
 	}
+
 	logs := map[string]string{} // write-ahead logs by data directory
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		_, flags := parseManifest(g.content(manifests + "/" + name + ".yaml"))
@@ -27,6 +28,7 @@ func (g *gatherer) mounts(f facts.Host) facts.Mounts {
 		logs[dir] = cmp.Or(flags["wal-dir"], dir+"/member/wal")
 		dirs = append(dirs, dir, logs[dir])
 	}
+
 	slices.Sort(dirs)
 	all, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
 	g.recordError(err)

@@ -20,11 +20,13 @@ func TestMountsFollowLinksOfKnownDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for name, target := range map[string]string{"/var/lib/etcd/member/wal": "/ssd/wal", "/backups": "/nfs/backups"} {
 		if err := env.Files.Link(target, name); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	f, _ := Facts(t.Context(), env) // some other facts are unavailable on a fake machine
 	for dir, want := range map[string]bool{"/var/lib/etcd": true, "/backups": true, "/var/lib/kubelet": false} {
 		if got := f.Mounts.Unmounted(dir); got != want {

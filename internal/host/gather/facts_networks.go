@@ -20,6 +20,7 @@ func (g *gatherer) network(f *facts.Host) {
 		g.recordError(fmt.Errorf("listing network interfaces: %w", err))
 		return
 	}
+
 	routes, err := dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		g.recordError(fmt.Errorf("listing routes: %w", err))
@@ -27,6 +28,7 @@ func (g *gatherer) network(f *facts.Host) {
 	}
 	f.Addresses, f.Interfaces, err = addresses(links, routes)
 	g.recordError(err)
+
 	// The list is incomplete only if addresses keep changing, as on a node that starts many Pods. That is no reason to
 	// fail the host.
 	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
@@ -72,10 +74,12 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 	for _, l := range links {
 		byIndex[l.Attrs().Index] = l
 	}
+
 	type class struct {
 		route      bool
 		bits, size int
 	}
+
 	var list []facts.Network
 	count := map[class]int{}
 	add := func(n facts.Network, index int) {
@@ -88,9 +92,11 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 			list = append(list, n)
 		}
 	}
+
 	for _, a := range addresses {
 		add(facts.Network{Prefix: prefixOf(a.IPNet)}, a.LinkIndex)
 	}
+
 	for _, r := range routes {
 		to := prefixOf(r.Dst)
 		// The kernel's own routes only repeat the addresses.

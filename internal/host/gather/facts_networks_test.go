@@ -18,12 +18,14 @@ func TestNetworks(t *testing.T) {
 		}
 		return n
 	}
+
 	links := []netlink.Link{&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1, Name: "eth0"}}}
 	addresses := []netlink.Addr{{IPNet: cidr("10.0.0.5/24"), LinkIndex: 1}, {IPNet: cidr("fe80::1/64"), LinkIndex: 1}}
 	for i, name := range []string{"lxcbr0", "cni0", "flannel.1", "vxlan-v6.calico", "kube-ipvs0", "tunl0"} {
 		links = append(links, &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Index: i + 2, Name: name}})
 		addresses = append(addresses, netlink.Addr{IPNet: cidr("10.244.0.1/24"), LinkIndex: i + 2})
 	}
+
 	gateway := net.ParseIP("10.0.0.1")
 	routes := []netlink.Route{
 		{Gw: gateway, LinkIndex: 1},
@@ -34,15 +36,18 @@ func TestNetworks(t *testing.T) {
 		{Dst: cidr("10.244.3.0/24"), LinkIndex: 4},
 		{Dst: cidr("fd00::/48"), LinkIndex: 1},
 	}
+
 	for i := range 5000 {
 		routes = append(routes, netlink.Route{Dst: cidr(fmt.Sprintf("10.%d.%d.0/24", 128+i/256, i%256)), LinkIndex: 1})
 	}
+
 	routes = append(routes, netlink.Route{Dst: cidr("10.0.0.0/8"),
 		MultiPath: []*netlink.NexthopInfo{{Gw: gateway, LinkIndex: 1}}})
 	var got []string
 	for _, n := range networks(links, addresses, routes) {
 		got = append(got, fmt.Sprint(n))
 	}
+
 	want := []string{"{10.0.0.5/24 eth0 true false invalid IP}", "{10.244.0.1/24 lxcbr0 false false invalid IP}",
 		"{fd00::/48 eth0 true true invalid IP}", "{10.0.0.0/8 eth0 true true 10.0.0.1}"}
 	if len(got) != len(want)+maxSimilarNetworks || !slices.Equal(slices.Concat(got[:3], got[len(got)-1:]), want) {

@@ -30,6 +30,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 	if strings.Contains(g.settings(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
 		n.Parts = append(n.Parts, facts.OwnFlannel)
 	}
+
 	n.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
 	configuration := cmp.Or(g.settings(facts.CNIDir+"/"+facts.RoutedConflist), g.settings(facts.FlannelSubnetFile))
 	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) {
@@ -37,10 +38,12 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 			n.Ranges = append(n.Ranges, r.Masked())
 		}
 	}
+
 	mtus := map[int]int{}
 	for _, l := range links {
 		mtus[l.Attrs().Index] = l.Attrs().MTU
 	}
+
 	for _, l := range links {
 		switch name := l.Attrs().Name; name {
 		case "flannel.1", "flannel-v6.1":
@@ -58,6 +61,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 			}
 		}
 	}
+
 	dir := path.Join(cmp.Or(k.KubeletRoot, "/var/lib/kubelet"), "pods")
 	pods, _ := g.env.Files.List(dir) // missing until the kubelet has started
 	isProxy := func(uid string) bool { return g.exists(path.Join(dir, uid, "containers/kube-proxy")) }
@@ -72,6 +76,7 @@ func calicoRoutes(record *facts.Calico, routes []netlink.Route) (parts []facts.N
 	if record == nil {
 		return nil
 	}
+
 	kinds := map[netlink.RouteProtocol]facts.NetworkPart{
 		unix.RTPROT_BIRD: facts.CalicoBGPRoutes, felixProtocol: facts.CalicoVXLANRoutes}
 	for cidr := range record.BlockSizes {

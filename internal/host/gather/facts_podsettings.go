@@ -24,6 +24,7 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	if strings.Contains(g.settings(unit), limits) {
 		n.Limits = limits
 	}
+
 	config := container.ConfigPath
 	if k.Runtime == "cri-o" {
 		config = crio.ConfigPath
@@ -31,6 +32,7 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	if text := g.settings(config); text != "" && k.Runtime != "docker" {
 		n.Confines = new(strings.Contains(text, "selinux = true"))
 	}
+
 	pods := container.PodsByLink(g.env)
 	current := firstClusterDNS.FindStringSubmatch(g.settings(kubelet))
 	for _, l := range links {
@@ -38,6 +40,7 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 		if !found || l.Type() != "veth" {
 			continue
 		}
+
 		var p facts.PodGroup
 		if pod.OwnNetwork {
 			p.MTU = l.Attrs().MTU
@@ -47,11 +50,13 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 		if (current != nil && server == current[1]) || g.older(resolvConf, kubelet) {
 			p.NameServer = server
 		}
+
 		// A setting changes both of its files, whereas each alone has other causes. An adoption writes them all.
 		if !g.older(resolvConf, files.IdentityPath) {
 			p.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, unit)
 			p.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, config)
 		}
+
 		i := slices.IndexFunc(n.Pods, func(o facts.PodGroup) bool {
 			return o.MTU == p.MTU && o.NameServer == p.NameServer && o.OldLimits == p.OldLimits &&
 				o.OldLabels == p.OldLabels

@@ -62,6 +62,7 @@ func TestPodSettings(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		g.env.Files = changedFiles{g.env.Files, c.changed}
 		var n facts.PodNetwork
 		g.podSettings(&n, k, []netlink.Link{&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "veth1", MTU: 1400}}})

@@ -23,12 +23,14 @@ func (g *gatherer) programs(f *facts.Host) {
 	case g.exists("/usr/bin/zypper"):
 		f.Packages = "zypper"
 	}
+
 	f.Chrony = g.exists("/usr/sbin/chronyd")
 	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4,
 		facts.HAProxy, facts.Keepalived, facts.IP}, g.hasProgram)
 	if !slices.ContainsFunc(caFiles, g.exists) {
 		f.Lacks = append(f.Lacks, facts.CACertificates)
 	}
+
 	var err error
 	f.Brought, err = ospackage.Brought(g.ctx, g.env)
 	g.recordError(err)

@@ -17,6 +17,7 @@ func TestOnlyNewHostsReportInstalledPackages(t *testing.T) {
 	if err := m.Files.Mkdir("/var/lib/dpkg/updates", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	for cluster, want := range map[string][]string{"": {"bash", "xfsprogs"}, "x": nil} {
 		g := gatherer{ctx: t.Context(), env: m.Env}
 		f := facts.Host{Identity: facts.Identity{Cluster: cluster}}

@@ -41,6 +41,7 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 			return facts.Fapolicyd{}
 		}
 	}
+
 	f := facts.Fapolicyd{Enforcing: true}
 	allows := false
 	for line := range strings.Lines(rules) {
@@ -51,10 +52,12 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 		if len(words) == 0 || !strings.HasPrefix(words[0], "allow") {
 			continue
 		}
+
 		allows = true
 		if len(words) != 5 || words[1] != "perm=any" || words[3] != ":" {
 			continue
 		}
+
 		subject := words[2]
 		object := words[4]
 		if subject == "all" {
@@ -64,6 +67,7 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 			f.Subjects = appendPrefixes(f.Subjects, subject)
 		}
 	}
+
 	if allows {
 		return facts.Fapolicyd{}
 	}

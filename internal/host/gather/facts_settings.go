@@ -15,6 +15,7 @@ func (g *gatherer) settings(paths ...string) string {
 			text.WriteString(string(b) + "\n")
 		}
 	}
+
 	for _, path := range paths {
 		names, err := g.env.Files.List(path)
 		if err != nil {

@@ -24,11 +24,13 @@ func gather(t *testing.T, files map[string]string, units ...string) facts.Host {
 	if err := env.Files.Mkdir("/run/systemd/system", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	for path, content := range files {
 		if err := env.Files.Write(path, resource.Attributes{Mode: 0o644}, strings.NewReader(content)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	declare(m, units)
 	f, _ := Facts(t.Context(), env) // some facts are unavailable on a fake machine
 	return f
@@ -135,6 +137,7 @@ func TestAliasesOfUnits(t *testing.T) {
 	if err := env.Files.Mkdir("/run/systemd/system", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	env.Systemd = aliases{env.Systemd, "chrony", "chrony.service"}
 	env.Systemd = aliases{env.Systemd, "iptables", "netfilter-persistent.service"}
 	f, _ := Facts(t.Context(), env) // some facts are unavailable on a fake machine
@@ -163,6 +166,7 @@ func TestInterfaces(t *testing.T) {
 		p := netip.MustParsePrefix(prefix)
 		return address{ip: p.Addr(), bits: p.Bits(), name: name}
 	}
+
 	f := facts.Host{Interfaces: interfaces([]address{on("lo", "127.0.0.1/8"), on("eth0", "10.0.0.11/24"),
 		on("eth0", "fe80::1/64"), on("eth0", "10.0.0.10/32"), on("eth1", "fd00::11/64")})}
 	for address, want := range map[string]string{"127.0.0.1": "", "10.0.0.11": "eth0 10.0.0.11/24",
@@ -182,6 +186,7 @@ func TestBestAddressesComeFirst(t *testing.T) {
 		p := netip.MustParsePrefix(prefix)
 		return address{ip: p.Addr(), bits: p.Bits(), flags: flags, link: link, defaultRoute: leaves}
 	}
+
 	for _, c := range []struct {
 		name  string
 		found []address
@@ -226,6 +231,7 @@ func TestDumpAsksAgain(t *testing.T) {
 	if err != nil || len(list) != 2 || asked != 3 {
 		t.Errorf("after %d attempts: %v, %v", asked, list, err)
 	}
+
 	asked = 0
 	if _, err := dump(func() ([]int, error) { asked++; return nil, netlink.ErrDumpInterrupted }); err == nil ||
 		asked != dumps {

@@ -57,6 +57,7 @@ func parseResolvConf(text string) facts.DNS {
 		if len(words) < 2 {
 			continue
 		}
+
 		switch words[0] {
 		case "nameserver":
 			d.Servers = append(d.Servers, words[1])
@@ -83,6 +84,7 @@ func (g *gatherer) forwarders() []string {
 			list = append(list, parseResolvConf(g.settings(value)).Servers...)
 		}
 	}
+
 	zone := ""
 	unbound := g.settings("/etc/unbound/unbound.conf", "/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d")
 	for line := range strings.Lines(unbound) {

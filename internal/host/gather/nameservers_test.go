@@ -25,6 +25,7 @@ func TestNameServers(t *testing.T) {
 			t.Errorf("%s: name servers = %q; want %q", c.name, f.NameServers, c.want)
 		}
 	}
+
 	if f := gather(t, nil); f.NameServers != nil {
 		t.Errorf("name servers without resolv.conf = %q", f.NameServers)
 	}
@@ -51,6 +52,7 @@ func TestWildcardsOutliveADeadNameServer(t *testing.T) {
 	if err := g.env.Files.Write(facts.PodsResolvConf, resource.Attributes{}, was); err != nil {
 		t.Fatal(err)
 	}
+
 	for want, found := range map[string]hosttest.Measured{
 		"new.test": {Names: []string{"kubewright.invalid.new.test."}}, "old.test": {Err: context.DeadlineExceeded},
 	} {

@@ -42,6 +42,7 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 	if err != nil {
 		return nil, nil, err
 	}
+
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		busy = &protocol.Holder{Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),

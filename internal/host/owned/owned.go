@@ -92,6 +92,7 @@ func (l *List) read(file string, v any) error {
 		return err
 	}
 	defer func() { _ = r.Close() }()
+
 	b, err := limited.ReadAll(r, limited.Records)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", file, err)
@@ -131,6 +132,7 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 	if err != nil {
 		return err
 	}
+
 	i := l.find(r.ID())
 	if i >= 0 && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
 		return nil // only drift is being repaired, so keep the original previous state
@@ -139,6 +141,7 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 		l.entries[i].Resource = encoded
 		return l.write(ListFile, l.entries)
 	}
+
 	e := Entry{ID: r.ID(), Resource: encoded, Previous: remembered(before)}
 	if k, ok := r.(resource.Keeper); ok {
 		for _, p := range k.Keeps() {
@@ -150,6 +153,7 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 			}
 		}
 	}
+
 	if i >= 0 {
 		l.entries[i] = e // the resource was adopted unchanged, and is now modified for the first time
 	} else {
@@ -197,12 +201,14 @@ func (l *List) Adopt(found []Found) error {
 	if err := l.load(); err != nil {
 		return err
 	}
+
 	added := false
 	for _, r := range found {
 		i := l.find(r.ID())
 		if i >= 0 && kinds.TraitsOf(r.ID()).UndoOrder != resource.UndoFirst {
 			continue
 		}
+
 		encoded, err := resource.Encode(r.Resource)
 		if err != nil {
 			return err
@@ -212,10 +218,12 @@ func (l *List) Adopt(found []Found) error {
 			added = true
 			continue
 		}
+
 		l.entries = append(l.entries, Entry{ID: r.ID(), Resource: encoded, Previous: remembered(r.Observed),
 			Found: true})
 		added = true
 	}
+
 	if !added {
 		return nil
 	}
@@ -231,6 +239,7 @@ func (l *List) keep(file string) error {
 	if err != nil {
 		return err
 	}
+
 	// The file is read twice, because a binary may be too large for memory.
 	sum := sha256.New()
 	if err := l.withFile(file, func(r io.Reader) error {
@@ -305,6 +314,7 @@ func (l *List) Drop(id resource.ID, left []string) error {
 	if err := l.load(); err != nil {
 		return err
 	}
+
 	for i := range l.entries {
 		e := &l.entries[i]
 		if e.ID == id || len(left) == 0 {
@@ -315,6 +325,7 @@ func (l *List) Drop(id resource.ID, left []string) error {
 		if err != nil || !ok {
 			continue
 		}
+
 		left = slices.DeleteFunc(left, func(dir string) bool {
 			below := slices.ContainsFunc(k.Keeps(), func(p string) bool { return strings.HasPrefix(p, dir+"/") })
 			if below && !slices.Contains(e.Directories, dir) {
@@ -322,6 +333,7 @@ func (l *List) Drop(id resource.ID, left []string) error {
 			}
 			return below
 		})
+
 		// Deepest first.
 		slices.SortFunc(e.Directories,
 			func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
@@ -339,12 +351,14 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 	if err := l.load(); err != nil {
 		return nil, err
 	}
+
 	var first, ids, end []resource.ID
 	after := map[resource.ID][]resource.ID{} // resources to remove right after the key
 	for _, e := range slices.Backward(l.entries) {
 		if wanted[e.ID] {
 			continue
 		}
+
 		switch kinds.TraitsOf(e.ID).UndoOrder {
 		case resource.UndoFirst:
 			first = append(first, e.ID)
@@ -353,6 +367,7 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 			end = append(append(end, e.ID), after[e.ID]...)
 			continue
 		}
+
 		if last := l.lastTrigger(e, wanted); last != (resource.ID{}) {
 			after[last] = append(after[last], e.ID)
 			continue
@@ -371,6 +386,7 @@ func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
 	if err != nil || !ok || !t.Ran(e.Previous) {
 		return resource.ID{}
 	}
+
 	for _, other := range l.entries {
 		if other.ID == e.ID {
 			break // later entries are removed before e anyway
@@ -390,12 +406,14 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 	if err := l.load(); err != nil {
 		return err
 	}
+
 	dirty := false
 	for _, r := range readers {
 		t, ok := r.(resource.Triggered)
 		if !ok || (!slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes)) {
 			continue
 		}
+
 		i := slices.IndexFunc(l.marks, func(m mark) bool { return m.ID == r.ID() })
 		if i < 0 {
 			l.marks = append(l.marks, mark{ID: r.ID()})
@@ -412,6 +430,7 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 			dirty = true
 		}
 	}
+
 	if !dirty {
 		return nil
 	}
@@ -454,6 +473,7 @@ func (l *List) Pending(r resource.Resource, boot string) ([]resource.ID, error) 
 	if err := l.load(); err != nil {
 		return nil, err
 	}
+
 	for _, m := range l.marks {
 		if m.ID == r.ID() && m.Boot == boot {
 			return m.By, nil

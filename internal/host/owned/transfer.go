@@ -15,11 +15,13 @@ func (l *List) Transfer(claims []resource.Claim, dryRun bool) (changed bool, err
 	if err := l.load(); err != nil {
 		return false, err
 	}
+
 	entries := transferred(l.entries, claims)
 	changed = !reflect.DeepEqual(entries, l.entries)
 	if !changed || dryRun {
 		return changed, nil
 	}
+
 	// The saved copies include private keys, which must not outlive the host's role.
 	needed := savedDigests(entries)
 	for digest := range savedDigests(l.entries) {
@@ -29,6 +31,7 @@ func (l *List) Transfer(claims []resource.Claim, dryRun bool) (changed bool, err
 			}
 		}
 	}
+
 	if err := l.write(ListFile, entries); err != nil {
 		return false, err
 	}
@@ -45,6 +48,7 @@ func transferred(entries []Entry, claims []resource.Claim) []Entry {
 			e = entries[i]
 			entries = slices.Delete(entries, i, i+1)
 		}
+
 		if c.Previous != nil && c.Resource != nil {
 			e.Resource = *c.Resource
 			e.Previous = *c.Previous

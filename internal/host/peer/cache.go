@@ -60,6 +60,7 @@ func (c *Cache) Add(b protocol.Blob, content io.Reader) protocol.CacheReply {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.remove(b.Digest)
 	if _, local := errors.AsType[storeError](err); local {
 		return protocol.CacheReply{Fault: protocol.NotStored, Message: err.Error()}
@@ -74,6 +75,7 @@ func (c *Cache) reserve(b protocol.Blob) (*entry, error) {
 	if c.entries[b.Digest] != nil {
 		return nil, fmt.Errorf("blob %s was already requested", b.Digest)
 	}
+
 	space, err := c.space(c.dir)
 	if err != nil {
 		return nil, err
@@ -82,6 +84,7 @@ func (c *Cache) reserve(b protocol.Blob) (*entry, error) {
 		return nil, fmt.Errorf("only %s of %s are free in %s", units.BytesSize(float64(space.Free)),
 			units.BytesSize(float64(space.Total)), c.dir)
 	}
+
 	f, err := os.CreateTemp(c.dir, ".blob")
 	if err != nil {
 		return nil, err
@@ -89,6 +92,7 @@ func (c *Cache) reserve(b protocol.Blob) (*entry, error) {
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+
 	e := &entry{file: f, size: b.Size}
 	c.entries[b.Digest] = e
 	c.used += b.Size

@@ -49,6 +49,7 @@ func TestCacheKeepsOnlyTheRightContent(t *testing.T) {
 			if r := cache.Add(blob, strings.NewReader(content)); r.Fault != "" {
 				t.Fatalf("the second attempt fails: %+v", r)
 			}
+
 			r, err := cache.Open(blob.Digest)
 			if err != nil {
 				t.Fatal(err)
@@ -73,6 +74,7 @@ func TestCacheHidesABlobUntilItIsVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if received, size := cache.Progress(blob.Digest); received != blob.Size || size != blob.Size {
 		t.Errorf("Progress = %d, %d", received, size)
 	}

@@ -25,12 +25,14 @@ func (c *Cache) Fetch(ctx context.Context, r protocol.FetchRequest) protocol.Cac
 	if err != nil {
 		return protocol.CacheReply{Fault: protocol.NotStored, Message: err.Error()}
 	}
+
 	raw, err := (&net.Dialer{Timeout: dialTime}).DialContext(ctx, "tcp", r.From.String())
 	if err != nil {
 		return protocol.CacheReply{Fault: protocol.Unreachable, Message: err.Error()}
 	}
 	defer func() { _ = raw.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+
 	conn := tls.Client(raw, config)
 	_ = conn.SetDeadline(time.Now().Add(r.Window)) // if this fails, so does the write
 	if _, err := io.WriteString(conn, r.Blob.Digest); err != nil {

@@ -31,6 +31,7 @@ type Source func(digest string) (io.Reader, error)
 // and all connections before it returns.
 func Serve(ctx context.Context, l net.Listener, key protocol.PeerKey, open Source) error {
 	defer func() { _ = l.Close() }()
+
 	config, err := tlsConfig(key)
 	if err != nil {
 		return err
@@ -38,6 +39,7 @@ func Serve(ctx context.Context, l net.Listener, key protocol.PeerKey, open Sourc
 	var connections sync.WaitGroup
 	defer connections.Wait()
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+
 	slots := make(chan struct{}, maxConnections)
 	for {
 		slots <- struct{}{} // when ctx is done, the connections close and free their slots

@@ -20,6 +20,7 @@ func TestServeRequiresTheKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -27,6 +28,7 @@ func TestServeRequiresTheKey(t *testing.T) {
 	serving.Go(func() {
 		_ = Serve(ctx, l, key, func(string) (io.Reader, error) { return strings.NewReader(content), nil })
 	})
+
 	for name, c := range map[string]struct {
 		key       protocol.PeerKey
 		anonymous bool
@@ -44,6 +46,7 @@ func TestServeRequiresTheKey(t *testing.T) {
 		if c.anonymous {
 			config.Certificates = nil
 		}
+
 		conn, err := tls.Dial("tcp", l.Addr().String(), config)
 		if err != nil {
 			t.Fatal(err)
@@ -63,6 +66,7 @@ func TestFetchRequiresAMinimumRate(t *testing.T) {
 			var sending sync.WaitGroup
 			defer sending.Wait()
 			defer func() { _ = here.Close() }()
+
 			sending.Go(func() {
 				for i := range content {
 					time.Sleep(pause)
@@ -70,6 +74,7 @@ func TestFetchRequiresAMinimumRate(t *testing.T) {
 				}
 				_ = there.Close()
 			})
+
 			got, err := io.ReadAll(&pacedReader{conn: here, minBytes: 5, window: 10 * time.Second})
 			if (err == nil) != want || (want && string(got) != content) {
 				t.Errorf("with one byte every %s, the result is %q, %v", pause, got, err)

@@ -101,6 +101,7 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	if err := s.store(ctx, k.Repository, sum, manifest{r.Header.Get("Content-Type"), raw}); err != nil {
 		return err
 	}
+
 	known := s.mergedState(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
 	if err := r.Context().Err(); err != nil {
 		return err // the client may have pushed a newer image since
@@ -109,6 +110,7 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	if err := s.applyEntries(ctx, entries...); err != nil {
 		return err
 	}
+
 	s.log.Printf("%s pushed %s (%s)", user, k, sum)
 	s.share(ctx, entries)
 	w.Header().Set("Docker-Content-Digest", sum)
@@ -126,6 +128,7 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 		}
 		children, _ = m.parts()
 	}
+
 	entries := s.mergedState(ctx, query{Repository: k.Repository}).remove(k, children, time.Now())
 	if len(entries) == 0 {
 		return manifestUnknown(k)
@@ -133,6 +136,7 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 	if err := s.applyEntries(ctx, entries...); err != nil {
 		return err
 	}
+
 	s.log.Printf("%s deleted %s", user, k)
 	s.share(ctx, entries)
 	w.WriteHeader(http.StatusAccepted)
@@ -152,6 +156,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 			names = append(names, e.Reference)
 		}
 	}
+
 	slices.Sort(names)
 	last := r.URL.Query().Get("last")
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name <= last })
@@ -162,6 +167,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 		names = names[:n]
 		w.Header().Set("Link", fmt.Sprintf(`<%s?n=%d&last=%s>; rel="next"`, r.URL.Path, n, url.QueryEscape(names[n-1])))
 	}
+
 	switch {
 	case repository == "":
 		reply(w, map[string]any{"repositories": names})

@@ -13,6 +13,7 @@ func TestReferrersAndTagLists(t *testing.T) {
 	for _, tag := range []string{"1", "2"} {
 		noError(t, s.ledger.record(entry{key: key{"app", tag}, Digest: digest, Time: 1}))
 	}
+
 	for path, want := range map[string]struct {
 		status int
 		body   string

@@ -69,6 +69,7 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 		return fmt.Errorf("%s: %w", b.host, err)
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		errorBody, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // on failure, report the status alone
 		return fmt.Errorf("%s: %w", b.host, responseError{answer.StatusCode, errorBody})
@@ -100,6 +101,7 @@ func (b backend) call(ctx context.Context, path string, question any) (answer li
 	if err != nil {
 		return answer, err
 	}
+
 	err = b.do(ctx, http.MethodPost, path, content{"application/json", bytes.NewReader(text)},
 		func(r *http.Response) error {
 			body, err := b.readResponse(r, maxListing)

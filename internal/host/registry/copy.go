@@ -31,6 +31,7 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 	ctx = context.WithoutCancel(ctx)
 	s.committing.Lock()
 	defer s.committing.Unlock()
+
 	if len(s.ledger.missing(e)) == 0 {
 		return nil
 	}
@@ -40,6 +41,7 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 		}
 		return s.ledger.record(e)
 	}
+
 	if err := s.ledger.record(e); err != nil {
 		return err
 	}

@@ -18,18 +18,21 @@ func TestHostsAgree(t *testing.T) {
 			return strings.Compare(a.String(), b.String())
 		})
 	}
+
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		hosts := make([]state, 2+r.IntN(3))
 		for i := range hosts {
 			hosts[i] = state{}
 		}
+
 		// Copy entries as the ledger does, without comparing them again.
 		copies := func(to state, entries []entry) {
 			for _, e := range to.missing(entries) {
 				to[e.key] = e
 			}
 		}
+
 		written := map[entry]bool{}
 		replaced := map[entry]bool{}
 		for range 40 {
@@ -49,23 +52,28 @@ func TestHostsAgree(t *testing.T) {
 			default:
 				entries = known.push(k, digest, now)
 			}
+
 			for _, e := range entries {
 				written[e] = true
 				replaced[known[e.key]] = true
 			}
+
 			copies(at, entries)
 			if known.merge(entries...); known[k].Digest != digest {
 				t.Fatalf("seed %d: %s is %q right after %q was written", seed, k, known[k].Digest, digest)
 			}
 		}
+
 		for _, pair := range r.Perm(len(hosts) * len(hosts)) {
 			copies(hosts[pair/len(hosts)], all(hosts[pair%len(hosts)]))
 		}
+
 		for _, h := range hosts {
 			if !maps.Equal(h, hosts[0]) || len(h.missing(all(hosts[0]))) > 0 {
 				t.Fatalf("seed %d: the hosts did not converge, or would keep copying", seed)
 			}
 		}
+
 		for e := range written {
 			if last := hosts[0][e.key]; !written[last] || replaced[last] {
 				t.Fatalf("seed %d: %s was lost, or reverted to a value that a later write replaced", seed, e)

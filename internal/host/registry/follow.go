@@ -48,6 +48,7 @@ func (f *follower) run(ctx context.Context) {
 func (f *follower) round(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
+
 	theirs, err := f.peer.call(limited, listPath, query{Unless: f.caughtUp})
 	missing := f.ledger.missing(theirs.Entries...)
 	f.recordComparison(missing, err)
@@ -57,12 +58,14 @@ func (f *follower) round(ctx context.Context) {
 	err = f.applyAll(ctx, missing)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.failed = err
 	if err != nil {
 		f.overdue = missing
 		f.log.Printf("copying from %s: %v", f.peer.host, err)
 		return
 	}
+
 	f.caughtUp = theirs.Version
 	if len(missing) > 0 {
 		f.log.Printf("caught up with %s: %d tags and manifests", f.peer.host, len(missing))
@@ -104,6 +107,7 @@ func (f *follower) recordComparison(missing []entry, unreachable error) {
 	if unreachable != nil && f.unreachable == nil {
 		f.log.Printf("cannot reach %v", unreachable)
 	}
+
 	steady := f.compared && f.unreachable == nil && f.failed == nil
 	f.compared = true
 	f.unreachable = unreachable

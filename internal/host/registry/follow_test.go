@@ -22,6 +22,7 @@ func TestCopyingEndsOnlyWhenThePeerIsGone(t *testing.T) {
 			}
 		}))
 		defer web.Close()
+
 		b := backend{"b", &url.URL{Scheme: "http", Host: web.Listener.Addr().String()}, &http.Transport{}}
 		f := &follower{server: &server{local: b}, peer: b}
 		if err := f.applyAll(t.Context(), missing); err == nil || (int(tried.Load()) < len(missing)) != gone {

@@ -54,6 +54,7 @@ func (l *ledger) record(e entry) error {
 	if err := renameio.WriteFile(path, text, 0o600, renameio.WithTempDir(l.dir)); err != nil {
 		return err
 	}
+
 	dir, err := os.Open(l.dir)
 	if err != nil {
 		return err
@@ -63,6 +64,7 @@ func (l *ledger) record(e entry) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.state[e.key] = e
 	l.version = rand.Text()
 	return nil
@@ -91,6 +93,7 @@ type listing struct {
 func (l *ledger) list(q query) listing {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+
 	found := listing{Version: l.version}
 	switch {
 	case q.Unless == l.version:

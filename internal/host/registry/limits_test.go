@@ -15,6 +15,7 @@ func TestOversizedPeerRequestsAreRefused(t *testing.T) {
 	a := f.server("a", map[string]string{"b": ""}, nil)
 	peer := f.server("b", map[string]string{"a": f.listen(a)}, nil).peers["a"]
 	defer peer.transport.CloseIdleConnections()
+
 	for path, limit := range map[string]int{listPath: maxQuery, takePath: maxTake} {
 		if _, err := peer.call(t.Context(), path, query{Unless: strings.Repeat("x", limit/2)}); err != nil {
 			t.Errorf("%s below the limit: %v", path, err)
@@ -35,6 +36,7 @@ func TestOversizedAnswersAreErrors(t *testing.T) {
 		reply(w, listing{})
 	}))
 	defer web.Close()
+
 	at, err := url.Parse(web.URL)
 	noError(t, err)
 	peer := backend{"b", at, &http.Transport{}}

@@ -64,6 +64,7 @@ func (s *server) byPassword(r *http.Request) string {
 	if _, verified := s.logins.Load(login); verified || !given {
 		return name
 	}
+
 	client := source.IP(r.RemoteAddr)
 	verified := false
 	s.hashing.do(r.Context(), client, func() {
@@ -71,6 +72,7 @@ func (s *server) byPassword(r *http.Request) string {
 		if verified { // verified by an earlier request in the queue
 			return
 		}
+
 		u, known := s.users[name]
 		verified = hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash)
 		switch {
@@ -82,6 +84,7 @@ func (s *server) byPassword(r *http.Request) string {
 			s.refusals.print(s.log, fmt.Sprintf("login from %s failed: unknown user", client))
 		}
 	})
+
 	if !verified {
 		return ""
 	}

@@ -23,6 +23,7 @@ func logIn(ctx context.Context, s *server, address, from, user, password string)
 	if err != nil {
 		return 0
 	}
+
 	r.SetBasicAuth(user, password)
 	answer, err := (&http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: s.Host},
@@ -53,6 +54,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer cancel()
+
 	status := make(chan int, 1)
 	s.hashing.do(ctx, netip.Addr{}, func() { // block password checks until all requests are queued
 		for range flood {
@@ -66,6 +68,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 			runtime.Gosched()
 		}
 	})
+
 	if got, left := <-status, s.hashing.waiting(); got != http.StatusOK || left < flood/2 {
 		t.Errorf("the correct login got status %d after %d of %d wrong ones", got, flood-left, flood)
 	}
@@ -77,6 +80,7 @@ func TestFailedLoginsAreLoggedWithoutSecrets(t *testing.T) {
 	s.users = Users{"admin": NewUser("s", "secret", true)}
 	var logged strings.Builder
 	s.log.SetOutput(&logged)
+
 	address := f.listen(s)
 	for _, c := range []struct {
 		user, password string
@@ -86,6 +90,7 @@ func TestFailedLoginsAreLoggedWithoutSecrets(t *testing.T) {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
+
 	wrong := "login from 127.0.0.2 failed: wrong password for admin\n"
 	if want := wrong + "login from 127.0.0.2 failed: unknown user\n" + wrong; logged.String() != want {
 		t.Errorf("the log is %q; want %q", &logged, want)

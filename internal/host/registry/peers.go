@@ -69,6 +69,7 @@ func (s *server) holder(ctx context.Context, path string) backend {
 	}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
+
 	var first sync.Once
 	s.forEachPeer(ctx, peerTimeout, func(ctx context.Context, peer backend) {
 		if peer.has(ctx, path) {
@@ -104,6 +105,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 		s.refusals.print(s.log, why)
 		return apiError(http.StatusForbidden, "DENIED", why)
 	}
+
 	switch r.URL.Path {
 	case listPath:
 		var q query

@@ -24,6 +24,7 @@ func (l *refusalLog) print(to *log.Logger, message string) {
 		l.since = time.Now()
 		l.count = 0
 	}
+
 	l.count++
 	switch {
 	case l.count <= refusalsPerMinute:

@@ -27,6 +27,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	life, end := context.WithCancelCause(context.WithoutCancel(ctx)) // outlives ctx while requests drain
 	defer end(nil)
 	running.Go(func() {
@@ -41,6 +42,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+
 	listener, err := net.Listen("tcp", s.Listen)
 	if err != nil {
 		return err
@@ -49,6 +51,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 		ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(life, w, r) })}
 	defer func() { _ = web.Close() }()
+
 	running.Go(func() {
 		if err := web.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
 			end(err)
@@ -57,6 +60,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	for _, f := range s.followers {
 		running.Go(func() { f.run(life) })
 	}
+
 	s.log.Printf("serving %s at %s", s.DataDir, s.Listen)
 	select {
 	case <-life.Done():
@@ -75,6 +79,7 @@ func newServer(settings Settings, logger *log.Logger) (s *server, err error) {
 		s.peers[host] = backend{host, &url.URL{Scheme: "https", Host: s.Peers[host]}, s.transport()}
 		s.followers = append(s.followers, &follower{server: s, peer: s.peers[host]})
 	}
+
 	if _, err := s.keys.config(); err != nil {
 		return nil, err
 	}

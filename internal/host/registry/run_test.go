@@ -73,6 +73,7 @@ func newHosts(t *testing.T) (a, b, c *host) {
 		defer func() { _ = l.Close() }()
 		all[name] = l.Addr().String()
 	}
+
 	users := must(json.Marshal(Users{"admin": NewUser("s", "secret", true), "nodes": NewUser("s", "pull", false)}))
 	one := func(name string) *host {
 		dir := t.TempDir()
@@ -176,6 +177,7 @@ func TestAcknowledgedPushIsEverywhere(t *testing.T) {
 	b.stop()
 	start(c)
 	c.checkImages(images)
+
 	if tags := must(remote.List(ref("").Context(), via(c)...)); !slices.Equal(tags, []string{"1", "2"}) {
 		t.Errorf("the tags are %q", tags)
 	}
@@ -190,6 +192,7 @@ func TestHostThatIsBehindAnswersRightly(t *testing.T) {
 	pushed(":deleted", a)
 	b.stop()
 	check(remote.Delete(ref(":deleted"), via(a)...))
+
 	images := map[string]v1.ImageIndex{":moved": pushed(":moved", a), ":new": pushed(":new", a), ":deleted": nil}
 	uploads := b.DataDir + "/docker/registry/v2/repositories/team/app/_uploads"
 	check(errors.Join(os.RemoveAll(uploads), os.WriteFile(uploads, nil, 0o600))) // makes every upload to b fail
@@ -215,9 +218,11 @@ func TestConflictEndsTheSameOnAll(t *testing.T) {
 	for _, h := range all {
 		h.waitFor(ReplicatedPath, "200")
 	}
+
 	for _, h := range all {
 		h.stop()
 	}
+
 	for _, h := range all {
 		start(h)
 		h.checkImages(images)
@@ -235,6 +240,7 @@ func TestOnlyDeletedImagesAreCollected(t *testing.T) {
 	sharing := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: must(deleted.Image(children[0].Digest))})
 	check(remote.WriteIndex(ref(":2"), sharing, via(a)...))
 	check(remote.Delete(ref(at(deleted)), via(a)...))
+
 	if CollectGarbage(t.Context(), b.Settings, t.Output()) == nil {
 		t.Error("garbage collection ran while the registry was serving")
 	}
@@ -252,6 +258,7 @@ func TestAccess(t *testing.T) {
 	start(open, private)
 	pushed(":1", private)
 	must(remote.Get(ref(":1"), remote.WithTransport(balancer(open))))
+
 	for _, c := range []struct {
 		at                        *host
 		login, method, path, want string
@@ -271,6 +278,7 @@ func TestAccess(t *testing.T) {
 			t.Errorf("%s %s%s %s: %s; want %s", c.method, c.login, c.at.Host, c.path, got, c.want)
 		}
 	}
+
 	for _, c := range []struct {
 		ca         pki.KeyPair
 		name, want string

@@ -48,6 +48,7 @@ func (f front) server(host string, peers map[string]string, sources source.Addre
 		"users": []byte("{}")} {
 		noError(f.t, os.WriteFile(dir+"/"+name, text, 0o600))
 	}
+
 	s, err := newServer(Settings{Host: host, Peers: peers, Sources: sources, DataDir: dir, RunDir: dir,
 		Certificate: dir + "/x", CA: dir + "/ca", UsersFile: dir + "/users"}, log.New(f.t.Output(), "", 0))
 	noError(f.t, err)
@@ -97,6 +98,7 @@ func TestPeersWriteOnlyFromTheirAddresses(t *testing.T) {
 		if strings.Contains(logged.String(), "from "+c.from) == c.allowed {
 			t.Errorf("a write from %s logs %q", c.from, &logged)
 		}
+
 		// a host with a new address must catch up
 		if _, err := peer.call(t.Context(), listPath, query{}); err != nil {
 			t.Errorf("a read from %s: %v", c.from, err)

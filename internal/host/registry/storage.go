@@ -46,6 +46,7 @@ func (s Settings) distribution(ctx context.Context, out io.Writer, args ...strin
 		return fmt.Errorf("%s is in use by the registry or its garbage collection: wait until that has stopped", s.DataDir)
 	}
 	defer func() { _ = lock.Close() }()
+
 	config := filepath.Join(s.RunDir, "distribution.yaml")
 	if err := os.WriteFile(config, fmt.Appendf(nil, storageConfig, s.DataDir, s.socket()), 0o600); err != nil {
 		return err

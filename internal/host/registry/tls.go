@@ -97,6 +97,7 @@ func (s *server) dial(ctx context.Context, network, address string) (net.Conn, e
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+
 	dialer := net.Dialer{Timeout: connectTime, LocalAddr: s.Sources.Local(ctx, s.Host, address)}
 	plain, err := dialer.DialContext(ctx, network, address)
 	if err != nil {

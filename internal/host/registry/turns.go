@@ -29,12 +29,14 @@ func (t *fairQueue) do(ctx context.Context, client netip.Addr, check func()) {
 	}
 	q := t.enter(client)
 	defer t.leave(client, q)
+
 	select {
 	case q.place <- struct{}{}:
 		defer func() { <-q.place }()
 	case <-ctx.Done():
 		return
 	}
+
 	t.running.Lock()
 	defer t.running.Unlock()
 	if ctx.Err() == nil {

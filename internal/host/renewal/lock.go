@@ -29,6 +29,7 @@ func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(
 	if err != nil {
 		return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %w", err)
 	}
+
 	var why []string
 	for _, server := range l.Servers {
 		err := etcd.Locked(ctx, config, server, l.Key, host, func(ctx context.Context) error {

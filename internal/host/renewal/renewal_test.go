@@ -128,6 +128,7 @@ func etcdHost(t *testing.T, plane *host) *host {
 		"e1": {server.ID().String(): server.Request, peer.ID().String(): peer.Request},
 		"e2": {member("other", "e2").ID().String(): member("other", "e2").Request},
 	}
+
 	plane.save()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
@@ -158,6 +159,7 @@ func TestFiveYears(t *testing.T) {
 			Containers: []*cri.Container{{Id: "c", PodSandboxId: "p", State: cri.ContainerState_CONTAINER_RUNNING,
 				CreatedAt: plane.Env(nil).Kernel.Now().UnixNano()}}})
 	}
+
 	start()
 	plane.Before = func(op string) error {
 		if op == "stop container c" {
@@ -165,6 +167,7 @@ func TestFiveYears(t *testing.T) {
 		}
 		return nil
 	}
+
 	for at := day; at < 5*year; at += 7 * day {
 		for _, h := range []*host{plane, dedicated} {
 			if err := h.runAt(at); err != nil || !h.upToDate() {
@@ -172,6 +175,7 @@ func TestFiveYears(t *testing.T) {
 			}
 		}
 	}
+
 	if got := plane.Restarts(scheduler); got != 7 || starts != 3 {
 		t.Errorf("%d restarts of the scheduler, %d starts of the API server; want 7, 3", got, starts)
 	}
@@ -245,6 +249,7 @@ func TestCrashAnywhere(t *testing.T) {
 				}
 				return nil
 			}
+
 			_ = h.runAt(250 * day)
 			h.Before = nil
 			if err := h.runAt(250 * day); err != nil || !h.upToDate() || plane.Restarts(scheduler) == 0 {
@@ -278,6 +283,7 @@ func TestSignerRefuses(t *testing.T) {
 		h.write("/shown.key", key)
 		config, err := systemd.HTTPAnswers{CA: etcdCA, Certificate: "/shown", ServerName: signerName}.TLS(h.Env(nil))
 		check(t, err)
+
 		csr, err := pki.NewUserRequest([]byte(key), "another name", nil)
 		check(t, err)
 		got, err := requestCertificate(t.Context(), config, nil, h.Signers[1],

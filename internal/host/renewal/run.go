@@ -26,6 +26,7 @@ func Run(ctx context.Context, env *resource.Env, machine lock.Locker) error {
 	if err != nil || w.none() {
 		return err
 	}
+
 	if w.Lock != nil {
 		held, err := w.Lock.hold(ctx, env, w.Host, func(ctx context.Context) error {
 			env.ReportProgress("acquired the renewal lock in etcd")
@@ -59,8 +60,10 @@ func renewUnlessBusy(ctx context.Context, env *resource.Env, machine lock.Locker
 		return false, nil
 	}
 	defer release()
+
 	ctx, cancel := context.WithTimeout(ctx, workTimeout)
 	defer cancel()
+
 	w, err := findWork(ctx, env) // check again: an apply may have run in the meantime
 	if err != nil {
 		return false, err

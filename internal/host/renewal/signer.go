@@ -64,6 +64,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	if err != nil {
 		return err
 	}
+
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return signerTLS(env, hello.ServerName == registrySignerName)
 	}}
@@ -75,6 +76,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
 		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
 	}
+
 	peer := conn.ConnectionState().PeerCertificates[0]
 	var a signResponse
 	r, err := s.granted(peer, q.Of, conn.ConnectionState().ServerName == registrySignerName)
@@ -131,6 +133,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key, request, err := pki.NewKeyAndRequest(pki.ECDSAP256)
 	if err != nil {
 		return nil, err
@@ -140,6 +143,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pair, err := tls.X509KeyPair(certificate, key)
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}
@@ -159,6 +163,7 @@ func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, q s
 	if err != nil {
 		return nil, err
 	}
+
 	var why []string
 	for _, address := range s.Signers {
 		certificate, err := requestCertificate(ctx, config, s.Sources.Local(ctx, s.Host, address), address, q)
@@ -200,9 +205,11 @@ func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, 
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+
 	if err := errors.Join(conn.SetDeadline(deadline), json.NewEncoder(conn).Encode(q)); err != nil {
 		return nil, err
 	}
+
 	var a signResponse
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a); err != nil {
 		return nil, err

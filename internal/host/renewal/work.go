@@ -48,6 +48,7 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 	if w.restarts, err = owned.OpenRestarts(env); err != nil {
 		return w, err
 	}
+
 	for _, r := range w.readers {
 		by, err := w.pendingTriggers(r)
 		if err != nil {
@@ -55,6 +56,7 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 		}
 		w.urgent = w.urgent || len(by) > 0
 	}
+
 	w.oldServer = ranTooLong(ctx, env, w.APIServer)
 	err = w.findDue(ctx, env)
 	return w, err
@@ -67,12 +69,14 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	for _, c := range found.([]credential.CertificateFound) {
 		left := c.Until.Sub(env.Kernel.Now())
 		life := c.Until.Sub(c.From)
 		if c.Problem != "" || left >= life/3 {
 			continue
 		}
+
 		for _, r := range w.leaves {
 			l, ok := r.(leaf)
 			if !ok || !slices.Contains(l.Keeps(), c.Path) {
@@ -106,6 +110,7 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 			env.ReportProgress("renewed " + l.ID().String())
 		}
 	}
+
 	for _, r := range w.readers {
 		by, err := w.pendingTriggers(r)
 		if t, ok := r.(resource.Triggered); ok && len(by) > 0 {
@@ -119,6 +124,7 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed
 			failed = errors.Join(failed, fmt.Errorf("restarting %s: %w", r.ID().Name, err))
 		}
 	}
+
 	if w.oldServer {
 		env.ReportProgress("restarting " + w.APIServer.Name)
 		return true, errors.Join(failed, resource.StopStaticPod(ctx, env, w.APIServer))

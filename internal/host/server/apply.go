@@ -19,6 +19,7 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 		return err
 	}
 	defer done()
+
 	st, err := decodeStep(r.Step)
 	if err != nil {
 		return explainError(err)
@@ -28,11 +29,13 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 	begins, end := context.WithCancel(a.begins)
 	defer end()
 	defer context.AfterFunc(s.Context(), end)()
+
 	env.Interrupted = begins.Done()
 	boot, err := resource.BootID(env)
 	if err != nil {
 		return explainError(err)
 	}
+
 	var found []owned.Found
 	// Record adopted resources even if a later one fails, because their original state is known only now.
 	defer func() {
@@ -40,10 +43,12 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 			err = explainError(failed)
 		}
 	}()
+
 	for _, each := range st.resources {
 		if err := a.stopReason(s); err != nil {
 			return err
 		}
+
 		id := each.ID()
 		ended := announce(env, s, id)
 		before, changed, err := a.applyResource(env, each, st.resources, boot)
@@ -54,6 +59,7 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 		if err != nil {
 			return explainError(fmt.Errorf("%s: %w", id, err))
 		}
+
 		if !changed && resource.Remembered(each) {
 			found = append(found, owned.Found{Resource: each, Observed: before})
 		}
@@ -73,6 +79,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if before.Blocked != "" {
 		return before, false, before.Refusal()
 	}
+
 	pending, err := a.owned.Pending(r, boot)
 	if err != nil {
 		return before, false, err
@@ -81,6 +88,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if len(changes) == 0 && len(pending) == 0 {
 		return before, false, nil
 	}
+
 	if resource.Remembered(r) {
 		if err := a.owned.Add(r, before); err != nil {
 			return before, false, fmt.Errorf("recording the previous state: %w", err)
@@ -91,6 +99,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 			return before, false, fmt.Errorf("recording pending restarts: %w", err)
 		}
 	}
+
 	if t, ok := r.(resource.Triggered); ok && len(pending) > 0 {
 		err = t.Fire(a.work, env, pending)
 	} else {
@@ -105,6 +114,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if v, ok := r.(resource.SelfVerifying); ok && v.VerifiesItself() {
 		return before, true, nil
 	}
+
 	now, err := r.Observe(a.work, env)
 	if err != nil {
 		return before, true, fmt.Errorf("verifying the result: %w", err)
@@ -112,6 +122,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if now.Blocked != "" {
 		return before, true, now.Refusal()
 	}
+
 	if left := r.Diff(now); len(left) > 0 {
 		if e, ok := r.(resource.Explained); ok {
 			if why := e.WhyNot(a.work, env); why != "" {
@@ -137,12 +148,14 @@ func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended fun
 			_ = s.SendMsg(m)
 		}
 	}()
+
 	env.Progress = func(message string) {
 		select {
 		case messages <- &protocol.Progress{Resource: id, Phase: protocol.At, Message: message}:
 		default:
 		}
 	}
+
 	env.Warn = func(message string) {
 		messages <- &protocol.Progress{Resource: id, Phase: protocol.Warn, Message: message}
 	}

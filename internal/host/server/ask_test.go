@@ -40,6 +40,7 @@ func TestAsking(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	h := newHost(t)
 	h.write(t, credential.PKIDir+"/ca.crt", string(ca.Certificate))
 	wanted := credential.Certificate{Path: credential.PKIDir + "/apiserver", Request: pki.Request{CA: pki.Kubernetes,
@@ -68,6 +69,7 @@ func TestAsking(t *testing.T) {
 			return []byte("the secret\n"), nil
 		},
 	}
+
 	c := h.session(t)
 	fail = errors.New("the CA is on a machine that is gone")
 	for _, r := range []resource.Resource{wanted, secretFile("the secret\n")} {
@@ -76,10 +78,12 @@ func TestAsking(t *testing.T) {
 			t.Errorf("%s: %v, changed %q", r.ID(), err, changed)
 		}
 	}
+
 	if h.text(credential.EncryptionConfig) != "" || h.text(wanted.Path+".crt") != "" ||
 		h.text(wanted.Path+".key") != "" {
 		t.Error("a file was written although the request failed")
 	}
+
 	fail = nil
 	mustApply(t, c, step(wanted, secretFile("the secret\n")))
 	if h.text(credential.EncryptionConfig) != "the secret\n" || !strings.Contains(h.text(wanted.Path+".crt"),
@@ -120,6 +124,7 @@ func TestDisconnectEndsWaitForSecret(t *testing.T) {
 		if _, _, err := applied(t, c, step(secretFile("x"))); err == nil {
 			t.Error("apply succeeded although the client never answered")
 		}
+
 		<-ended
 		if h.text(credential.EncryptionConfig) != "" || h.locks.isHeld() {
 			t.Errorf("file content %q, lock held %t; want neither", h.text(credential.EncryptionConfig), h.locks.isHeld())
@@ -132,6 +137,7 @@ func TestDisconnectEndsWaitForSecret(t *testing.T) {
 func TestHostDoesNotRecordAPIObjects(t *testing.T) {
 	api := kubetest.New()
 	defer api.Close()
+
 	h := newHost(t)
 	h.write(t, "/etc/kubernetes/admin.conf", string(api.Kubeconfig))
 	const owned = "/var/lib/kubewright/owned.json"
@@ -144,10 +150,12 @@ func TestHostDoesNotRecordAPIObjects(t *testing.T) {
 		}
 		return o
 	}
+
 	c := h.session(t)
 	if changed := mustApply(t, c, step(object("a"), object("b"))); len(changed) != 2 {
 		t.Fatalf("changed %q, want both objects", changed)
 	}
+
 	// An object that is already up to date is not adopted either.
 	if again := mustApply(t, c, step(object("a"), h.file("/etc/a", "a\n"))); len(again) != 1 {
 		t.Errorf("the second apply changed %q", again)
@@ -155,6 +163,7 @@ func TestHostDoesNotRecordAPIObjects(t *testing.T) {
 	if text := h.text(owned); strings.Contains(text, "ConfigMap") || !strings.Contains(text, "/etc/a") {
 		t.Errorf("the host's record is %s, want only the file", text)
 	}
+
 	if o := observe(t, c); len(o.Removals) != 1 {
 		t.Errorf("removals = %v, want only the file", o.Removals)
 	}
@@ -177,6 +186,7 @@ func TestShared(t *testing.T) {
 	h.write(t, credential.PKIDir+"/etcd/ca.key", "key of etcd\n")
 	h.write(t, credential.PKIDir+"/etcd/ca.crt", "certificate of etcd\n")
 	h.write(t, "/etc/kubernetes/admin.conf", "nobody else's business\n")
+
 	c, _ := h.connect(t)
 	if files, err := c.Shared(t.Context()); err == nil || len(files) > 0 || !strings.Contains(err.Error(), "lock") {
 		t.Errorf("without the lock: %d files, %v", len(files), err)
@@ -186,6 +196,7 @@ func TestShared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := map[string]string{credential.ServiceAccountKey: string(private),
 		credential.ServiceAccountPublic: string(public), credential.PKIDir + "/etcd/ca.key": "key of etcd\n"}
 	for path, content := range want {
@@ -193,6 +204,7 @@ func TestShared(t *testing.T) {
 			t.Errorf("%s has the wrong content", path)
 		}
 	}
+
 	if len(files) != len(want) {
 		t.Errorf("got %d files; want %d", len(files), len(want))
 	}

@@ -23,6 +23,7 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 		defer sendMu.Unlock()
 		return s.SendMsg(&m)
 	}
+
 	h, err := etcdmember.BackupHost(func(text string) { _ = send(protocol.BackupReply{Said: text}) })
 	if err != nil {
 		return explainError(err)
@@ -32,16 +33,19 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 		return err
 	}
 	defer done()
+
 	// Cancel when the agent quits, so that an opened backup is cleaned up before the process exits.
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
 	defer context.AfterFunc(a.quit, stop)()
+
 	logAccess := func() {
 		// A broken journal must not prevent a recovery.
 		if err := logBackupAccess(journalSocket, r); err != nil {
 			h.Say("warning: the journal did not record that this backup was opened: " + err.Error())
 		}
 	}
+
 	switch {
 	case r.Take:
 		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: h.Directory}); err != nil {
@@ -55,16 +59,19 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 			return explainError(err)
 		}
 		return send(protocol.BackupReply{Info: &info})
+
 	case r.Recover != nil:
 		logAccess()
 		made, err := h.Recover(ctx, r.Place, r.Name, *r.Recover)
 		return errors.Join(send(protocol.BackupReply{Made: made}), explainError(err))
+
 	case r.Compare != "":
 		d, err := h.Compare(ctx, r.Compare, r.Key)
 		if err != nil {
 			return explainError(err)
 		}
 		return send(protocol.BackupReply{Difference: &d})
+
 	case r.Test:
 		test := func(ctx context.Context) error { return h.Test(ctx, true) }
 		if r.Name != "" {
@@ -76,12 +83,14 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 		}
 		return explainError(err)
 	}
+
 	logAccess()
 	past, err := h.OpenNamed(ctx, r.Place, r.Name)
 	if err != nil {
 		return explainError(err)
 	}
 	defer past.Close()
+
 	opened := &protocol.OpenBackup{Server: past.Server, Credentials: past.Credentials}
 	if err := send(protocol.BackupReply{Past: opened}); err != nil {
 		return err
@@ -100,6 +109,7 @@ func (a *server) BackupFile(r *protocol.BackupFileRequest, s grpc.ServerStream) 
 		return explainError(err)
 	}
 	defer func() { _ = f.Close() }()
+
 	pool := mem.DefaultBufferPool()
 	for {
 		piece := pool.Get(protocol.PieceSize)

@@ -22,6 +22,7 @@ func logBackupAccess(socket string, r *protocol.BackupRequest) error {
 	if r.Recover != nil {
 		message += fmt.Sprintf(" to recover %q", r.Recover.String())
 	}
+
 	c, err := net.Dial("unixgram", socket)
 	if err != nil {
 		return err

@@ -17,11 +17,13 @@ func TestLogBackupAccess(t *testing.T) {
 	if err := logBackupAccess("log", r); err == nil {
 		t.Error("no error without a journal")
 	}
+
 	journal, err := net.ListenPacket("unixgram", "log")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = journal.Close() }()
+
 	if err := logBackupAccess("log", r); err != nil {
 		t.Fatal(err)
 	}

@@ -48,6 +48,7 @@ func (a *server) blob(ctx context.Context, digest string, progress func(string))
 	number := a.number
 	a.needs[number] = n
 	a.mu.Unlock()
+
 	stop := context.AfterFunc(ctx, func() { n.end(ctx.Err()) })
 	lost := context.AfterFunc(a.quit, func() { n.end(context.Cause(a.quit)) })
 	done := func() {
@@ -57,6 +58,7 @@ func (a *server) blob(ctx context.Context, digest string, progress func(string))
 		delete(a.needs, number)
 		a.mu.Unlock()
 	}
+
 	if !a.send(ctx, protocol.SessionDown{Need: digest, Number: number}) {
 		done()
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", digest)
@@ -64,6 +66,7 @@ func (a *server) blob(ctx context.Context, digest string, progress func(string))
 	if !a.awaitAnswer(n, digest, progress) {
 		return resource.Verified(requestedBlob{n.delivery, done}, digest), nil
 	}
+
 	done()
 	content, err := a.cache.Open(digest)
 	if err != nil {
@@ -84,6 +87,7 @@ func (a *server) awaitAnswer(n *need, digest string, progress func(string)) (cac
 			return false
 		case <-tick.C:
 		}
+
 		message := "waiting for another host to receive the bundle"
 		if received, size := a.cache.Progress(digest); size > 0 {
 			message = fmt.Sprintf("receiving %s, %d %%", units.BytesSize(float64(size)), 5*(20*received/size))
@@ -117,6 +121,7 @@ func (a *server) Put(s grpc.ServerStream) error {
 	if d == nil {
 		return status.Error(codes.NotFound, "the blob is no longer needed")
 	}
+
 	for {
 		var c protocol.Chunk
 		err := s.RecvMsg(&c)
@@ -128,6 +133,7 @@ func (a *server) Put(s grpc.ServerStream) error {
 			d.end(fmt.Errorf("the connection was lost during the transfer: %w", err))
 			return err
 		}
+
 		if c.Failed != "" {
 			d.end(errors.New(c.Failed))
 			return s.SendMsg(&protocol.PutReply{})

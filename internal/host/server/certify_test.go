@@ -31,17 +31,20 @@ func TestCertify(t *testing.T) {
 		}
 		return nil
 	})
+
 	c, _ := h.connect(t)
 	u := kubeapi.UserCertificate{API: kubeapi.API{Servers: []string{a.Address}}, Request: []byte("request"),
 		TTL: time.Hour}
 	if got, err := c.Certify(t.Context(), u); err != nil || string(got) != "signed" {
 		t.Fatalf("Certify = %q, %v", got, err)
 	}
+
 	for name, state := range h.State() {
 		if before[name] != state {
 			t.Errorf("%s changed: %s", name, state)
 		}
 	}
+
 	a.Close()
 	u.API.Servers = []string{"127.0.0.1:1"}
 	if _, err := c.Certify(t.Context(), u); err == nil {
@@ -63,6 +66,7 @@ func TestJoin(t *testing.T) {
 		Name: "bootstrap-token-" + id}) == nil {
 		t.Errorf("the API does not know the token: %v", err)
 	}
+
 	for name, state := range h.State() {
 		if before[name] != state {
 			t.Errorf("%s changed: %s", name, state)
@@ -81,6 +85,7 @@ func TestLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var certificates []credential.CertificateFound
 	if why := found.Get(credential.CertificatesReport{}.ID(), &certificates); why != "" || len(certificates) != 1 ||
 		certificates[0].Path != "/etc/kubernetes/pki/x.crt" {
@@ -89,6 +94,7 @@ func TestLook(t *testing.T) {
 	if why := found.Get(nodes.ID(), &[]kubenode.NodeFound{}); !strings.Contains(why, "kubeconfig") {
 		t.Errorf("the nodes report failed with %q, want an error about the kubeconfig", why)
 	}
+
 	for name, state := range h.State() {
 		if before[name] != state {
 			t.Errorf("%s changed: %s", name, state)

@@ -20,10 +20,12 @@ func (a *server) Shared(context.Context, *protocol.SharedRequest) (*protocol.Sha
 		return nil, err
 	}
 	defer done()
+
 	paths := append(credential.SharedFiles(), rotation.RecordPath)
 	for _, name := range pki.CAs() {
 		paths = append(paths, credential.PKIDir+"/"+name+".key")
 	}
+
 	r := &protocol.SharedReply{Files: map[string][]byte{}}
 	for _, path := range paths {
 		content, err := gather.SharedContent(a.options.Env.Files, path)

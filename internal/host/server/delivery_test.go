@@ -37,6 +37,7 @@ func TestDelivery(t *testing.T) {
 				d.end(test.end)
 				d.end(errors.New("another reason"))
 			}()
+
 			var got bytes.Buffer
 			_, err := io.Copy(&got, iotest.OneByteReader(d))
 			if want := test.end; (want != io.EOF && !errors.Is(err, want)) || (want == io.EOF && err != nil) {

@@ -33,6 +33,7 @@ func explainError(err error) error {
 	if diskFull(text) {
 		text += diskFullFix
 	}
+
 	switch {
 	case errors.As(err, &resource.BlockedError{}):
 		return status.Error(codes.FailedPrecondition, text)

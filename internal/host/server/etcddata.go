@@ -21,6 +21,7 @@ func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]b
 		if id != (files.Directory{Path: id.Name}).ID() {
 			continue
 		}
+
 		protected, err := etcdmember.Protected(env, id.Name)
 		if err != nil {
 			return nil, fmt.Errorf("checking %s for etcd data: %w", id.Name, err)

@@ -40,6 +40,7 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 			if c.released {
 				mustApply(t, client, step(etcdmember.Retired{DataDir: dataDir, Dissolved: true}))
 			}
+
 			o := observe(t, client)
 			if len(o.Running) != 1 || !slices.Contains(o.Running, pod.ID()) {
 				t.Errorf("these removals stop something: %v; want the manifest", o.Running)
@@ -49,6 +50,7 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			var err error
 			switch ignore := func(protocol.Progress) {}; c.request {
 			case "remove":

@@ -24,6 +24,7 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 		return nil, err
 	}
 	defer done()
+
 	env := a.env()
 	if err := checkClusterName(env, r.Cluster); err != nil {
 		return nil, explainError(resource.BlockedError{Reason: err.Error()})
@@ -31,10 +32,12 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	defer context.AfterFunc(a.quit, cancel)()
+
 	args := []string{"-c"}
 	if len(r.Command) != 1 {
 		args = append(args, `"$@"`, "sh")
 	}
+
 	stdout := newHashedTail(r.Keep)
 	stderr := newHashedTail(r.Keep)
 	o, err := env.Exec.Run(ctx,

@@ -29,11 +29,13 @@ func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) 
 	if names, err := env.Files.List(protocol.HistoryDir); found(err) {
 		reply.Names = names
 	}
+
 	applied, err := resource.ReadUpTo(env, files.ClusterFilePath, int64(limited.Settings))
 	if info, statErr := env.Files.Stat(files.ClusterFilePath); found(err) && found(statErr) && len(applied) > 0 {
 		reply.Applied = history.FileName(applied)
 		reply.AppliedAt = info.ModTime
 	}
+
 	for _, name := range r.Names {
 		if name == reply.Applied {
 			reply.Files[name] = applied
@@ -54,6 +56,7 @@ func (a *server) WriteHistory(_ context.Context, r *protocol.WriteHistoryRequest
 		return nil, err
 	}
 	defer done()
+
 	disk := a.env().Files
 	file := path.Join(protocol.HistoryDir, r.Name)
 	switch {

@@ -37,6 +37,7 @@ func install(ctx context.Context, program, content, home string) error {
 	if err := os.MkdirAll(home, 0o755); err != nil {
 		return err
 	}
+
 	var fs unix.Statfs_t
 	if err := unix.Statfs(home, &fs); err != nil {
 		return err
@@ -44,16 +45,19 @@ func install(ctx context.Context, program, content, home string) error {
 	if fs.Flags&unix.ST_NOEXEC != 0 {
 		return nil
 	}
+
 	dir, err := os.Open(home)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = dir.Close() }()
+
 	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
 		return nil
 	} else if err != nil {
 		return err
 	}
+
 	name := filepath.Base(program)
 	if filepath.Dir(program) != home {
 		if name, err = keep(ctx, content, dir); err != nil {
@@ -66,10 +70,12 @@ func install(ctx context.Context, program, content, home string) error {
 			}
 		}
 	}
+
 	entries, err := dir.ReadDir(-1)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.Name() != name {
 			if err := os.RemoveAll(filepath.Join(home, e.Name())); err != nil {
@@ -91,6 +97,7 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 		return "", err
 	}
 	defer func() { _ = from.Close() }()
+
 	to, err := os.CreateTemp(dir.Name(), unfinished)
 	if err != nil {
 		return "", err
@@ -101,6 +108,7 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 			_ = os.Remove(to.Name())
 		}
 	}()
+
 	hash := sha256.New()
 	if _, err := io.Copy(io.MultiWriter(to, hash), resource.Interruptible(ctx, from)); err != nil {
 		return "", err

@@ -36,6 +36,7 @@ func TestInstall(t *testing.T) {
 			t.Errorf("%s: the directory contains %v, %v", what, entries, err)
 			return
 		}
+
 		info, err := entries[0].Info()
 		if err != nil || info.Mode() != 0o755 {
 			t.Errorf("%s: %v, %v", what, info, err)

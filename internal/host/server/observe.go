@@ -27,6 +27,7 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 	if err != nil {
 		return nil, explainError(err)
 	}
+
 	wanted := map[resource.ID]bool{}
 	var steps []step
 	for _, spec := range r.Steps {
@@ -39,6 +40,7 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 			wanted[each.ID()] = true
 		}
 	}
+
 	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
 	found := make([]resource.Observation, len(steps))
 	looking, lookingCtx := errgroup.WithContext(ctx)
@@ -50,15 +52,18 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 			return err
 		})
 	}
+
 	if err := looking.Wait(); ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
 		return nil, explainError(err)
 	}
+
 	for _, f := range found {
 		maps.Copy(o.Resources, f.Resources)
 		maps.Copy(o.Unhealthy, f.Unhealthy)
 	}
+
 	if o.Removals, err = a.owned.Unwanted(wanted); err == nil {
 		o.Running, err = a.running(o.Removals)
 	}
@@ -79,17 +84,20 @@ func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
 			o.Resources[id.String()] = resource.Observed{State: resource.Unknown, Reason: err.Error()}
 			continue
 		}
+
 		pending, err := a.owned.Pending(each, boot)
 		if err != nil {
 			return o, err
 		}
 		seen.Pending = pending
+
 		// always reported, because the plan decides whether it is triggered
 		_, triggered := each.(resource.Triggered)
 		if triggered || len(pending) > 0 || seen.Note+seen.Warning+seen.Blocked != "" || len(each.Diff(seen)) > 0 {
 			o.Resources[id.String()] = seen
 		}
 	}
+
 	for id, why := range check(ctx, env, s.ensures) {
 		o.Unhealthy[id] = why.why
 	}
@@ -128,6 +136,7 @@ func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[
 			answers[i] = unhealthy{why, err != nil}
 		})
 	}
+
 	asking.Wait()
 	found := map[string]unhealthy{}
 	for i, p := range probes {
@@ -171,6 +180,7 @@ func (a *server) Look(ctx context.Context, r *protocol.LookRequest) (*protocol.L
 			reply.Found.Add(report.ID(), value, err)
 		})
 	}
+
 	looking.Wait()
 	reply.Found.Fit(protocol.MaxMessage - 1<<20) // leaves room for IDs and errors
 	return &reply, ctx.Err()

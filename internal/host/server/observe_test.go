@@ -24,6 +24,7 @@ func TestReadsAreSharedWithinOneObservation(t *testing.T) {
 	if n := strings.Count(strings.Join(a.Requests(), "\n"), "/configmaps?"); n != 1 {
 		t.Errorf("ConfigMaps were listed %d times, want 1", n)
 	}
+
 	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: kubewright-component-dns, " +
 		`labels: {kubewright.dev/component-record: dns}}, data: {record.json: '{"version": 1}'}}`)
 	o := observe(t, c, step(dns), step(proxy))

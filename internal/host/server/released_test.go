@@ -24,6 +24,7 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 	h.DeclareSysctl("a.b", "0", "")
 	h.DeclareModule("mod", resource.ModuleAvailable)
 	h.SetSwaps(resource.SwapArea{Path: "/swap", Size: 1 << 30, Priority: -2})
+
 	config := h.file("/etc/a/a.conf", "one\n")
 	unit := h.file("/etc/systemd/system/a.service", unitText)
 	return []resource.Resource{
@@ -59,6 +60,7 @@ func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	if err := json.Unmarshal(text, &contents); err != nil {
 		t.Fatal(err)
 	}
+
 	h := newHost(t)
 	resources := asReleased(t, h)
 	before := h.State()
@@ -66,9 +68,11 @@ func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	if err := h.env.Files.RemoveAll(resource.Dir); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range contents {
 		h.write(t, name, content)
 	}
+
 	c := h.session(t)
 	o := observe(t, c, step(resources...))
 	if want := []resource.ID{{Kind: "kubelet-joined", Name: "kubelet"}}; !slices.Equal(o.Removals, want) {
@@ -77,6 +81,7 @@ func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	if changed := mustApply(t, c, step(resources...)); len(changed) > 0 {
 		t.Errorf("%q are applied again", changed)
 	}
+
 	reset(t, c)
 	if d := differences(before, h.State()); len(d) > 0 {
 		t.Errorf("differences after a reset: %q", d)

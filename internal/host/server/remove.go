@@ -20,12 +20,14 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 		return err
 	}
 	defer done()
+
 	ids := r.Resources
 	if r.All {
 		if ids, err = a.owned.Unwanted(nil); err != nil {
 			return explainError(err)
 		}
 	}
+
 	env := a.env()
 	var keep map[resource.ID]bool
 	if !r.EtcdData {
@@ -33,10 +35,12 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 			return explainError(err)
 		}
 	}
+
 	for _, id := range ids {
 		if err := a.stopReason(s); err != nil {
 			return err
 		}
+
 		ended := announce(env, s, id)
 		if keep[id] {
 			env.ReportProgress("left in place: it holds etcd data, and the removal of its member is not confirmed")
@@ -50,12 +54,14 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 		}
 		_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: true})
 	}
+
 	if len(ids) > 0 {
 		// Make systemd forget the unit files that were removed.
 		if err := env.Systemd.DaemonReload(a.work); err != nil {
 			return explainError(err)
 		}
 	}
+
 	if r.All {
 		if err := env.Files.RemoveAll(resource.Dir); err != nil {
 			return explainError(fmt.Errorf("removing %s: %w", resource.Dir, err))
@@ -79,16 +85,19 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err != nil {
 		return err
 	}
+
 	if f, ok := r.(resource.Filler); ok && e.Found {
 		if err := f.Empty(a.work, env, e.Previous); err != nil {
 			return err
 		}
 	}
+
 	// Remaining services that read the resource must be restarted.
 	readers, err := a.owned.Resources()
 	if err != nil {
 		return err
 	}
+
 	boot, err := resource.BootID(env)
 	if err != nil {
 		return err
@@ -96,6 +105,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err := a.owned.Mark(id, readers, boot); err != nil {
 		return err
 	}
+
 	var left []string // directories that are not empty
 	if !e.Found {
 		if u, ok := r.(resource.Undoer); ok {
@@ -103,6 +113,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 				return err
 			}
 		}
+
 		for _, dir := range e.Directories {
 			empty, err := removeEmpty(env.Files, dir)
 			if err != nil {
@@ -113,6 +124,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 			}
 		}
 	}
+
 	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(e.Previous) {
 		if err := t.Refire(a.work, env); err != nil {
 			return err
@@ -150,6 +162,7 @@ func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
 		if e == nil || e.Found {
 			continue
 		}
+
 		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
 		pods := kinds.TraitsOf(id).UndoOrder == resource.UndoFirst
 		_, unit := r.(resource.Triggered)

@@ -52,13 +52,16 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	}
 	a.quit, a.quitting = context.WithCancelCause(ctx)
 	defer a.quitting(nil)
+
 	a.begins, a.finish = context.WithCancel(a.quit)
 	defer a.finish()
 	work, cut := context.WithCancel(ctx)
 	defer cut()
+
 	a.work = work
 	api := &kube.Pool{}
 	defer api.Close()
+
 	decompressors := &resource.Decompressors{}
 	a.env = func() *resource.Env {
 		env := a.options.Env
@@ -67,6 +70,7 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		if skipped := a.skipped.Load(); skipped != nil {
 			env.Skipped = *skipped
 		}
+
 		env.Interrupted = a.begins.Done()
 		env.Kept = a.owned.Kept
 		env.Ownership = a.owned
@@ -81,6 +85,7 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		}
 		return &env
 	}
+
 	c := protocol.NewConn(stream, func() { a.quitting(errors.New("the connection was closed")) })
 	l := listen(c)
 	s := grpc.NewServer(grpc.ForceServerCodecV2(protocol.Codec{}), grpc.MaxRecvMsgSize(protocol.MaxMessage),
@@ -92,12 +97,14 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	all.Go(a.listenForBeats)
 	<-a.quit.Done()
 	a.refuse()
+
 	// Calls that are only waiting now return by themselves. Calls that are changing a resource may finish it.
 	finished := make(chan struct{})
 	all.Go(func() {
 		defer close(finished)
 		a.busy.Wait()
 	})
+
 	timer := time.NewTimer(protocol.Grace)
 	defer timer.Stop()
 	select {
@@ -107,11 +114,13 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	case <-ctx.Done():
 		cut()
 	}
+
 	<-finished
 	s.Stop()
 	_ = l.Close()
 	_ = c.Close()
 	all.Wait()
+
 	if a.reset {
 		// Remove the lock file last and while holding the lock, so that a waiting run notices its removal (see
 		// lock.File).

@@ -144,10 +144,12 @@ func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.
 	for _, w := range wrap {
 		here = w(here)
 	}
+
 	var locker lock.Locker = &h.locks
 	if h.locker != nil {
 		locker = h.locker
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -162,6 +164,7 @@ func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.
 			t.Errorf("Serve = %v", err)
 		}
 	}()
+
 	var blobs agent.Blobs = h.blobs
 	if h.broken != nil {
 		blobs = h.broken
@@ -285,6 +288,7 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 		})
 		return systemd.Answers{Name: name, Command: []string{name}}
 	}
+
 	first := step(h.file("/a", "a"))
 	second := step(h.file("/b", "b"))
 	first.Ensures = []resource.Probe{ask("one"), ask("two")}
@@ -300,6 +304,7 @@ func TestThereAndBack(t *testing.T) {
 	h.write(t, "/etc/found", "as it was\n")
 	h.DeclareSysctl("a.b", "0", "")
 	before := h.State()
+
 	// Each file must be recorded before it is written.
 	h.Before = func(op string) error {
 		if what, path, _ := strings.Cut(op, " "); what == "write" && !strings.HasPrefix(path, resource.Dir) {
@@ -309,6 +314,7 @@ func TestThereAndBack(t *testing.T) {
 		}
 		return nil
 	}
+
 	s := h.service("one\n")
 	s.Resources = append([]resource.Resource{h.file("/etc/found", "as it shall be\n"),
 		kernel.Sysctl{Name: "a.b", Value: "1"}}, s.Resources...)
@@ -319,6 +325,7 @@ func TestThereAndBack(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(o.Resources)); len(got) != len(all) || len(o.Removals) > 0 {
 		t.Errorf("before apply: %q differ, removals = %v", got, o.Removals)
 	}
+
 	begun, changed, err := applied(t, c, s)
 	if err != nil || !slices.Equal(begun, all) || !slices.Equal(changed, all) {
 		t.Errorf("started %q, changed %q, %v", begun, changed, err)
@@ -329,11 +336,13 @@ func TestThereAndBack(t *testing.T) {
 		h.Restarts("a.service") > 0 {
 		t.Errorf("second apply: started %q, changed %q, %v: %q", begun, changed, err, differences(after, h.State()))
 	}
+
 	o = observe(t, c, s)
 	// A unit is always reported, because the plan decides whether it is triggered.
 	if len(o.Resources) != 1 || len(o.Resources["unit a.service"].Pending) > 0 {
 		t.Errorf("everything is up to date, but the observation is %+v", o)
 	}
+
 	slices.Reverse(all)
 	if got := reset(t, c); !slices.Equal(got, all) {
 		t.Errorf("undone in the order %q", got)
@@ -351,6 +360,7 @@ func TestResetRestoresOriginalContent(t *testing.T) {
 	for _, content := range []string{"one\n", "two\n", "three\n"} {
 		mustApply(t, h.session(t), step(h.file("/etc/a", content)))
 	}
+
 	h.write(t, "/etc/a", "by hand\n") // a later manual edit does not count as the original
 	c := h.session(t)
 	mustApply(t, c, step(h.file("/etc/a", "three\n")))
@@ -368,6 +378,7 @@ func TestOrphanedFilesAreRemovedOrRestored(t *testing.T) {
 	keep := h.file("/etc/keep", "k\n")
 	c := h.session(t)
 	mustApply(t, c, step(a, b, keep))
+
 	removals := observe(t, c, step(keep)).Removals
 	if fmt.Sprint(removals) != "[file /etc/b file /etc/a]" {
 		t.Fatalf("removals = %v", removals)
@@ -375,6 +386,7 @@ func TestOrphanedFilesAreRemovedOrRestored(t *testing.T) {
 	if err := c.Remove(t.Context(), removals, func(protocol.Progress) {}); err != nil {
 		t.Fatal(err)
 	}
+
 	if h.text("/etc/a") != "" || h.text("/etc/b") != "as it was\n" || h.text("/etc/keep") != "k\n" {
 		t.Errorf("the files contain %q, %q and %q", h.text("/etc/a"), h.text("/etc/b"), h.text("/etc/keep"))
 	}
@@ -397,11 +409,13 @@ func TestWhatReadsAFileThatGoesIsRestarted(t *testing.T) {
 	if err := c.Remove(t.Context(), observe(t, c, without).Removals, func(protocol.Progress) {}); err != nil {
 		t.Fatal(err)
 	}
+
 	restarts := h.Restarts("a.service")
 	if got := observe(t, c, without).Resources[reads.ID().String()].Pending; fmt.Sprint(
 		got) != "[file /etc/a.d/more.conf]" {
 		t.Errorf("pending restart triggers = %v", got)
 	}
+
 	mustApply(t, c, without)
 	if got := h.Restarts("a.service"); got != restarts+1 {
 		t.Errorf("the unit was restarted %d times, want once", got-restarts)
@@ -427,6 +441,7 @@ func TestDirectoriesGoWithTheLast(t *testing.T) {
 	if err := c.Remove(t.Context(), observe(t, c).Removals, func(protocol.Progress) {}); err != nil {
 		t.Fatal(err)
 	}
+
 	for name := range h.State() {
 		if strings.Contains(name, "/opt/own") {
 			t.Errorf("%s was left behind", name)
@@ -455,6 +470,7 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 	h.SetProgram("rm-pods", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{}, h.env.Files.RemoveAll("/run/tasks/a")
 	})
+
 	cut := errors.New("interrupted")
 	h.Before = func(op string) error {
 		if op == "remove /etc/r" {
@@ -462,6 +478,7 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 		}
 		return nil
 	}
+
 	var order []string
 	began := func(p protocol.Progress) {
 		if p.Phase == protocol.Begin {
@@ -471,11 +488,13 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 	if err := c.Reset(t.Context(), began); err == nil || !strings.Contains(err.Error(), cut.Error()) {
 		t.Fatal(err)
 	}
+
 	want := []string{"pods kubelet", "pod-network kubelet", "unit k.service", "file /etc/systemd/system/k.service",
 		"directory /var/lib/k", "file /etc/r"}
 	if !slices.Equal(order, want) {
 		t.Errorf("removal order = %q, want %q", order, want)
 	}
+
 	// After an interrupted reset, the Pods are still on record, in case they run again.
 	h.Before = nil
 	order = nil
@@ -483,6 +502,7 @@ func TestPodsAreRemovedBeforeTheirServices(t *testing.T) {
 	if err := c.Reset(t.Context(), began); err != nil {
 		t.Fatal(err)
 	}
+
 	want = []string{"pods kubelet", "pod-network kubelet", "file /etc/r"}
 	if !slices.Equal(order, want) {
 		t.Errorf("removal order = %q, want %q", order, want)
@@ -504,6 +524,7 @@ func TestLostList(t *testing.T) {
 	if err := h.env.Files.RemoveAll(resource.Dir); err != nil {
 		t.Fatal(err)
 	}
+
 	c := h.session(t)
 	if o := observe(t, c, step(a)); len(o.Removals)+len(o.Resources) > 0 {
 		t.Errorf("with the list lost: %+v", o)
@@ -514,6 +535,7 @@ func TestLostList(t *testing.T) {
 	if !strings.Contains(h.text(resource.Dir+"/owned.json"), `"found":true`) {
 		t.Errorf("the up-to-date file was not adopted: %s", h.text(resource.Dir+"/owned.json"))
 	}
+
 	reset(t, c)
 	if h.text("/etc/a") != "a\n" || h.text("/etc/b") != "b\n" {
 		t.Errorf("a reset with the list lost leaves %q and %q", h.text("/etc/a"), h.text("/etc/b"))
@@ -550,6 +572,7 @@ func TestRestartIsNotForgotten(t *testing.T) {
 		h.Before = nil
 		return h
 	}
+
 	t.Run("the next apply restarts", func(t *testing.T) {
 		h := cut(t)
 		c := h.session(t)
@@ -557,6 +580,7 @@ func TestRestartIsNotForgotten(t *testing.T) {
 			got) != "[file /etc/a/a.conf]" {
 			t.Errorf("pending = %v", got)
 		}
+
 		if changed := mustApply(t, c, h.service("two\n")); !slices.Equal(changed, []string{"unit a.service"}) ||
 			h.Restarts("a.service") != 1 {
 			t.Errorf("changed %q, restarts %d", changed, h.Restarts("a.service"))
@@ -568,6 +592,7 @@ func TestRestartIsNotForgotten(t *testing.T) {
 			t.Errorf("second apply: changed %q, restarts %d", changed, h.Restarts("a.service"))
 		}
 	})
+
 	t.Run("a reboot counts as the restart", func(t *testing.T) {
 		h := cut(t)
 		h.Reboot()
@@ -594,6 +619,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},
 		Containers: []*cri.Container{{Id: "c1", PodSandboxId: "p1", State: cri.ContainerState_CONTAINER_RUNNING}},
 	})
+
 	h.Before = func(op string) error {
 		id, stops := strings.CutPrefix(op, "stop container ")
 		switch {
@@ -604,12 +630,14 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 		}
 		return nil
 	}
+
 	steps := func(conf string) plan.Step {
 		f := h.file("/etc/kubernetes/x.conf", conf)
 		m := h.file("/etc/kubernetes/manifests/x.yaml", "the manifest\n")
 		return step(f, staticpod.Restart{Name: "x", Manifest: m.Path,
 			RestartOn: []resource.ID{f.ID()}}, m)
 	}
+
 	c := h.session(t)
 	if changed := mustApply(t, c, steps("one\n")); len(changed) == 0 || len(stopped) > 0 {
 		t.Errorf("first apply: changed %q, stopped %q", changed, stopped)
@@ -620,6 +648,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	if _, _, err := applied(t, c, steps("two\n")); err == nil {
 		t.Error("the failed restart was not reported")
 	}
+
 	fail = false
 	if o := observe(t, c, steps("two\n")); len(o.Resources["pod-restart x"].Pending) != 1 {
 		t.Errorf("the pending restart was forgotten: %+v", o.Resources)
@@ -630,6 +659,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	if again := mustApply(t, c, steps("two\n")); len(again) > 0 || len(stopped) != 1 {
 		t.Errorf("second apply: changed %q, stopped %q", again, stopped)
 	}
+
 	reset(t, c)
 	if len(stopped) != 1 {
 		t.Errorf("after a reset, stopped %q", stopped)
@@ -648,6 +678,7 @@ func TestNothingIsWrittenWithoutTheLock(t *testing.T) {
 			t.Errorf("%s without the lock: %v, %q", what, err, differences(before, h.State()))
 		}
 	}
+
 	check("apply", c.Apply(t.Context(), step(h.file("/etc/a", "a\n")), none))
 	check("remove", c.Remove(t.Context(), []resource.ID{{Kind: "file", Name: "/etc/a"}}, none))
 	check("reset", c.Reset(t.Context(), none))
@@ -689,6 +720,7 @@ func TestLateAnswer(t *testing.T) {
 	if _, err := c.Lock(ctx, protocol.Holder{Run: "mine"}); !errors.Is(err, context.Canceled) {
 		t.Fatalf("first Lock = %v, want context.Canceled", err)
 	}
+
 	close(slow.gate)
 	if busy, err := c.Lock(t.Context(), protocol.Holder{Run: "mine"}); busy != nil || err != nil {
 		t.Errorf("second Lock = %v, %v", busy, err)
@@ -730,6 +762,7 @@ func TestBlobs(t *testing.T) {
 			t.Errorf("%d bytes were written", len(got))
 		}
 	}
+
 	large := h.file("/etc/a", strings.Repeat("0123456789", 300_000))
 	mustApply(t, c, step(large))
 	if h.text("/etc/a") != string(large.Content) {
@@ -794,6 +827,7 @@ func TestCutInTheMiddleOfABlob(t *testing.T) {
 	if _, lost := errors.AsType[*agent.LostError](err); !lost {
 		t.Errorf("Apply = %v, want a LostError", err)
 	}
+
 	<-ended
 	if got := h.text("/etc/a"); got != "" {
 		t.Errorf("%d bytes were written", len(got))
@@ -814,6 +848,7 @@ func TestSilence(t *testing.T) {
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		mustLock(t, c, "run 1")
 		time.Sleep(time.Hour) // heartbeats keep an idle session alive
+
 		h.Before = func(op string) error {
 			if op == "sysctl a.a" {
 				l.lost.Store(true)
@@ -824,6 +859,7 @@ func TestSilence(t *testing.T) {
 			}
 			return nil
 		}
+
 		start := time.Now()
 		failed := make(chan error)
 		go func() {
@@ -831,6 +867,7 @@ func TestSilence(t *testing.T) {
 				kernel.Sysctl{Name: "a.b", Value: "1"}))
 			failed <- err
 		}()
+
 		<-ended
 		if took := time.Since(start); took != protocol.BeatTimeout+time.Minute {
 			t.Errorf("the agent exited after %v", took)
@@ -879,6 +916,7 @@ func TestSilenceWhileItWaits(t *testing.T) {
 				}
 			})
 		}()
+
 		<-ended
 		if took := time.Since(start); took != protocol.BeatTimeout || h.locks.isHeld() {
 			t.Errorf("the agent exited after %v; the lock is held: %t", took, h.locks.isHeld())
@@ -904,6 +942,7 @@ func TestFinish(t *testing.T) {
 		}
 		return nil
 	}
+
 	begun, changed, err := applied(t, c, step(kernel.Sysctl{Name: "a.a", Value: "1"},
 		kernel.Sysctl{Name: "a.b", Value: "1"}))
 	if !errors.Is(err, context.Canceled) || len(begun) != 1 || len(changed) != 1 {
@@ -924,6 +963,7 @@ func TestFinishWhatWaits(t *testing.T) {
 	a.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {nodeName: m4, " +
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
+
 	c := h.session(t)
 	d := drain.Drain{API: kubeapi.API{Servers: []string{a.Address}}, Node: "m4"}
 	waits := false
@@ -951,6 +991,7 @@ func TestErrorTypesReachTheClient(t *testing.T) {
 		}
 		return nil
 	}
+
 	_, _, err := applied(t, c, step(kernel.Sysctl{Name: "a.b", Value: "1"}))
 	if _, ok := errors.AsType[resource.BlockedError](err); !ok ||
 		!strings.Contains(err.Error(), "sysctl a.b: the value is 0 and cannot be set to 1: mounted read-only") {
@@ -989,6 +1030,7 @@ func TestFullDisk(t *testing.T) {
 				}
 				return nil
 			}
+
 			_, _, err := applied(t, session, step(h.file("/etc/a", "a\n")))
 			if err == nil || !strings.Contains(err.Error(), c.err.Error()) ||
 				strings.Contains(err.Error(), fix) != c.says {
@@ -1009,12 +1051,14 @@ func TestWhatCannotBeFoundOutIsUnknown(t *testing.T) {
 		o.Resources["file /etc/a"].State != resource.Absent {
 		t.Errorf("%+v: %+v", got, o)
 	}
+
 	unknown := 0
 	for _, seen := range o.Resources {
 		if seen.State == resource.Unknown && seen.Reason != "" {
 			unknown++
 		}
 	}
+
 	if unknown != 1 {
 		t.Errorf("%+v", o.Resources)
 	}
@@ -1057,12 +1101,14 @@ func TestFileLock(t *testing.T) {
 	if err != nil || busy == nil || busy.Run != "run 1 with a long name" || busy.Who != "anna" {
 		t.Errorf("second TryLock = %v, %v", busy, err)
 	}
+
 	release()
 	release, busy, err = l.TryLock(protocol.Holder{Run: "run 2"})
 	if err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
 	defer func() { release() }()
+
 	// A reset removes the file while the lock is held. The next holder must then lock a file that others can see.
 	if err := os.Remove(l.Path); err != nil {
 		t.Fatal(err)
@@ -1072,6 +1118,7 @@ func TestFileLock(t *testing.T) {
 	if err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
+
 	old()
 	_, busy, err = l.TryLock(protocol.Holder{})
 	if err != nil || busy == nil || busy.Run != "run 2" || busy.Who != "" {
@@ -1092,6 +1139,7 @@ func TestModeAndRestart(t *testing.T) {
 				s.Resources[i] = f
 			}
 		}
+
 		steps := []plan.Step{s}
 		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{s.Host},
 			Found: map[string]plan.Difference{s.Host: new(plan.Comparison).Compare(steps, observe(t, c, s))}})

@@ -49,6 +49,7 @@ func (a *server) Session(s grpc.ServerStream) error {
 		a.mu.Unlock()
 		return status.Error(codes.AlreadyExists, "a session is already open")
 	}
+
 	a.down = down
 	a.mu.Unlock()
 	ctx, cancel := context.WithCancel(s.Context())
@@ -67,12 +68,14 @@ func (a *server) Session(s grpc.ServerStream) error {
 	})
 	defer speaking.Wait()
 	defer cancel()
+
 	for {
 		var m protocol.SessionUp
 		if err := s.RecvMsg(&m); err != nil {
 			a.quitting(errors.New("the session ended"))
 			return nil
 		}
+
 		select {
 		case a.beat <- struct{}{}:
 		default:
@@ -111,6 +114,7 @@ func (a *server) lock(h protocol.Holder) protocol.SessionDown {
 	if a.release != nil {
 		return protocol.SessionDown{}
 	}
+
 	release, busy, err := a.options.Lock.TryLock(h)
 	switch {
 	case err != nil:
@@ -130,6 +134,7 @@ func (a *server) send(ctx context.Context, m protocol.SessionDown) bool {
 	if down == nil {
 		return false
 	}
+
 	select {
 	case down <- m:
 		return true
@@ -153,6 +158,7 @@ func (a *server) requestKey(ctx context.Context, q protocol.KeyRequest) ([]byte,
 		defer a.mu.Unlock()
 		delete(a.asked, q.Number)
 	}()
+
 	what := "a certificate"
 	if q.Secret != "" {
 		what = "the secret " + q.Secret
@@ -160,6 +166,7 @@ func (a *server) requestKey(ctx context.Context, q protocol.KeyRequest) ([]byte,
 	if !a.send(ctx, protocol.SessionDown{Ask: &q}) {
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", what)
 	}
+
 	select {
 	case g := <-answer:
 		if g.Failed != "" {

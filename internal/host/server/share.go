@@ -22,11 +22,13 @@ func (a *server) Listen(ctx context.Context, r *protocol.ListenRequest) (*protoc
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", r.Address.String())
 	if err != nil {
 		done()
 		return nil, explainError(err)
 	}
+
 	go func() { // Serve waits for this goroutine through done
 		defer done()
 		_ = peer.Serve(a.quit, l, r.Key, a.cache.Open) // after a failure, other hosts use another source

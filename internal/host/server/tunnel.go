@@ -24,12 +24,14 @@ func (a *server) Tunnel(s grpc.ServerStream) error {
 	if !isLocal(at[0], own) {
 		return status.Errorf(codes.InvalidArgument, "%s is not an address of this host", at[0])
 	}
+
 	var d net.Dialer
 	c, err := d.DialContext(s.Context(), "tcp", at[0])
 	if err != nil {
 		return explainError(err)
 	}
 	defer context.AfterFunc(s.Context(), func() { _ = c.Close() })()
+
 	// A gRPC server cannot close only its own direction, so a last chunk tells the client that the target has closed.
 	protocol.Carry(s, c, func() error { return s.SendMsg(&protocol.Chunk{Failed: "the connection was closed"}) })
 	return nil

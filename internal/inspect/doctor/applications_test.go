@@ -19,12 +19,14 @@ func TestBlockedApplicationsOnlyWarn(t *testing.T) {
 	if !d.Healthy || !d.Checks.Ready || len(d.Causes)+len(d.Observations)+len(d.Unknown) > 0 {
 		t.Errorf("got %+v", d)
 	}
+
 	var outcomes []Outcome
 	for _, c := range d.Checks.Checks {
 		if c.Name == checkPossible {
 			outcomes = append(outcomes, c.Outcome)
 		}
 	}
+
 	if !slices.Equal(outcomes, []Outcome{Warn, Warn, Warn}) {
 		t.Errorf("got the outcomes %v, want three warnings", outcomes)
 	}

@@ -19,11 +19,13 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		Unexplained: append([]plan.Finding{}, s.Findings...), Status: s, Checks: v.checks(), Drift: v.drift(),
 		Plan: v.plan, Unknown: []Check{}, Kernel: map[string][]kernel.Complaint{},
 	}
+
 	var measured []plan.Finding
 	for _, h := range v.cluster.Hosts {
 		if _, answered := v.hosts[h.Name]; !answered {
 			continue
 		}
+
 		var complaints []kernel.Complaint
 		if why := v.found[h.Name].Get(kernelLog.ID(), &complaints); why != "" {
 			d.addUnknown(h.Name, "kernel log", why)
@@ -36,10 +38,12 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 		}
 		measured = append(append(measured, v.slowSyncs(h)...), v.dropRules(h)...)
 	}
+
 	measured = append(measured, d.measuredFaults()...)
 	for _, r := range v.rules(measured, s.Findings) {
 		d.apply(r, measured)
 	}
+
 	for _, c := range d.Checks.Checks {
 		if c.Outcome == NotChecked || (c.Name == checkPlan && c.Outcome == Fail) {
 			d.Unknown = append(d.Unknown, c)
@@ -67,6 +71,7 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	if len(evidence) == 0 {
 		return
 	}
+
 	linked, explained, reported := r.match(evidence, d.Unexplained)
 	cause := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Explains: explained}
 	observation := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
@@ -80,6 +85,7 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 			observation.addEvidence(e, withRemedy)
 		}
 	}
+
 	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return reported[f] })
 	if len(cause.Evidence) > 0 {
 		d.Causes = append(d.Causes, cause)
@@ -101,11 +107,13 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 		all = append(all, i)
 		byHost[e.Host] = append(byHost[e.Host], i)
 	}
+
 	for _, f := range findings {
 		candidates := all
 		if f.Host != "" && !isPodTraffic(f) {
 			candidates = slices.Concat(byHost[f.Host], byHost[""])
 		}
+
 		repeats := false
 		explains := false
 		for _, i := range candidates {
@@ -122,6 +130,7 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 				explains = true
 			}
 		}
+
 		if explains && !repeats {
 			explained = append(explained, f)
 		}

@@ -66,6 +66,7 @@ func TestDiagnosis(t *testing.T) {
 				Changes: []resource.Change{{What: "active", Old: "/swap", New: "off"}}})
 			m.change("w1", "host", plan.ResourceChange{Resource: resource.ID{Kind: "file", Name: "/etc/gone"},
 				Action: plan.Create, Changes: []resource.Change{{What: "present", Lines: []string{"+x"}}}})
+
 			m.rooms["cp2"] = []measure.Room{{Dir: "/", Size: 20 << 30}}
 			m.syncs["cp1"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
 			m.paths["w1"][0].Carries = 1400

@@ -145,10 +145,12 @@ func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPl
 			reports[h.Name] = append(extra(h), v.measurements(h)...)
 		}
 	}
+
 	v.found, v.lost = s.Fleet().CollectReports(ctx, reports, surveyTime)
 	if err := ctx.Err(); err != nil || noPlan != "" {
 		return v, err
 	}
+
 	// Compute the plan after the measurements, because both use the disk.
 	p, err := s.Plan(ctx, apply)
 	if ctx.Err() != nil {
@@ -185,6 +187,7 @@ func (v *surveyResult) syncs(h v1alpha1.Host) []kernel.SyncReport {
 			limit = runningSyncTime
 		}
 	}
+
 	var list []kernel.SyncReport
 	for _, e := range v.cluster.EtcdClusters() {
 		if e.HasHost(h.Name) {
@@ -224,6 +227,7 @@ func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
 	for _, a := range addressesOf(h) {
 		families[a.Is4()] = true
 	}
+
 	var to []netip.Addr
 	seen := map[string]bool{h.Name: true}
 	add := func(o *v1alpha1.Host) {
@@ -237,11 +241,13 @@ func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
 			}
 		}
 	}
+
 	for i := range all {
 		if slices.Contains(all[i].Roles, v1alpha1.ControlPlane) && len(seen) <= maxPaths {
 			add(&all[i])
 		}
 	}
+
 	for i := 1; i < len(all) && len(seen) <= maxPaths; i++ {
 		add(&all[(at+i)%len(all)])
 	}

@@ -48,6 +48,7 @@ func newMeasured(t *testing.T) *measured {
 		paths: map[string][]measure.Path{}, conflicts: map[string][]measure.Conflict{},
 		kernel: map[string][]kernel.Complaint{}, failed: map[string]resource.ID{},
 	}
+
 	for _, h := range m.cluster.Hosts {
 		f := m.hosts[h.Name]
 		f.OS = facts.OS{Name: "Debian GNU/Linux 12 (bookworm)"}
@@ -58,6 +59,7 @@ func newMeasured(t *testing.T) *measured {
 		f.CPUs = 4
 		f.Memory = 16e9
 		f.NameServers = []string{"10.0.0.53"}
+
 		f.ClockOffset = 3 * time.Millisecond
 		f.ClockError = 2 * time.Millisecond
 		m.hosts[h.Name] = f
@@ -68,6 +70,7 @@ func newMeasured(t *testing.T) *measured {
 			{Network: "tcp", Address: netip.IPv4Unspecified(), Port: 22, Process: "sshd", PID: 7},
 			{Network: "tcp", Port: 10250, Process: "kubelet", PID: 8}, {Network: "udp", Port: 8472},
 		}
+
 		m.servers[h.Name] = []measure.NameServer{{Address: "10.0.0.53", Took: 4 * time.Millisecond}}
 		for _, to := range m.pathTargets(h) {
 			m.paths[h.Name] = append(m.paths[h.Name], measure.Path{To: to, Answers: true, Took: 300 * time.Microsecond,
@@ -92,6 +95,7 @@ func (m *measured) survey() *surveyResult {
 			}
 			f.Add(id, v, nil)
 		}
+
 		for _, r := range m.surveyResult.syncs(h) {
 			s := m.syncs[name]
 			if later, there := m.syncs[name+r.Dir]; there {
@@ -102,6 +106,7 @@ func (m *measured) survey() *surveyResult {
 			}
 			add(r.ID(), s)
 		}
+
 		add(kernel.RoomReport{}.ID(), m.rooms[name])
 		add(kernel.ListenersReport{}.ID(), m.listeners[name])
 		add(kernel.NameServersReport{}.ID(), m.servers[name])
@@ -164,6 +169,7 @@ func TestChecks(t *testing.T) {
 			m.listeners["cp1"] = []measure.Listener{{Network: "tcp", Port: 6443, Process: "nginx", PID: 99},
 				{Network: "udp", Port: 8472, Process: "odd", PID: 100}}
 			m.paths["w1"][0].Carries, m.paths["w1"][1].Carries = 1400, 0
+
 			m.paths["w2"][0] = measure.Path{To: m.paths["w2"][0].To,
 				Why: "opening a socket for ICMP: operation not permitted"}
 			m.conflicts["w2"] = []measure.Conflict{{Address: netip.MustParseAddr("10.0.0.22"),
@@ -244,6 +250,7 @@ func TestSyncOf(t *testing.T) {
 	for name := range m.hosts {
 		m.hosts[name] = facts.Host{}
 	}
+
 	if got := m.surveyResult.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Limit != syncTime {
 		t.Errorf("before there is a cluster: %+v", got)
 	}
@@ -294,6 +301,7 @@ func TestSizes(t *testing.T) {
 					got = append(got, k.Message)
 				}
 			}
+
 			if !slices.Equal(got, c.warns) {
 				t.Errorf("got %q; want %q", got, c.warns)
 			}
@@ -338,12 +346,14 @@ func TestClocks(t *testing.T) {
 				}
 				m.hosts[name] = f
 			}
+
 			m.plan.Problems = timesync.Problems(timesync.Input{Context: component.Context{Cluster: m.cluster,
 				Hosts: m.hosts}})
 			if c.noPlan != "" {
 				m.plan = nil
 				m.noPlan = c.noPlan
 			}
+
 			d := m.survey().diagnosis(recordedStatus(t, "well"))
 			got := Pass
 			for _, k := range d.Checks.Checks {
@@ -351,6 +361,7 @@ func TestClocks(t *testing.T) {
 					got = k.Outcome
 				}
 			}
+
 			if got != c.want {
 				t.Errorf("check reports %s; want %s", got, c.want)
 			}
@@ -375,6 +386,7 @@ func TestDisksOfEvents(t *testing.T) {
 			got = append(got, h.Name+": "+string(c.Outcome)+", "+c.Value)
 		}
 	}
+
 	fine := string(Pass) + ", 99 % of syncs in /var/lib/etcd take 2.5 ms or less"
 	want := []string{"cp1: " + fine, "cp1: " + string(Warn) + ", 99 % of syncs in /data take 23 ms or less",
 		"cp2: " + fine, "cp3: " + fine}
@@ -419,6 +431,7 @@ func TestOthers(t *testing.T) {
 		got[3].String() != "10.0.0.22" {
 		t.Errorf("w1 sends to %v", got)
 	}
+
 	for _, h := range m.cluster.Hosts[3:] {
 		for range 20 {
 			h.Name += "x"
@@ -426,6 +439,7 @@ func TestOthers(t *testing.T) {
 			m.hosts[h.Name] = facts.Host{}
 		}
 	}
+
 	if got := m.pathTargets(m.cluster.Hosts[3]); len(got) != maxPaths {
 		t.Errorf("in a large cluster, w1 sends to %d hosts", len(got))
 	}

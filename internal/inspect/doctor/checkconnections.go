@@ -32,12 +32,14 @@ func (v *surveyResult) connectionChecks() []Check {
 			skipped = append(skipped, h.Name)
 		}
 	}
+
 	if len(v.connections) == 0 && (len(skipped) == 0 || len(v.hosts) < 2) {
 		return nil
 	}
 	if len(skipped) > 0 {
 		value += "; not tested behind firewalld or ufw: " + words.Join(skipped, 3)
 	}
+
 	c := pass(value, 0)
 	if len(v.connections) == 0 {
 		c = warn(condition.NotChecked, "", 0, "the ports between the hosts cannot be tested behind firewalld or ufw",

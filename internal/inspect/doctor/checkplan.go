@@ -26,6 +26,7 @@ func (v *surveyResult) planChecks() []Check {
 		c[0].Name = checkPlan
 		return append(problemChecks(problems), c...)
 	}
+
 	list := problemChecks(v.plan.Problems)
 	applicable := !v.plan.Blocked()
 	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, general condition.Reason, what string) {
@@ -38,6 +39,7 @@ func (v *surveyResult) planChecks() []Check {
 				if o == Fail && (drift == condition.KernelDrifted || drift == condition.BridgeBypassed) {
 					reason = condition.NotSupported
 				}
+
 				applicable = false
 				if s.Application != "" { // the cluster itself is not affected
 					outcome = Warn
@@ -50,6 +52,7 @@ func (v *surveyResult) planChecks() []Check {
 			}
 		}
 	}
+
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, condition.Blocked, "cannot be applied")
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, condition.NotChecked,
 		"is in an unknown state")
@@ -72,6 +75,7 @@ func problemChecks(problems []plan.Finding) []Check {
 		if p.Severity == plan.SeverityError {
 			c.Outcome = Fail
 		}
+
 		switch p.Reason {
 		case condition.ClockSkew, condition.NoTimeSync:
 			c.Name = checkClock
@@ -84,6 +88,7 @@ func problemChecks(problems []plan.Finding) []Check {
 		case condition.KernelOverridden:
 			c.Name = checkOverride
 		}
+
 		if p.Application != "" { // the cluster itself is not affected
 			c.Name = checkPossible
 			c.Outcome = Warn

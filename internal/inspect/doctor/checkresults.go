@@ -62,6 +62,7 @@ func (v *surveyResult) checks() Checks {
 			}
 		}
 	}
+
 	add(v.reachability()...)
 	each(checkSystem, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{system(f)} })
 	each(checkProcessor, v.processors)
@@ -75,6 +76,7 @@ func (v *surveyResult) checks() Checks {
 	each(checkPath, v.paths)
 	each(checkPorts, v.ports)
 	add(v.planChecks()...)
+
 	if own := v.connectionChecks(); own != nil { // it covers the plan's test of new hosts
 		all.Checks = slices.DeleteFunc(all.Checks, func(c Check) bool { return c.Reason == condition.PortUnreachable })
 		add(own...)
@@ -128,6 +130,7 @@ func (v *surveyResult) recommendedSize(h v1alpha1.Host) (m sizing.EtcdHost, know
 	if err != nil {
 		return m, false
 	}
+
 	plane := slices.Contains(h.Roles, v1alpha1.ControlPlane)
 	member := v.cluster.HasAnyMember(h)
 	switch {
@@ -200,6 +203,7 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &rooms); why != "" {
 		return notChecked(why)
 	}
+
 	var list []Check
 	fullest := Check{Outcome: Pass}
 	for i, r := range rooms {
@@ -212,6 +216,7 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(r.Free)), units.BytesSize(float64(r.Size)),
 			r.Dir)
 		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // a file system that the kubelet monitors
+
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
 		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
@@ -238,6 +243,7 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 			fullest.Worse = -free
 		}
 	}
+
 	if len(list) > 0 {
 		return list
 	}
@@ -307,6 +313,7 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &list); why != "" {
 		return notChecked(why)
 	}
+
 	var dead []string
 	var slowest time.Duration
 	for _, n := range list {
@@ -315,6 +322,7 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 		}
 		slowest = max(slowest, n.Took)
 	}
+
 	remedy := "Repair the DNS server or replace it in /etc/resolv.conf: it delays every lookup by seconds. On an " +
 		"air-gapped site, remove the unreachable servers"
 	switch {
@@ -331,6 +339,7 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &list); why != "" {
 		return notChecked(why)
 	}
+
 	for _, c := range list {
 		if c.Hardware != "" {
 			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
@@ -350,6 +359,7 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 			return notChecked(fmt.Sprintf("%s: %s", c.Address, c.Why))
 		}
 	}
+
 	if len(list) == 0 {
 		return pass("skipped: the host has no IPv4 address on an Ethernet interface", 0)
 	}
@@ -368,6 +378,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	if len(list) == 0 {
 		return nil
 	}
+
 	var unanswered, short, unknown, lost []string
 	var worst measure.Path
 	shortest := 0
@@ -397,6 +408,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 			}
 		}
 	}
+
 	switch {
 	case len(lost) > 0:
 		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(lost, ", "),
@@ -415,6 +427,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
 			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
+
 	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list),
 		milliseconds(slowest)),
 		float64(slowest))
@@ -442,6 +455,7 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
 		return notChecked(why)
 	}
+
 	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
 	if who := preflight.PortConflicts(needed, list); len(who) > 0 {
 		return fail(condition.PortInUse, "", 0, preflight.PortsMessage+strings.Join(who, "; "), preflight.PortsRemedy)

@@ -28,6 +28,7 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 	for _, store := range c.Stores {
 		probes = append(probes, etcdmember.StoreProbeReport{Store: backups.StoreOf(store)})
 	}
+
 	reachable, _ := s.Facts()
 	hosts := c.With(v1alpha1.ControlPlane)
 	results := make([][]Check, len(hosts))
@@ -40,6 +41,7 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 			})
 		}
 	}
+
 	probing.Wait()
 	for _, result := range slices.Concat(results...) {
 		checks.Checks = append(checks.Checks, result)
@@ -69,6 +71,7 @@ func storeChecks(host string, probes []resource.Report, found resource.Found, lo
 			list = append(list, pass("a test object was written, read and deleted", 0)...)
 		}
 	}
+
 	for i := range list {
 		list[i].Name, list[i].Host = checkStore, host
 	}

@@ -21,6 +21,7 @@ func (v *surveyResult) drift() []Drift {
 	if v.plan == nil {
 		return list
 	}
+
 	for i := range v.plan.Steps {
 		s := &v.plan.Steps[i]
 		if v.hosts[s.Host].Identity.Cluster == "" || s.Application != "" {
@@ -45,6 +46,7 @@ func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift 
 		d.Reason = condition.ImageMissing
 		d.subject = c.What
 	}
+
 	if r.Action == plan.Create {
 		d.Change = "missing"
 		d.Lines = nil

@@ -27,6 +27,7 @@ func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 			list = append(list, c.Finding)
 		}
 	}
+
 	for _, h := range slices.Sorted(maps.Keys(d.Kernel)) {
 		for _, c := range d.Kernel[h] {
 			list = append(list, plan.Finding{Host: h, Reason: kernelReasons[c.Kind], Message: fmt.Sprintf(
@@ -34,6 +35,7 @@ func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 				c.Last)})
 		}
 	}
+
 	for _, c := range d.Drift {
 		lines := append([]string{c.Resource + ": " + c.Change}, c.Lines...)
 		list = append(list, plan.Finding{Host: c.Host, Reason: c.Reason, Subject: c.subject,
@@ -54,6 +56,7 @@ func (r rule) evidence(measured, findings []plan.Finding) (list []plan.Finding) 
 	for _, f := range measured {
 		add(f, f.Is(r.measured...))
 	}
+
 	for _, f := range findings {
 		add(f, f.Is(r.findings...) || (f.Severity == plan.SeverityError && f.Is(r.errors...)))
 	}

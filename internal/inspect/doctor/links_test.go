@@ -67,18 +67,21 @@ func TestLinksNeedEvidence(t *testing.T) {
 					`","caller":"wal/wal.go:885","msg":"slow fdatasync","took":"2.5s","expected-duration":"1s"}`}})
 		}
 	}
+
 	killed := func(process string) func(*measured) {
 		return func(m *measured) {
 			m.kernel["cp1"] = []kernel.Complaint{{Kind: kernel.OutOfMemory, Times: 1,
 				Last: "Out of memory: Killed process 7 (" + process + ") total-vm:1kB"}}
 		}
 	}
+
 	drift := func(kind, name string) func(*measured) {
 		return func(m *measured) {
 			m.change("w1", "step", plan.ResourceChange{Resource: resource.ID{Kind: kind, Name: name},
 				Action: plan.Update, Changes: []resource.Change{{What: "state"}}})
 		}
 	}
+
 	overlap := func(network string) func(*measured) {
 		return func(m *measured) {
 			m.plan.Problems = []plan.Finding{{Reason: condition.NetworkOverlap, Host: "w1", Peer: network,
@@ -86,6 +89,7 @@ func TestLinksNeedEvidence(t *testing.T) {
 				Message: "the Pod CIDR 10.244.0.0/16 overlaps the address " + network + " of interface eth1"}}
 		}
 	}
+
 	const slow, oom = "the disk of etcd is slow", "the kernel ran out of memory, or stalls"
 	const byHand = "something was changed by hand, or is not as it was"
 	const blocked = "a firewall keeps Pods from other nodes"
@@ -95,6 +99,7 @@ func TestLinksNeedEvidence(t *testing.T) {
 	crash := []plan.Finding{causedBy(condition.Killed, "",
 		failure(condition.Crashed, "cp1", "kube-controller-manager", "it exited with code 137"))}
 	kubelet := []plan.Finding{failure(condition.Inactive, "w1", "kubelet.service", "kubelet.service is inactive")}
+
 	lost := recordedStatus(t, "pod-firewall").Findings
 	for _, c := range []struct {
 		name     string

@@ -128,6 +128,7 @@ func (v *surveyResult) controlPlaneRules(measured []plan.Finding) []rule {
 		return slices.ContainsFunc(measured,
 			func(m plan.Finding) bool { return m.Host == e.Host && m.Is(condition.SlowSyncs) })
 	}
+
 	return []rule{
 		{
 			name: "the database of etcd is full", title: "the etcd database is full",

@@ -15,11 +15,13 @@ func TestCausesThatStatusNames(t *testing.T) {
 		f.Severity = plan.SeverityWarning
 		return f
 	}
+
 	const stale = "kube-scheduler has no leader: the Lease kube-system/kube-scheduler is stale"
 	silent := func(host string) plan.Finding {
 		return failure(condition.NotReady, host, "",
 			"the node is unhealthy: NotReady, Kubelet stopped posting node status.")
 	}
+
 	for name, c := range map[string]struct {
 		findings []plan.Finding
 		want     []string

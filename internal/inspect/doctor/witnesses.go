@@ -45,6 +45,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 			ends[peer] = true
 		}
 	}
+
 	rules := firewall.DropRulesReport{Ports: []int{c.Network.Flannel.Port}}
 	if c.Network.Plugin != v1alpha1.Flannel {
 		rules.Ports = []int{calicoVXLANPort}
@@ -53,6 +54,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 		p, _ := netip.ParsePrefix(cidr) // the cluster file was validated
 		rules.Ranges = append(rules.Ranges, p)
 	}
+
 	for _, h := range c.Hosts {
 		if !ends[h.Name] {
 			continue
@@ -61,6 +63,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 			rules.Ranges = append(rules.Ranges, netip.PrefixFrom(a, a.BitLen()))
 		}
 	}
+
 	members := c.EtcdClusters()
 	return func(h v1alpha1.Host) []resource.Report {
 		reports := []resource.Report{kernelLog}

@@ -72,11 +72,13 @@ func (o observation) unknown() checkSet {
 			set[everyCheck(f.Host)] = true
 		}
 	}
+
 	for _, k := range o.Checks {
 		if k.State == status.Unknown {
 			set[check{name: k.Name, subject: anySubject}] = true
 		}
 	}
+
 	for _, name := range []string{status.CheckKubelets, status.CheckScheduling} {
 		if o.ignores(name) {
 			set[check{name: name, subject: anySubject}] = true

@@ -54,6 +54,7 @@ func Golden(t *testing.T, name string, v any) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got = append(got, '\n')
 	file := filepath.Join("testdata", name)
 	if *update {
@@ -65,6 +66,7 @@ func Golden(t *testing.T, name string, v any) {
 	if err != nil {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
+
 	var is, was any // ignore the order of fields
 	if json.Unmarshal(got, &is) != nil || json.Unmarshal(want, &was) != nil || !reflect.DeepEqual(is, was) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,

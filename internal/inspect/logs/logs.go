@@ -42,6 +42,7 @@ func componentUnits(c *cluster.Cluster) map[string]string {
 			units[strings.TrimSuffix(unit, ".service")] = unit
 		}
 	}
+
 	if c.Addons.NodeLocalDNS.Enabled {
 		units["dns-cache"] = nodelocaldns.Unit
 	}
@@ -67,12 +68,14 @@ func Read(ctx context.Context, s *engine.Session, req Request) (container.LogFou
 	if err != nil {
 		return container.LogFound{}, err
 	}
+
 	report := container.LogReport{Name: name, Lines: req.Lines,
 		Previous: req.Previous, After: req.After}
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return container.LogFound{}, err
 	}
+
 	var l container.LogFound
 	if why := found.Get(report.ID(), &l); why != "" {
 		if req.Component == "time" {
@@ -93,12 +96,14 @@ func ReadAll(ctx context.Context, s *engine.Session, host string) ([]container.N
 	if err != nil {
 		return nil, err
 	}
+
 	report := container.LogsReport{Lines: logLines}
 	report.Units = append(slices.Sorted(maps.Values(componentUnits(s.Cluster()))), packagedChrony)
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return nil, err
 	}
+
 	var list []container.NamedLog
 	if why := found.Get(report.ID(), &list); why != "" {
 		return nil, fmt.Errorf("%s: %s", host, why)

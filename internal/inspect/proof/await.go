@@ -147,6 +147,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	if !r.passed(facts.CheckLogin) && slices.Contains(e.checks, facts.CheckLogin) {
 		r[facts.CheckLogin], o.lost = p.login(ctx, s.name)
 	}
+
 	switch login := r[facts.CheckLogin]; {
 	case login.Reason != condition.NotChecked, o.lost != nil:
 	case needsLogin(*pending):
@@ -156,6 +157,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 		delete(r, facts.CheckLogin)
 		pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })
 	}
+
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, r, s.name, *pending)
 		e.shrunk = state.MaxPods < pending.MaxPods
@@ -164,6 +166,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
 			p.tester.testPod(ctx, r, s.name)
 		}
+
 		for _, pod := range state.Unready {
 			if s.expectsReady(pod, *pending, state.BootID) && len(o.unready) < maxStored {
 				r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
@@ -173,6 +176,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 				}
 			}
 		}
+
 		r[facts.CheckReadyPods] = cmp.Or(state.MissingDaemonSet, r[facts.CheckReadyPods])
 		o.missesDaemonSet = state.MissingDaemonSet.Failed() && judge(r, e).Check == facts.CheckReadyPods
 		if !slices.Contains(e.checks, facts.CheckReadyPods) {
@@ -180,6 +184,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 			o.unready = nil
 		}
 	}
+
 	o.Verdict = judge(r, e)
 	o.result = r
 	return o

@@ -87,6 +87,7 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 	if time.Now().Before(f.apiBackAt) {
 		return errors.New("restarting")
 	}
+
 	switch r := r.(type) {
 	case testpod.Node:
 		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.3", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
@@ -104,12 +105,14 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 			s.MissingDaemonSet = condition.New(condition.NotReady, "", "agent is down")
 		}
 		*result.(*testpod.NodeState) = s
+
 	case podnetwork.PodReachReport:
 		got := measure.Reached{}
 		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) || len(r.Restricted) < len(f.restricted) {
 			got.Obstacle = measure.NoAnswer
 		}
 		result.(*podnetwork.PodReachFound).Reached = []measure.Reached{got}
+
 	case testpod.Start:
 		result.(*testpod.Started).Address = netip.MustParseAddr("10.244.0.9")
 		f.pods[r.Name] = true
@@ -122,34 +125,44 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		if r.Node == f.sickNode {
 			result.(*testpod.Started).Failure = condition.New(condition.ImagePullFailed, "", "no image")
 		}
+
 	case testpod.Deploy:
 		f.pods[r.Name] = true
 		if f.deploy != "" {
 			result.(*testpod.Started).Failure = condition.New(f.deploy, "", string(f.deploy))
 		}
+
 	case testpod.Connect:
 		*result.(*testpod.Connected) = f.connected
+
 	case testpod.Undeploy:
 		delete(f.pods, r.Name)
+
 	case testpod.Pullable:
 		if f.pull == nil {
 			*result.(*map[string]string) = map[string]string{r.Registries[0]: "image"}
 		}
+
 	case drain.RecoveryReport:
 		for _, e := range r.Evicted {
 			found := result.(*drain.RecoveryFound)
 			found.Workloads = append(found.Workloads, replicas.Recovery{Ready: f.replicas, Wanted: e.Ready,
 				Progress: replicas.Progress{State: replicas.Unschedulable}})
 		}
+
 	case drain.ResidentsReport:
 		web := facts.Evicted{Workload: "Deployment shop/web", UID: "web", Ready: f.replicas, Leaving: 1}
 		*result.(*[]replicas.Resident) = []replicas.Resident{{Evicted: web}}
+
 	case drain.Recordon:
 		f.cordoned = append(f.cordoned, r.Node)
+
 	case testpod.Pull:
 		return f.pull
+
 	case testpod.Delete:
 		delete(f.pods, r.Name)
+
 	case kubeapi.PodTargetsReport:
 		result.(*kubeapi.PodTargets).Policies = f.policies
 		if !r.SystemOnly {
@@ -158,6 +171,7 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{
 			{Name: "a", Node: "c2", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.1.2:1")}},
 			{Name: "b", Node: "c3", At: []netip.AddrPort{netip.MustParseAddrPort("10.244.2.2:2")}}}
+
 	case testpod.Reach:
 		list := result.(*[]measure.Reached)
 		for _, to := range append(r.Targets, measure.Target{At: netip.MustParseAddrPort("10.96.0.10:53")}) {
@@ -185,6 +199,7 @@ hosts:
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &cluster.Cluster{Cluster: spec}
 	h := facts.Host{Identity: facts.Identity{Cluster: "id", ClusterName: "demo"}}
 	h.Kubernetes.Formed = true
@@ -195,6 +210,7 @@ hosts:
 	if err := json.Unmarshal(f.record, &h.Proofs); err != nil {
 		t.Fatal(err)
 	}
+
 	var allow condition.Allowed
 	if accept {
 		allow.Reasons = []condition.Reason{condition.Regression}
@@ -206,6 +222,7 @@ hosts:
 		hosts["c3"] = worker
 		hosts["w1"] = h
 	}
+
 	return NewChecker(f, c, hosts, func(v event.Event) {
 		if v.Kind == event.Warning {
 			f.warnings = append(f.warnings, v.Message)
@@ -284,6 +301,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 				!strings.Contains(got, c.warning) {
 				t.Errorf("%s: got the warnings %q, want %q", name, got, c.warning)
 			}
+
 			if again := f.command(t, false).Settle(t.Context()); (len(again) == 0) != (err == nil) {
 				t.Errorf("%s: the next command finds %v after the error %v", name, again, err)
 			}

@@ -113,6 +113,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	resumed := c.tester.fleet.WatchPauses()
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
+
 	var best Verdict
 	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
 		r := c.tester.testService(limited, s)
@@ -131,6 +132,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	if v.Failed() && resumed(ctx) {
 		return p.clusterBaseline(ctx)
 	}
+
 	if v.Failed() && ctx.Err() == nil {
 		p.warn("", "the change to the cluster cannot be fully tested: even before it, %s", v.Message)
 	}

@@ -127,6 +127,7 @@ func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 				t.Fatal("the kill erased the regression")
 			}
 			f.faults = c.then
+
 			p := f.beginRound(t, c.accept, c.lastHealthy, controlplane.Step)
 			if err := p.runGuard(t, run.ClusterCheck, nil); (err == nil) != c.drains {
 				t.Errorf("%s: before a drain: %v", name, err)
@@ -202,6 +203,7 @@ func TestImagesMustStillResolve(t *testing.T) {
 				p.tester.hosts["w1"] = h
 				return p
 			}
+
 			command().Begin(t.Context(), "w1", run.Change{Step: "runtime", Resources: []string{c.changed}})
 			f.pull = c.after
 			err := command().runChecks(t, "w1")

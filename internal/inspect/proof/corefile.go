@@ -34,10 +34,12 @@ func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error 
 	t := p.cluster.tester
 	current.Data = nil
 	defer t.awaitDeletions(ctx)
+
 	patience := timing.Recovery
 	if p.cluster.mayUndo() {
 		patience = 0
 	}
+
 	v := t.awaitConclusive(ctx, patience, func(s site) Verdict {
 		if v := t.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
 			return v
@@ -66,6 +68,7 @@ func (t *Tester) testNameServer(ctx context.Context, s site, trial *testpod.Tria
 	if pod.Failure.Failed() {
 		return r.Verdict()
 	}
+
 	lookup := measure.Target{At: netip.AddrPortFrom(pod.Address, port), IPv6: t.cluster.ServiceAddress(1)[0].Is6(),
 		Name: "kubernetes.default.svc." + t.cluster.Network.DNSDomain + "."}
 	var reached []measure.Reached

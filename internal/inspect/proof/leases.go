@@ -15,6 +15,7 @@ import (
 func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	t := p.tester
 	var leases []kubehealth.Lease
 	_ = t.queryAPI(ctx, "", queryTime, &leases, func(api kubeapi.API) resource.Report {
@@ -22,6 +23,7 @@ func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 			kubehealth.ElectionOf("kube-controller-manager", t.cluster.ControllerManager.ExtraArgs),
 			kubehealth.ElectionOf("kube-scheduler", t.cluster.Scheduler.ExtraArgs)}}
 	})
+
 	for _, h := range t.cluster.With(v1alpha1.ControlPlane) {
 		holds := func(l kubehealth.Lease) bool { return strings.HasPrefix(l.Holder, t.hosts[h.Name].Hostname+"_") }
 		if slices.ContainsFunc(leases, holds) {

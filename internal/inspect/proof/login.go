@@ -32,6 +32,7 @@ func (p *Checker) login(ctx context.Context, host string) (failure condition.Con
 	if err == nil {
 		return condition.Condition{}, nil
 	}
+
 	failure = condition.Newf(condition.LoginFailed, "", "a new SSH login fails: %v", err)
 	if ssh.FailedBeforeHost(err) {
 		failure.Reason = condition.NotChecked
@@ -68,6 +69,7 @@ func (p *Checker) compareLogins(ctx context.Context, host string, failure condit
 			break
 		}
 	}
+
 	if len(failed) == 0 {
 		return nil
 	}

@@ -23,6 +23,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
+
 	verdicts := make([]Verdict, len(nodes))
 	start := time.Now()
 	var tests sync.WaitGroup
@@ -42,6 +43,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 			}
 		})
 	}
+
 	tests.Wait()
 	return verdicts
 }

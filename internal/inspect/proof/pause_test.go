@@ -67,6 +67,7 @@ func TestPauseAtAnyRequestChangesNoVerdict(t *testing.T) {
 				if err == nil {
 					err = p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
 				}
+
 				healthy := after.deadPorts == nil
 				if proven != healthy || (err == nil) != healthy || f.warnings != nil {
 					t.Errorf("pause at request %d, healthy %t: %t, %v, %q", at, healthy, proven, err, f.warnings)

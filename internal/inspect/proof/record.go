@@ -106,6 +106,7 @@ func (r *record) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	failures := make([]error, len(r.keepers))
 	var writes sync.WaitGroup
 	for i, host := range r.keepers {
@@ -115,10 +116,12 @@ func (r *record) save(ctx context.Context) error {
 			})
 		})
 	}
+
 	writes.Wait()
 	if len(failures) > 0 && !slices.Contains(failures, nil) {
 		return fmt.Errorf("cannot write %s: %w", facts.ProofsFile, errors.Join(failures...))
 	}
+
 	// A dead host would delay every later write. Two copies are kept if possible.
 	for i, err := range slices.Backward(failures) {
 		if err != nil && len(r.keepers) > 2 {

@@ -36,6 +36,7 @@ func (p *Checker) pullableImages(ctx context.Context, host string, pending facts
 	if len(registries) == 0 || pending.Failure.Failed() {
 		return pending.Images
 	}
+
 	var images map[string]string
 	if p.tester.query(ctx, host, queryTime, testpod.Pullable{Registries: registries}, &images) != nil || images == nil {
 		return pending.Images
@@ -59,6 +60,7 @@ func (p *Checker) pullFailure(ctx context.Context, host string, images map[strin
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
+
 		message := fmt.Sprintf("%s can no longer pull images from %s: %s", host, registry,
 			kube.OneLineOf(err.Error(), 1000))
 		if listed {

@@ -32,6 +32,7 @@ func (e *RegressionError) Error() string {
 	if e.recurs {
 		return e.summary() + "\n    Remove the setting from the cluster file, or from the other program"
 	}
+
 	lines := []string{e.summary()}
 	if len(e.Resources) > 0 {
 		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
@@ -77,6 +78,7 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 				Remedy:  `Correct the cluster file or the host; "kubewright apply" then tests the host again`})
 		}
 	}
+
 	evictions := Stored(c, hosts).Evictions
 	for _, host := range slices.Sorted(maps.Keys(evictions)) {
 		if failure := evictions[host].Failure; failure != "" {

@@ -26,6 +26,7 @@ func TestRollbackTestsBrokenPodsOnlyAtTheEnd(t *testing.T) {
 				time.Since(start) > 10*time.Second {
 				t.Errorf("the rollback is held after %s: %v", time.Since(start), err)
 			}
+
 			f.unready = !heals
 			if failed := p.Settle(t.Context()); (len(failed) == 0) != heals {
 				t.Errorf("the Pod heals: %t, but the failures are %v", heals, failed)
@@ -88,6 +89,7 @@ func TestEvictionsOutlastAnAPIOutage(t *testing.T) {
 				t.Errorf("%s: got %v after %s", host, err, time.Since(start))
 			}
 		}
+
 		f.faults = faults{}
 		for _, later := range []*Checker{p, f.command(t, false)} {
 			if failed := later.Settle(t.Context()); len(failed) != 2 {

@@ -89,6 +89,7 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 		if !v.Failed() || (attempt > 0 && (!mayRecover || time.Since(start) >= patience)) {
 			return v
 		}
+
 		if attempt == 0 {
 			waiting(v)
 		}
@@ -109,6 +110,7 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 		})
 		t.awaitDeletions(ctx)
 	}()
+
 	var server testpod.Started
 	if err := t.queryAPI(ctx, "", 2*podTime, &server, func(api kubeapi.API) resource.Report {
 		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
@@ -119,17 +121,20 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	if server.Failure.Failed() {
 		return Result{facts.CheckStart: server.Failure}
 	}
+
 	client, stop := t.startPod(ctx, testpod.Start{Name: name + "-client", Node: s.node, Image: s.image})
 	defer stop()
 	if client.Failure.Failed() {
 		return Result{facts.CheckStart: client.Failure}
 	}
+
 	connect := testpod.Connect{Name: name, Server: server, Client: client.UID, Resolve: hasClusterDNS(t.cluster),
 		NodePorts: t.nodePorts(s.node, server)}
 	var got testpod.Connected
 	if err := t.query(ctx, s.node, podTime, connect, &got); err != nil {
 		return Result{facts.CheckStart: notChecked(err)}
 	}
+
 	filtered := got.Direct != "" && t.mayFilter(ctx)
 	outcome := func(reason condition.Reason, action, why string) condition.Condition {
 		if why == "" {
@@ -141,6 +146,7 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 		}
 		return condition.Newf(reason, "", "a Pod on %s cannot %s a new Service: %s", s.node, action, why)
 	}
+
 	r := Result{facts.CheckStart: {}, facts.CheckService: outcome(condition.ServicesUnreachable, "reach", got.Service)}
 	if connect.Resolve {
 		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", got.Lookup)

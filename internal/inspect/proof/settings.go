@@ -53,6 +53,7 @@ func (p *Checker) reverted(ctx context.Context, host string, settings []resource
 		return condition.Condition{}
 	}
 	var differing []resource.Resource
+
 	// The next plan reports a host that does not respond.
 	_ = within(ctx, p.tester.fleet, queryTime, func(ctx context.Context) (err error) {
 		differing, err = p.tester.fleet.Differing(ctx, host, settings)

@@ -38,6 +38,7 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 			return nil
 		})
 	}
+
 	_ = tests.Wait() // the verdicts hold the failures
 	s := Survey{Nodes: len(t.cluster.Nodes())}
 	for i, v := range verdicts {
@@ -54,6 +55,7 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
 		}
 	}
+
 	s.Cluster = "untested"
 	if len(nodes) > 0 {
 		v := t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {})

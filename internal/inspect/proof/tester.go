@@ -130,6 +130,7 @@ func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
 	}
 	pod, stop := t.startPod(ctx, testpod.Start{Node: node, Image: image})
 	defer stop()
+
 	r[facts.CheckStart] = pod.Failure
 	if pod.Failure.Failed() {
 		return
@@ -193,6 +194,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	}); err != nil {
 		return err
 	}
+
 	c := t.cluster
 	targets := targetsOf(c, node, peers.Pods)
 	reach := testpod.Reach{UID: pod.UID, Resolve: hasClusterDNS(c), IPv6: c.ServiceAddress(1)[0].Is6()}
@@ -203,6 +205,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	for _, to := range targets {
 		reach.Targets = append(reach.Targets, measure.Target{At: to.at})
 	}
+
 	var reached []measure.Reached
 	if err := t.query(ctx, node, queryTime, reach, &reached); err != nil {
 		return err
@@ -210,6 +213,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	if reach.Resolve && len(reached) == len(targets) {
 		r[facts.CheckDNS] = condition.New(condition.LookupFailed, "", "a new Pod gets no name server")
 	}
+
 	r.addReached(targets, reached)
 	if pod.Address.IsValid() && (r.passed(facts.CheckPeerIPv4) || r.passed(facts.CheckPeerIPv6)) {
 		t.testInbound(ctx, r, node, pod.Address, peers)
@@ -217,6 +221,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	if !r[facts.CheckInbound].Failed() {
 		return nil
 	}
+
 	// An egress policy may have stopped the sender. Only a failure is worth reading the policies of all namespaces.
 	err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api}
@@ -234,6 +239,7 @@ func (t *Tester) testInbound(ctx context.Context, r Result, node string, to neti
 	if restrictsTestPods(peers) {
 		return
 	}
+
 	report := podnetwork.PodReachReport{Restricted: peers.Restricted,
 		Targets: []measure.Target{{At: netip.AddrPortFrom(to, 8080)}}}
 	for _, p := range peers.Pods[:min(len(peers.Pods), maxPeers)] {
@@ -275,6 +281,7 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 			}
 		}
 	}
+
 	for _, p := range pods[:min(len(pods), maxPeers)] {
 		for _, at := range p.At {
 			check := facts.CheckPeerIPv4
@@ -284,6 +291,7 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 			targets = append(targets, target{check, condition.ConnectionFailed, p.Name + " on " + p.Node, at})
 		}
 	}
+
 	targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable, "Service default/kubernetes",
 		netip.AddrPortFrom(c.ServiceAddress(1)[0], 443)})
 	// After a restart of the only API server, kube-proxy can lack the first Service's endpoint for minutes.
@@ -305,6 +313,7 @@ func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration,
 		hosts = append([]string{node}, without(hosts, node)...)
 	}
 	err := errors.New("no control plane is reachable")
+
 	for _, host := range hosts {
 		api := kubeapi.API{Servers: []string{t.cluster.APIServer(*t.cluster.Host(host))}}
 		err = t.query(ctx, host, limit, report(api), result)

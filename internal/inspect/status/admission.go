@@ -35,6 +35,7 @@ func (c *checker) addAdmissionFindings() {
 				"Exempt the namespace "+p.Namespace+" from that policy, or Pods that are deleted cannot be replaced")
 		}
 	}
+
 	for _, o := range outages {
 		message := fmt.Sprintf("new Pods in %s %s are rejected%s%s",
 			words.Plural(len(o.namespaces), "namespace", "namespaces"), words.Join(o.namespaces, maxListed), o.cause,
@@ -110,12 +111,14 @@ func (c *checker) addWorkloadFindings() {
 			c.failWith("", blockedBy(hooks, condition.WebhookFailed, w.Ref.String(), message), webhookRemedy(hooks))
 		}
 	}
+
 	if len(ignored) > 0 && c.hasSettledLeader(controllerManager) {
 		c.fail(condition.NotProcessed, "",
 			"the controller manager has a leader, but has not processed "+words.Join(ignored, maxListed),
 			"Check that controllerManager.extraArgs does not disable the deployment controller; "+
 				c.leaderLog(controllerManager)+" shows its errors")
 	}
+
 	addEach(c, condition.PodCreationFailed, "workloads cannot create Pods", others, func(w kubehealth.BlockedWorkload) {
 		c.warnWith("", condition.Newf(condition.PodCreationFailed, w.Ref.String(),
 			"%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),

@@ -53,6 +53,7 @@ func (v *statusData) applications() (list []ApplicationStatus) {
 			reported[s.Name] = s
 		}
 	}
+
 	if v.apiHost == "" {
 		unlisted = application.State{Phase: application.Unknown, Why: "no API server is available"}
 	}
@@ -64,9 +65,11 @@ func (v *statusData) applications() (list []ApplicationStatus) {
 		list = append(list, ApplicationStatus{kind, application.State{Name: name, Phase: s.Phase,
 			Why: kube.OneLine(s.Why)}})
 	}
+
 	for _, m := range v.cluster.Manifests {
 		add("manifest", m.Name)
 	}
+
 	for _, c := range v.cluster.Charts {
 		add("chart", c.Name)
 	}
@@ -78,6 +81,7 @@ func (c *checker) addApplicationFindings() {
 	if c.apiHost == "" { // addAPIFindings reports this
 		return
 	}
+
 	for _, a := range c.parts.Applications {
 		w := plan.Finding{Severity: plan.SeverityWarning, Application: a.Name, Cause: condition.CauseOf(a.Why)}
 		switch a.Phase {
@@ -100,6 +104,7 @@ func (c *checker) addApplicationFindings() {
 			w.Message = "could not be checked"
 			w.Remedy = "Run the command again"
 		}
+
 		w.Remedy = resource.WorkloadAdvice(w.Condition(), w.Remedy)
 		w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message)
 		if a.Why != "" {

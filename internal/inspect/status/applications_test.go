@@ -22,6 +22,7 @@ func TestApplicationsOnlyWarn(t *testing.T) {
 	for _, r := range reports {
 		w.entries.Add(r.ID(), states, nil)
 	}
+
 	w.findsOnly(t, true, "manifest slow is not ready: 0 of 1 Pods are available",
 		"manifest bad failed: web.yaml:3: invalid", "manifest new is not applied yet", "chart db is not applied yet")
 	w.cluster.Manifests = w.cluster.Manifests[:1]
@@ -30,6 +31,7 @@ func TestApplicationsOnlyWarn(t *testing.T) {
 	w.findsOnly(t, true, "manifest good could not be checked: timeout")
 	w.stopAPI()
 	w.entries.Values = nil
+
 	for _, a := range w.look().Applications {
 		if a.Health() != Unknown {
 			t.Errorf("without an API, %s is %s", a.Name, a.Phase)
@@ -46,6 +48,7 @@ func TestLoadBalancers(t *testing.T) {
 	if got := w.look().Ingress.Text(); got != "ports 80 and 443 of every worker" {
 		t.Errorf("without a pool, the ingress is at %q", got)
 	}
+
 	w.cluster.Addons.LoadBalancer.Addresses = []string{"10.0.0.200"}
 	w.services.Add(kubehealth.LoadBalancersReport{}.ID(), kubehealth.LoadBalancers{Ingress: []string{"10.0.0.200"},
 		Count: 3, Pending: []kubehealth.PendingService{

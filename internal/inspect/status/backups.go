@@ -34,6 +34,7 @@ func (v *statusData) backups() *BackupsStatus {
 	if len(said) == 0 {
 		return nil
 	}
+
 	var all []backup.Info
 	for _, found := range said {
 		trust := backup.Trust{Signing: found.Signing}
@@ -46,6 +47,7 @@ func (v *statusData) backups() *BackupsStatus {
 			}
 		}
 	}
+
 	s := &BackupsStatus{}
 	all = backup.Newest(all)
 	if len(all) > 0 {
@@ -79,6 +81,7 @@ func (c *checker) addBackupFindings() {
 	if s == nil {
 		return
 	}
+
 	said := c.backupsFound()
 	every := time.Duration(0)
 	told := time.Time{}
@@ -90,6 +93,7 @@ func (c *checker) addBackupFindings() {
 			c.warn(condition.BackupFailed, host, "the last backup failed: "+b.Taken.Failed,
 				"Run \"kubewright backup now\" to try again")
 		}
+
 		if b.Taken.Warning != "" {
 			c.fail(condition.EtcdInconsistent, host, b.Taken.Warning,
 				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
@@ -98,6 +102,7 @@ func (c *checker) addBackupFindings() {
 			c.fail(condition.BackupFailed, host, b.Tested.Failed,
 				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
 		}
+
 		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
 			if why := b.Stores[store].Failed; why != "" {
 				c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
@@ -105,6 +110,7 @@ func (c *checker) addBackupFindings() {
 			}
 		}
 	}
+
 	switch since := c.now.Sub(later(s.Newest, told)); {
 	case since <= maxBackupAge(every):
 	case s.Newest.IsZero():
@@ -118,6 +124,7 @@ func (c *checker) addBackupFindings() {
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	}
+
 	if c.now.Sub(later(s.Tested, told)) > maxTestAge {
 		c.warn(condition.BackupOverdue, "", "no backup has been tested for more than a week",
 			"Run \"kubewright backup test\"")

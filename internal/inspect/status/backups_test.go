@@ -52,6 +52,7 @@ func TestBackupsAreWatched(t *testing.T) {
 		if c.found.Told.IsZero() {
 			c.found.Told = ago(20 * 24 * time.Hour)
 		}
+
 		w.saved = c.found
 		w.makeUnreachable("cp2") // otherwise each control plane reports the same finding
 		w.makeUnreachable("cp3")
@@ -60,12 +61,14 @@ func TestBackupsAreWatched(t *testing.T) {
 			t.Errorf("%s: backups are %+v; want %q", c.name, s.Backups, c.text)
 			continue
 		}
+
 		var told []plan.Finding
 		for _, one := range s.Findings {
 			if strings.Contains(one.Message, "backup") || (c.finds != "" && strings.Contains(one.Message, c.finds)) {
 				told = append(told, one)
 			}
 		}
+
 		switch {
 		case c.finds == "" && len(told) > 0, c.finds != "" && len(told) != 1:
 			t.Errorf("%s: got findings %+v; want %q", c.name, told, c.finds)

@@ -75,12 +75,14 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Fi
 		addLike = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
 			" in the cluster file, and apply"
 	}
+
 	noWorker := "no new worker like the existing ones would help %s"
 	free := "Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
 	if workers == 0 { // there is no worker to compare with
 		noWorker = "no worker is ready and schedulable for %s"
 		free = "Uncordon or repair workers, or add one: " + add
 	}
+
 	var hints []plan.Finding
 	for _, of := range []struct {
 		pods            capacity.Pods

@@ -52,10 +52,12 @@ func Certificates(ctx context.Context, s *engine.Session, host string) (Certific
 			reports[name] = []resource.Report{credential.CertificatesReport{}}
 		}
 	}
+
 	v.found, v.lost = s.Fleet().CollectReports(ctx, reports, queryTime)
 	if err := ctx.Err(); err != nil {
 		return CertificateList{}, err
 	}
+
 	list := v.certificateList(host)
 	keys, err := KnownKeys(s)
 	list.Keys = append([]KeyStatus{}, keys...)
@@ -103,6 +105,7 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing map[stri
 			unreachable = append(unreachable, h.Name+": "+strings.TrimPrefix(missing[h.Name], h.Name+": "))
 		}
 	}
+
 	if len(unreachable) > 0 {
 		return fmt.Errorf("no control plane that has the keys is reachable: %s", strings.Join(unreachable, "; "))
 	}
@@ -117,6 +120,7 @@ func (v *statusData) certificateList(host string) CertificateList {
 		if host != "" && h.Name != host {
 			continue
 		}
+
 		why := v.unreachable(h.Name)
 		if why == "" {
 			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
@@ -125,6 +129,7 @@ func (v *statusData) certificateList(host string) CertificateList {
 			list.Unknown[h.Name] = why
 			list.Healthy = false
 		}
+
 		for _, c := range v.certificates(h.Name) {
 			list.Certificates = append(list.Certificates, ListedCertificate{c, certificateUser(c.Path), renewerOf(c)})
 			list.Healthy = list.Healthy && c.State == Healthy

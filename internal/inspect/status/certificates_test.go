@@ -19,11 +19,13 @@ func TestCertificateList(t *testing.T) {
 		if all := w.certificateList(""); all.Healthy || (all.Unknown["w1"] != "") != (name == "unreachable") {
 			t.Errorf("%s: %+v", name, all)
 		}
+
 		one := w.certificateList("cp1")
 		got := ""
 		for _, c := range one.Certificates {
 			got += c.UsedBy + ": " + c.RenewedBy + "; "
 		}
+
 		if !one.Healthy || got != "all: rotation; kubelet: kubelet; API server: timer; " {
 			t.Errorf("%s: another host has %+v", name, one)
 		}

@@ -134,6 +134,7 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 			failures[i] = c.checks.Get(k.report.ID(), k.result)
 		}
 	}
+
 	for i, k := range list {
 		if k.report != nil {
 			results = append(results, c.runWithReport(k, failures[i]))
@@ -142,6 +143,7 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 		}
 		c.attributeErrors(k.name)
 	}
+
 	if c.conclusive != nil {
 		return results, c.conclusive
 	}
@@ -164,6 +166,7 @@ func (c *checker) runWithReport(k check, failure string) CheckStatus {
 	if c.apiHost == "" { // addAPIFindings reports this
 		return CheckStatus{k.name, Unknown, "no API server is available"}
 	}
+
 	before := len(c.list)
 	c.incomplete = failure
 	if failure == "" {
@@ -172,6 +175,7 @@ func (c *checker) runWithReport(k check, failure string) CheckStatus {
 	if c.incomplete != "" {
 		c.unchecked.add(c.incomplete, k.subject)
 	}
+
 	switch {
 	// A webhook that is the cause of another finding has none of its own.
 	case len(c.list) > before, k.name == "webhooks" && len(c.blamed) > 0:

@@ -59,12 +59,14 @@ func TestCheckFindings(t *testing.T) {
 			Intercepts: requests}}
 		return &w.checked.webhooks[0]
 	}
+
 	stale := func(w *world, i int) *kubehealth.Lease {
 		l := &w.checked.leases[i]
 		l.Fresh = false
 		l.Age = 74 * time.Second
 		return l
 	}
+
 	reject := func(w *world, namespace, workload string, cause condition.Reason, message string) {
 		w.checked.rejected = append(w.checked.rejected, kubehealth.RejectedPod{Namespace: namespace, Workload: workload,
 			Condition: condition.Condition{Reason: cause, Message: message}})
@@ -74,6 +76,7 @@ func TestCheckFindings(t *testing.T) {
 		w.checked.pods.StartFailures = []kubehealth.StartFailure{
 			{Node: "w1", Stage: kubehealth.Sandbox, NodeAtFault: nodeAtFault, StuckPods: web}}
 	}
+
 	blocked := func(w *world, failure string) {
 		w.checked.blocked = []kubehealth.BlockedWorkload{
 			{Ref: kube.Ref{Kind: "Deployment", Namespace: "shop", Name: "web"}, Failure: failure}}
@@ -82,6 +85,7 @@ func TestCheckFindings(t *testing.T) {
 		w.checked.apiServices = []kubehealth.APIService{{Name: "v1beta1.metrics.k8s.io", UnchangedFor: age,
 			Service: kubehealth.Service{Namespace: "kube-system", Name: "metrics-server"}}}
 	}
+
 	taint := func(w *world) {
 		for i := range w.nodes {
 			w.nodes[i].Taints = []string{controlPlaneTaint}
@@ -90,6 +94,7 @@ func TestCheckFindings(t *testing.T) {
 			}
 		}
 	}
+
 	controllers := func(value string) func(*world) {
 		return func(w *world) {
 			h := w.hosts["cp2"]
@@ -97,12 +102,14 @@ func TestCheckFindings(t *testing.T) {
 			w.hosts["cp2"] = h
 		}
 	}
+
 	taintWorkers := func(name string) func(*world) {
 		return func(w *world) {
 			taint(w)
 			w.nodes[3].Taints, w.nodes[4].Taints = []string{name}, []string{name}
 		}
 	}
+
 	for _, c := range []struct {
 		name    string
 		breaks  func(w *world)
@@ -247,6 +254,7 @@ func TestElectionsFollowFlags(t *testing.T) {
 	for _, pods := range w.pods {
 		pods[1].Unhealthy = condition.New(condition.Crashed, "kube-controller-manager", "exited")
 	}
+
 	w.look()
 	want := []kubehealth.Election{
 		{Namespace: "kube-system", Name: controllerManager, Duration: 15 * time.Second, Wait: kubehealth.RenewalWait},

@@ -103,6 +103,7 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 		found, unhealthy, err := queryHost(ctx, s, name, reports, probes)
 		mu.Lock()
 		defer mu.Unlock()
+
 		v.found[name] = found
 		v.unhealthy[name] = unhealthy
 		if err != nil {
@@ -112,6 +113,7 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	if err != nil {
 		return nil, err
 	}
+
 	queryAPI(ctx, s, &v)
 	var checking sync.WaitGroup
 	api := v.apiOfHost()
@@ -132,6 +134,7 @@ func queryHost(ctx context.Context, s *engine.Session, host string, reports []re
 	probes []resource.Probe) (found resource.Found, unhealthy condition.Set, err error) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
+
 	client, err := s.Fleet().Connected(limited, host)
 	if err != nil {
 		return found, nil, err
@@ -139,6 +142,7 @@ func queryHost(ctx context.Context, s *engine.Session, host string, reports []re
 	if found, err = client.Look(limited, reports); err != nil {
 		return found, nil, err
 	}
+
 	unhealthy, err = client.Check(limited, probes)
 	if unhealthy != nil {
 		err = nil // probes that failed permanently are already in the returned map
@@ -150,12 +154,14 @@ func queryHost(ctx context.Context, s *engine.Session, host string, reports []re
 func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
+
 	var failed []string
 	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
 		if v.lost[h.Name] != "" {
 			failed = append(failed, h.Name+": "+v.lost[h.Name])
 			continue
 		}
+
 		api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
 		var probes []resource.Probe
 		for _, r := range v.all.Rollouts(v.cluster, api) {
@@ -163,6 +169,7 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 			r.After = kubenode.Prerequisites{}
 			probes = append(probes, r)
 		}
+
 		var err error
 		v.api, v.addons, err = queryHost(limited, s, h.Name, []resource.Report{kubenode.NodesReport{API: api},
 			kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)}, probes)
@@ -172,6 +179,7 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 		}
 		failed = append(failed, h.Name+": "+err.Error())
 	}
+
 	if len(failed) == 0 {
 		failed = engine.NotReadyReasons(v.cluster, v.hosts, v.missing)
 	}

@@ -26,12 +26,14 @@ func (c *checker) addAPIFindings() {
 				through = b.Host
 			}
 		}
+
 		planes := c.cluster.With(v1alpha1.ControlPlane)
 		unreachable := lists.Count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
 		noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
 		for _, h := range planes {
 			noAPI = noAPI.WithPeers(h.Name)
 		}
+
 		switch {
 		case through != "":
 			c.fail(condition.StateUnknown, "",
@@ -47,10 +49,12 @@ func (c *checker) addAPIFindings() {
 			c.failWith("", noAPI, "Fix the problems reported for the control planes")
 		}
 	}
+
 	for _, cp := range c.parts.ControlPlanes {
 		if c.unreachable(cp.Host) != "" {
 			continue // the unreachable host is already reported
 		}
+
 		for _, p := range []struct {
 			name string
 			ProgramStatus
@@ -135,6 +139,7 @@ func (v *statusData) program(host, name string) ProgramStatus {
 	if why := v.found[host].Get(staticpod.Report{}.ID(), &pods); why != "" {
 		return ProgramStatus{Result: unknownResult(why)}
 	}
+
 	for _, p := range pods {
 		if p.Name != name || p.Copy {
 			continue
@@ -152,6 +157,7 @@ func (v *statusData) controlPlanes() []ControlPlaneStatus {
 			Host: h.Name, APIServer: v.program(h.Name, "kube-apiserver"), ControllerManager: v.program(h.Name,
 				"kube-controller-manager"), Scheduler: v.program(h.Name, "kube-scheduler"),
 		}
+
 		ready := v.hosts[h.Name].Kubernetes.API
 		switch {
 		case s.APIServer.State == Healthy && !ready:

@@ -55,6 +55,7 @@ func (v *statusData) whyPending(r kubeapi.RequestFound, sans cluster.SANs) (why,
 	if r.Signer != servingSigner || !node || h == nil {
 		return "", ""
 	}
+
 	deny := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
 		" -o yaml --show-managed-fields\"), correct it, and deny the request"
 	approved := slices.Concat(sans.Approved(*h))
@@ -70,6 +71,7 @@ func (v *statusData) whyPending(r kubeapi.RequestFound, sans cluster.SANs) (why,
 			lacking = append(lacking, fmt.Sprintf("%q", san))
 		}
 	}
+
 	if len(lacking) == 0 {
 		return "", ""
 	}

@@ -29,13 +29,16 @@ func (c *checker) addEndpointFindings() {
 		}
 		c.failWith(b.Host, b.fault.Prefixed(message), remedy)
 	}
+
 	if e.Kind == v1alpha1.KeepalivedEndpoint {
 		c.addVIPFindings(e)
 	}
+
 	for _, p := range e.Paths {
 		if p.State != Unhealthy {
 			continue
 		}
+
 		remedy := "Fix the problems reported for the VRRP hosts; \"journalctl -u " + loadbalancer.AddressUnit +
 			"\" on those hosts shows which one holds the VIP"
 		if e.Kind == v1alpha1.ExternalEndpoint {

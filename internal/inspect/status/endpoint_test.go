@@ -48,6 +48,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 					t.Errorf("%s runs the probe: %t, and appears in the status: %t", h.Name, asks, told)
 				}
 			}
+
 			s := v.endpoint()
 			if !slices.Equal(s.Paths, c.ways) || len(s.Balancers) != c.balancers {
 				t.Errorf("got %+v", s)
@@ -82,6 +83,7 @@ func TestVRRPHosts(t *testing.T) {
 				e.Public != "10.0.0.10:6443" {
 				t.Errorf("got %+v", e)
 			}
+
 			f := checker{statusData: &v}
 			f.addVIPFindings(e)
 			if (c.wrong == "" && len(f.list) > 0) ||

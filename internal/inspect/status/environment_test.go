@@ -36,6 +36,7 @@ func (w *world) setEnvironment(paths kubenode.Paths, dead ...string) {
 		if !isQuery && host == "w1" {
 			return paths
 		}
+
 		var results []measure.NameServer
 		for _, server := range query.Servers {
 			result := measure.NameServer{Address: server}

@@ -54,6 +54,7 @@ func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 		}
 		c.failWith("", condition.New(condition.QuorumUnknown, main.Name, "etcd: "+e.Text()), remedy)
 	}
+
 	commands := " " + freeSpace(main, e) // shown only once, since the commands cover all etcd members
 	for _, m := range e.Members {
 		switch {
@@ -71,6 +72,7 @@ func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 			commands = ""
 		}
 	}
+
 	for _, a := range e.Alarms {
 		message := "etcd has raised the alarm " + a
 		if a == "NOSPACE" {
@@ -111,6 +113,7 @@ func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 	if len(e.Alarms) > 0 {
 		nearlyFull = "Find out what fills the database"
 	}
+
 	switch e.Quorum {
 	case Unhealthy:
 		c.fail(condition.NoQuorum, "", "etcd: "+e.Text()+noQuorum,
@@ -119,6 +122,7 @@ func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 	case Unknown:
 		c.fail(condition.StateUnknown, "", "etcd: "+e.Text(), "Bring the unreachable control planes back")
 	}
+
 	for _, m := range e.Members {
 		unhealthy := m.about(m.Host, "external etcd is unhealthy at "+m.Host+", ")
 		switch {
@@ -135,6 +139,7 @@ func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 			nearlyFull = "Find out what fills the database"
 		}
 	}
+
 	for _, a := range e.Alarms {
 		c.fail(alarmReason(a), "", "external etcd has raised the alarm "+a, commands)
 	}
@@ -156,6 +161,7 @@ func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
 		c.failWith("", condition.New(condition.QuorumUnknown, of.Name, "etcd for events: "+e.Text()),
 			"Bring the unreachable hosts back")
 	}
+
 	for _, m := range e.Members {
 		switch {
 		case c.unreachable(m.Host) != "": // the unreachable host is already reported
@@ -168,6 +174,7 @@ func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
 				"Find out what creates so many events, or raise etcd.quota in the cluster file")
 		}
 	}
+
 	for _, a := range e.Alarms {
 		c.fail(alarmReason(a), "", "etcd for events has raised the alarm "+a, alarmRemedy(of, e))
 	}
@@ -222,6 +229,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 				m.Result = p.Result // the static Pod's problem is more informative than a connection error
 			}
 		}
+
 		if said.ID != "" {
 			m.Result = Result{State: Healthy}
 			m.ID = said.ID
@@ -231,6 +239,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 			m.Quota = said.Quota
 			m.Leader = said.Leader == said.ID
 			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, said.Alarms...))))
+
 			switch {
 			case said.Leader == "":
 				m.Result = unhealthyResult(condition.NoQuorum,
@@ -238,6 +247,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 			case said.Unhealthy != "":
 				m.Result = unhealthyResult(condition.NotReady, said.Unhealthy)
 			}
+
 			// A member of the quorum has the most reliable etcd member list. A learner returns no list.
 			if s.Quorum != Healthy && !said.Learner {
 				s.Voters = len(said.Members) - lists.Count(said.Members, func(m etcd.Member) bool { return m.Learner })
@@ -247,11 +257,13 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 				s.Healthy++
 			}
 		}
+
 		if m.State == Unhealthy && !m.Learner {
 			unhealthy++
 		}
 		s.Members = append(s.Members, m)
 	}
+
 	needed := quorum.Majority(s.Voters)
 	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // no quorum even if all unknown members were healthy
 		s.Quorum = Unhealthy
@@ -278,6 +290,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 		if why != "" {
 			queryError = h.Name + ": " + why
 		}
+
 		for _, one := range servers {
 			if known, is := said[one.URL]; !is || known.ID == "" || (known.Unhealthy != "" && one.ID != "") {
 				said[one.URL] = one
@@ -291,6 +304,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, one.Alarms...))))
 		}
 	}
+
 	for _, url := range endpoints {
 		one, is := said[url]
 		m := MemberStatus{
@@ -308,6 +322,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 		}
 		s.Members = append(s.Members, m)
 	}
+
 	if s.Quorum != Healthy && len(said) == len(endpoints) {
 		s.Quorum = Unhealthy
 	}
@@ -327,11 +342,13 @@ func (e EtcdStatus) Text() string {
 		}
 		return known
 	}
+
 	unknown := lists.Count(e.Members, func(m MemberStatus) bool { return m.State == Unknown })
 	known := fmt.Sprintf("%d of %d members are healthy", e.Healthy, e.Voters)
 	if unknown > 0 {
 		known += fmt.Sprintf(", %d unknown", unknown)
 	}
+
 	switch {
 	case e.Quorum == Unhealthy:
 		return fmt.Sprintf("no quorum: %s; a quorum needs %d", known, quorum.Majority(e.Voters))

@@ -68,6 +68,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		return etcd.Server{URL: url, Cluster: "c", ID: id, Leader: "1", Version: "3.6.1", Size: 10, Quota: 100,
 			Holds: 5}
 	}
+
 	unreachable := etcd.Server{URL: b, Unhealthy: "connection refused"}
 	for name, c := range map[string]struct {
 		says map[string][]etcd.Server
@@ -98,6 +99,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 			f.Add(etcdcomponent.ExternalReport(w.cluster).ID(), servers, nil)
 			w.found[host] = f
 		}
+
 		s := w.externalEtcd()
 		if !s.External || !strings.Contains(s.Text(), c.text) || len(s.Members) != 2 {
 			t.Errorf("%s: got %+v: %q; want %q", name, s, s.Text(), c.text)
@@ -108,6 +110,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		for i := range min(len(f.list), len(c.want)) {
 			same = same && strings.Contains(f.list[i].Message, c.want[i])
 		}
+
 		if !same {
 			t.Errorf("%s: got findings %+v; want %q", name, f.list, c.want)
 		}

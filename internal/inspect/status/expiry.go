@@ -17,6 +17,7 @@ func (c *checker) addCertificateFindings() {
 			c.fail(condition.NotChecked, h.Name, "cannot read the certificates: "+why,
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
 		}
+
 		for _, kind := range []struct {
 			is     func(CertificateStatus) bool
 			remedy string
@@ -46,6 +47,7 @@ func (c *checker) addCertificateFindings() {
 					soon = append(soon, path.Base(cert.Path)+" on "+cert.Until.Format(time.DateOnly))
 				}
 			}
+
 			if len(over) > 0 {
 				message := "certificates are expired or invalid: " + strings.Join(over, ", ")
 				c.fail(condition.CertificateExpired, h.Name, message, kind.remedy)
@@ -81,6 +83,7 @@ func (v *statusData) certificates(host string) []CertificateStatus {
 	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}.ID(), &found) != "" {
 		return nil
 	}
+
 	var list []CertificateStatus
 	for _, c := range found {
 		s := CertificateStatus{Host: host, State: Healthy, CertificateFound: c}
@@ -95,6 +98,7 @@ func (v *statusData) certificates(host string) []CertificateStatus {
 		case left < limit:
 			s.Near = true
 		}
+
 		list = append(list, s)
 	}
 	return list

@@ -110,6 +110,7 @@ func (c *checker) addClusterFindings() {
 	default:
 		return
 	}
+
 	c.conclusive = c.sorted()
 }
 
@@ -139,6 +140,7 @@ func (c *checker) addProbeFindings() {
 		for _, p := range elsewhere { // the endpoint, node and control plane findings give more detail
 			delete(failed, p.ID().String())
 		}
+
 		for _, one := range c.all {
 			if one.Probes == nil {
 				continue

@@ -21,6 +21,7 @@ func TestForwardingOff(t *testing.T) {
 		!strings.Contains(s.Findings[0].Message, "/etc/sysctl.conf:69") {
 		t.Errorf("got %+v", s.Findings)
 	}
+
 	for _, f := range s.Findings {
 		if strings.Contains(string(f.Kind)+f.String(), "firewall") {
 			t.Errorf("a firewall is blamed: %+v", f)

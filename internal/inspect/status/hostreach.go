@@ -36,11 +36,13 @@ func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, f
 	if len(targets) == 0 || len(found) != len(targets) {
 		return
 	}
+
 	for i, t := range targets {
 		if r := found[i]; r.Obstacle != "" {
 			n.HostMissed = append(n.HostMissed, MissedTarget{t.kind, t.name, t.node, t.At, r.Obstacle, r.Why})
 		}
 	}
+
 	s.ControlPlanes.Tried++
 	if len(n.HostMissed) == 0 {
 		s.ControlPlanes.Reached++
@@ -54,6 +56,7 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 		node string
 		ipv6 bool
 	}
+
 	destinationOf := func(m MissedTarget) destination { return destination{m.Node, m.Address.Addr().Is6()} }
 	reported := map[destination]bool{}
 	for _, n := range s.From {
@@ -63,6 +66,7 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 			}
 		}
 	}
+
 	for _, n := range s.From {
 		for _, m := range n.HostMissed {
 			if !reported[destinationOf(m)] {
@@ -81,6 +85,7 @@ func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding 
 		one.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
 			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
 	}
+
 	// Calico's own policy types drop packets. Nothing is known about the user's plugin.
 	n := v.cluster.Network
 	if n.Plugin == v1alpha1.NoPlugin || (n.UsesCalico() && m.Obstacle == measure.NoAnswer) {

@@ -33,11 +33,13 @@ func TestHostReach(t *testing.T) {
 		calico(w)
 		w.probes.targets.Policies = []string{"kube-system/dns"}
 	}
+
 	vmware := func(w *world) {
 		h := w.hosts["w2"]
 		h.Virtualization = "vmware"
 		w.hosts["w2"] = h
 	}
+
 	for _, c := range []struct {
 		name     string
 		change   func(*world)
@@ -60,12 +62,14 @@ func TestHostReach(t *testing.T) {
 				h.Kubernetes.Joined = true
 				w.hosts[name] = h
 			}
+
 			if c.change != nil {
 				c.change(w)
 			}
 			if got := w.hostTargets("w1"); len(got) > 0 {
 				t.Errorf("a worker probes %v from its host", got)
 			}
+
 			w.probeFrom("kube-system", map[string][]TargetKind{"w1": c.fromPods})
 			w.editProbe(t, "cp1", func(found *podnetwork.PodReachFound) {
 				for _, to := range w.hostTargets("cp1") {
@@ -76,6 +80,7 @@ func TestHostReach(t *testing.T) {
 					found.HostReached = append(found.HostReached, r)
 				}
 			})
+
 			f := checker{statusData: &w.statusData}
 			f.addPodNetworkFindings(w.podNetwork())
 			if c.want == "" && len(f.list) == 0 {
@@ -95,6 +100,7 @@ func TestHostFailureBesidePodFailure(t *testing.T) {
 		return []MissedTarget{{Kind: PodTarget, Node: "w2", Address: netip.MustParseAddrPort(address),
 			Obstacle: measure.Rejected}}
 	}
+
 	for _, c := range []struct {
 		name string
 		pod  NodeReachStatus
@@ -122,6 +128,7 @@ func TestDualStackProbe(t *testing.T) {
 	if got := w.podNetwork().Text(); got != text {
 		t.Errorf("got %q; want %q", got, text)
 	}
+
 	w.editProbe(t, "w1", func(found *podnetwork.PodReachFound) {
 		last := &found.Reached[len(found.Reached)-1]
 		last.Obstacle = measure.NoAnswer
@@ -140,6 +147,7 @@ func TestLostDirectRoutes(t *testing.T) {
 		w.hosts[name] = h
 		w.found[name] = found
 	}
+
 	f := checker{statusData: &w.statusData}
 	f.addNodeStateFindings()
 	if len(f.list) != 1 || f.list[0].Host != "cp1" || f.list[0].Kind != "pod-route" {

@@ -92,6 +92,7 @@ func (c *checker) addLoadBalancerFindings() {
 	if why != "" {
 		c.warn(condition.NotChecked, "", "could not check LoadBalancer Services: "+why, "Run the command again")
 	}
+
 	for _, p := range found.Pending {
 		message := "LoadBalancer Service " + p.String() + " has no address"
 		if p.Why != "" {
@@ -101,6 +102,7 @@ func (c *checker) addLoadBalancerFindings() {
 			fmt.Sprintf("Check \"kubectl -n %s describe service %s\". If the pool is used up, add "+
 				"addresses to addons.loadBalancer.addresses and run \"kubewright apply\"", p.Namespace, p.Name))
 	}
+
 	if more := found.Count - len(found.Pending); more > 0 {
 		c.warn(condition.NoExternalAddress, "",
 			words.Quantity(more, "more LoadBalancer Service has", "more LoadBalancer Services have")+

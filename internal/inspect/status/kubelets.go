@@ -22,6 +22,7 @@ func (v *statusData) kubeletReports() map[string][]resource.Report {
 			nodes = append(nodes, n.Name)
 		}
 	}
+
 	nodes = sampleNodes(nodes, nil, int(v.now.Unix()))
 	reports := map[string][]resource.Report{}
 	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
@@ -50,6 +51,7 @@ func (c *checker) addKubeletFindings() {
 				strings.Join(peers, ", "), why).WithPeers(peers...)
 		}
 	}
+
 	for _, h := range c.cluster.Nodes() {
 		pending := func(r kubeapi.RequestFound) bool {
 			return r.Signer == servingSigner && r.User == "system:node:"+h.Name

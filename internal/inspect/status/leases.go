@@ -60,6 +60,7 @@ func (v *statusData) election(component string, flags map[string]string, effect 
 	if d, err := time.ParseDuration(flags["leader-elect-lease-duration"]); err == nil {
 		e.Duration = d
 	}
+
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		state := v.program(h.Name, component).State
 		if state != Unhealthy { // this instance may be about to take over
@@ -106,6 +107,7 @@ func (c *checker) addLeaseFindings() {
 		c.incomplete = "the host's report is incomplete"
 		return
 	}
+
 	for i, e := range elections {
 		l := c.leases[i]
 		if l.Fresh {
@@ -147,11 +149,13 @@ func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Co
 				"Exempt the Lease from that admission policy, or delete its binding"
 		}
 	}
+
 	// The dry run is made as an administrator, whom a webhook's match conditions may exempt.
 	if hooks := c.deadWebhooks(kubehealth.RenewLeaderLeases); len(hooks) > 0 && e.runsOn != "" {
 		message := "; updates may be blocked by " + c.blame(hooks)
 		return blockedBy(hooks, condition.ElectionBlocked, e.component, message), webhookRemedy(hooks)
 	}
+
 	switch {
 	case e.runsOn == "":
 		return condition.New(condition.NoLeader, e.component, ""),

@@ -61,6 +61,7 @@ func (c *checker) namespaceRemedy(n kubehealth.StuckNamespace) string {
 			return c.apiServiceRemedy(a)
 		}
 	}
+
 	switch hooks := c.webhooksNamedIn(conditions); {
 	case len(hooks) > 0:
 		return webhookRemedy(hooks)

@@ -18,6 +18,7 @@ func (c *checker) addNodeFindings() {
 	for name, was := range inventory.RenamedHosts(c.cluster, c.hosts, nil) {
 		called[was.Name] = name
 	}
+
 	for _, n := range c.parts.Nodes {
 		_, kubelet := c.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		switch {
@@ -30,6 +31,7 @@ func (c *checker) addNodeFindings() {
 			c.warn(condition.NodeCordoned, n.Name, "the node is cordoned: no new Pods are scheduled on it",
 				"When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
 		}
+
 		if to := called[n.Name]; to != "" {
 			c.warn(condition.NodeUnlisted, n.Name, "the cluster file renames this host to "+to,
 				"Run \"kubewright apply\" to remove the node and join it again as "+to)
@@ -38,6 +40,7 @@ func (c *checker) addNodeFindings() {
 				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
 		}
 	}
+
 	if c.apiHost != "" {
 		if why := c.api.Get(kubenode.NodesReport{}.ID(), &[]kubenode.NodeFound{}); why != "" {
 			c.fail(condition.NotChecked, "", "cannot list nodes: "+why,
@@ -88,12 +91,14 @@ func (v *statusData) nodes() []NodeStatus {
 	if v.apiHost != "" {
 		why = v.api.Get(kubenode.NodesReport{}.ID(), &known)
 	}
+
 	list := []NodeStatus{}
 	of := map[string]bool{}
 	index := map[string]int{}
 	for i, n := range known {
 		index[n.Name] = i
 	}
+
 	for _, h := range v.cluster.Nodes() {
 		of[h.Name] = true
 		s := NodeStatus{Name: h.Name, Result: unknownResult(why), Address: h.Address, Roles: roleNames(h)}
@@ -102,6 +107,7 @@ func (v *statusData) nodes() []NodeStatus {
 		} else if why == "" {
 			s.Result = unhealthyResult(condition.NodeUnregistered, "the kubelet has not registered the node")
 		}
+
 		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		if kubelet.Failed() && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
@@ -114,6 +120,7 @@ func (v *statusData) nodes() []NodeStatus {
 		}
 		list = append(list, s)
 	}
+
 	for _, n := range known {
 		if !of[n.Name] {
 			s := NodeStatus{Name: n.Name, Roles: n.Roles}

@@ -27,6 +27,7 @@ func (c *checker) addNodeStateFindings() {
 				}
 			}
 		}
+
 		if images := k.Store.CorruptImages; len(images) > 0 {
 			causes.fail(condition.CorruptImage, h.Name,
 				"containers cannot start from corrupt images: "+words.Join(images, kubeapi.MaxNames),
@@ -37,6 +38,7 @@ func (c *checker) addNodeStateFindings() {
 				"the kubelet cannot start with damaged state files: "+files,
 				`Run "kubewright apply" to set them aside`)
 		}
+
 		var leases podnetwork.LeaseFaults
 		if c.found[h.Name].Get(podnetwork.AddressLeasesReport{}.ID(), &leases) == "" {
 			causes.addAddressLeaseFindings(h.Name, leases)
@@ -63,6 +65,7 @@ func (f *findingList) addAddressLeaseFindings(host string, leases podnetwork.Lea
 	} else if len(leases.Leaked) > 0 {
 		f.warn(condition.LeasesLeaked, host, leaked, free)
 	}
+
 	if len(leases.Detached) > 0 {
 		f.fail(condition.PodsDetached, host,
 			"Pods cannot be reached, because the bridge cni0 was deleted or they were disconnected from it: "+

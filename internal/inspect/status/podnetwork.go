@@ -37,6 +37,7 @@ type podProbes struct {
 func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
+
 	v.probes = podProbes{found: map[string]resource.Found{}}
 	var err error
 	if v.probes.targets, err = s.QueryPodTargets(limited); err != nil {
@@ -47,6 +48,7 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		}
 		return ctx.Err()
 	}
+
 	var nodes []string
 	preferred := map[string]bool{}
 	for _, h := range v.cluster.Nodes() {
@@ -55,11 +57,13 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 			preferred[h.Name] = first[h.Name] || v.runsAPIServer(h.Name)
 		}
 	}
+
 	v.probes.nodes = sampleNodes(nodes, preferred, int(v.now.Unix()))
 	asked := map[string]bool{}
 	for _, name := range v.probes.nodes {
 		asked[name] = true
 	}
+
 	var mu sync.Mutex
 	return s.Fleet().Each(ctx, func(name string) {
 		if !asked[name] {
@@ -69,9 +73,11 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
 		}
+
 		for _, t := range v.hostTargets(name) {
 			report.HostTargets = append(report.HostTargets, t.Target)
 		}
+
 		client, err := s.Fleet().Connected(limited, name)
 		var found resource.Found
 		if err == nil {
@@ -82,6 +88,7 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 		}
 		mu.Lock()
 		defer mu.Unlock()
+
 		v.probes.found[name] = found
 	})
 }
@@ -112,6 +119,7 @@ func (e *PodNetworkError) Error() string {
 			"all changes were applied, but the Pod network could not be tested within %s: %s\n  Check the API "+
 				"servers with \"kubewright status\", and run the command again when they respond", e.Waited, e.Why)
 	}
+
 	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", e.Waited)
 	lines := []string{head}
 	const most = 10
@@ -144,9 +152,11 @@ func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 			serving[h.Name] = true
 		}
 	}
+
 	if len(serving) == 0 { // there is no cluster, or no reachable API server that could list Pods
 		return nil
 	}
+
 	return v.awaitPods(ctx, changed, func(first map[string]bool) error {
 		if err := probePodNetwork(ctx, s, &v, first); err != nil || v.probes.why == "" {
 			return err
@@ -171,6 +181,7 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 		if err := try(first); err != nil {
 			return err
 		}
+
 		probed := v.podNetwork()
 		v.updateFailures(missed, probed)
 		if slices.ContainsFunc(probed.From, func(n NodeReachStatus) bool {
@@ -178,16 +189,19 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 		}) {
 			limit = resyncTime
 		}
+
 		var wrong []plan.Finding
 		for _, h := range v.cluster.Nodes() {
 			wrong = append(wrong, missed[h.Name]...)
 		}
+
 		if len(wrong) > 0 { // in a large cluster, the next probe would otherwise sample different nodes
 			first = map[string]bool{}
 			for name := range missed {
 				first[name] = true
 			}
 		}
+
 		switch {
 		case len(wrong) == 0 && v.probes.why == "":
 			return nil
@@ -200,6 +214,7 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 			told = true
 			tell("", v.probes.why)
 		}
+
 		if err := resource.Sleep(ctx, settleRetry); err != nil {
 			return err
 		}

@@ -51,6 +51,7 @@ func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
 				found.Reached = append(found.Reached, r)
 			}
 		}
+
 		var f resource.Found
 		f.Add(podnetwork.PodReachReport{}.ID(), found, nil)
 		w.probes.found[h.Name] = f
@@ -102,6 +103,7 @@ func TestPodTargets(t *testing.T) {
 					got = append(got, "asked for "+t.Name)
 				}
 			}
+
 			if !slices.Equal(got, c.want) {
 				t.Errorf("Pods of %s try %q; want %q", c.node, got, c.want)
 			}
@@ -140,9 +142,11 @@ func TestSampledNodes(t *testing.T) {
 	for i := range 5000 {
 		nodes = append(nodes, fmt.Sprint("n", i))
 	}
+
 	if got := sampleNodes(nodes[:5], nil, 7); !slices.Equal(got, nodes[:5]) {
 		t.Errorf("a small cluster is sampled as %v", got)
 	}
+
 	first := map[string]bool{"n17": true, "n4999": true}
 	seen := map[string]bool{}
 	for turn := range 100 {
@@ -155,12 +159,14 @@ func TestSampledNodes(t *testing.T) {
 			seen[n] = true
 		}
 	}
+
 	if len(seen) != len(nodes) {
 		t.Errorf("100 turns cover %d nodes", len(seen))
 	}
 	for _, n := range nodes {
 		first[n] = true
 	}
+
 	if got := sampleNodes(nodes, first, 0); !slices.Equal(got, nodes[:MaxProbedNodes]) {
 		t.Errorf("with all nodes preferred, the sample is %v", got)
 	}
@@ -172,6 +178,7 @@ func TestAwaitPods(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	const broken = "n150"
 	id := podnetwork.PodReachReport{}.ID()
 	unreachable := func(w *world) { w.probes = podProbes{why: "no API server is ready"} }
@@ -180,11 +187,13 @@ func TestAwaitPods(t *testing.T) {
 		f.Add(id, nil, errors.New("containerd does not answer"))
 		w.probes.found[broken] = f
 	}
+
 	empty := func(w *world) {
 		var f resource.Found
 		f.Add(id, podnetwork.PodReachFound{}, nil)
 		w.probes.found[broken] = f
 	}
+
 	rejected := func(w *world) {
 		var found podnetwork.PodReachFound
 		f := w.probes.found[broken]
@@ -196,6 +205,7 @@ func TestAwaitPods(t *testing.T) {
 		}
 		f.Add(id, found, nil)
 	}
+
 	for _, c := range []struct {
 		name string
 		// The until field is how long the node's Pod network stays broken.
@@ -231,6 +241,7 @@ func TestAwaitPods(t *testing.T) {
 					w.cluster.Hosts = append(w.cluster.Hosts, v1alpha1.Host{Name: names[i],
 						Roles: []v1alpha1.Role{v1alpha1.Worker}})
 				}
+
 				start := time.Now()
 				attempts := 0
 				try := func(first map[string]bool) error {
@@ -239,11 +250,13 @@ func TestAwaitPods(t *testing.T) {
 					for _, n := range names {
 						pods[n] = nil
 					}
+
 					if time.Since(start) < c.until {
 						pods[broken] = []TargetKind{APITarget}
 					}
 					w.probes.why = ""
 					w.probeFrom("kube-system", pods)
+
 					// The first sample of probed nodes happens to include the broken node.
 					w.probes.nodes = sampleNodes(names, first, attempts-1)
 					if c.until > 0 && !slices.Contains(w.probes.nodes, broken) {
@@ -257,6 +270,7 @@ func TestAwaitPods(t *testing.T) {
 					}
 					return nil
 				}
+
 				told := 0
 				err := w.awaitPods(t.Context(), nil, try, func(string, string) { told++ })
 				if took := time.Since(start); took < c.least || took > c.most || (took > 0) != (told == 1) {
@@ -301,6 +315,7 @@ func TestPodNetworkStatus(t *testing.T) {
 			if got := s.PodNetwork.Text(); got != c.text {
 				t.Errorf("got %q; want %q", got, c.text)
 			}
+
 			var got []string
 			for _, f := range s.Findings {
 				got = append(got, fmt.Sprint(f.Kind, " ", f.Host))
@@ -309,6 +324,7 @@ func TestPodNetworkStatus(t *testing.T) {
 					t.Errorf("malformed finding %+v", f)
 				}
 			}
+
 			if !slices.Equal(got, c.want) || s.Healthy != (len(c.want) == 0) {
 				t.Errorf("got findings %q and Healthy %t; want %q", got, s.Healthy, c.want)
 			}

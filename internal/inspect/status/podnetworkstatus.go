@@ -108,6 +108,7 @@ func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
 	if len(nodes) <= MaxProbedNodes {
 		return nodes
 	}
+
 	var list, others []string
 	for _, n := range nodes {
 		if first[n] && len(list) < MaxProbedNodes {
@@ -116,6 +117,7 @@ func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
 			others = append(others, n)
 		}
 	}
+
 	room := MaxProbedNodes - len(list)
 	for i := range room {
 		list = append(list, others[(turn+i*len(others)/room)%len(others)])
@@ -151,6 +153,7 @@ func (v *statusData) podTargets(node string) []target {
 	if len(service) == 0 {
 		return list
 	}
+
 	api := service[0] // default/kubernetes has an address only in the first IP family
 	at := netip.AddrPortFrom(api, apiServicePort)
 	list = append(list, target{measure.Target{At: at}, APITarget, "default/kubernetes", ""})
@@ -192,6 +195,7 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 			n.empty = true
 			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
 		}
+
 		if n.Why == "" {
 			s.Asked++
 			n.State = Healthy
@@ -199,6 +203,7 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 			n.system = found.Namespace == "kube-system"
 			v.countReached(&s, &n, found.Reached)
 		}
+
 		for _, r := range found.Reached {
 			ipv4 = ipv4 || r.At.Addr().Is4()
 			ipv6 = ipv6 || r.At.Addr().Is6()
@@ -206,6 +211,7 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 		v.countHostReached(&s, &n, found.HostReached)
 		s.From = append(s.From, n)
 	}
+
 	if ipv4 && ipv6 {
 		s.Families = []string{"IPv4", "IPv6"}
 	} else if ipv6 {
@@ -232,6 +238,7 @@ func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found
 			n.Missed = append(n.Missed, MissedTarget{t.kind, t.name, t.node, t.At, found[i].Obstacle, found[i].Why})
 		}
 	}
+
 	for kind := range kinds {
 		counts[kind].Tried++
 		if !missed[kind] {
@@ -245,6 +252,7 @@ func (s PodNetworkStatus) Text() string {
 	if s.Asked == 0 {
 		return "not tested: " + s.Why
 	}
+
 	var parts []string
 	for _, p := range []struct {
 		ReachStatus
@@ -261,6 +269,7 @@ func (s PodNetworkStatus) Text() string {
 			parts = append(parts, n+" "+p.what)
 		}
 	}
+
 	over := ""
 	if len(s.Families) > 0 {
 		over = " over " + strings.Join(s.Families, " and ")
@@ -275,6 +284,7 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 		for _, m := range n.Missed {
 			missed[m.Kind] = true
 		}
+
 		for _, m := range n.Missed {
 			cause, remedy := c.podNetworkCause(n.Node, m, missed)
 			if cause == condition.ClusterDNSDown && c.otherFamilyResolves(n) {
@@ -289,6 +299,7 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 			c.list = append(c.list, one)
 		}
 	}
+
 	c.addHostReachFindings(s)
 }
 
@@ -350,6 +361,7 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 	if lost := v.withoutRoutes(node, m); lost != "" {
 		return "", "flannel's direct routes are missing on " + lost + ". " + restoreRoutes
 	}
+
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
 		return "", dnsCacheRemedy

@@ -19,6 +19,7 @@ func (c *checker) addPodFindings() {
 			c.addStartFinding(f)
 		}
 	}
+
 	var shared []kubehealth.SharedAddress
 	for _, s := range c.pods.Shared {
 		s.Pods = slices.DeleteFunc(s.Pods, func(p kubehealth.PodOnNode) bool { return !c.readyNodes[p.Node] })
@@ -48,6 +49,7 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	if s.Message != "" {
 		message = "the scheduler cannot bind " + stuckText(s) + ": " + s.Message
 	}
+
 	hooks := c.webhooksNamedIn(s.Message)
 	if len(hooks) > 0 {
 		message = message + "; it is blocked by " + c.blame(hooks)
@@ -82,6 +84,7 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 	default:
 		message = "the containers of " + pods + " cannot be created: " + f.Message
 	}
+
 	if !f.NodeAtFault {
 		c.warn(reason, f.Node, message, remedy)
 		return
@@ -116,6 +119,7 @@ func (c *checker) addSharedAddressFinding(s kubehealth.SharedAddress) {
 			host = ""
 		}
 	}
+
 	recreate := ". Then recreate the Pods, so that they get new addresses: " + words.Join(commands, maxListed)
 	remedy := "Check the address management of your network plugin" + recreate
 	switch plugin := c.cluster.Network.Plugin; {

@@ -17,10 +17,12 @@ func (c *checker) addPrerequisiteFindings() {
 	if !missing.Any() {
 		return
 	}
+
 	for _, one := range preflight.ToInstall(c.cluster, c.hosts, missing) {
 		c.fail(condition.NotInstalled, "", one.Message,
 			one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
+
 	c.parts.Nodes = slices.Clone(c.parts.Nodes)
 	c.parts.Addons = slices.Clone(c.parts.Addons)
 	for i, n := range c.parts.Nodes {
@@ -29,6 +31,7 @@ func (c *checker) addPrerequisiteFindings() {
 			c.parts.Nodes[i].State = Unknown
 		}
 	}
+
 	for i, r := range c.all.Rollouts(c.cluster, kubeapi.API{}) { // same order as c.parts.Addons
 		if r.After.Any() {
 			c.parts.Addons[i].State = Unknown

@@ -14,6 +14,7 @@ func TestStatusWithoutPlugin(t *testing.T) {
 	for i := range w.nodes {
 		w.nodes[i].Ready, w.nodes[i].Why = false, "reason:NetworkPluginNotReady"
 	}
+
 	w.addons["rollout Deployment kube-system/coredns"] = condition.New(condition.NotReady,
 		"Deployment kube-system/coredns", "0 of 2 Pods are available")
 	w.findsOnly(t, false, "Pod CIDR 10.244.0.0/16; Service CIDR 10.96.0.0/16; Pod MTU 1400\n")

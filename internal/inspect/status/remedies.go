@@ -52,6 +52,7 @@ func (v *statusData) podRemedy(host, name string) string {
 	if v.program(host, name).Reason == condition.NotFound {
 		return applyRepairs
 	}
+
 	for _, p := range v.staticPods(host) {
 		if options := v.optionsOfManifest(*v.cluster.Host(host), p.File); p.Name == name && p.None && options != nil {
 			return `Run "kubewright apply" to write ` + path.Join(staticpod.Dir, p.File) + " again. Instead of " +
@@ -61,6 +62,7 @@ func (v *statusData) podRemedy(host, name string) string {
 			return staticpod.Runs{Name: name}.Escalation(p.Unhealthy).Remedy() + "; " + log
 		}
 	}
+
 	_, probes := v.all.Health(v.cluster, *v.cluster.Host(host))
 	for _, p := range probes {
 		if remedy := v.probeRemedy(host, p); p.ID().Name == name && remedy != "" {

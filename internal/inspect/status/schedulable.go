@@ -19,6 +19,7 @@ func (c *checker) addSchedulableFinding() {
 	for _, h := range c.cluster.Nodes() {
 		hosts[h.Name] = h
 	}
+
 	hasWorkers := len(c.cluster.With(v1alpha1.Worker)) > 0
 	var reasons []string
 	remedy := ""
@@ -44,6 +45,7 @@ func (c *checker) addSchedulableFinding() {
 			return
 		}
 	}
+
 	if len(reasons) > 0 { // otherwise no node is ready, which other findings report
 		c.fail(condition.NoSchedulableNode, "", "no node accepts new Pods: "+words.Join(reasons, maxListed), remedy)
 	}

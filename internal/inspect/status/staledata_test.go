@@ -25,6 +25,7 @@ func (w *world) withStaleData(member string) {
 		}
 		w.hosts[m.Name] = f
 	}
+
 	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
 	w.pods["cp3"][3].Unhealthy = condition.New(condition.Crashed, "etcd",
 		"container etcd of etcd exited with code 0: no leader")

@@ -103,6 +103,7 @@ func (v *statusData) status() Status {
 		Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Certificates: []CertificateStatus{},
 		Requests: []kubeapi.RequestFound{}, Probe: v.survey,
 	}
+
 	s.ControlPlanes = v.controlPlanes()
 	s.Nodes = v.nodes()
 	if v.cluster.Etcd.External.Wanted() {
@@ -113,10 +114,12 @@ func (v *statusData) status() Status {
 	if e := v.cluster.EventsEtcd(); len(e.Hosts) > 0 {
 		s.EtcdEvents = new(v.etcd(e))
 	}
+
 	s.Endpoint = v.endpoint()
 	for _, h := range v.cluster.Hosts {
 		s.Certificates = append(s.Certificates, v.certificates(h.Name)...)
 	}
+
 	s.Versions = versions(s)
 	s.Addons = v.workloads()
 	s.Ingress, s.Applications = v.ingress(), v.applications()
@@ -126,6 +129,7 @@ func (v *statusData) status() Status {
 	if v.apiHost != "" {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
+
 	s.Leases = v.leaseStatuses()
 	c := v.newChecker(s)
 	s.Checks, s.Findings = c.run()

@@ -70,10 +70,12 @@ func TestStatus(t *testing.T) {
 			w.pods["cp2"][3].Unhealthy = condition.New(condition.Crashed, "etcd",
 				"container etcd of etcd exited with code 1 on attempt 7: no space "+
 					"left on device")
+
 			for _, cp := range []string{"cp1", "cp2"} {
 				w.pods[cp][0].Unhealthy = condition.New(condition.Crashed, "kube-apiserver",
 					"container kube-apiserver of kube-apiserver exited with code 1")
 			}
+
 			for _, worker := range []string{"w1", "w2"} {
 				w.unhealthy[worker]["http-answers endpoint"] = condition.New(condition.ConnectionFailed, "endpoint",
 					"endpoint: EOF")
@@ -104,6 +106,7 @@ func TestStatus(t *testing.T) {
 				{Name: "csr-2", Signer: "kubernetes.io/kubelet-serving", User: "system:node:w1",
 					Since: statusNow.Add(-time.Second)},
 			}
+
 			m := w.members["cp1"]
 			m.Size = 7 << 30
 			w.members["cp1"] = m
@@ -122,6 +125,7 @@ func TestStatus(t *testing.T) {
 				"Deployment kube-system/coredns",
 				"Deployment kube-system/coredns: 0 of 2 Pods are "+
 					"available; Pod coredns-1: ImagePullBackOff")
+
 			for name, m := range w.members {
 				m.Alarms = []string{"NOSPACE"}
 				w.members[name] = m
@@ -187,6 +191,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	f.Add(staticpod.Report{}.ID(), nil, errors.New("the runtime does not answer"))
 	f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), w.cluster.Hosts[0]).ID(), nil, errors.New("no certificate"))
 	f.Add(credential.CertificatesReport{}.ID(), nil, errors.New("a disk hangs"))
+
 	w.found["cp1"] = f
 	w.lost["w1"] = "w1: the agent was lost: reset"
 	s := w.status()
@@ -195,6 +200,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 		s.Endpoint.Balancers[0].State != Unknown {
 		t.Errorf("got %+v, %+v, %+v", p, s.Etcd.Members[0], s.Endpoint.Balancers[0])
 	}
+
 	for _, want := range []string{"the connection to the host was lost: the agent was lost: reset",
 		"the state of kube-scheduler is unknown: the runtime does not answer",
 		"the state of the etcd member is unknown: no certificate", "cannot read the certificates: a disk hangs"} {
@@ -226,6 +232,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 		"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "pause"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + image + ":v1"})
 	}
+
 	steps, _ := all.Standard(b)(all.Input{Cluster: w.cluster, Hosts: w.hosts})
 	var ensured, looked []string
 	for _, s := range steps {
@@ -235,9 +242,11 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 			}
 		}
 	}
+
 	for _, p := range w.all.Rollouts(w.cluster, kubeapi.API{}) {
 		looked = append(looked, p.ID().String())
 	}
+
 	slices.Sort(ensured)
 	slices.Sort(looked)
 	if !slices.Equal(ensured, looked) {
@@ -315,6 +324,7 @@ func TestStatusOfOneMoreComponent(t *testing.T) {
 	if !slices.ContainsFunc(asked, func(p resource.Probe) bool { return p.ID() == active.ID() }) {
 		t.Errorf("status does not run its probe: %v", asked)
 	}
+
 	const why = "agent.service is failed"
 	w.unhealthy["w1"][active.ID().String()] = condition.New(condition.NotReady, "", why)
 	if s := w.look(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Host != "w1" || s.Findings[0].Message != why {

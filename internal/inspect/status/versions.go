@@ -31,6 +31,7 @@ func (c *checker) addVersionFindings() {
 	for _, v := range c.parts.Versions {
 		all = append(all, v.Version)
 	}
+
 	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
 		"Run \"kubewright plan\" to see the remaining changes")
 	oldest := ""
@@ -45,6 +46,7 @@ func (c *checker) addVersionFindings() {
 			}
 		}
 	}
+
 	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
 	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
 		"%d minor versions older"
@@ -84,14 +86,17 @@ func versions(s Status) []VersionStatus {
 		}
 		list[i].Of = append(list[i].Of, of)
 	}
+
 	for _, c := range s.ControlPlanes {
 		add(c.APIServer.Version, "kube-apiserver on "+c.Host)
 		add(c.ControllerManager.Version, "kube-controller-manager on "+c.Host)
 		add(c.Scheduler.Version, "kube-scheduler on "+c.Host)
 	}
+
 	for _, n := range s.Nodes {
 		add(n.Version, "kubelet on "+n.Name)
 	}
+
 	slices.SortStableFunc(list, func(a, b VersionStatus) int {
 		return cmp.Or(semver.Compare(a.Version, b.Version), strings.Compare(a.Version, b.Version))
 	})

@@ -23,6 +23,7 @@ func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin fu
 		stop()
 		_ = tries.Wait() // connection errors are stored per host
 	}()
+
 	for {
 		begin()
 		status, err := Collect(ctx, s)
@@ -32,6 +33,7 @@ func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin fu
 		if err := show(status); err != nil {
 			return err
 		}
+
 		if err := s.Fleet().Retry(trying, &tries); err != nil {
 			return err
 		}

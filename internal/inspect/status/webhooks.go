@@ -113,6 +113,7 @@ func (c *checker) addWebhookFindings() {
 				webhookRemedy(hooks))
 		}
 	}
+
 	for _, failsClosed := range []bool{true, false} {
 		for _, w := range c.webhooks {
 			if w.Problem == "" || w.FailsClosed != failsClosed || c.blamed[configurationOf(w)] {

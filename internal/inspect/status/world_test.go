@@ -55,6 +55,7 @@ func newWorld(t *testing.T) *world {
 				Test: &backup.Test{Time: statusNow.AddDate(0, 0, -3)}},
 		}},
 	}
+
 	members := []etcd.Member{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
 	for i, h := range w.cluster.Hosts {
 		plane := i < 3
@@ -67,6 +68,7 @@ func newWorld(t *testing.T) *world {
 			{Path: "/var/lib/kubelet/pki/kubelet-client-current.pem", Name: "system:node:" + h.Name,
 				From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)},
 		}
+
 		if plane {
 			for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 				w.pods[h.Name] = append(w.pods[h.Name], staticpod.Found{Name: name, Image: "registry.k8s.io/" +
@@ -81,6 +83,7 @@ func newWorld(t *testing.T) *world {
 					From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)})
 		}
 	}
+
 	w.checked = healthyChecks()
 	w.probes.targets.Pods = coreDNS()
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil, "w2": nil})
@@ -118,6 +121,7 @@ func (w *world) look() Status {
 		}
 		w.found[h.Name] = f
 	}
+
 	if w.apiHost != "" {
 		w.api.Add(kubenode.NodesReport{}.ID(), w.nodes, nil)
 		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)

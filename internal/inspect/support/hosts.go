@@ -41,6 +41,7 @@ func (a *Archive) AddHosts(ctx context.Context, s *engine.Session, all []v1alpha
 			})
 		}
 	}
+
 	_ = gathering.Wait() // errors are recorded in the archive
 	for i, h := range all {
 		dir := path.Join("hosts", h.Name)
@@ -65,6 +66,7 @@ func collectLogs(ctx context.Context, s *engine.Session, host string) []archiveF
 	if err != nil {
 		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
 	}
+
 	var list []archiveFile
 	for _, l := range all {
 		text := "-- " + l.Source + "\n" + strings.Join(l.Lines, "\n") + "\n"

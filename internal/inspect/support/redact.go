@@ -95,6 +95,7 @@ func passwordSpans(text []byte, passwords []string) []span {
 		if len(password) < shortestPassword {
 			continue
 		}
+
 		for _, form := range encodings(password) {
 			for end := 0; ; {
 				i := bytes.Index(text[end:], []byte(form))

@@ -103,6 +103,7 @@ func FuzzRedact(f *testing.F) {
 		}) || strings.HasPrefix("[removed]", secret) {
 			return
 		}
+
 		for _, format := range []string{
 			"password: §", "password=§", `{"password":"§","user":"me"}`, `"{\"password\":\"§\"}"`, "DB_PASSWORD: '§'",
 			`{"name":"X_TOKEN","value":"§"}`, "- name: X_SECRET\n  value: §\n", "kubeadm join --token § x",

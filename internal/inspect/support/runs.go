@@ -17,6 +17,7 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 	if err != nil {
 		return err
 	}
+
 	kept := 0
 	for _, id := range ids {
 		if kept == runsKept {
@@ -26,6 +27,7 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 		if err != nil || !strings.HasSuffix(journal.MakeReport(events).What, " "+cluster) {
 			continue
 		}
+
 		var lines bytes.Buffer
 		e := json.NewEncoder(&lines)
 		for _, v := range events {

@@ -93,6 +93,7 @@ func mountSys() error {
 	if err := unix.Mount("/sys/fs/cgroup", fresh+"/fs/cgroup", "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return err
 	}
+
 	if err := unix.Mount(fresh, "/sys", "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return err
 	}
@@ -111,6 +112,7 @@ func makeCgroupsWritable() error {
 	if err := unix.Statfs(top, &fsinfo); err != nil {
 		return err
 	}
+
 	flags := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
 	if fsinfo.Type == unix.CGROUP2_SUPER_MAGIC {
 		return unix.Mount("", top, "", flags, "")
@@ -119,6 +121,7 @@ func makeCgroupsWritable() error {
 	if err != nil {
 		return err
 	}
+
 	for _, t := range trees {
 		if !t.IsDir() {
 			continue // a symlink such as cpuacct -> cpu,cpuacct
@@ -143,10 +146,12 @@ func emulateSysctls() error {
 	if err := unix.Mount("sysctl", own, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=755"); err != nil {
 		return err
 	}
+
 	tops, err := os.ReadDir(kernels)
 	if err != nil {
 		return err
 	}
+
 	for _, top := range tops {
 		if top.Name() == "net" || !top.IsDir() {
 			continue
@@ -159,11 +164,13 @@ func emulateSysctls() error {
 			return err
 		}
 	}
+
 	for name, value := range defaultSysctls {
 		if err := os.WriteFile(filepath.Join("/proc/sys", name), []byte(value+"\n"), 0o644); err != nil {
 			return err
 		}
 	}
+
 	// Reboots are detected by the boot ID, so generate a new one rather than showing the container host's.
 	id := random.Bytes(16)
 	boot := fmt.Sprintf("%x-%x-%x-%x-%x\n", id[0:4], id[4:6], id[6:8], id[8:10], id[10:16])
@@ -183,6 +190,7 @@ func copySysctls(from, to, top string) error {
 		if err != nil {
 			return err
 		}
+
 		info, err := d.Info()
 		if err != nil {
 			return err
@@ -191,6 +199,7 @@ func copySysctls(from, to, top string) error {
 		if d.IsDir() {
 			return os.MkdirAll(target, 0o755)
 		}
+
 		value, err := os.ReadFile(path)
 		if err != nil {
 			value = nil // the sysctl is write-only (vm/drop_caches) or unreadable in a container
@@ -219,6 +228,7 @@ func hideHostKernel() error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+
 	for path, content := range map[string]string{
 		"/proc/swaps":         "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n",
 		"/proc/sysrq-trigger": "",
@@ -257,6 +267,7 @@ func forbidCalls() error {
 		log = append(log, seccomp.NameWithConditions{Name: "syslog",
 			Conditions: []seccomp.Condition{{Argument: 0, Operation: seccomp.Equal, Value: action}}})
 	}
+
 	return seccomp.LoadFilter(seccomp.Filter{
 		Flag: seccomp.FilterFlagTSync,
 		Policy: seccomp.Policy{
@@ -277,6 +288,7 @@ func forbidForeignCalls() error {
 	if !ok {
 		return fmt.Errorf("architecture %s is not supported", runtime.GOARCH)
 	}
+
 	const archOffset = 4 // struct seccomp_data: int nr; __u32 arch (linux/seccomp.h)
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: archOffset},
@@ -284,6 +296,7 @@ func forbidForeignCalls() error {
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
 	}
+
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC,
 		uintptr(unsafe.Pointer(&program))); errno != 0 {

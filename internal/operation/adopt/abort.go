@@ -29,6 +29,7 @@ func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
 			"started. Run \"kubewright adopt\" to finish it. Each host has its former configuration in " +
 			takeover.ArchiveFile)
 	}
+
 	// A reset undoes only what the host has on record, which includes none of the cluster's data yet.
 	steps := workersFirst(v, plan.Step{StepID: plan.StepID{Name: abortStep}, Action: plan.Reset{WithData: true}})
 	w := applyRound{Snapshot: v, Round: engine.Round{Steps: steps}}

@@ -96,6 +96,7 @@ func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
 			return r, err
 		}
 	}
+
 	r = engine.Round{Findings: w.blockers(), Then: s.adoption.at(s.stage + 1)}
 	switch s.stage {
 	case preview:
@@ -164,11 +165,13 @@ func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	if err != nil {
 		return r, err
 	}
+
 	// The warning about a patch upgrade promises that Pods keep running, and that apply can roll back.
 	_, ofUpgrade := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
 	r.Findings = slices.DeleteFunc(r.Findings, func(f plan.Finding) bool {
 		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(ofUpgrade, f))
 	})
+
 	for _, step := range r.Steps {
 		for i, each := range step.Resources {
 			if o, isObject := each.(kubeapi.Object); isObject {

@@ -40,6 +40,7 @@ func (w *applyRound) hostRound(h v1alpha1.Host) engine.Round {
 	done := advance(h.Name, facts.AdoptionChanged)
 	done.Phase = plan.SuccessPhase
 	require(&done, steps...)
+
 	steps = append(steps, done)
 	hosts := lists.AppendNew([]string{h.Name}, executor)
 	for _, name := range hosts { // the resources of the omitted steps are not orphans
@@ -80,16 +81,19 @@ func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	if !w.replacesContainerd(h) || len(runtimeStep.Resources) == 0 {
 		return nil
 	}
+
 	w.restartPods(h, runtimeStep)
 	require(runtimeStep, *w.step(h.Name, kubelet.Programs))
 	uncordon := w.nodeStep(h)
 	if !transition.PodsCanMove(w.Cluster, h) {
 		return nil
 	}
+
 	for _, n := range resourcesOf[kubenode.Node](*uncordon) {
 		n.Replaces = "kubeadm" // puts the uncordon into the plan before the node is cordoned
 		uncordon.Resources = []resource.Resource{n}
 	}
+
 	s := plan.NodeStep(w.executor(), plan.DrainKey, h.Name)
 	s.Resources = []resource.Resource{drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
 		Timeout: w.Cluster.DrainTimeout(h)}}
@@ -130,6 +134,7 @@ func (w *applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
 		}
 		edited = append(edited, r)
 	}
+
 	s.Resources = edited
 	s.Outages = slices.Clone(w.memberStep(h).Outages)
 	if component.HasAPIServer(w.Hosts[h.Name]) {

@@ -44,6 +44,7 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	list.addIf(c.Backup.Disabled && !c.Etcd.External.Wanted(), "", "adopt must back up etcd", "Remove backup.disabled")
 	list.addIf(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
 		"Set network.plugin: none")
+
 	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
 	list.addIf(component.Provided(c).Any(), "", "adopt cannot install a network plugin or cloud controller",
 		"Add the manifests and charts that have \"provides\" after the adoption")
@@ -52,6 +53,7 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	for _, l := range v.Leaving {
 		list.addIf(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
 	}
+
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
 		list.addIf(reachable && f.Kubernetes.Adoption == "" && (committed || !f.Kubernetes.Joined), h.Name,
@@ -74,6 +76,7 @@ func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 		version := component.APIVersion(f)
 		list.addIf(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
 			"the host's roles differ from those in the cluster file", later)
+
 		runtime := cmp.Or(k.Runtime, k.ForeignRuntime, v1alpha1.Containerd)
 		list.addIf(c.RuntimeOf(h).Name != runtime, h.Name, "adopt cannot change the container runtime",
 			"Set runtime.name: "+runtime)
@@ -111,6 +114,7 @@ func otherChanges(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 			}
 		}
 	}
+
 	if why == "" {
 		return nil
 	}

@@ -62,6 +62,7 @@ func (w *applyRound) backupSteps() []plan.Step {
 	if w.Cluster.Etcd.External.Wanted() {
 		return append(keys, newStep(host, "objects before the adoption", objects))
 	}
+
 	withoutTimers := lists.Filter(w.step(host, backups.Step).Resources, func(r resource.Resource) bool {
 		return !slices.Contains([]string{".service", ".timer"}, path.Ext(r.ID().Name))
 	})

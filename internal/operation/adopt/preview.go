@@ -36,6 +36,7 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 		names := cluster.Names(lists.Filter(left, applies))
 		warn(len(names) > 0, fmt.Sprintf(format, words.Join(names, maxNames)))
 	}
+
 	drains := func(h v1alpha1.Host) bool { return plan.Find(w.Steps, h.Name, plan.DrainKey) != nil }
 	externalEtcd := w.Cluster.Etcd.External.Wanted()
 	warn(!externalEtcd && !Committed(w.Snapshot), "a backup is taken, tested and downloaded first. After that, the "+
@@ -49,6 +50,7 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 		func(h v1alpha1.Host) bool { return w.Cluster.RuntimeOf(h).Name == v1alpha1.Docker })
 	warnOn("hosts are taken over one at a time, and get Kubernetes "+w.bundle.Kubernetes+": %s",
 		func(v1alpha1.Host) bool { return true })
+
 	warnOn("these nodes are drained, and their remaining Pods restart: %s", drains)
 	warnOn("all Pods on %s restart without a drain, because containerd is replaced and no other node can run them",
 		func(h v1alpha1.Host) bool { return w.replacesContainerd(h) && !drains(h) })
@@ -63,6 +65,7 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 		used := w.Hosts[h.Name].Kubernetes.Settings[facts.Encryption]
 		return used != "" && used != credential.EncryptionConfig
 	})
+
 	warn(true, "afterwards, removing a host deletes everything in /etc/kubernetes on it, and the data of its kubelet, "+
 		"container runtime and etcd, unless they are external")
 	warn(externalEtcd, "if etcd runs on a node, keep its certificates and data out of /etc/kubernetes")

@@ -67,6 +67,7 @@ func remainingHosts(v engine.Snapshot) []v1alpha1.Host {
 		}
 		return 1
 	}
+
 	hosts := hostsBefore(v, facts.AdoptionChanged)
 	slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return rank(a) - rank(b) })
 	return hosts
@@ -94,6 +95,7 @@ func workersFirst(v engine.Snapshot, s plan.Step) []plan.Step {
 			workers = append(workers, s)
 		}
 	}
+
 	for i := range core {
 		require(&core[i], workers...)
 	}

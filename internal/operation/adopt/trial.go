@@ -20,11 +20,13 @@ func (w *applyRound) trialSteps() (steps []plan.Step) {
 		if !installs || s.Key() != runtime.Step {
 			continue
 		}
+
 		// The binary is placed next to its final path, because /var may be mounted with noexec.
 		p.Name += "-trial"
 		p.From = p.Path
 		p.Path += "-trial"
 		p.Commands = nil
+
 		trial := takeover.ContainerdTrial{Program: p, Dir: takeover.Dir, DropIns: map[string]string{},
 			DropInDir: path.Dir(container.ConfigPath) + "/conf.d"}
 		for _, f := range resourcesOf[files.File](s) {
@@ -34,6 +36,7 @@ func (w *applyRound) trialSteps() (steps []plan.Step) {
 				trial.DropIns[path.Base(f.Path)] = string(f.Content)
 			}
 		}
+
 		steps = append(steps, newStep(s.Host, "containerd trial", trial))
 	}
 	return steps

@@ -21,6 +21,7 @@ func TestTrialWithRealContainerd(t *testing.T) {
 	blob := resourcetest.ArchiveOf(t, [2]string{"usr/local/bin/containerd", string(binary)})
 	oldDefaults, err := os.ReadFile("../../config/running/testdata/containerd/default.toml")
 	must(t, err)
+
 	const cri = "version = 2\n[plugins.'io.containerd.grpc.v1.cri']\n"
 	const useNvidia = cri + "containerd.default_runtime_name = 'nvidia'\n"
 	const nvidia = cri + "containerd.runtimes.nvidia.runtime_type = 'io.containerd.runc.v2'\n"
@@ -38,6 +39,7 @@ func TestTrialWithRealContainerd(t *testing.T) {
 			m := resourcetest.NewRootMachine(t)
 			dir := t.TempDir()
 			trial := plannedTrial(t, c.imported)
+
 			// The link gives the directory the same path inside and outside the machine's root.
 			must(t, os.MkdirAll(path.Dir(m.Files.At(dir)), 0o700))
 			must(t, m.Files.Link(dir, dir))
@@ -49,6 +51,7 @@ func TestTrialWithRealContainerd(t *testing.T) {
 			if c.onHost != "" {
 				m.Write(t, trial.DropInDir+"/99-nvidia.toml", c.onHost, 0o600)
 			}
+
 			err := resource.Ensure(t.Context(), m.Env, trial)
 			if t.Log(err); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 				t.Errorf("got %v, want %q", err, c.refusal)
@@ -59,6 +62,7 @@ func TestTrialWithRealContainerd(t *testing.T) {
 			if m.Write(t, trial.DropInDir+"/new.toml", cri, 0o600); len(m.Differs(t, trial)) == 0 {
 				t.Error("a new drop-in does not repeat the trial")
 			}
+
 			for _, temporary := range []string{trial.Program.Path, dir + "/containerd"} {
 				if _, err := os.Stat(temporary); err == nil {
 					t.Errorf("%s was left", temporary)

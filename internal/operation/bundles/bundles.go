@@ -35,6 +35,7 @@ func CorePlatforms(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 			members = append(members, f.Platform())
 		}
 	}
+
 	if members != nil {
 		all = members
 	}
@@ -79,6 +80,7 @@ func SavedReference(stored []*bundle.Bundle, saved plan.Saved) ([]*bundle.Bundle
 	if i < 0 {
 		return nil, fmt.Errorf(changed, saved.Kubernetes)
 	}
+
 	for _, platform := range slices.Sorted(maps.Keys(saved.OtherBundles)) {
 		if index(saved.OtherBundles[platform]) < 0 {
 			return nil, fmt.Errorf(changed, saved.Kubernetes+" on "+platform)
@@ -94,6 +96,7 @@ func Missing(ctx context.Context, store *bundle.Store, c *cluster.Cluster, platf
 	if err == nil {
 		return errors.New("the bundle store changed while it was read; run the command again")
 	}
+
 	missing, is := errors.AsType[bundle.NotFoundError](err)
 	if !is {
 		return err

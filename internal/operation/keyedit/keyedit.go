@@ -36,6 +36,7 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var notes []string
 	for _, name := range rotation.Names() {
 		has := status.KeyStatus{Name: name}
@@ -48,6 +49,7 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 		if why := status.WithoutKey(spec, name); why != "" {
 			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
 		}
+
 		was := keyInFile(spec, name)
 		want := v1alpha1.Authority{Generation: has.Generation}
 		switch {
@@ -63,6 +65,7 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 		default:
 			want.Forget = has.Generation - 1
 		}
+
 		for _, f := range []struct {
 			field     string
 			was, want int
@@ -102,6 +105,7 @@ func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v
 	if distrust && has.Name != rotation.Encryption {
 		want.Distrust = want.Generation - 1
 	}
+
 	var notes []string
 	if has.Generation > 0 && has.Stage != rotation.Done {
 		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n  A second rotation, to %d, will follow. "+
@@ -112,6 +116,7 @@ func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v
 		}
 		notes = append(notes, note)
 	}
+
 	if file.Certificate != "" {
 		notes = append(notes, fmt.Sprintf("%s is supplied by you: put the new certificate in %s.", has.Name.Title(),
 			file.Certificate))

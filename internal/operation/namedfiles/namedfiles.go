@@ -35,6 +35,7 @@ func All(spec *v1alpha1.Cluster) []File {
 				": put your key there. If you change the path, plan shows the change and apply stores it"})
 		}
 	}
+
 	if c := spec.Monitoring.Credentials; c.PasswordFile != "" {
 		list = append(list, File{"monitoring.credentials.passwordFile", c.PasswordFile,
 			"the password that " + c.Username + " uses to read metrics"})
@@ -43,6 +44,7 @@ func All(spec *v1alpha1.Cluster) []File {
 		list = append(list, File{"endpoint.keepalived.statistics.credentials.passwordFile", c.PasswordFile,
 			"the password of " + c.Username + " for the statistics page"})
 	}
+
 	list = append(list, authorityFiles(spec.Certificates.Authorities)...)
 	for prefix, pool := range spec.Scopes {
 		p := pool.Runtime.Proxy
@@ -52,12 +54,14 @@ func All(spec *v1alpha1.Cluster) []File {
 				"the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
+
 	for field, u := range spec.Registry.Logins {
 		if u.PasswordFile != "" {
 			list = append(list, File{field + ".passwordFile", u.PasswordFile,
 				"the password of " + u.Username + " at " + spec.Registry.Host()})
 		}
 	}
+
 	for i, r := range spec.Registries {
 		if r.CA != "" {
 			copied := runtime.CAsOnHosts(spec.Runtime.Name, r)
@@ -69,6 +73,7 @@ func All(spec *v1alpha1.Cluster) []File {
 				r.Credentials.PasswordFile, "the password of " + r.Credentials.Username + " at " + r.Host})
 		}
 	}
+
 	for i, s := range spec.Backup.S3 {
 		if s.CA != "" {
 			list = append(list, File{fmt.Sprintf("backup.s3[%d].ca", i), s.CA, "control planes have a copy in " +
@@ -78,6 +83,7 @@ func All(spec *v1alpha1.Cluster) []File {
 			list = append(list, File{fmt.Sprintf("backup.s3[%d].credentials.passwordFile", i),
 				s.Credentials.PasswordFile, "the secret key of " + s.Credentials.Username + " at " + s.Name})
 		}
+
 		if t := s.SessionToken; t != nil && t.File != "" {
 			list = append(list, File{fmt.Sprintf("backup.s3[%d].sessionToken.file", i), t.File,
 				"the session token of " + s.Credentials.Username + " at " + s.Name})
@@ -87,6 +93,7 @@ func All(spec *v1alpha1.Cluster) []File {
 				p.Credentials.PasswordFile, "the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
+
 	for prefix, pool := range spec.Scopes {
 		for i, f := range pool.Files {
 			hosts := fileTargets(f)
@@ -97,6 +104,7 @@ func All(spec *v1alpha1.Cluster) []File {
 				File{fmt.Sprintf("%sfiles[%d].source", prefix, i), f.Source, hosts + " have a copy at " + f.Path})
 		}
 	}
+
 	if e := spec.Etcd.External; e.Wanted() {
 		const dir = etcdmember.ExternalDir
 		for _, f := range []struct{ field, path, copied string }{{"ca", e.CA, "ca.crt"}, {"certificate", e.Certificate,
@@ -105,6 +113,7 @@ func All(spec *v1alpha1.Cluster) []File {
 				"control planes have a copy at " + dir + "/" + f.copied})
 		}
 	}
+
 	for prefix, pool := range spec.Scopes {
 		for _, name := range []string{"apt", "dnf", "zypper"} {
 			if m := pool.HostPreparation.PackageManagers.ByName()[name]; m.Key != "" && !seen[m.Key] {
@@ -114,6 +123,7 @@ func All(spec *v1alpha1.Cluster) []File {
 			}
 		}
 	}
+
 	if spec.Audit.Policy != "" {
 		list = append(list, File{"audit.policy", spec.Audit.Policy, "control planes have a copy at " +
 			controlplane.AuditPolicyFile})
@@ -151,6 +161,7 @@ func OfApplications(spec *v1alpha1.Cluster) []File {
 		list = append(list, File{fmt.Sprintf("manifests[%d].path", i), m.Path,
 			"the manifest " + m.Name + " stays unchanged until you put its files back"})
 	}
+
 	for i, c := range spec.Charts {
 		if !c.IsRemote() {
 			list = append(list, File{fmt.Sprintf("charts[%d].chart", i), c.Chart,

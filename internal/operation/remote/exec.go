@@ -99,6 +99,7 @@ func (e Exec) Run(ctx context.Context, connect fleet.Connect, progress func(fini
 			return nil
 		})
 	}
+
 	_ = running.Wait() // the outcomes hold the errors
 	return group(e.Hosts, outcomes)
 }
@@ -107,6 +108,7 @@ func (e Exec) runOn(ctx context.Context, connect fleet.Connect, h v1alpha1.Host)
 	if ctx.Err() != nil {
 		return Outcome{Status: Skipped, ExitCode: noExitCode}
 	}
+
 	client, err := dial(ctx, connect, h)
 	if err == nil {
 		defer client.Close()
@@ -117,6 +119,7 @@ func (e Exec) runOn(ctx context.Context, connect fleet.Connect, h v1alpha1.Host)
 	case err != nil:
 		return Outcome{Status: Unreachable, ExitCode: noExitCode, Error: describe(h, err)}
 	}
+
 	reply, err := client.Exec(ctx, protocol.ExecRequest{Cluster: e.Cluster, Command: e.Command, Timeout: e.Timeout,
 		Keep: min(maxHostOutput, maxTotalOutput/len(e.Hosts))})
 	switch {
@@ -156,6 +159,7 @@ func group(hosts []v1alpha1.Host, outcomes []Outcome) Result {
 		}
 		groups[at].Hosts = append(groups[at].Hosts, hosts[i].Name)
 	}
+
 	rank := map[Status]int{Succeeded: -1}
 	slices.SortStableFunc(groups, func(a, b Group) int {
 		return cmp.Or(rank[a.Status]-rank[b.Status], len(b.Hosts)-len(a.Hosts))

@@ -80,6 +80,7 @@ func TestExecLimitsConnections(t *testing.T) {
 			synctest.Wait()
 			cancel()
 		}()
+
 		r := e.Run(ctx, func(ctx context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {
 			attempts.Add(1)
 			return connect(ctx, h, nil)
@@ -95,6 +96,7 @@ func TestInterruptKillsTheCommandAndItsChildren(t *testing.T) {
 	noError(t, syscall.Mkfifo(fifo, 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	written := make(chan string, 1)
 	go func() {
 		// Opening waits until the child has started, and reading until it has exited.
@@ -104,6 +106,7 @@ func TestInterruptKillsTheCommandAndItsChildren(t *testing.T) {
 		_ = file.Close()
 		written <- fmt.Sprintf("%q, %v", content, err)
 	}()
+
 	r := execOn("a b", "(sleep 20; echo survived) >'"+fifo+"' & wait").Run(ctx, inMemory(t), noProgress)
 	if got, want := summarize(r), "[a] interrupted -1 |, [b] skipped -1 |"; got != want {
 		t.Fatalf("got %s, want %s", got, want)

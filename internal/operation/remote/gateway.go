@@ -33,6 +33,7 @@ type Gateway struct {
 func OpenGateway(ctx context.Context, c *cluster.Cluster, connect fleet.Connect) (*Gateway, error) {
 	race, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	hosts := c.With(v1alpha1.ControlPlane)
 	reasons := make([]string, len(hosts))
 	var first atomic.Pointer[Gateway]
@@ -50,6 +51,7 @@ func OpenGateway(ctx context.Context, c *cluster.Cluster, connect fleet.Connect)
 			}
 		})
 	}
+
 	attempts.Wait()
 	if g := first.Load(); g != nil {
 		return g, nil
@@ -61,6 +63,7 @@ func (g *Gateway) open(ctx context.Context, connect fleet.Connect) (err error) {
 	if g.client, err = dial(ctx, connect, g.host); err != nil {
 		return err
 	}
+
 	if g.facts, err = g.client.Hello(ctx, nil); err == nil {
 		err = g.facts.Identity.CheckCluster(g.cluster.Name)
 	}

@@ -53,11 +53,13 @@ func TestForwardedConnectionEndsWhenTheServerClosesIt(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
+
 	c := clusterOf("c1")
 	c.Cluster.APIServer.Port = l.Addr().(*net.TCPAddr).Port
 	g, err := OpenGateway(t.Context(), c, inMemory(t))
 	noError(t, err)
 	defer g.Close()
+
 	noError(t, g.Forward(t.Context(), func(local string) error {
 		conn, err := net.Dial("tcp", local)
 		noError(t, err)

@@ -44,12 +44,14 @@ func inMemory(t *testing.T) fleet.Connect {
 		case "foreign":
 			f.Identity.ClusterName = "staging"
 		}
+
 		env := hosttest.New(h.Name, nil).Env(nil)
 		env.Exec = localShell(h.Name)
 		identity := strings.NewReader(`{"cluster": "1", "clusterName": "` + f.Identity.ClusterName + `"}`)
 		if err := env.Files.Write(files.IdentityPath, resource.Attributes{Mode: 0o600}, identity); err != nil {
 			return nil, err
 		}
+
 		client, agent := net.Pipe()
 		agents.Go(func() {
 			_ = server.Serve(context.Background(), agent, server.ServeOptions{Env: *env, // the client sees errors

@@ -158,6 +158,7 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 			"the keys or their generations": []any{c.Certificates.Authorities, c.Certificates.ServiceAccounts,
 				c.Encryption}}
 	}
+
 	before := parts(r.Spec)
 	after := parts(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
@@ -180,6 +181,7 @@ func (r *Target) changedRuntimes(a Change) []string {
 			changed = append(changed, h.Name)
 		}
 	}
+
 	if changed == nil {
 		return nil
 	}
@@ -196,6 +198,7 @@ func (r *Target) unknownRuntimes(a Change) []string {
 			unread[h.Name] = r.Spec.RuntimeOf(h).Name
 		}
 	}
+
 	var hosts []string
 	for _, later := range r.Later {
 		for _, h := range later.Hosts {
@@ -205,6 +208,7 @@ func (r *Target) unknownRuntimes(a Change) []string {
 			}
 		}
 	}
+
 	if hosts == nil {
 		return nil
 	}
@@ -220,6 +224,7 @@ func losses(p *plan.Plan) (reasons []string) {
 			reasons = append(reasons, s.String()+" would be removed")
 		}
 	}
+
 	deletes := func(c resource.Change) bool { return c.Action == resource.Delete }
 	for _, s := range p.Steps {
 		for _, r := range s.Changes {
@@ -242,6 +247,7 @@ func (r *Target) versionObstacles(a Change) []string {
 	if r.Kubernetes() == "" && changesVersion(a) {
 		return []string{"it does not record its Kubernetes version"}
 	}
+
 	spec := *r.Spec
 	spec.KubernetesVersion = cmp.Or(r.Kubernetes(), a.Bundle.Kubernetes)
 	b, found := lists.Find(a.Bundles, func(b *bundle.Bundle) bool {
@@ -250,6 +256,7 @@ func (r *Target) versionObstacles(a Change) []string {
 	if !found {
 		return []string{"the store has no bundle for Kubernetes " + spec.KubernetesVersion}
 	}
+
 	a.Cluster = &cluster.Cluster{Cluster: &spec}
 	_, ofStage := a.Stage(b)
 	_, ofVersions := a.CheckVersions(b, nil)

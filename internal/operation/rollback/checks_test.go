@@ -87,6 +87,7 @@ func TestRollbackWarnsThatAnUnreadHostMayHaveChangedItsRuntime(t *testing.T) {
 		}
 		return clusterFile("runtime: {name: " + runtime + "}"), nil
 	}
+
 	for name, c := range map[string]struct {
 		later []string
 		hosts map[string]facts.Host
@@ -214,6 +215,7 @@ func TestSecretsAreNamedButNotHashed(t *testing.T) {
 			{Chart: v1alpha1.Chart{ValuesFiles: []string{"values.yaml"}}, MergedValues: []byte(secret)}}
 		return ReadInputs(c, dir, &bundle.Bundle{})
 	}
+
 	r := &Target{Spec: spec, Inputs: read("a", "a")}
 	if !reflect.DeepEqual(r.Inputs, read("a", "b")) || r.changedApplications(c) != nil {
 		t.Error("the digests depend on a secret")
@@ -221,6 +223,7 @@ func TestSecretsAreNamedButNotHashed(t *testing.T) {
 	if read("b", "a"); r.changedApplications(c) == nil {
 		t.Error("a changed ConfigMap is accepted")
 	}
+
 	for _, name := range []string{"ca.pem", "secret.yaml", "sops.yaml", "values.yaml"} {
 		if got := fmt.Sprint(r.Warnings(Change{State: upgrade.State{Cluster: c}})); !strings.Contains(got, name) {
 			t.Errorf("%s is missing from %s", name, got)

@@ -51,6 +51,7 @@ func (r *Target) Warnings(a Change) []string {
 		warnings = append(warnings,
 			r.String()+" has no digests, so these files may have changed: "+words.List(public, 10))
 	}
+
 	if r.Kubernetes() == "" && r.Latest != nil && r.Latest.KubernetesVersion != "" {
 		warnings = append(warnings, r.String()+" does not record its Kubernetes version; to return to an earlier one, "+
 			"pass --kubernetes")
@@ -85,6 +86,7 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 			readable[f.Source] = cluster.File{File: f}.Permissions()&0o004 != 0
 		}
 	}
+
 	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
 	applications := namedfiles.OfApplications(spec)
 	for _, f := range uploads(spec) {
@@ -94,6 +96,7 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 			secret = lists.AppendNew(secret, f.Path)
 		}
 	}
+
 	// One file can hold both a certificate and its key.
 	return slices.DeleteFunc(public, func(path string) bool { return slices.Contains(secret, path) }), secret
 }
@@ -137,6 +140,7 @@ func withoutSecrets(all application.Set) (public application.Set, secret []strin
 		}
 		public.Manifests = append(public.Manifests, kept)
 	}
+
 	for _, c := range all.Charts {
 		public.Charts = append(public.Charts, application.Chart{Chart: c.Chart, Archive: c.Archive})
 		secret = lists.AppendNew(secret, c.ValuesFiles...)

@@ -36,6 +36,7 @@ type Turns struct {
 func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
 	ctx, cancel := context.WithTimeout(ctx, hook.Timeout)
 	defer cancel()
+
 	h := t.Cluster.Host(host)
 	output := limited.Tail{Keep: maxOutputBytes}
 	cmd := cluster.Command(ctx, hook.Command, t.Dir)
@@ -43,6 +44,7 @@ func (t Turns) RunHook(ctx context.Context, host string, hook plan.Hook) error {
 	cmd.Stderr = &output
 	cmd.Env = append(cmd.Environ(), "KUBEWRIGHT_CLUSTER="+t.Cluster.Name, "KUBEWRIGHT_HOST="+host,
 		"KUBEWRIGHT_POOL="+h.Pool, "KUBEWRIGHT_ZONE="+h.Labels[v1alpha1.ZoneLabel])
+
 	// In a session of its own, a command that prompts on the terminal fails instead of hanging.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

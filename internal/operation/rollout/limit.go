@@ -21,6 +21,7 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	for _, name := range hosts {
 		selected[name] = true
 	}
+
 	r.Complete.Limit = &plan.Limit{Hosts: selected}
 	r.Complete.Applications = false
 	members := inventory.Merged(v.Hosts)
@@ -31,6 +32,7 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	if joins {
 		r.Complete.Limit.Shared = []plan.Key{clusterobjects.Join, clusterobjects.Records, inventory.Step}
 	}
+
 	// A join stores the list of all hosts, which must not run ahead of any of them.
 	counts := func(host string) bool { return joins || selected[host] }
 	why := cmp.Or(changedMembership(v, counts), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))

@@ -28,6 +28,7 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 			workersOf[h.Pool]++
 		}
 	}
+
 	notReady := NotReady(v.Nodes)
 	// A command that fails also stops the hosts that have no settings.
 	pacesAll := len(stored.Turns) > 0 || hasHook(c.Rollout) ||
@@ -44,6 +45,7 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 			// Without a common limit, small pools could all be out of service at once.
 			p.MaxInCluster = max(c.Rollout.AtOnce(workers), atOnce)
 		}
+
 		p.Down = notReady[h.Name] || stored.Pending[h.Name].Failure.Failed()
 		if _, open := stored.Turns[h.Name]; open {
 			p.KeepsTurn = keepsTurn(h.Name)

@@ -32,6 +32,7 @@ func TestPoolsOverrideTheRolloutButNoQuorum(t *testing.T) {
 	for _, g := range r.Groups {
 		atOnce[g.Name] = g.AtOnce
 	}
+
 	for host, want := range map[string]string{
 		"w1":  "1 workers, 2 in all, zone , [ask]",
 		"s1":  "5 workers of pool ceph, 5 in all, zone a, []",
@@ -44,6 +45,7 @@ func TestPoolsOverrideTheRolloutButNoQuorum(t *testing.T) {
 			t.Errorf("%s: got %q, want %q and a drain timeout of 1h", host, got, want)
 		}
 	}
+
 	p := plan.Plan{Pacing: r.Pacing, Steps: []plan.StepChange{{Step: plan.Step{
 		Disruption: plan.Disruption{Target: "s1", Until: plan.StepID{Name: "uncordon"}}}}}}
 	if got := fmt.Sprint(p.PacingWarnings()); !strings.Contains(got, "s1: rollout.afterReady runs") ||

@@ -55,6 +55,7 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 	for _, n := range v.Nodes {
 		nodes[n.Name] = n
 	}
+
 	skippable := Skippable(c, v.Hosts)
 	reboot := preflight.PendingReboot(c, v.Hosts)
 	members := inventory.Merged(v.Hosts)
@@ -69,6 +70,7 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipNotReady})
 		}
 	}
+
 	earlier := v.Skipped.Hosts(facts.SkipUnreachable, facts.SkipNotReady) // by a saved plan
 	sick.Tolerated = len(earlier)+len(sick.Workers) <= MaxSkipped(c)
 	return sick

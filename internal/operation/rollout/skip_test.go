@@ -62,6 +62,7 @@ func TestRunningWorkerIsNotLeftWithoutImages(t *testing.T) {
 		return "{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b}, " +
 			"spec: {template: {spec: {containers: [" + containers + "]}}}}"
 	}
+
 	const same, patch, minor = "v1.36.8", "v1.36.9", "v1.37.1"
 	const configMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}}"
 	old := daemonSet("{name: x, image: i:12}")
@@ -100,6 +101,7 @@ func TestRunningWorkerIsNotLeftWithoutImages(t *testing.T) {
 					got = "warning"
 				}
 			}
+
 			if got != c.want {
 				t.Errorf("from %s to %s, the findings are %v; want %q", c.live, c.wanted, p.Problems, c.want)
 			}

@@ -35,6 +35,7 @@ func TestClaim(t *testing.T) {
 		return fmt.Sprintf("{apiVersion: apps/v1, kind: %s, metadata: {namespace: a, %s}, "+
 			"spec: {template: {spec: {containers: [{image: %q}]}}}}", kind, metadata, image)
 	}
+
 	for _, c := range []struct{ name, live, blocked string }{
 		{"Kubewright's own", workload("Deployment", "name: traefik, "+ours, "traefik:v3"), ""},
 		{"the user's application", workload("Deployment", "name: web", "traefik/whoami"), ""},
@@ -62,6 +63,7 @@ func TestClaimFindsOtherInstallationsOnlyAtFirst(t *testing.T) {
 		return "{apiVersion: apps/v1, kind: Deployment, metadata: {name: edge, namespace: " + namespace + "}, " +
 			"spec: {template: {spec: {containers: [{image: traefik}]}}}}"
 	}
+
 	const conflict = "{apiVersion: v1, kind: Namespace, metadata: {name: conflict}}"
 	own := class("name: own, "+ours, "c")
 	shared := class("name: edge", "c")
@@ -100,6 +102,7 @@ func TestClassYieldsAndDoesNotFlap(t *testing.T) {
 		a.Put(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, ` +
 			`metadata: {name: other, annotations: {beta: "true"}}}`)
 	}
+
 	for _, c := range []struct {
 		name   string
 		change func()
@@ -124,6 +127,7 @@ func TestDefinition(t *testing.T) {
 			"annotations: {gateway.networking.k8s.io/bundle-version: %s, gateway.networking.k8s.io/channel: %s}, %s}, "+
 			"spec: {versions: [{name: %s, served: true}]}}", release, channel, labels, version)
 	}
+
 	for _, c := range []struct {
 		name, live     string
 		changes, warns bool
@@ -157,6 +161,7 @@ func TestRandomSecretIsKept(t *testing.T) {
 		v, _, _ := unstructured.NestedString(a.Object(r).Object, "data", "k")
 		return v
 	}
+
 	first := value()
 	second := value()
 	a.Remove(r)
@@ -179,6 +184,7 @@ func TestNewRandomSecretRestartsItsReaders(t *testing.T) {
 	if restarted() {
 		t.Error("the DaemonSet was restarted although the Secret exists")
 	}
+
 	a.Remove(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "a", Name: "b"})
 	if !restarted() {
 		t.Error("the DaemonSet keeps the value of the deleted Secret")
@@ -193,18 +199,21 @@ func TestRemovalReleasesDefinitions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	expectOwner := func(when, want string) {
 		t.Helper()
 		if got := a.Object(r).GetLabels()[kubeapi.ComponentLabel]; got != want {
 			t.Errorf("%s: the component is %q; want %q", when, got, want)
 		}
 	}
+
 	definition := addon.Definition{Object: objects[0]}
 	on := objectset.Component{Name: "x", Declared: []kube.Ref{r}}
 	off := objectset.Component{Name: "x"}
 	for _, each := range append(on.Around(api, definition), off.Around(api)...) {
 		resourcetest.Settled(t, each, env)
 	}
+
 	expectOwner("turned off", "")
 	resourcetest.Settled(t, definition, env)
 	expectOwner("turned on again", "x-definitions")

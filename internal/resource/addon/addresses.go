@@ -41,6 +41,7 @@ func (k ServiceAddresses) Observe(ctx context.Context, env *resource.Env) (resou
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	service, err := kube.Read[corev1.Service](ctx, c, k.ref())
 	if kube.IsNotFound(err) {
 		return resource.Observed{State: resource.Absent}, nil
@@ -48,6 +49,7 @@ func (k ServiceAddresses) Observe(ctx context.Context, env *resource.Env) (resou
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", k.ref(), err))
 	}
+
 	var addresses []string
 	for _, entry := range service.Status.LoadBalancer.Ingress {
 		addresses = append(addresses, entry.IP)
@@ -74,6 +76,7 @@ func (k ServiceAddresses) Apply(ctx context.Context, env *resource.Env, _ resour
 	for _, a := range k.Addresses {
 		entries = append(entries, corev1.LoadBalancerIngress{IP: a, IPMode: new(corev1.LoadBalancerIPModeProxy)})
 	}
+
 	patch, err := json.Marshal(map[string]any{"status": map[string]any{"loadBalancer": map[string]any{
 		"ingress": entries}}})
 	if err != nil {

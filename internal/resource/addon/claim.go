@@ -54,6 +54,7 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	foreign, installed, err := k.foreignObjects(ctx, c, k.Objects)
 	if err == nil && !installed && k.Image != "" {
 		var others []string
@@ -64,6 +65,7 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if len(foreign) > 0 {
 		o.Blocked = fmt.Sprintf("the cluster has an installation that Kubewright did not create: %s. Uninstall it, "+
 			"or remove %s from the cluster file", words.Join(foreign, kubeapi.MaxNames), k.Field)
@@ -90,6 +92,7 @@ func (k Claim) foreignObjects(ctx context.Context, c *kube.Client, refs []kube.R
 			copies = append(copies, r.String())
 		}
 	}
+
 	if !installed {
 		names = append(names, copies...)
 	}
@@ -102,6 +105,7 @@ func (k Claim) otherInstallations(ctx context.Context, c *kube.Client) ([]string
 	if err != nil {
 		return nil, err
 	}
+
 	namespace := k.Namespace
 	if shared {
 		namespace = metav1.NamespaceAll

@@ -59,6 +59,7 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 		}
 		isDefault = !other
 	}
+
 	err = unstructured.SetNestedField(want.Object, fmt.Sprint(isDefault), "metadata", "annotations", k.Annotations[0])
 	if err != nil {
 		return kubeapi.Object{}, err
@@ -73,6 +74,7 @@ func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, own kube.
 	if err != nil {
 		return false, err
 	}
+
 	all := kube.Ref{APIVersion: own.APIVersion, Kind: own.Kind}
 	err = kube.Visit(ctx, c, all, kube.Query{}, func(class *metav1.PartialObjectMetadata) {
 		for _, name := range k.Annotations {

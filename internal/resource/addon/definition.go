@@ -42,6 +42,7 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if live == nil || ((kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live)) {
 		return k.Object.Observe(ctx, env)
 	}
+
 	o := resource.Observed{State: resource.Present}
 	if k.Version != "" && !serves(live, k.Version) {
 		o.Warning = fmt.Sprintf("%s was installed by other software and does not serve version %s, which an add-on "+

@@ -31,6 +31,7 @@ func readBoth(ctx context.Context, env *resource.Env, o kubeapi.Object) (
 	if err := want.UnmarshalJSON(o.Object); err != nil {
 		return nil, nil, fmt.Errorf("%s is not a valid Kubernetes object: %w", o.ID().Name, err)
 	}
+
 	c, err := o.API.Open(ctx, env)
 	if o.API.NotCreatedYet(err) {
 		return want, nil, nil

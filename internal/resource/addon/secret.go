@@ -37,6 +37,7 @@ func (k RandomSecret) Observe(ctx context.Context, env *resource.Env) (resource.
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if live != nil {
 		if value, _, _ := unstructured.NestedString(live.Object, "data", k.Key); value != "" {
 			return resource.Observed{State: resource.Present}, nil
@@ -46,6 +47,7 @@ func (k RandomSecret) Observe(ctx context.Context, env *resource.Env) (resource.
 	if k.DaemonSet == "" || k.API.New {
 		return o, nil
 	}
+
 	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -90,12 +92,14 @@ func (k RandomSecret) Apply(ctx context.Context, env *resource.Env, before resou
 	if err != nil {
 		return err
 	}
+
 	// The restart comes first, so that an interrupted run repeats it. New Pods wait for the Secret.
 	if before.Value("restart") == "yes" {
 		if err := k.restart(ctx, env, want.GetNamespace()); err != nil {
 			return err
 		}
 	}
+
 	want.Object["data"] = map[string]any{k.Key: base64.StdEncoding.EncodeToString([]byte(rand.Text()))}
 	o, err := kubeapi.NewObject(k.API, want.Object)
 	if err != nil {

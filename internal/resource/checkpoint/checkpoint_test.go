@@ -143,6 +143,7 @@ func TestValid(t *testing.T) {
 			}
 			return nil
 		}
+
 		failed := resource.Ensure(t.Context(), env, v)
 		m.Before = nil
 		is, err := Read(t.Context(), env)

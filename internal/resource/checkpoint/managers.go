@@ -43,6 +43,7 @@ func ManagersOf(layers ...map[string]any) facts.Managers {
 			_ = json.Unmarshal(b, &c)
 		}
 	}
+
 	m := facts.Managers{CPUPolicy: cmp.Or(c.CPUManagerPolicy, "none"),
 		MemoryPolicy: cmp.Or(c.MemoryManagerPolicy, "None")}
 	m.Strict, _ = strconv.ParseBool(c.CPUManagerPolicyOptions["strict-cpu-reservation"])
@@ -53,6 +54,7 @@ func ManagersOf(layers ...map[string]any) facts.Managers {
 		sum.Add(c.SystemReserved["cpu"])
 		m.ReservedCount = sum.Value() // rounded up, as the kubelet does
 	}
+
 	var limits []string
 	for _, r := range c.ReservedMemory {
 		for name, amount := range r.Limits {
@@ -60,6 +62,7 @@ func ManagersOf(layers ...map[string]any) facts.Managers {
 				fmt.Sprintf("%d:%s=%s", r.NUMANode, name, quantity.NewQuantity(amount.Value(), quantity.BinarySI)))
 		}
 	}
+
 	slices.Sort(limits)
 	m.ReservedMemory = strings.Join(limits, ";")
 	return m

@@ -42,10 +42,12 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	if is.Memory, err = readOne(env, inRoot(root, Memory)); err != nil {
 		return is, err
 	}
+
 	content, err := resource.ReadIfExists(env, Config)
 	if err != nil || (content == nil && is == (facts.Checkpoints{})) {
 		return is, err
 	}
+
 	var fields map[string]any
 	_ = yaml.Unmarshal(content, &fields) // a damaged file is reported separately
 	is.Configured = ManagersOf(fields)
@@ -53,6 +55,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	if err != nil {
 		return is, fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
 	}
+
 	is.Started = unit.Since
 	is.Down = unit.Active != "active"
 	if !is.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
@@ -62,6 +65,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 		}
 		is.Down = service.Restarts > 0
 	}
+
 	if is.Down {
 		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
 		is.Refused = refusal(lines)
@@ -79,6 +83,7 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	if err != nil {
 		return facts.Checkpoint{}, err
 	}
+
 	var stored struct {
 		PolicyName string
 		Entries    map[string]map[string]any // by Pod and container: a CPU set, or memory blocks
@@ -86,6 +91,7 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	if json.Unmarshal(content, &stored) != nil || stored.PolicyName == "" {
 		return facts.Checkpoint{Policy: "unreadable"}, nil
 	}
+
 	exclusive := cpuset.New()
 	for _, containers := range stored.Entries {
 		for _, entry := range containers {

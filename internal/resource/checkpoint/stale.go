@@ -59,10 +59,12 @@ func staleCPU(is facts.Checkpoints, wanted facts.Managers) string {
 	case reserved(was) == reserved(wanted):
 		return ""
 	}
+
 	change := fmt.Sprintf("the reservation changes from %s to %s", reserved(was), reserved(wanted))
 	if wanted.Strict {
 		return change + " under strict-cpu-reservation"
 	}
+
 	// Reserved CPUs stay in the shared pool, so only exclusively assigned CPUs conflict. If the kubelet chooses the
 	// reserved CPUs itself, any CPU may conflict.
 	taken, _ := cpuset.Parse(is.CPU.Exclusive)

@@ -56,6 +56,7 @@ func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if !unit.Runs() {
 		return remove(env, before)
 	}
+
 	// Fetch the content first, so that a lost connection cannot interfere between the stop and the start.
 	config := v.Config
 	if config.Content, err = fetch(ctx, env, config); err != nil {
@@ -65,11 +66,13 @@ func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err := env.Systemd.Stop(ctx, systemd.KubeletUnit); err != nil {
 		return err
 	}
+
 	for _, p := range v.EndFirst {
 		if err := resource.StopStaticPod(ctx, env, p); err != nil {
 			return err
 		}
 	}
+
 	if err := remove(env, before); err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ func (a attachment) portmap() []byte {
 		json.Unmarshal(a.Result, &result) != nil {
 		return nil
 	}
+
 	for _, p := range list.Plugins {
 		if p["type"] == "portmap" {
 			p["name"] = a.Network
@@ -100,6 +101,7 @@ func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 	if len(list) == 0 {
 		return nil
 	}
+
 	pods, _ := env.CRI.Pods(ctx, nil)
 	var running []attachment
 	for _, a := range list {
@@ -125,6 +127,7 @@ func withoutRules(ctx context.Context, env *resource.Env) []attachment {
 	if err != nil {
 		return nil
 	}
+
 	for _, command := range [][]string{{"ip6tables-save", "-t", "nat"}, {"nft", "list", "table", "ip", "cni_hostport"},
 		{"nft", "list", "table", "ip6", "cni_hostport"}} {
 		more, _ := env.Output(ctx, command[0], command[1:]...) // fails if the table does not exist

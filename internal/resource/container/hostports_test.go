@@ -41,6 +41,7 @@ func TestHostPorts(t *testing.T) {
 				config+`", "ifName": "eth0", "networkName": "cbr0", "result": {"cniVersion": "1.1.0"},
 				"capabilityArgs": {"portMappings": [`+c.ports+`]}}`)(t, m, env)
 			m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{{Id: "5a4db0c5", State: c.state}}})
+
 			rules := c.rules
 			got := ""
 			m.SetProgram("iptables-save", func(context.Context, resource.Command) (resource.Output, error) {
@@ -54,6 +55,7 @@ func TestHostPorts(t *testing.T) {
 				got = string(config)
 				return resource.Output{}, err
 			})
+
 			resourcetest.Settled(t, container.HostPorts{}, env)
 			if got != c.want {
 				t.Errorf("portmap was called with %q, want %q", got, c.want)

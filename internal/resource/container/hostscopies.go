@@ -70,6 +70,7 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 	if err != nil {
 		return nil, fmt.Errorf("listing Pod directories: %w", err)
 	}
+
 	var suspects []string
 	for _, uid := range uids {
 		is, err := h.diffPodCopy(env, podsDir, uid)
@@ -80,6 +81,7 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 			suspects = append(suspects, uid)
 		}
 	}
+
 	if len(suspects) == 0 {
 		return nil, nil // the usual case, which works without a container runtime
 	}
@@ -87,12 +89,14 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 	if err != nil {
 		return nil, resource.TransientError{Err: err}
 	}
+
 	old := map[*cri.PodSandbox]string{}
 	for _, p := range pods {
 		uid := p.GetLabels()["io.kubernetes.pod.uid"]
 		if !slices.Contains(suspects, uid) || !slices.Contains(apiClients, appLabel(p)) {
 			continue
 		}
+
 		running, err := RunningIn(ctx, env, p)
 		if err != nil {
 			return nil, resource.TransientError{Err: err}
@@ -101,6 +105,7 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 		if running == nil {
 			continue
 		}
+
 		// Read the copy again: the Pod may have restarted since the first read.
 		is, err := h.diffPodCopy(env, podsDir, uid)
 		if err != nil {
@@ -126,6 +131,7 @@ func (h HostsCopies) diffCopy(copied string) string {
 	if !strings.HasPrefix(copied, hostNetworkHeader) {
 		return ""
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(h.Addresses)) {
 		want := h.Addresses[name]
 		has := managedAddresses(copied, name)

@@ -34,6 +34,7 @@ func TestHostsCopies(t *testing.T) {
 		}
 		return m
 	}
+
 	for _, c := range []struct {
 		name, copied, app string
 		wanted            map[string]string
@@ -73,10 +74,12 @@ func TestHostsCopies(t *testing.T) {
 			if err := env.Files.Mkdir("/var/lib/kubelet/pods/u2", resource.Attributes{Mode: 0o750}); err != nil {
 				t.Fatal(err)
 			}
+
 			state := cri.ContainerState_CONTAINER_RUNNING
 			if c.ended {
 				state = cri.ContainerState_CONTAINER_EXITED
 			}
+
 			m.SetRuntime(&hosttest.Runtime{
 				Pods: []*cri.PodSandbox{
 					{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": c.app}},
@@ -87,6 +90,7 @@ func TestHostsCopies(t *testing.T) {
 					{Id: "c2", PodSandboxId: "p2", State: cri.ContainerState_CONTAINER_RUNNING},
 				},
 			})
+
 			var stopped []string
 			m.Before = func(op string) error {
 				if id, ok := strings.CutPrefix(op, "stop container "); ok {
@@ -94,6 +98,7 @@ func TestHostsCopies(t *testing.T) {
 				}
 				return nil
 			}
+
 			o, err := h.Observe(t.Context(), env)
 			if err != nil {
 				t.Fatal(err)
@@ -102,6 +107,7 @@ func TestHostsCopies(t *testing.T) {
 			for _, d := range h.Diff(o) {
 				changes = append(changes, d.String())
 			}
+
 			if c.change != "" {
 				stops = []string{"c1"}
 			}
@@ -143,6 +149,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	write("10.0.0.21")
 	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{
@@ -150,6 +157,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 		},
 		Containers: []*cri.Container{resourcetest.RunningContainer("c1", "p1")},
 	})
+
 	h := container.HostsCopies{Addresses: map[string]string{"w1": "10.0.0.22"}}
 	says := func(changes int) {
 		t.Helper()
@@ -157,6 +165,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 			t.Errorf("got %v, %v; want %d changes", h.Diff(o), err, changes)
 		}
 	}
+
 	says(1)
 	runtime := env.CRI
 	env.CRI = startsMeanwhile{runtime, func() { write("10.0.0.22") }}

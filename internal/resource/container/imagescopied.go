@@ -51,6 +51,7 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 	if err != nil {
 		return nil, fmt.Errorf("listing Docker's images: %w; Docker must keep running until they are copied", err)
 	}
+
 	// If containerd is not installed yet, it has no images.
 	known, _ := env.Output(ctx, c.Ctr, "--connect-timeout=2s", "--namespace=k8s.io", "images", "list", "--quiet")
 	has := append(strings.Fields(known), c.Own...)
@@ -64,6 +65,7 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 		if err := json.Unmarshal([]byte(out), &images); err != nil {
 			return nil, fmt.Errorf("parsing the output of \"docker image inspect\": %w", err)
 		}
+
 		for _, i := range images {
 			for _, short := range slices.Concat(i.RepoTags, i.RepoDigests) {
 				if full := fullName(short); !slices.Contains(has, full) {
@@ -111,6 +113,7 @@ func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error 
 	if err != nil {
 		return err
 	}
+
 	// An image is tagged only after it is unpacked, so that an interrupted import is not mistaken for a complete one.
 	const copyOne = `ctr=$0 id=$1 new=kubewright.invalid/copying:latest; shift; export CONTAINERD_NAMESPACE=k8s.io
 docker ` + dockerHost + ` image save "$id" | "$ctr" images import --local --all-platforms --index-name $new - &&

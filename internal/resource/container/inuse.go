@@ -27,6 +27,7 @@ func InUse(read func(path string) []byte) string {
 	if config := read(CrictlConfig); bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {
 		configs = append(configs, config)
 	}
+
 	for _, config := range configs {
 		words := strings.Fields(string(config))
 		for _, r := range facts.ContainerRuntimes() {

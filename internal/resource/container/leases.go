@@ -27,11 +27,13 @@ func freeLeases(env *resource.Env, gone []attachment) error {
 		sandboxes[a.Sandbox] = true
 		dirs[LeaseDir(a.Network)] = true
 	}
+
 	for dir := range dirs {
 		names, err := resource.ListIfExists(env, dir)
 		if err != nil {
 			return err
 		}
+
 		for _, name := range names {
 			holder, err := LeaseHolder(env, path.Join(dir, name))
 			if err == nil && holder != "" && sandboxes[holder] {

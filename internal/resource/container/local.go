@@ -57,6 +57,7 @@ func (l *Local) Conn(endpoint string) (*grpc.ClientConn, error) {
 			fmt.Errorf("unsupported container runtime endpoint %q: expected a local socket (unix://…)",
 				endpoint)
 	}
+
 	c, err := grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxCRIMessage)),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -67,6 +68,7 @@ func (l *Local) Conn(endpoint string) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to the container runtime at %s: %w", endpoint, err)
 	}
+
 	if l.conns == nil {
 		l.conns = map[string]*grpc.ClientConn{}
 	}
@@ -92,11 +94,13 @@ func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(
 		var none A
 		return none, err
 	}
+
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, queryTime)
 		defer cancel()
 	}
+
 	a, err := ask(cri.NewRuntimeServiceClient(c), ctx, q)
 	if err != nil {
 		return a, CRIError{endpoint, err}
@@ -178,6 +182,7 @@ func (l *Local) imageNames(ctx context.Context, namesOf func(*cri.Image) []strin
 	if err != nil {
 		return nil, CRIError{endpoint, err}
 	}
+
 	for _, image := range list.GetImages() {
 		names = append(names, namesOf(image)...)
 	}
@@ -230,6 +235,7 @@ func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	var info struct{ PID int }
 	if err := json.Unmarshal([]byte(s.GetInfo()["info"]), &info); err != nil {
 		return "", fmt.Errorf("parsing the container runtime's Pod status: %w", err)
@@ -248,6 +254,7 @@ func networkNamespace(s *cri.PodSandboxStatusResponse) (string, error) {
 	if !hasPodNetwork(s) {
 		return "", nil
 	}
+
 	var info struct {
 		RuntimeSpec struct {
 			Linux struct {
@@ -258,6 +265,7 @@ func networkNamespace(s *cri.PodSandboxStatusResponse) (string, error) {
 	if err := json.Unmarshal([]byte(s.GetInfo()["info"]), &info); err != nil {
 		return "", fmt.Errorf("parsing the container runtime's Pod status: %w", err)
 	}
+
 	for _, n := range info.RuntimeSpec.Linux.Namespaces {
 		if n.Type == "network" {
 			return n.Path, nil

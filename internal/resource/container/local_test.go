@@ -86,6 +86,7 @@ func TestLocalCRI(t *testing.T) {
 	if _, err := l.Version(t.Context(), endpoint); err == nil || err.Error() != want {
 		t.Errorf("without a runtime: got %v; want %s", err, want)
 	}
+
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
@@ -95,6 +96,7 @@ func TestLocalCRI(t *testing.T) {
 	for err != nil && t.Context().Err() == nil { // the client reconnects on its own
 		version, err = l.Version(t.Context(), endpoint)
 	}
+
 	if version != "containerd v2.4.2" {
 		t.Errorf("got version %q", version)
 	}
@@ -102,11 +104,13 @@ func TestLocalCRI(t *testing.T) {
 		pods[0].GetLabels()["a"] != "b" {
 		t.Errorf("got Pods %v, %v", pods, err)
 	}
+
 	for pod, want := range map[string]string{"p": "/var/run/netns/cni-1", "on the host's": ""} {
 		if got, err := l.Network(t.Context(), pod); err != nil || got != want {
 			t.Errorf("network namespace of Pod %s: got %q, %v", pod, got, err)
 		}
 	}
+
 	if list, err := l.Containers(t.Context(), "p"); err != nil || len(list) != 1 ||
 		list[0].GetPodSandboxId() != "p" {
 		t.Errorf("got containers %v, %v", list, err)

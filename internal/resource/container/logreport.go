@@ -87,6 +87,7 @@ func (r LogReport) journal(ctx context.Context, env *resource.Env, source string
 	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // an empty result also exits with code 1
 		return LogFound{}, fmt.Errorf("reading the log of %s: %s", source, o.Last())
 	}
+
 	f := LogFound{Source: source, Lines: []string{}, Cursor: r.After}
 	for line := range strings.Lines(o.Stdout) {
 		line = strings.TrimRight(line, "\n")
@@ -107,6 +108,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 	}
 	list := slices.DeleteFunc(slices.Clone(all),
 		func(c podContainer) bool { return c.GetMetadata().GetName() != r.Name })
+
 	// Any workload can name a container kube-proxy, so prefer the system namespaces.
 	rank := func(c podContainer) int { return slices.Index([]bool{true, false}, c.inSystemNamespace()) }
 	slices.SortFunc(list, func(a, b podContainer) int {
@@ -125,6 +127,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 					state(newest.Container))
 		}
 	}
+
 	if len(list) == 0 {
 		names := map[string]bool{}
 		for _, c := range all {
@@ -133,11 +136,13 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		return LogFound{}, fmt.Errorf("container %s not found; available containers: %s", r.Name,
 			cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
 	}
+
 	c := list[0]
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err != nil {
 		return LogFound{}, err
 	}
+
 	f := LogFound{Source: c.source()}
 	from := int64(0) // read a new container's log from the start
 	if id, offset, ok := strings.Cut(r.After, " "); ok && id == c.GetId() {
@@ -145,6 +150,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 			return f, fmt.Errorf("invalid cursor %q", r.After)
 		}
 	}
+
 	lines, end, err := readContainerLog(env, status.GetLogPath(), from, maxLog)
 	if err != nil {
 		return f, err
@@ -182,6 +188,7 @@ func containers(ctx context.Context, env *resource.Env) ([]podContainer, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	var all []podContainer
 	for _, p := range pods {
 		list, err := env.CRI.Containers(ctx, p.GetId())
@@ -219,11 +226,13 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	if err != nil {
 		return nil, 0, err
 	}
+
 	f, err := env.Files.Open(path)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer func() { _ = f.Close() }()
+
 	start := from
 	if start < 0 || start > i.Size {
 		start = 0
@@ -233,6 +242,7 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 		start = i.Size - most
 		cut = true
 	}
+
 	if s, ok := f.(io.Seeker); ok {
 		_, err = s.Seek(start, io.SeekStart)
 	} else {
@@ -241,10 +251,12 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	if err != nil {
 		return nil, 0, err
 	}
+
 	b, err := io.ReadAll(io.LimitReader(f, most))
 	if err != nil {
 		return nil, 0, err
 	}
+
 	// Leave an incomplete last line for the next read.
 	whole := bytes.LastIndexByte(b, '\n') + 1
 	b = b[:whole]
@@ -271,6 +283,7 @@ func containerLines(r io.Reader) []string {
 		delete(begun, stream)
 		lines = append(lines, line)
 	}
+
 	for _, stream := range []string{"stdout", "stderr"} {
 		if begun[stream] != "" {
 			lines = append(lines, begun[stream])

@@ -41,16 +41,19 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		}
 		list = append(list, l)
 	}
+
 	all, err := containers(ctx, env)
 	if err != nil {
 		return append(list, NamedLog{Name: "containers", Problem: err.Error()}), ctx.Err()
 	}
 	slices.SortStableFunc(all, func(a, b podContainer) int { return cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()) })
+
 	seen := map[string]int{}
 	for _, c := range all {
 		if !c.inSystemNamespace() {
 			continue
 		}
+
 		// A static Pod has only one instance per machine, so its container name is unique.
 		name := c.GetMetadata().GetName()
 		if c.pod.GetAnnotations()["kubernetes.io/config.source"] != "file" {
@@ -63,6 +66,7 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 			l.Name = fmt.Sprintf("%s.%d", name, n)
 		}
 		l.Source = c.source()
+
 		status, err := env.CRI.Container(ctx, c.GetId())
 		if err == nil {
 			l.Lines, _, err = readContainerLog(env, status.GetLogPath(), 0, maxLog)

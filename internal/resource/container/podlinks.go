@@ -26,9 +26,11 @@ func PodsByLink(env *resource.Env) map[string]LinkedPod {
 		for _, pair := range a.CNIArgs {
 			args[pair[0]] = pair[1]
 		}
+
 		if a.Interface != "eth0" || args["K8S_POD_NAME"] == "" || json.Unmarshal(a.Result, &result) != nil {
 			continue
 		}
+
 		for _, link := range result.Interfaces {
 			if link.Sandbox == "" {
 				own := pods[link.Name].OwnNetwork || a.Network == "cbr0" || a.Network == "k8s-pod-network"

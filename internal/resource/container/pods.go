@@ -47,6 +47,7 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	if len(tasks) > 0 {
 		o.State = resource.Present
@@ -67,6 +68,7 @@ func (p Pods) mounted(env *resource.Env) ([]string, error) {
 		}
 		dirs = append([]string{root + "/pods", root + "/plugins"}, dirs...)
 	}
+
 	mounts, err := env.Kernel.Mounts()
 	return slices.DeleteFunc(mounts, func(m string) bool {
 		return !p.isNamespaceMount(m) &&
@@ -109,10 +111,12 @@ func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Ob
 	if err := p.unmount(env, previous); err != nil {
 		return err
 	}
+
 	slice, err := env.Systemd.Unit(ctx, p.Slice)
 	if err != nil {
 		return fmt.Errorf("querying systemd for %s: %w", p.Slice, err)
 	}
+
 	if slice.Runs() {
 		if err := env.Systemd.Stop(ctx, p.Slice); err != nil {
 			return err
@@ -128,6 +132,7 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	const remedy = "rebooting the machine also stops them, and they will not start again"
 	runtime, err := env.Systemd.Unit(ctx, p.Runtime)
 	switch {
@@ -141,6 +146,7 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 				len(tasks), err, remedy)
 		}
 	}
+
 	if len(tasks) > 0 {
 		env.ReportProgress(fmt.Sprintf("stopping %d containers", len(tasks)))
 	}
@@ -151,6 +157,7 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	if err := p.killFrozen(ctx, env); err != nil {
 		return fmt.Errorf("stopping frozen containers: %w; %s", err, remedy)
 	}
+
 	tasks, err = p.tasks(env)
 	switch {
 	case err != nil:
@@ -182,6 +189,7 @@ func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range slices.Backward(mounts) {
 		if previous.Value(m) != "" {
 			continue

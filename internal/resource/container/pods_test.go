@@ -36,6 +36,7 @@ func podHost(t *testing.T, crictl hosttest.Program) (*hosttest.Machine, *resourc
 			t.Fatal(err)
 		}
 	}
+
 	m.DeclareUnit("kubepods.slice", true, false)
 	m.SetMounts("/", "/var/lib/kubelet", "/run/netns/mine", "/run/netns/cni-1", "/run/runtime/tasks/a/rootfs",
 		"/var/lib/kubelet/pods/1/volume", "/var/lib/kubelet/pods/1/volume/sub",
@@ -69,6 +70,7 @@ func TestPodsAreRemoved(t *testing.T) {
 		Values: map[string]string{"/var/lib/kubelet/pods/1/volume": "mounted"}}); err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{
 		"disable kubelet.service", "stop kubelet.service", "run crictl rmp", "remove all /run/runtime/tasks/a",
 		"remove all /run/runtime/tasks/b",
@@ -79,6 +81,7 @@ func TestPodsAreRemoved(t *testing.T) {
 	if !slices.Equal(ops, want) {
 		t.Errorf("got operations\n%s\nwant\n%s", strings.Join(ops, "\n"), strings.Join(want, "\n"))
 	}
+
 	if mounts, _ := env.Kernel.Mounts(); !slices.Equal(mounts, []string{"/", "/var/lib/kubelet", "/run/netns/mine",
 		"/var/lib/kubelet/pods/1/volume", "/var/lib/kubelet2/x"}) {
 		t.Errorf("remaining mounts: %q", mounts)
@@ -97,6 +100,7 @@ func TestForeignPodsAreKept(t *testing.T) {
 		found.Value("/") != "" {
 		t.Fatalf("%+v, %v", found, err)
 	}
+
 	before := m.State()
 	if err := pods.Empty(t.Context(), env, found); err != nil {
 		t.Error(err)
@@ -167,6 +171,7 @@ func TestPodsThatDoNotGo(t *testing.T) {
 			if c.change != nil {
 				c.change(m, env)
 			}
+
 			err := pods.Empty(t.Context(), env, resource.Observed{State: resource.Absent})
 			if c.wrong == "" {
 				if err != nil {
@@ -177,6 +182,7 @@ func TestPodsThatDoNotGo(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.wrong) {
 				t.Errorf("got error %v, want %q", err, c.wrong)
 			}
+
 			if mounts, _ := env.Kernel.Mounts(); len(mounts) != 8 {
 				t.Errorf("mounts were removed while containers run: %q", mounts)
 			}

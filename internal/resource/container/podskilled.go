@@ -18,16 +18,19 @@ func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() e
 	if err != nil {
 		return fmt.Errorf("querying systemd for %s: %w", p.Kubelet, err)
 	}
+
 	if kubelet.Runs() || kubelet.MayStart() {
 		defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Kubelet)) }()
 		if err := env.Systemd.Stop(ctx, p.Kubelet); err != nil {
 			return err
 		}
 	}
+
 	env.ReportProgress("stopping Pods")
 	if err := p.stopSlice(ctx, env); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("stopping the Pods in %s: %w", p.Slice, err)}
 	}
+
 	// This also ends the shims, which outlive a stop of the unit. It fails if the unit has no processes. The runtime
 	// cleans up after dead and idle shims when it starts.
 	_, _ = env.Output(ctx, "systemctl", "kill", "--signal=SIGKILL", p.Runtime)
@@ -36,6 +39,7 @@ func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() e
 			err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Runtime))
 		}
 	}()
+
 	if err := env.Systemd.Stop(ctx, p.Runtime); err != nil {
 		return err
 	}
@@ -50,6 +54,7 @@ func (p Pods) stopSlice(ctx context.Context, env *resource.Env) error {
 	if _, err := env.Kernel.Thaw(p.Slice); err != nil {
 		return err
 	}
+
 	stop := func() error {
 		if slice, err := env.Systemd.Unit(ctx, p.Slice); err != nil || !slice.Runs() {
 			return err
@@ -74,6 +79,7 @@ func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
 		// The cache is shared with other container engines, and spells /run as /var/run.
 		return !strings.HasPrefix(path.Base(a.Namespace), path.Base(p.Namespaces))
 	})
+
 	for _, a := range stopped {
 		if a.portmap() == nil {
 			continue
@@ -82,9 +88,11 @@ func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
 			env.ReportProgress(fmt.Sprintf("the hostPort rules of sandbox %s remain: %v", a.Sandbox, err))
 		}
 	}
+
 	if err := (Pods{Namespaces: p.Namespaces}).unmount(env, resource.Observed{}); err != nil {
 		return err
 	}
+
 	// A failure must not keep the Pods down. A later apply frees leaked leases.
 	if err := freeLeases(env, stopped); err != nil {
 		env.ReportProgress(fmt.Sprintf("the address leases of stopped Pods remain: %v", err))

@@ -20,12 +20,14 @@ func (p Pods) withPodsRemoved(ctx context.Context, env *resource.Env, do func() 
 	if err != nil {
 		return fmt.Errorf("querying systemd for %s: %w", p.Kubelet, err)
 	}
+
 	if kubelet.Runs() || kubelet.MayStart() {
 		defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Kubelet)) }()
 		if err := env.Systemd.Stop(ctx, p.Kubelet); err != nil {
 			return err
 		}
 	}
+
 	StopAll(ctx, env)
 	if err := p.stop(ctx, env); err != nil {
 		return err
@@ -43,6 +45,7 @@ func StopAll(ctx context.Context, env *resource.Env) {
 	env.ReportProgress("stopping Pods")
 	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
 	defer cancel()
+
 	pods, _ := env.CRI.Pods(ctx, nil)
 	for _, etcd := range []bool{false, true} {
 		var ending sync.WaitGroup

@@ -45,11 +45,13 @@ func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Obser
 	if err := resource.StopContainers(ctx, env, watchers, resource.StopTime); err != nil {
 		return fmt.Errorf("stopping kube-proxy: %w", err)
 	}
+
 	for _, name := range r.Pods {
 		if err := resource.StopStaticPod(ctx, env, resource.StaticPod{Name: name}); err != nil {
 			return err
 		}
 	}
+
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return err
 	}

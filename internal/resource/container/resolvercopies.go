@@ -36,6 +36,7 @@ func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri
 	}
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	pods, _ := env.CRI.Pods(ctx,
 		map[string]string{"k8s-app": "kube-dns", "io.kubernetes.pod.namespace": "kube-system"})
 	return slices.DeleteFunc(pods, func(pod *cri.PodSandbox) bool {

@@ -42,6 +42,7 @@ func findRoot(config []byte) (quoted, root string) {
 			root, _, _ = strings.Cut(literal, "'")
 			return "'" + root + "'", root
 		}
+
 		quoted, _ = strconv.QuotedPrefix(value)
 		root, _ = strconv.Unquote(quoted)
 		return quoted, root

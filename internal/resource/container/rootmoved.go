@@ -63,16 +63,19 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if used, err := holdsData(env, from); err != nil || !used {
 		return o, err
 	}
+
 	o.Values = map[string]string{"from": from}
 	taken, err := holdsData(env, r.To)
 	if err != nil {
 		return o, err
 	}
+
 	// Emptying a former root that contains the current one would delete the live data.
 	if (taken && !isSpare(env, r.To)) || isWithin(r.To, from) || isWithin(from, r.To) {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
+
 	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // empty if containerd has never run
 	for _, name := range namespaces {
 		dir := path.Join(path.Dir(r.Pods.Tasks), name)
@@ -108,6 +111,7 @@ func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Obse
 	if err := r.tryOverlay(ctx, env, from); err != nil {
 		return err
 	}
+
 	return r.Pods.withPodsRemoved(ctx, env, func() error {
 		err := env.Systemd.Stop(ctx, r.Pods.Runtime)
 		if err == nil {
@@ -122,11 +126,13 @@ func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string)
 	if err := env.Files.Clear(r.To); err != nil {
 		return err
 	}
+
 	// The exit code is ignored, because files of running containers disappear while du counts.
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "du", Args: []string{"-sk", from + "/."}})
 	if err != nil {
 		return fmt.Errorf("measuring %s: %w", from, err)
 	}
+
 	var kib int64
 	if _, err := fmt.Sscan(out.Stdout, &kib); err != nil {
 		return fmt.Errorf("measuring %s: %s", from, out.Last())
@@ -156,6 +162,7 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 		return err
 	}
 	defer func() { err = errors.Join(err, env.Files.Clear(r.To)) }()
+
 	// The mount disappears with its mount namespace.
 	const try = `cd "$0" && mkdir l u w m && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay m && : >m/f`
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "unshare", Args: []string{"--mount", "sh", "-c", try, r.To}})
@@ -176,12 +183,14 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 		return err
 	}
 	env.ReportProgress("copying " + from + " to " + r.To)
+
 	// cp -a preserves the layers' hard links, whiteouts and extended attributes.
 	for _, command := range [][]string{{"cp", "-a", from + "/.", r.To}, {"sync", "-f", r.To}} {
 		if _, err := env.Output(ctx, command[0], command[1:]...); err != nil {
 			return errors.Join(fmt.Errorf("%w; containerd keeps using %s", err, from), env.Files.Clear(r.To))
 		}
 	}
+
 	config, err := resource.ReadFile(env, ConfigPath)
 	if err != nil {
 		return err

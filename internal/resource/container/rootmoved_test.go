@@ -63,19 +63,23 @@ func TestRootMoves(t *testing.T) {
 			resourcetest.All(resourcetest.Write("/old/io.containerd.metadata.v1.bolt/meta.db", ""),
 				resourcetest.Write(c.to+"/lost+found/x", ""),
 				resourcetest.Write(container.ConfigPath, "# Kubewright wrote this\nroot = \"/old\"\n"))(t, m, env)
+
 			for path, content := range c.there {
 				resourcetest.Write(path, content)(t, m, env)
 			}
+
 			m.Before = func(op string) error {
 				if c.fails != "" && strings.HasPrefix(op, c.fails) {
 					return errors.New("I/O error")
 				}
 				return nil
 			}
+
 			err := resource.Ensure(t.Context(), env, container.RootMoved{To: c.to, Pods: pods})
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
+
 			config, _ := resource.ReadFile(env, container.ConfigPath)
 			if root, own := container.RootIn(config); !own || root != c.root {
 				t.Errorf("the configuration is %s; want root %s", config, c.root)
@@ -86,6 +90,7 @@ func TestRootMoves(t *testing.T) {
 			if _, err := env.Files.Stat("/new/half"); err == nil {
 				t.Error("an unfinished copy is left")
 			}
+
 			back, err := container.RootMoved{To: "/old"}.Observe(t.Context(), env)
 			if err != nil || back.Blocked != "" {
 				t.Errorf("moving back is blocked: %s, %v", back.Blocked, err)

@@ -34,6 +34,7 @@ func (p RuntimeAnswers) ID() resource.ID { return resource.ID{Kind: "runtime-ans
 func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	_, err := env.CRI.Version(limited, p.Socket)
 	switch {
 	case ctx.Err() != nil:
@@ -75,12 +76,14 @@ func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
 	if c.Is(condition.CorruptStore) {
 		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
 	}
+
 	runtime := facts.ContainerRuntimes()[0]
 	for _, r := range facts.ContainerRuntimes() {
 		if r.Endpoint() == p.Socket {
 			runtime = r
 		}
 	}
+
 	e := systemd.Restart(runtime.Unit)
 	if p.OwnDocker {
 		units := []string{facts.DockerContainerdUnit, facts.DockerUnit, runtime.Unit}

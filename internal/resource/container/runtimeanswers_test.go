@@ -25,6 +25,7 @@ func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 			t.Errorf("%s: with a starting runtime: got %q, %v", p.ID(), why, err)
 		}
 	}
+
 	m := hosttest.New("m", nil)
 	m.SetRuntime(&hosttest.Runtime{})
 	if why, err := (container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"}).Check(t.Context(),

@@ -55,6 +55,7 @@ func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if _, err := env.CRI.Version(limited, to); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("%w; the Pods keep running in %s", err, r.From)}
 	}
+
 	return r.Pods.withPodsRemoved(ctx, env, func() error {
 		if r.Unmount != "" {
 			if err := (Pods{Namespaces: r.Unmount}).unmount(env, resource.Observed{}); err != nil {

@@ -38,6 +38,7 @@ func TestRuntimeChanges(t *testing.T) {
 			if c.answers {
 				m.SetRuntime(&hosttest.Runtime{})
 			}
+
 			const config = "/var/lib/kubelet/config.yaml"
 			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),
 				resourcetest.Write(config, "containerRuntimeEndpoint: "+dockerEndpoint+"\n"))(t, m, env)
@@ -46,6 +47,7 @@ func TestRuntimeChanges(t *testing.T) {
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
+
 			if got, _ := resource.ReadFile(env, config); string(got) != "containerRuntimeEndpoint: "+c.uses+"\n" {
 				t.Errorf("the kubelet configuration is %q; want %s", got, c.uses)
 			}

@@ -71,6 +71,7 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if a.crt().observed(o).State == resource.Present && o.Blocked == "" &&
 		!pki.Same(certificate, []byte(a.Certificate)) && !a.outdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
@@ -101,6 +102,7 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 			changes = append(changes, resource.Change{What: p.name, Why: rotated})
 		}
 	}
+
 	if !a.Key {
 		return changes
 	}
@@ -125,6 +127,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 			return err
 		}
 	}
+
 	certificate, err := resource.ReadIfExists(env, a.crt().path)
 	if err != nil {
 		return err

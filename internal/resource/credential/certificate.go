@@ -40,6 +40,7 @@ func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.O
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	certificate, err := c.crt().observe(ctx, env, &o)
 	if err != nil || o.State == resource.Absent {
 		return o, err

@@ -61,6 +61,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		if err == nil {
 			text, err = certificates(text)
 		}
+
 		switch {
 		case err != nil:
 			found = append(found, CertificateFound{Path: file, Problem: err.Error()})
@@ -69,6 +70,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		}
 		return ctx.Err()
 	}
+
 	same := func(text []byte) ([]byte, error) { return text, nil }
 	inside := func(text []byte) ([]byte, error) {
 		k, err := readKubeconfig(text)
@@ -77,6 +79,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		}
 		return k.user.ClientCertificateData, nil
 	}
+
 	for _, place := range []struct {
 		dir, ending string
 		read        func([]byte) ([]byte, error)
@@ -94,6 +97,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 			}
 		}
 	}
+
 	for _, file := range []string{currentPair, kubeletPKIDir + "/kubelet-server-current.pem", ExternalEtcdClient} {
 		if err := add(file, same); err != nil {
 			return nil, err
@@ -110,6 +114,7 @@ func readCertificates(file string, text []byte) []CertificateFound {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
+
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return append(found, CertificateFound{Path: file, Problem: "the certificate cannot be parsed: " +
@@ -119,6 +124,7 @@ func readCertificates(file string, text []byte) []CertificateFound {
 		if len(signer) == 0 && c.IsCA && c.CheckSignatureFrom(c) == nil { // a root may omit the authority key ID
 			signer = c.SubjectKeyId
 		}
+
 		found = append(found, CertificateFound{
 			Path: file, Name: c.Subject.CommonName, CA: c.IsCA, From: c.NotBefore.UTC(), Until: c.NotAfter.UTC(),
 			Issuer: cmp.Or(c.Issuer.CommonName, c.Issuer.String()),
@@ -128,6 +134,7 @@ func readCertificates(file string, text []byte) []CertificateFound {
 			break
 		}
 	}
+
 	if len(found) == 0 {
 		return []CertificateFound{{Path: file, Problem: "the file contains no certificate"}}
 	}

@@ -18,6 +18,7 @@ func TestCertificatesReport(t *testing.T) {
 		len(got.([]credential.CertificateFound)) > 0 {
 		t.Fatalf("a fresh machine has %v, %v", got, err)
 	}
+
 	ca := resourcetest.Ours()
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.crt", string(ca.Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.key", string(ca.Key))
@@ -29,10 +30,12 @@ func TestCertificatesReport(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, k); err != nil {
 		t.Fatal(err)
 	}
+
 	found, err := credential.CertificatesReport{}.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for _, c := range found.([]credential.CertificateFound) {
 		got = append(got, c.Path+" "+c.Name+" "+c.Problem)
@@ -41,6 +44,7 @@ func TestCertificatesReport(t *testing.T) {
 			t.Errorf("got %+v", c)
 		}
 	}
+
 	want := "/etc/kubernetes/pki/ca.crt kubernetes |/etc/kubernetes/pki/etcd/server.crt  the file contains no certificate|/etc/kubernetes/admin.conf kubernetes-admin "
 	if strings.Join(got, "|") != want {
 		t.Errorf("got %q", got)
@@ -55,6 +59,7 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.crt", string(old.Certificate)+string(next.Certificate))
+
 	found, err := credential.CertificatesReport{}.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)

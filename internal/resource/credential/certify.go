@@ -55,6 +55,7 @@ func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Reque
 	if certificate, err = env.Sign(ctx, of, request); err != nil {
 		return nil, nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
+
 	switch why, err := certificateProblem(env, certificate, key, r); {
 	case err != nil:
 		return nil, nil, err

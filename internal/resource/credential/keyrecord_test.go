@@ -26,11 +26,13 @@ func TestKeyRecordWaitsForTokenReload(t *testing.T) {
 					_, err := env.Files.Stat(rotation.RecordPath)
 					return !errors.Is(err, fs.ErrNotExist)
 				}
+
 				done := make(chan error)
 				go func() {
 					record := credential.KeyRecord{Serial: 1, TokenReload: time.Minute}
 					done <- record.Apply(t.Context(), env, resource.Observed{State: resource.Absent})
 				}()
+
 				time.Sleep(time.Minute - time.Second)
 				if written() {
 					t.Error("the record was written before the minute had passed")

@@ -58,12 +58,14 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		o.Values["problem"] = err.Error()
 		return o, nil
 	}
+
 	certificate := found.user.ClientCertificateData
 	key := found.user.ClientKeyData
 	o.Values["problem"], err = certificateProblem(env, certificate, key, k.Request)
 	if err != nil || o.Values["problem"] != "" {
 		return o, err
 	}
+
 	wanted, err := k.text(env, certificate, key)
 	if err != nil || bytes.Equal(text, wanted) {
 		return o, err
@@ -98,6 +100,7 @@ func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 	if err != nil {
 		return err
 	}
+
 	text, err := k.text(env, certificate, key)
 	if err != nil {
 		return err

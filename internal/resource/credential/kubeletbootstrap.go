@@ -81,6 +81,7 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if _, _, ok := SplitToken(found.user.Token); !ok {
 		return "it contains no token", nil
 	}
+
 	authority, err := resource.ReadIfExists(env, authorityPath(pki.Kubernetes))
 	if err != nil {
 		return "", err
@@ -88,6 +89,7 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if why := found.mismatch(k.Server, authority); why != "" {
 		return why, nil
 	}
+
 	i, err := env.Files.Stat(bootstrapKubeletConf)
 	if err != nil {
 		return "", err
@@ -112,6 +114,7 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	case o.Value("token") == "" && !preventsBootstrap(o):
 		return k.file().changes(o)
 	}
+
 	c := resource.Change{What: "kubelet credentials", New: "by bootstrap token"}
 	switch {
 	case o.Value("certificate") != problemAbsent:
@@ -141,6 +144,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	if _, _, ok := SplitToken(string(token)); !ok {
 		return errors.New("received an invalid bootstrap token; expected the form abcdef.0123456789abcdef")
 	}
+
 	authority, err := needCA(env, pki.Kubernetes)
 	if err != nil {
 		return err
@@ -149,6 +153,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	if err != nil {
 		return err
 	}
+
 	// Write the file even if it is unchanged, so that its modification time belongs to this run.
 	if err := env.Files.Write(bootstrapKubeletConf, resource.Attributes{Mode: 0o600},
 		bytes.NewReader(text)); err != nil {

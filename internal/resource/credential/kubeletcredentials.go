@@ -50,6 +50,7 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	if i.Type&fs.ModeSymlink == 0 {
 		return "it is not a symbolic link, so the kubelet cannot renew it", nil
 	}
+
 	pair, err := resource.ReadIfExists(env, currentPair)
 	if err != nil {
 		return "", err
@@ -57,6 +58,7 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	if pair == nil {
 		return problemAbsent, nil
 	}
+
 	authority, err := resource.ReadIfExists(env, authorityPath(pki.Kubernetes))
 	switch {
 	case err != nil:
@@ -82,6 +84,7 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust 
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if o.Values["certificate"], err = kubeletCertificate(env, node); err != nil {
 		return resource.Observed{}, err
 	}
@@ -100,6 +103,7 @@ func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (s
 	if text == nil {
 		return problemAbsent, nil
 	}
+
 	conf, err := readKubeconfig(text)
 	if err != nil {
 		return err.Error(), nil
@@ -144,6 +148,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	if len(kubeletConfChanges(o)) == 0 {
 		return nil
 	}
+
 	authority, err := needCA(env, pki.Kubernetes)
 	if err != nil {
 		return err
@@ -153,6 +158,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	if err != nil {
 		return err
 	}
+
 	if o.Value("conf") == "" { // only the permissions change
 		if text, err = resource.ReadIfExists(env, kubeletConf); err != nil {
 			return err
@@ -169,11 +175,13 @@ func undoKubelet(env *resource.Env, previous resource.Observed) error {
 	if err := currentPairPart().undo(env, previous); err != nil {
 		return err
 	}
+
 	were := strings.Fields(previous.Value("pairs"))
 	pairs, err := kubeletPairs(env)
 	if err != nil {
 		return err
 	}
+
 	for _, name := range pairs {
 		if slices.Contains(were, name) {
 			continue
@@ -199,16 +207,19 @@ func KubeletAccess(env *resource.Env, node string) ([]byte, error) {
 	if conf.user.ClientCertificate == "" {
 		return text, nil
 	}
+
 	pair, err := resource.ReadFile(env, conf.user.ClientCertificate)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the kubelet's client certificate for the Kubernetes API: %w", err)
 	}
+
 	authority := conf.authority
 	if conf.authorityFile != "" {
 		if authority, err = resource.ReadFile(env, conf.authorityFile); err != nil {
 			return nil, fmt.Errorf("cannot read the CA certificate of the Kubernetes API: %w", err)
 		}
 	}
+
 	credentials := conf.user
 	credentials.ClientCertificate = ""
 	credentials.ClientKey = ""

@@ -27,6 +27,7 @@ func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observ
 	if err != nil || f.State == resource.Absent {
 		return nil, err
 	}
+
 	o.State = resource.Present
 	if o.Values == nil {
 		o.Values = map[string]string{}
@@ -36,6 +37,7 @@ func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observ
 			o.Values[p.name+"."+field] = v
 		}
 	}
+
 	if t := f.Value("type"); t != "file" && t != "link" {
 		o.Blocked = fmt.Sprintf("%s is a %s; move it away if it is not needed", p.path, t)
 		return nil, nil

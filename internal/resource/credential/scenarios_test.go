@@ -364,11 +364,13 @@ func TestCredentialsAreNotShown(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				for _, h := range secretsOn(t, m, env) {
 					if strings.Contains(string(shown), h) {
 						t.Errorf("%s shows %q", shown, h)
 					}
 				}
+
 				if o.Blocked == "" {
 					resourcetest.Settled(t, s.Resource, env)
 				}
@@ -385,6 +387,7 @@ func TestCredentialsOfANewCluster(t *testing.T) {
 		if err != nil || o.State != resource.Absent || len(r.Diff(o)) != 1 {
 			t.Errorf("%s is %v, %v", r.ID(), o, err)
 		}
+
 		before := m.State()
 		if err := resource.Ensure(t.Context(), env, r); err == nil ||
 			!strings.Contains(err.Error(), "the CA certificate "+pkiDir+"/ca.crt is missing") {
@@ -409,6 +412,7 @@ func TestWhatComesIsChecked(t *testing.T) {
 		}
 		env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte("something else"), nil }
 		before := m.State()
+
 		err := resource.Ensure(t.Context(), env, r)
 		if err == nil || strings.Contains(err.Error(), "something else") {
 			t.Errorf("%s accepted or revealed invalid input: %v", r.ID(), err)
@@ -429,12 +433,14 @@ func TestKubeconfigAsKubeadm(t *testing.T) {
 		credentials); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
+
 	_, env = resourcetest.Scenario{Resource: kubeletID, Machine: withCA}.Start(t)
 	resourcetest.Settled(t, kubeletID, env)
 	if got, want := resourcetest.Content(t, env, resourcetest.KubeletConf), kubeconfig("kubernetes", server,
 		"system:node:cp1", resourcetest.Ours().Certificate, rotated); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
+
 	i, err := env.Files.Stat(resourcetest.CurrentPair)
 	if err != nil {
 		t.Fatal(err)
@@ -443,6 +449,7 @@ func TestKubeconfigAsKubeadm(t *testing.T) {
 	if _, err := time.Parse("2006-01-02-15-04-05.pem", name); !ok || err != nil {
 		t.Errorf("the kubelet's pair is %s", i.Link)
 	}
+
 	text := resourcetest.Content(t, env, resourcetest.CurrentPair)
 	if c, k := strings.Index(text, "BEGIN CERTIFICATE"), strings.Index(text, "BEGIN EC PRIVATE KEY"); c < 0 || k < c {
 		t.Errorf("the kubelet's pair has its certificate at %d and its key at %d", c, k)
@@ -501,6 +508,7 @@ func checkJoin(t *testing.T, wait time.Duration, restarts int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	put(pkiDir+"/ca.crt", 0o644, string(inBubble.Certificate))(t, m, env)
 	withKubeletConf(server)(t, m, env)
 	put(bootstrapConf, 0o600, "x")(t, m, env)
@@ -511,15 +519,18 @@ func checkJoin(t *testing.T, wait time.Duration, restarts int) {
 	if d := joined.Diff(o); len(d) != 1 || d[0].String() != "joined: no → yes" {
 		t.Errorf("changes = %v", d)
 	}
+
 	go func() {
 		<-time.After(wait)
 		kubeletPair(func() pki.KeyPair { return inBubble }, "w1", 0)(t, m, env)
 	}()
+
 	start := time.Now()
 	resourcetest.Settled(t, joined, env)
 	if took := time.Since(start); took < wait || took > wait+time.Second {
 		t.Errorf("it took %v", took)
 	}
+
 	if !slices.Contains(said, "waiting for the kubelet to join: it has no certificate") {
 		t.Errorf("progress = %q", said)
 	}

@@ -60,6 +60,7 @@ func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	switch digest := resource.DigestOf(content); {
 	case o.State != resource.Present || o.Blocked != "" || digest == s.Digest:
 	case slices.Contains(s.Replaces, digest):

@@ -14,6 +14,7 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	if err != nil {
 		return pki.KeyPair{}, err
 	}
+
 	key, err := resource.ReadFile(env, CA{Name: name}.key().path)
 	if err != nil {
 		return pki.KeyPair{}, err
@@ -22,6 +23,7 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	if err != nil {
 		return pki.KeyPair{}, err
 	}
+
 	content, err := resource.ReadIfExists(env, rotation.RecordPath)
 	if err != nil {
 		return pki.KeyPair{}, err

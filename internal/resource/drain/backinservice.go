@@ -57,6 +57,7 @@ func (b BackInService) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil || node == nil {
 		return err
 	}
+
 	return kubenode.Patch(ctx, c, node, func(live *corev1.Node) map[string]any {
 		annotations := map[string]any{RebootingAnnotation: nil}
 		if b.Request != "" {

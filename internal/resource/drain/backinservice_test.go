@@ -29,11 +29,13 @@ func TestCordonOfAReboot(t *testing.T) {
 				is, _, _ := unstructured.NestedBool(a.Object(kube.NodeRef("m1")).Object, "spec", "unschedulable")
 				return is
 			}
+
 			resourcetest.Settled(t, drain.Drain{API: api, Node: "m1", Reboot: true}, env)
 			resourcetest.Settled(t, kubenode.Node{API: api, Name: "m1"}, env)
 			if !isCordoned() {
 				t.Fatal("the node is not cordoned after the drain and an apply")
 			}
+
 			if c.userCordons {
 				resourcetest.Settled(t, drain.Cordon{API: api, Node: "m1", Cordoned: true}, env)
 			}

@@ -17,6 +17,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	if details == nil {
 		return nil
 	}
+
 	var changes []resource.Change
 	if !details.Cordoned {
 		changes = append(changes, resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns,
@@ -25,6 +26,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			changes[0].Why = "not drained; the outage affects " + words.Join(details.Staying, maxLeft)
 		}
 	}
+
 	changes = append(changes, details.workloadChanges()...)
 	var stranded []string
 	for _, outage := range details.Outages {
@@ -33,6 +35,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			New: "Pending", Why: outage.Why, Disturbs: true,
 			Sentence: fmt.Sprintf("%s: %s will be Pending", outage, words.Count(len(outage.Pods), "Pod"))})
 	}
+
 	var move, stopped, alone, emptyDir, several []string
 	for _, pod := range details.Pods {
 		if len(pod.Volumes) > 0 {
@@ -42,6 +45,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 				Sentence: fmt.Sprintf("Pod %s cannot run until the node is back, because it uses volume %s",
 					pod.Name, words.Join(pod.Volumes, kubeapi.MaxNames))})
 		}
+
 		switch {
 		case pod.Unmanaged:
 			alone = append(alone, pod.Name)
@@ -50,6 +54,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		case len(pod.Volumes) == 0 && !slices.Contains(stranded, pod.Name):
 			move = append(move, pod.Name)
 		}
+
 		if pod.EmptyDir && !pod.Unmanaged {
 			emptyDir = append(emptyDir, pod.Name)
 		}
@@ -60,10 +65,12 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 				Sentence: "no Pod is evicted while a replacement for " + pod.Name + " would be rejected by " +
 					pod.RejectedBy})
 		}
+
 		if pod.SeveralBudgets {
 			several = append(several, pod.Name)
 		}
 	}
+
 	if len(move) > 0 {
 		changes = append(changes, d.describeMove(move, details))
 	}
@@ -73,21 +80,25 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			Why: "they lose their progress, and their Jobs may fail", Disturbs: true,
 			Sentence: "the drain stops " + names})
 	}
+
 	for _, pod := range alone {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "present", New: "lost: it has no controller",
 			Disturbs: true, Sentence: "Pod " + pod + " is lost: it has no controller"})
 	}
+
 	if len(emptyDir) > 0 {
 		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
 			Old: "used by " + words.Join(emptyDir, kubeapi.MaxNames), New: "lost", Disturbs: true,
 			Sentence: "the drain deletes the emptyDir data of " + words.Join(emptyDir, kubeapi.MaxNames)})
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
 		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +
 			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.Limit()), Disturbs: true,
 			Sentence: fmt.Sprintf("the drain waits up to %s for PodDisruptionBudget %s, which %s", d.Limit(), name,
 				details.Budgets[name])})
 	}
+
 	for _, pod := range several {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",
 			New: "cannot be evicted until it has only one", Disturbs: true,

@@ -44,6 +44,7 @@ func (o Cordon) Diff(seen resource.Observed) []resource.Change {
 	if is, want := seen.Value("cordoned"), resource.YesNo(o.Cordoned); is != want {
 		changes = append(changes, resource.Change{What: "cordoned", Old: is, New: want})
 	}
+
 	if seen.Value("leaving") == "yes" {
 		changes = append(changes,
 			resource.Change{What: "annotation " + kubenode.LeavingAnnotation, Old: "present", New: "absent"})

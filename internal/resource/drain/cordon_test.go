@@ -80,6 +80,7 @@ func TestOnlyTheCordonOfADrainIsRemoved(t *testing.T) {
 			if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)
 			}
+
 			resourcetest.Settled(t, n, env)
 			live := a.Object(m1)
 			if is, _, _ := unstructured.NestedBool(live.Object, "spec", "unschedulable"); is != c.cordoned ||
@@ -103,12 +104,14 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 		"kubelet: v1.36.8 → v1.37\ncordoned: yes → no (the node stays in the cluster after its drain)"; err != nil || got != want {
 		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
+
 	said := make(chan struct{}, 1000)
 	env.Progress = func(string) { said <- struct{}{} }
 	go func() {
 		<-said // Apply is waiting
 		a.Put(of(toLeave, "v1.37.3"))
 	}()
+
 	if err := n.Apply(t.Context(), env, o); err != nil {
 		t.Fatal(err)
 	}

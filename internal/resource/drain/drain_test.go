@@ -52,6 +52,7 @@ func TestDrainDescribesItsChanges(t *testing.T) {
 	for _, name := range []string{"g", "f", "e", "d", "c", "b", "a"} {
 		many = append(many, testPod(name, "ReplicaSet", "", ""))
 	}
+
 	cordoned := strings.Replace(readyNode, "status:", "spec: {unschedulable: true}, status:", 1)
 	for _, c := range []struct {
 		name, node string
@@ -126,11 +127,13 @@ func TestDrainDescribesItsChanges(t *testing.T) {
 					a.Put(o)
 				}
 			}
+
 			d := drain.Drain{API: api, Node: "m1"}
 			o, err := d.Observe(t.Context(), env)
 			if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || got != c.words {
 				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
+
 			for _, change := range d.Diff(o) {
 				if change.Disturbs == (change.What == "cordoned") {
 					t.Errorf("%s: Disturbs = %t", change, change.Disturbs)
@@ -151,6 +154,7 @@ func TestDrain(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		a.Put(testPod(name, "ReplicaSet", ", labels: {app: web}", ""))
 	}
+
 	a.Put(testPod("alone", "", "", ""))
 	a.Put(strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1))
 	// The first patch conflicts with a controller. The budget allows the next eviction once a replacement Pod exists.
@@ -162,11 +166,13 @@ func TestDrain(t *testing.T) {
 		}
 		return nil
 	})
+
 	var said []string
 	env.Progress = func(m string) {
 		said = append(said, m)
 		a.Put(strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1))
 	}
+
 	d := drain.Drain{API: api, Node: "m1"}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -177,11 +183,13 @@ func TestDrain(t *testing.T) {
 		!strings.Contains(all, "\n1 Pod is left on m1: ") {
 		t.Errorf("progress:\n%s", all)
 	}
+
 	for _, name := range stays {
 		if a.Object(podRef(name)) == nil {
 			t.Errorf("%s is gone", name)
 		}
 	}
+
 	if n := a.Object(m1); n.GetAnnotations()[kubenode.LeavingAnnotation] == "" {
 		t.Errorf("the cordon lacks LeavingAnnotation: %v", n.GetAnnotations())
 	}
@@ -258,12 +266,14 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			for _, o := range append(c.objects, c.node) {
 				a.Put(o)
 			}
+
 			a.SetFailure(func(r *http.Request) *kubetest.Failure {
 				if !strings.HasSuffix(r.URL.Path, "/webhook/eviction") {
 					return nil
 				}
 				return &kubetest.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
 			})
+
 			err := (drain.Drain{API: api, Node: "m1", Timeout: 3 * time.Second}).Apply(t.Context(), env,
 				resource.Observed{})
 			if want := strings.Join(append(c.lines, again), "\n    "); err == nil || err.Error() != want {
@@ -271,6 +281,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			}
 		})
 	}
+
 	t.Run("a Pod that returns to the node", func(t *testing.T) {
 		t.Parallel()
 		a, env, api := kubeapitest.Start(t)
@@ -283,6 +294,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 					", terminationGracePeriodSeconds: 30, tolerations: [{operator: Exists}]"))
 			}
 		}
+
 		err := (drain.Drain{API: api, Node: "m1", Timeout: 5 * time.Second}).Apply(t.Context(), env,
 			resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
@@ -291,6 +303,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+
 	t.Run("Pods cannot be listed", func(t *testing.T) {
 		t.Parallel()
 		a, env, api := kubeapitest.Start(t)
@@ -301,6 +314,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			}
 			return &kubetest.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
 		})
+
 		err := (drain.Drain{API: api, Node: "m1", Timeout: time.Second}).Apply(t.Context(), env, resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
 			"drain timed out after 1s: cannot list the remaining Pods on m1: listing the Pods on m1: no leader. The "+
@@ -320,12 +334,14 @@ func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 		said = append(said, m)
 		a.SetFailure(nil)
 	}
+
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if !strings.HasSuffix(r.URL.Path, "/pods") {
 			return nil
 		}
 		return &kubetest.Failure{Code: 500, Reason: metav1.StatusReasonInternalError, Message: "no leader"}
 	})
+
 	d := drain.Drain{API: api, Node: "m1"}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -362,6 +378,7 @@ func TestDrainWaitsForAControllerManager(t *testing.T) {
 		!strings.Contains(err.Error(), "no controller manager") || a.Object(podRef("a")) == nil {
 		t.Fatalf("without a controller manager: %v; the Pod is %v", err, a.Object(podRef("a")))
 	}
+
 	env.Progress = func(string) {
 		a.Put(strings.Replace(readyNode, "status:",
 			"spec: {unschedulable: true, taints: [{key: node.kubernetes.io/unschedulable}]}, status:", 1))
@@ -381,6 +398,7 @@ func TestCriticalPodsThatComeBackStay(t *testing.T) {
 		a.Put("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: " + name + "}, spec: {nodeName: m1, " + spec +
 			"}}")
 	}
+
 	for _, returns := range []bool{false, true} {
 		o, err := drain.Drain{API: api, Node: "m1", Returns: returns}.Observe(t.Context(), env)
 		for pod, want := range map[string]bool{"approver": !returns, "dns": true, "web": true} {

@@ -123,6 +123,7 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 			found.add(budgetObstacle(blocking), pod)
 			return
 		}
+
 		controller := kube.NameOf(pod)
 		if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 			controller = pod.Namespace + "/" + owner.Kind + "/" + owner.Name
@@ -187,6 +188,7 @@ func tryEviction(ctx context.Context, c *kube.Client, pod *corev1.Pod) Obstacle 
 	if staysOnNode(pod) {
 		return Obstacle{}
 	}
+
 	// Other errors are transient, or concern budgets, which were checked before.
 	if r := kube.RefusalOf(c.EvictDryRun(ctx, pod)); r != nil {
 		return Obstacle{Cause: "drains would be blocked: evictions are rejected by " + r.String(),

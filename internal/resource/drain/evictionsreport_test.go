@@ -46,6 +46,7 @@ func TestEvictionsReport(t *testing.T) {
 			a.Put(fmt.Sprintf("{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: kube-system, "+
 				"name: b%d}, spec: {selector: {}}, status: {disruptionsAllowed: %d}}", i, n))
 		}
+
 		if c.webhook != "" {
 			kubeapitest.AddDeadWebhook(a, c.webhook)
 		}
@@ -71,6 +72,7 @@ func TestDrainKeepsIrreplaceableSystemPods(t *testing.T) {
 	if got := fmt.Sprint(drain.Diff(o)); err != nil || !strings.Contains(got, "rejected by webhook dead.example.com") {
 		t.Errorf("the plan is %s, %v", got, err)
 	}
+
 	// interrupt as soon as Apply waits
 	waiting := *env
 	interrupted := make(chan struct{})
@@ -81,6 +83,7 @@ func TestDrainKeepsIrreplaceableSystemPods(t *testing.T) {
 		a.Object(kube.NodeRef("m1")).Object["spec"] != nil {
 		t.Errorf("the node was cordoned or drained: %v", err)
 	}
+
 	a.SetFailure(nil)
 	if err := resource.Ensure(t.Context(), env, drain); err != nil || a.Object(pod) != nil {
 		t.Errorf("without the webhook, the Pod stays: %v", err)

@@ -86,6 +86,7 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 		if stuck, is := errors.AsType[*replicas.StuckError](err); is {
 			return "", e.stuckError(e.explainStuck(ctx, env, stuck))
 		}
+
 		switch {
 		case err == nil && len(e.remaining) == 0:
 			return "", nil
@@ -128,6 +129,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		e.remaining = nil
 		return nil
 	}
+
 	pods, budgets, err := e.pods(ctx, c)
 	if err == nil {
 		err = e.holdBack(ctx, env, c, node, pods, budgets)
@@ -135,6 +137,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	if e.evictDue(ctx, c, pods, budgets) {
 		if ctx.Err() != nil {
 			return ctx.Err() // canceled evictions must not be reported as refused
@@ -144,6 +147,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 			return err
 		}
 	}
+
 	unreachable := unresponsiveReason(node)
 	e.down = unreachable != "" && !kubenode.HasTaint(node, corev1.TaintNodeOutOfService)
 	e.remaining = nil
@@ -251,6 +255,7 @@ func (e *evictor) evictDue(
 			due = append(due, pod)
 		}
 	}
+
 	answers := make([]error, len(due))
 	var asking errgroup.Group
 	asking.SetLimit(evictAtOnce)
@@ -263,6 +268,7 @@ func (e *evictor) evictDue(
 			return nil
 		})
 	}
+
 	_ = asking.Wait()
 	for i, pod := range due {
 		e.attempts[pod.UID] = evictionAttempt{time.Now(), answers[i]}
@@ -321,6 +327,7 @@ func (e *evictor) timeoutError() error {
 		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.Limit(), e.Node,
 			e.pollErr, again)
 	}
+
 	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.Limit(), len(e.remaining),
 		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
@@ -334,6 +341,7 @@ func (e *evictor) timeoutError() error {
 			remedies = append(remedies, l.remedy)
 		}
 	}
+
 	if e.pollErr != nil {
 		lines = append(lines, "This list may be out of date; the latest check failed: "+e.pollErr.Error())
 	}

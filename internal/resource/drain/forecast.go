@@ -34,6 +34,7 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 	if len(nodes) == 0 {
 		nodes = []string{d.Node}
 	}
+
 	type key struct {
 		of    *capacity.Cluster
 		nodes string
@@ -54,6 +55,7 @@ func (d Drain) cluster(ctx context.Context, memo *resource.Memo, c *kube.Client)
 func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
 	defer cancel()
+
 	all := capacity.NewCluster()
 	pods := 0
 	if err := c.EachNode(ctx, "", all.AddNode); err != nil {
@@ -62,6 +64,7 @@ func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Clust
 	if err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, all.AddVolume); err != nil {
 		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 	}
+
 	err := c.EachPod(ctx, "", func(pod *corev1.Pod) {
 		if kube.IsTerminated(pod) || pod.DeletionTimestamp != nil {
 			return
@@ -99,6 +102,7 @@ func (r Report) outageWarnings(ctx context.Context, c *kube.Client) (warnings []
 			reasons[name] = cmp.Or(reasons[name], o.Why)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		warnings = append(warnings, fmt.Sprintf("%s during the drain of %s (%s)", name,
 			words.Join(nodes[name], kubeapi.MaxNames), reasons[name]))

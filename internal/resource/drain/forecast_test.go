@@ -39,6 +39,7 @@ func TestPlanAnnouncesPodsThatHaveNowhereToGo(t *testing.T) {
 	outage := func(why string) string {
 		return "outage of Deployment default/web: 1 Pod → Pending (other nodes: 1 " + why + ")"
 	}
+
 	m2 := nodeWithOneCPU("m2", "")
 	peer := webPod("b", "m2", "")
 	for name, c := range map[string]struct {
@@ -99,6 +100,7 @@ func TestFailedForecastNeitherBlocksNorPromises(t *testing.T) {
 		}
 		return nil
 	})
+
 	env.ShareReads()
 	d := drain.Drain{API: api, Node: "m1"}
 	o, err := d.Observe(t.Context(), env)
@@ -129,6 +131,7 @@ func TestSkippedDrainCordonsAndNamesWorkloads(t *testing.T) {
 	if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || got != want {
 		t.Errorf("error %v, got %s", err, got)
 	}
+
 	resourcetest.Settled(t, d, env)
 	if a.Object(m1).GetAnnotations()[drain.RebootingAnnotation] == "" || a.Object(podRef("a")) == nil {
 		t.Error("the node is not cordoned, or its Pod was evicted")

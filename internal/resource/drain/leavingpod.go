@@ -50,6 +50,7 @@ func ExplainTerminating(pod *corev1.Pod, unreachable string, now time.Time) (why
 	if g := pod.DeletionGracePeriodSeconds; g != nil {
 		grace = *g
 	}
+
 	until := pod.DeletionTimestamp.Time
 	switch {
 	case unreachable != "":

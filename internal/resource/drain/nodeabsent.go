@@ -53,6 +53,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	l, err := n.findRemains(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
@@ -60,6 +61,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if l.node == nil && len(l.pods)+len(l.volumes) == 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
+
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"registered": resource.YesNo(l.node != nil), "pods": fmt.Sprint(len(l.pods)),
 			"volumes": fmt.Sprint(len(l.volumes))}}
@@ -78,6 +80,7 @@ func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 	if o.Value("registered") == "yes" {
 		return []resource.Change{{What: "registered", Old: "yes", New: "no", Disturbs: true, Action: resource.Delete}}
 	}
+
 	var changes []resource.Change
 	for _, name := range []string{"pods", "volumes"} {
 		if left := o.Value(name); left != "0" {
@@ -106,15 +109,18 @@ func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kub
 	case !kube.IsNotFound(err):
 		return l, kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
+
 	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
 		return l, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
+
 	for _, pod := range pods {
 		if grace := pod.DeletionGracePeriodSeconds; grace == nil || *grace > 0 || len(pod.Finalizers) == 0 {
 			l.pods = append(l.pods, pod)
 		}
 	}
+
 	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
 	type byNode map[string][]kube.Ref
 	attached, err := resource.Memoize(memo, attachments, func() (byNode, error) {
@@ -141,6 +147,7 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	if err := n.checkSafeToDelete(ctx, env, c); err != nil {
 		return err
 	}
+
 	why, err := resource.Poll(ctx, env, absentPollInterval, absentTime, func(ctx context.Context) (string, error) {
 		return n.remove(ctx, c)
 	})
@@ -157,6 +164,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	if err != nil {
 		return "", err
 	}
+
 	if l.node != nil && l.node.DeletionTimestamp == nil {
 		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
@@ -165,6 +173,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 			return "", err
 		}
 	}
+
 	switch {
 	case l.node != nil && l.node.DeletionTimestamp == nil:
 		return fmt.Sprintf("node %s was registered again: stop its kubelet first", n.Name), nil
@@ -173,12 +182,14 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 			"the deletion of node %s is blocked by %s: wait for the controller that owns the finalizer, or remove "+
 				"the finalizer manually: kubectl edit node %s", n.Name, describeFinalizers(l.node), n.Name), nil
 	}
+
 	for _, pod := range l.pods {
 		if err := c.DeleteNow(ctx, pod); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w",
 				kube.NameOf(pod), n.Name, err))
 		}
 	}
+
 	if len(l.pods) > 0 {
 		if l, err = n.findRemains(ctx, nil, c); err != nil {
 			return "", err
@@ -187,6 +198,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	if len(l.pods) > 0 {
 		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(l.pods[0])), nil
 	}
+
 	for _, v := range l.volumes {
 		if err := c.Delete(ctx, v); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
@@ -207,6 +219,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
+
 	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
@@ -215,10 +228,12 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if !kube.IsNodeReady(node) || len(run) == 0 {
 		return nil
 	}
+
 	first, duration, err := n.leaseRenewal(ctx, c)
 	if err != nil || first == "" {
 		return err
 	}
+
 	env.ReportProgress(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))
 	if err := resource.Sleep(ctx, duration/2); err != nil {
 		return err
@@ -226,6 +241,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if now, _, err := n.leaseRenewal(ctx, c); err != nil || now == first {
 		return err
 	}
+
 	return fmt.Errorf(
 		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
 			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+

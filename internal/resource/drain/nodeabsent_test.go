@@ -65,6 +65,7 @@ func TestNodeAbsent(t *testing.T) {
 			for _, o := range c.objects {
 				a.Put(o)
 			}
+
 			n := drain.NodeAbsent{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
 			if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != c.words ||
@@ -75,6 +76,7 @@ func TestNodeAbsent(t *testing.T) {
 			if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)
 			}
+
 			if got := deletions(a); !slices.Equal(got, c.deleted) {
 				t.Errorf("deleted %q, want %q", got, c.deleted)
 			}
@@ -92,6 +94,7 @@ func TestNodeAbsentSparesOthers(t *testing.T) {
 			"")))
 		a.SetFailure(nil)
 	}
+
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if r.Method == http.MethodDelete {
 			return &kubetest.Failure{Code: 409, Reason: metav1.StatusReasonConflict,
@@ -99,6 +102,7 @@ func TestNodeAbsentSparesOthers(t *testing.T) {
 		}
 		return nil
 	})
+
 	n := drain.NodeAbsent{API: api, Name: "m1"}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -131,6 +135,7 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 					a.Put(strings.Replace(lease, "NOW", "LATER", 1))
 				}
 			}
+
 			err := (drain.NodeAbsent{API: api, Name: "m1"}).Apply(t.Context(), env, resource.Observed{})
 			if (err != nil) != c.fails || (c.fails &&
 				!strings.Contains(err.Error(),
@@ -156,6 +161,7 @@ func TestNodeDeletionNamesBlockingFinalizer(t *testing.T) {
 			a.Remove(m1)
 		}
 	}
+
 	n := drain.NodeAbsent{API: api, Name: "m1"}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)

@@ -37,6 +37,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	immovable, err := immovablePods(ctx, c)
 	if err != nil {
 		return nil, err
@@ -63,6 +64,7 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	if err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
+
 	found := []string{}
 	if len(alone) > 0 {
 		found = append(found,

@@ -16,6 +16,7 @@ func TestReportListsDrainObstacles(t *testing.T) {
 			service + "}}, rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], " +
 			"resources: [" + resources + "]}]}"
 	}
+
 	a.Put(
 		"{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: hooks}, " +
 			"webhooks: [" + strings.Join([]string{
@@ -24,6 +25,7 @@ func TestReportListsDrainObstacles(t *testing.T) {
 			hook("external", "external", "Fail", "pods"),
 		}, ", ") + "]}")
 	a.Put("{apiVersion: v1, kind: Service, metadata: {namespace: a, name: external}, spec: {type: ExternalName}}")
+
 	for service, endpoints := range map[string]string{
 		"one": "{targetRef: {name: p1}, conditions: {ready: true}}, {targetRef: {name: p2}, conditions: {ready: false}}",
 		"two": "{targetRef: {name: p3}}, {targetRef: {name: p4}, conditions: {ready: true}}",
@@ -32,6 +34,7 @@ func TestReportListsDrainObstacles(t *testing.T) {
 		a.Put("{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {namespace: a, name: " + service +
 			", labels: {kubernetes.io/service-name: " + service + "}}, endpoints: [" + endpoints + "]}")
 	}
+
 	a.Put("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: alone}}")
 	a.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: cache, ownerReferences: [{kind: ReplicaSet, " +
@@ -39,6 +42,7 @@ func TestReportListsDrainObstacles(t *testing.T) {
 	a.Put(
 		"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: daemon, ownerReferences: [{kind: DaemonSet, " +
 			"name: d, controller: true}]}, spec: {volumes: [{name: v, emptyDir: {}}]}}")
+
 	got, err := drain.Report{API: api}.Look(t.Context(), env)
 	want := []string{
 		"Pods without a controller are lost when their nodes are drained: a/alone",

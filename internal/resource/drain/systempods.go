@@ -43,6 +43,7 @@ func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) erro
 		owner.APIVersion != "apps/v1" || (owner.Kind != "ReplicaSet" && owner.Kind != "DaemonSet") {
 		return nil
 	}
+
 	u, err := c.Get(ctx, kube.Ref{APIVersion: "apps/v1", Kind: owner.Kind, Namespace: pod.Namespace, Name: owner.Name})
 	switch {
 	case kube.IsNotFound(err):
@@ -52,6 +53,7 @@ func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) erro
 	case owner.Kind == "DaemonSet" && u.GetLabels()[kubeapi.ManagedByLabel] != kubeapi.ManagedBy:
 		return nil
 	}
+
 	r, err := c.ReplacementRefusal(ctx, u)
 	if r != nil {
 		return irreplaceableError{r, c.Remedy(ctx, r, pod.Namespace)}
@@ -73,6 +75,7 @@ func (d Drain) waitUntilReplaceable(ctx context.Context, env *resource.Env) erro
 		if err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 		}
+
 		for _, pod := range d.podsToEvict(pods) {
 			if err := checkReplaceable(ctx, c, pod); err != nil {
 				if e, ok := errors.AsType[irreplaceableError](err); ok {

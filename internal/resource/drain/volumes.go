@@ -32,6 +32,7 @@ func requiredValues(selector *corev1.NodeSelector) []string {
 	if selector == nil {
 		return nil
 	}
+
 	var common []string
 	for i, term := range selector.NodeSelectorTerms {
 		var values []string
@@ -93,6 +94,7 @@ func immovablePods(ctx context.Context, c *kube.Client) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var volumes []string
 	if err := c.EachNode(ctx, "", func(n *corev1.Node) { volumes = append(volumes, tied[n.Name]...) }); err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing nodes: %w", err))

@@ -48,6 +48,7 @@ func TestTiedVolumesAreNamed(t *testing.T) {
 		if err != nil || strings.Contains(changes, volume) != tied || strings.Contains(changes, "moved") == tied {
 			t.Errorf("drain with %s: %v\n%s", terms, err, changes)
 		}
+
 		o, err = drain.NodeAbsent{API: api, Name: "m1"}.Observe(t.Context(), env)
 		if err != nil || strings.Contains(o.Warning, volume) != tied {
 			t.Errorf("removal with %s: %q, %v", terms, o.Warning, err)

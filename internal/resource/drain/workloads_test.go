@@ -28,6 +28,7 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 		for _, object := range []string{readyNode, webSet, replica("a", "m1"), replica("b", "m1")} {
 			a.Put(object)
 		}
+
 		a.SetFailure(func(r *http.Request) *kubetest.Failure {
 			if strings.HasSuffix(r.URL.Path, "/replicasets") ||
 				(r.URL.Path == "/api/v1/pods" && !strings.Contains(r.URL.RawQuery, "spec.nodeName")) {
@@ -35,6 +36,7 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 			}
 			return nil
 		})
+
 		var progress, warnings string
 		env.Warn = func(m string) { warnings += m }
 		env.Progress = func(m string) {
@@ -44,6 +46,7 @@ func TestDrainKeepsTheLastReplica(t *testing.T) {
 				a.Put(replica("d", "m2"))
 			}
 		}
+
 		err := resource.Ensure(t.Context(), env, drain.Drain{API: api, Node: "m1", Timeout: 3 * time.Second})
 		if err != nil || !strings.Contains(progress, "1 Pod is left on m1: default/a: stays until another replica") ||
 			strings.Contains(warnings, "ReplicaSet default/x is interrupted") == replaced {
@@ -110,15 +113,18 @@ func TestTaintFollowsTheDrainOfPodsThatItRepels(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, d); err != nil {
 		t.Fatal(err)
 	}
+
 	for pod, want := range map[string]bool{"stays": true, "later": false, "first-match": false} {
 		if stayed := a.Object(podRef(pod)) != nil; stayed != want {
 			t.Errorf("the Pod %s has stayed: %t, want %t", pod, stayed, want)
 		}
 	}
+
 	// After a kill, the former cluster file removes both kinds of taint.
 	if _, err := (kubenode.Queue{API: api, Nodes: []string{"m1"}}).Look(t.Context(), env); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []int{2, 0} {
 		if _, node, err := kubenode.Read(t.Context(), env, api, "m1"); err != nil || len(node.Spec.Taints) != want {
 			t.Errorf("want %d taints: %v, %v", want, node, err)

@@ -49,6 +49,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if !listed {
 		return resource.Observed{State: resource.Absent}, nil
 	}
+
 	said, err := etcd.GetStatus(ctx, config, a.server)
 	if err != nil {
 		return resource.Observed{}, e.unreachable(ctx, a, err)
@@ -94,6 +95,7 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a membership) (why 
 	if !listed {
 		return "", nil
 	}
+
 	at := a.server
 	if !m.Learner {
 		stay, err := a.remainingVoters(ctx, config, m)
@@ -104,6 +106,7 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a membership) (why 
 		if err != nil {
 			return "", e.unreachable(ctx, a, err)
 		}
+
 		if said.Leader == m.ID {
 			if err := transferLeadership(ctx, config, m, stay); err != nil {
 				return "", err
@@ -113,6 +116,7 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a membership) (why 
 			at = stay[0].url // send the request to a remaining member
 		}
 	}
+
 	switch err := etcd.Remove(ctx, config, at, m.ID); {
 	case err == nil || errors.Is(err, etcd.ErrNotFound):
 		return "", nil
@@ -154,10 +158,12 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 			return nil
 		})
 	}
+
 	_ = asking.Wait() // errors are collected in unhealthy
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+
 	var stay []healthyMember
 	var unreachable []string
 	for i, f := range found {
@@ -167,6 +173,7 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 			unreachable = append(unreachable, fmt.Sprintf("%s: %s", displayName(f.Member), unhealthy[i]))
 		}
 	}
+
 	switch needed := quorum.Majority(len(left)); {
 	case len(left) == 0:
 		return nil, resource.BlockedError{

@@ -58,11 +58,13 @@ func TestEtcdMemberAbsent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			leads := o.Value("leader") == "yes"
 			if d := r.Diff(o); resourcetest.FormatChanges(d) != tt.differs || d[0].Disturbs != leads ||
 				leads != (c.Leader() == tt.leaves) || o.Value("name") != tt.leaves {
 				t.Errorf("observed %v, changes %+v; want %s", o, d, tt.differs)
 			}
+
 			if tt.blocked != "" {
 				err := r.Apply(t.Context(), env, resource.Observed{})
 				if _, blocked := errors.AsType[resource.BlockedError](err); !blocked || err.Error() != tt.blocked {
@@ -73,6 +75,7 @@ func TestEtcdMemberAbsent(t *testing.T) {
 				}
 				return
 			}
+
 			resourcetest.Settled(t, r, env)
 			resourcetest.Settled(t, r, env)
 			if got := c.Changes(); !slices.Equal(got, tt.asked) {
@@ -112,12 +115,14 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 	if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Errorf("a member that was already removed caused an error: %v", err)
 	}
+
 	end := refuse(c, "remove", "etcdserver: unhealthy cluster")
 	var said []string
 	env.Progress = func(message string) {
 		said = append(said, message)
 		end()
 	}
+
 	resourcetest.Settled(t, r, env)
 	if want := []string{"etcd temporarily refuses to remove cp1: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(

@@ -33,6 +33,7 @@ func TestWhichBackupWillDo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resourcetest.Write("/backups/"+name+backup.InfoSuffix, string(info))(t, m, env)
 		o, err := etcdmember.BackupBefore{Of: "v1.36.8", Directory: "/backups"}.Observe(t.Context(), env)
 		if err != nil || o.State != c.want {

@@ -75,6 +75,7 @@ func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err := resource.RequireDiskSpace(env, dir, 2*b.State+walSpace, "restoring the etcd snapshot"); err != nil {
 		return err
 	}
+
 	from, err := b.open(ctx, env)
 	if err != nil {
 		return fmt.Errorf("fetching the backup: %w", err)
@@ -109,6 +110,7 @@ func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	a, err := backup.Open(resource.Interruptible(ctx, f), age.NewInjectedFileKeyIdentity(key))
 	if err != nil {
 		return err

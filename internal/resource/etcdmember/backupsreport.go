@@ -49,6 +49,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the results of the last backups: %w", err)
 	}
+
 	var told backup.Settings
 	if content, err = resource.ReadFile(env, backup.SettingsPath); err == nil {
 		err = json.Unmarshal(content, &told)
@@ -62,6 +63,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		found.Every = told.Every
 		found.Signing = told.Signing
 	}
+
 	content, err = resource.ReadFile(env, backup.ClusterKeyPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -69,15 +71,18 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if key, err := backup.DeriveSigningKey(content); err == nil {
 		found.Signer = key.Signer()
 	}
+
 	r.Directory = cmp.Or(r.Directory, told.Directory)
 	names, err := resource.ListIfExists(env, r.Directory)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, name := range names {
 		if !backup.IsInfo(name) {
 			continue
 		}
+
 		content, err := resource.ReadFile(env, r.Directory+"/"+name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it was deleted meanwhile

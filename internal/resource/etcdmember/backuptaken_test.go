@@ -35,6 +35,7 @@ func TestBackupTakenNeedsANewManualBackup(t *testing.T) {
 			}
 			resourcetest.Write(path, string(content))(t, m, env)
 		}
+
 		if o, err := r.Observe(t.Context(), env); err != nil || (len(r.Diff(o)) == 0) != c.counts {
 			t.Errorf("%s: got %s, %v", name, o.State, err)
 		}

@@ -46,6 +46,7 @@ const panicLines = 500
 func RolledBack(ctx context.Context, env *resource.Env, name, dataDir string) bool {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	found, err := container.LogReport{Name: name, Lines: panicLines, Previous: true}.Look(limited, env)
 	if err != nil {
 		return false
@@ -55,11 +56,13 @@ func RolledBack(ctx context.Context, env *resource.Env, name, dataDir string) bo
 	if !panicked {
 		return false
 	}
+
 	file, segment, err := openNewestSegment(env, dataDir)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = segment.Close() }()
+
 	onDisk, err := etcd.ReadLastIndex(file, segment)
 	return err == nil && onDisk == atPanic
 }

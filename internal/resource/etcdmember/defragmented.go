@@ -74,10 +74,12 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if _, err := (etcdServers{d.URL}).allHealthy(ctx, env, d.Client); err != nil {
 		return fmt.Errorf("cannot defragment the member: %w", err)
 	}
+
 	env.ReportProgress("compacting")
 	if err := etcd.Compact(ctx, config, d.URL); err != nil {
 		return fmt.Errorf("compacting: %w; apply again", err)
 	}
+
 	s, err := d.status(ctx, env)
 	if err != nil {
 		return err
@@ -86,6 +88,7 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err := resource.RequireDiskSpace(env, d.DataDir, s.InUse+s.InUse/10, "defragmenting etcd"); err != nil {
 		return err
 	}
+
 	// Check again, because compaction may have taken minutes.
 	if _, err := (etcdServers{d.URL}).allHealthy(ctx, env, d.Client); err != nil {
 		return fmt.Errorf("cannot defragment the member: %w", err)
@@ -94,6 +97,7 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err := etcd.Defragment(ctx, config, d.URL); err != nil {
 		return fmt.Errorf("defragmenting: %w; the old database is intact. See the member's log, and apply again", err)
 	}
+
 	s, err = d.status(ctx, env)
 	if err != nil || !full(s.Size, s.Quota) {
 		return err

@@ -31,6 +31,7 @@ func TestFullEtcdIsFreed(t *testing.T) {
 	if got := pendingChanges(t, member(0), env) + pendingChanges(t, alarm, env); got != "" {
 		t.Errorf("changes without an alarm: %s", got)
 	}
+
 	c.Fill(1 << 30)
 	if got := pendingChanges(t, member(0), env); !strings.HasPrefix(got,
 		"database: 8GiB of 8GiB → compacted and defragmented") {
@@ -41,12 +42,14 @@ func TestFullEtcdIsFreed(t *testing.T) {
 	if pendingChanges(t, raised, env) != "" {
 		t.Error("defragmentation is planned although the quota is doubled")
 	}
+
 	resourcetest.Settled(t, member(1), env)
 	resourcetest.Settled(t, member(2), env)
 	if err := resource.Ensure(t.Context(), env, alarm); !strings.Contains(fmt.Sprint(err),
 		"of cp1 takes 8GiB of 8GiB") {
 		t.Errorf("while a member is full: %v", err)
 	}
+
 	resourcetest.Settled(t, member(0), env)
 	resourcetest.Settled(t, alarm, env)
 	if got, want := c.Changes(), []string{"cp2 compact cp2", "cp2 defragment cp2", "cp3 compact cp3",
@@ -78,6 +81,7 @@ func TestFullEtcdStaysFull(t *testing.T) {
 		if cluster.Fill(c.live); c.breaks != nil {
 			c.breaks(cluster)
 		}
+
 		at := etcdmember.Report{URL: servers[0]}
 		err := resource.Ensure(t.Context(), env, etcdmember.Defragmented{Report: at, DataDir: "/var/lib/etcd"})
 		if !strings.Contains(fmt.Sprint(err), c.says) {

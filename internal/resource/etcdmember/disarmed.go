@@ -38,6 +38,7 @@ func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err != nil {
 		return fmt.Errorf("cannot disarm the alarm: %w", err)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if s := members[name]; full(s.Size, s.Quota) {
 			return fmt.Errorf("cannot disarm the alarm: the database of %s takes %s, more than %d%% of its quota. "+
@@ -45,6 +46,7 @@ func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 				name, formatUsage(s.Size, s.Quota), fullPercent)
 		}
 	}
+
 	config, err := etcdCredentials(env, d.Client)
 	if err != nil {
 		return err
@@ -69,6 +71,7 @@ func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client s
 				if len(m.ClientURLs) == 0 {
 					return displayName(m) + " has not been started", nil
 				}
+
 				is, err := etcd.GetStatus(ctx, config, m.ClientURLs[0])
 				switch {
 				case slices.Contains(is.Alarms, etcd.Corrupt):

@@ -79,6 +79,7 @@ func (e Member) try(ctx context.Context, config *tls.Config, a membership) (why 
 	case strings.Join(m.PeerURLs, ",") != e.PeerURL:
 		err = etcd.UpdatePeers(ctx, config, a.server, m.ID, []string{e.PeerURL})
 	}
+
 	switch {
 	case err == nil:
 		return "", nil

@@ -77,6 +77,7 @@ func TestEtcdMember(t *testing.T) {
 	if got, want := c.Changes(), []string{"cp1 add " + peer4}; !slices.Equal(got, want) {
 		t.Errorf("requests = %q; want %q", got, want)
 	}
+
 	o := resourcetest.Settled(t, m, env)
 	if o.Value("peer URLs") != peer4 || o.Value("learner") != "yes" || o.Value("id") != c.Members()[3].ID ||
 		o.Value("name") != "" {
@@ -85,10 +86,12 @@ func TestEtcdMember(t *testing.T) {
 	if err := c.Start("cp4", peer4); err != nil {
 		t.Fatal(err)
 	}
+
 	o = resourcetest.Settled(t, m, env)
 	if o.Value("name") != "cp4" {
 		t.Errorf("got %v", o)
 	}
+
 	// The member's address changes.
 	m.PeerURL = peer5
 	if got := pendingChanges(t, m, env); got != "peer URL: "+peer4+" → "+peer5 {
@@ -97,6 +100,7 @@ func TestEtcdMember(t *testing.T) {
 	if d := m.Diff(o); len(d) != 1 || !d[0].Disturbs {
 		t.Errorf("the changes are not marked as disruptive: %v", d)
 	}
+
 	resourcetest.Settled(t, m, env)
 	if got, want := c.Changes(), []string{"cp1 update cp4"}; !slices.Equal(got, want) || len(c.Members()) != 4 {
 		t.Errorf("requests = %q; want %q", got, want)
@@ -126,6 +130,7 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 		t.Errorf("got %s, %s", member, voter)
 	}
 	wantTransient(t, vote.Apply(t.Context(), env, resource.Observed{}), "no member is listed at https://10.0.0.13:2380")
+
 	end := refuse(c, "add", "etcdserver: Peer URLs already exists")
 	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "etcd has another member at https://10.0.0.13:2380")
 	end()
@@ -134,6 +139,7 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	if err := c.Start("cp3", m.PeerURL); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, vote, env)
 	if l := c.Members(); len(l) != 3 || l[2].ID == old || l[2].Learner || l[2].Name != "cp3" {
 		t.Errorf("members = %+v", l)
@@ -151,15 +157,18 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 		t.Errorf("with the first of three members stopped: %s", got)
 	}
 	c.Stop("cp2")
+
 	for _, r := range all {
 		_, err := r.Observe(t.Context(), env)
 		wantTransient(t, err, "no reachable etcd member has quorum: "+servers[0]+": connection refused; ",
 			servers[2]+": request timed out")
 		wantTransient(t, r.Apply(t.Context(), env, resource.Observed{}), "has quorum")
 	}
+
 	if err := env.Files.Remove("/etc/kubernetes/pki/etcd/ca.crt"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range all {
 		_, observed := r.Observe(t.Context(), env)
 		for _, err := range []error{observed, r.Apply(t.Context(), env, resource.Observed{})} {
@@ -168,6 +177,7 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 			}
 		}
 	}
+
 	if got := c.Changes(); got != nil {
 		t.Errorf("requests = %q", got)
 	}
@@ -182,12 +192,14 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 		said = append(said, message)
 		end()
 	}
+
 	resourcetest.Settled(t, m, env)
 	if want := []string{"etcd temporarily refuses to accept cp4: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
 		t.Errorf("got %q; want %q", said, want)
 	}
+
 	m.Name = "cp5"
 	m.PeerURL = peer5
 	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "the unstarted member at "+peer4+
@@ -195,6 +207,7 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 	refuse(c, "add", "etcdserver: request timed out")
 	wantTransient(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
 		": request timed out")
+
 	// An interrupted Apply stops waiting.
 	refuse(c, "add", "etcdserver: unhealthy cluster")
 	ctx, cancel := context.WithCancel(t.Context())

@@ -18,6 +18,7 @@ func TestEtcdReport(t *testing.T) {
 		!strings.Contains(err.Error(), "cannot load the credentials for etcd") {
 		t.Errorf("without certificates: %v", err)
 	}
+
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/ca.crt", string(resourcetest.Ours().Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(resourcetest.Ours().Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(resourcetest.Ours().Key))

@@ -48,6 +48,7 @@ func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"restore": mark.Text}}
 	if len(held) > 0 && mark.Text != r.Restore {
 		o.Blocked = fmt.Sprintf("%s contains other data, which must be set aside first", r.member())
@@ -70,6 +71,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	snapshot := staging + "/snapshot"
 	data := staging + "/data"
 	env.ReportProgress("decrypting " + r.Backup.Name)
+
 	from, to := io.Pipe()
 	go func() { to.CloseWithError(r.Backup.read(ctx, env, r.ID(), to)) }()
 	err := env.Files.Write(snapshot, resource.Attributes{Mode: 0o600}, from)
@@ -77,6 +79,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err != nil {
 		return err
 	}
+
 	env.ReportProgress("restoring the etcd snapshot")
 	if _, err := env.Output(ctx, "etcdutl", "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+r.Name,
 		"--initial-cluster="+r.Cluster, "--initial-advertise-peer-urls="+r.PeerURL,
@@ -84,6 +87,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 		"--mark-compacted"); err != nil {
 		return err
 	}
+
 	if err := env.Files.Write(path.Join(data, "member", RestoredMark), resource.Attributes{Mode: 0o600},
 		bytes.NewReader([]byte(r.Restore))); err != nil {
 		return err

@@ -25,6 +25,7 @@ func savedEtcd(t *testing.T) (content, state, key []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	state = bytes.Repeat([]byte("etcd"), 1024)
 	sum := sha256.Sum256(state)
 	state = append(state, sum[:]...)
@@ -53,6 +54,7 @@ func restoring(t *testing.T, content, key []byte) (*hosttest.Machine, *resource.
 		}
 		return key, nil
 	}
+
 	var asked []string
 	m.SetProgram("etcdutl", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		asked = c.Args
@@ -86,6 +88,7 @@ func TestEtcdRestored(t *testing.T) {
 		}
 		return o.Blocked == "" && len(r.Diff(o)) == 0
 	}
+
 	for _, one := range []resource.Resource{b, r} {
 		if done(one) {
 			t.Errorf("%s is up to date before Apply", one.ID())
@@ -97,12 +100,14 @@ func TestEtcdRestored(t *testing.T) {
 			t.Errorf("%s is not up to date after Apply", one.ID())
 		}
 	}
+
 	for _, want := range []string{"--bump-revision=1000000000", "--mark-compacted", "--initial-cluster-token=first",
 		"--initial-cluster=" + r.Cluster} {
 		if !slices.Contains(*asked, want) {
 			t.Errorf("etcdutl arguments %q lack %s", *asked, want)
 		}
 	}
+
 	f, err := env.Files.Open("/var/lib/etcd/member/snap/db")
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +118,7 @@ func TestEtcdRestored(t *testing.T) {
 	if left, err := env.Files.List("/var/lib/etcd"); err != nil || !slices.Equal(left, []string{"member"}) {
 		t.Errorf("the data directory contains %v, %v", left, err)
 	}
+
 	// Another restore, even from the same backup, neither adopts nor replaces the data.
 	r.Restore = "second"
 	if o, err := r.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, "must be set aside first") {
@@ -148,6 +154,7 @@ func TestBackupIsNotFetched(t *testing.T) {
 			t.Errorf("%s: %v; want %q", c.name, err, c.want)
 		}
 	}
+
 	// A backup that the machine already has is not transferred.
 	_, env, _ := restoring(t, content, key)
 	env.Blob = func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("unexpected transfer") }

@@ -78,6 +78,7 @@ func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 	if why == "" {
 		return nil
 	}
+
 	return fmt.Errorf("the data in %s is kept, because the removal of member %s cannot be confirmed: %s. Restore this "+
 		"host's access to etcd. If \"kubewright status\" no longer lists the member, you can instead delete its manifest "+
 		"in /etc/kubernetes/manifests; apply then continues and leaves the data in place", r.DataDir, r.Name, why)

@@ -37,11 +37,13 @@ func TestRetired(t *testing.T) {
 			for _, name := range tt.stopped {
 				c.Stop(name)
 			}
+
 			if len(tt.stopped) > 1 { // otherwise Apply would retry for a minute
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, time.Second)
 				defer cancel()
 			}
+
 			r := tt.retired
 			r.DataDir = "/var/lib/etcd"
 			r.Servers = servers

@@ -63,6 +63,7 @@ func (s etcdServers) members(ctx context.Context, config *tls.Config) (membershi
 		}
 		why = append(why, fmt.Sprintf("%s: %v", server, err))
 	}
+
 	if len(why) == 0 {
 		return membership{}, errors.New("no etcd client URL is given")
 	}

@@ -70,6 +70,7 @@ func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	if err := s.parkManifest(env); err != nil {
 		return fmt.Errorf("stopping %s: %w", s.Pod, err)
 	}
+
 	// The Pod is stopped at once: whatever it would still write is stale.
 	stopped := staticpod.Stopped{Names: []string{s.Pod}, Dir: s.ManifestDir, AtOnce: true}
 	if err := resource.Ensure(ctx, env, stopped); err != nil {

@@ -50,6 +50,7 @@ func TestStaleDataNeedsProof(t *testing.T) {
 			t.Errorf("the host changed, although %s", says)
 		}
 	}
+
 	refused(c.ID("cp3"), "etcd still lists its member")
 	c.Stop("cp1")
 	c.Stop("cp3")
@@ -68,6 +69,7 @@ func TestStaleDataResumes(t *testing.T) {
 			}
 			return nil
 		}
+
 		finished = resource.Ensure(t.Context(), env, r) == nil
 		m.Before = nil
 		manifests, _ := env.Files.List(manifestDir)
@@ -78,12 +80,14 @@ func TestStaleDataResumes(t *testing.T) {
 		if err == nil && len(manifests) == 0 {
 			t.Errorf("interrupted at %d, no manifest records where the stale data is", point)
 		}
+
 		if finished && len(manifests) > 0 {
 			t.Errorf("%v is left among the manifests", manifests)
 		}
 		if err := resource.Ensure(t.Context(), env, r); err != nil {
 			t.Fatalf("interrupted at %d: %v", point, err)
 		}
+
 		names, err := env.Files.List(dataDir)
 		if err != nil || len(names) != 1 || !strings.HasPrefix(names[0], "member.aside-") {
 			t.Fatalf("interrupted at %d, the data directory holds %v, %v", point, names, err)
@@ -92,6 +96,7 @@ func TestStaleDataResumes(t *testing.T) {
 		if resourcetest.Content(t, env, kept) != etcdtest.Segment("dead", "c1", 1, 2) {
 			t.Errorf("interrupted at %d, the data is not kept", point)
 		}
+
 		resourcetest.WriteFile(t, env, dataDir+"/"+etcdtest.SegmentPath, etcdtest.Segment("beef", "c1"))
 		if got := pendingChanges(t, r, env); got != "" {
 			t.Errorf("the replacement's data would change: %s", got)
@@ -130,9 +135,11 @@ func TestRolledBack(t *testing.T) {
 				runtime.Ended[id] = &cri.ContainerStatus{LogPath: "/var/log/" + id}
 				resourcetest.WriteFile(t, env, "/var/log/"+id, "2026-01-01T00:00:00Z stderr F "+output+"\n")
 			}
+
 			for _, output := range c.exits {
 				add(cri.ContainerState_CONTAINER_EXITED, output)
 			}
+
 			if c.restarted {
 				add(cri.ContainerState_CONTAINER_RUNNING, "starting")
 			}

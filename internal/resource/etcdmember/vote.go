@@ -57,6 +57,7 @@ func (v Vote) try(ctx context.Context, config *tls.Config, a membership) (why st
 	case !m.Learner:
 		return "", nil
 	}
+
 	switch err := etcd.Promote(ctx, config, a.server, m.ID); {
 	case err == nil || errors.Is(err, etcd.ErrNotLearner):
 		return "", nil

@@ -21,6 +21,7 @@ func TestEtcdVote(t *testing.T) {
 	if got := pendingChanges(t, v, env); got != "member: learner → voter" {
 		t.Errorf("got %s", got)
 	}
+
 	var said []string
 	env.Progress = func(message string) {
 		said = append(said, message)
@@ -37,6 +38,7 @@ func TestEtcdVote(t *testing.T) {
 			c.SetFailure(nil)
 		}
 	}
+
 	o := resourcetest.Settled(t, v, env)
 	if want := []string{"cp4 has not been started yet", "cp4 has not caught up yet",
 		"etcd temporarily refuses to promote cp4: too few members are healthy: re-configuration failed due to not enough " +
@@ -47,6 +49,7 @@ func TestEtcdVote(t *testing.T) {
 	if o.Value("learner") != "no" || c.Members()[3].Learner {
 		t.Errorf("got %v", o)
 	}
+
 	c.Changes()
 	resourcetest.Settled(t, v, env)
 	if got := c.Changes(); got != nil {

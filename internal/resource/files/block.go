@@ -73,6 +73,7 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 		}
 		return text, "", "", err
 	}
+
 	length := lineIndex(text[start:], b.end())
 	if length < 0 {
 		return text, "", "", b.damaged(b.begin(), b.end())
@@ -111,6 +112,7 @@ func (b Block) insertInto(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if b.Last {
 		before += after
 		block = ""
@@ -132,6 +134,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if err != nil {
 		return resource.Observed{State: resource.Present, Blocked: err.Error()}, nil
 	}
+
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{"file": "present"}}
 	if !f.Present {
 		o.Values["file"] = "absent"
@@ -139,6 +142,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if f.Text != "" && !strings.HasSuffix(f.Text, "\n") {
 		o.Values["last line"] = "without end"
 	}
+
 	if block != "" {
 		o.State = resource.Present
 		o.Values["digest"] = resource.DigestOf([]byte(block))
@@ -148,6 +152,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 			o.Values["digest"] = "not last"
 		}
 	}
+
 	if before+b.withMarkers()+after != f.Text || (b.Last && after != "") {
 		f.Observe(&o)
 	}
@@ -184,6 +189,7 @@ func (b Block) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 			return err
 		}
 	}
+
 	f, err := ReadText(env, b.Path)
 	if err != nil {
 		return err
@@ -208,6 +214,7 @@ func (b Block) Undo(_ context.Context, env *resource.Env, previous resource.Obse
 	if block == "" {
 		return nil
 	}
+
 	if previous.Value("last line") != "" && after == "" {
 		before = strings.TrimSuffix(before, "\n")
 	}

@@ -78,12 +78,14 @@ func TestBlockFollowsALink(t *testing.T) {
 	if err := env.Files.Link("../run/f", "/etc/f"); err != nil {
 		t.Fatal(err)
 	}
+
 	before := m.State()
 	b := files.Block{Path: "/etc/f", Name: "h"}
 	o, err := b.Observe(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, b, env)
 	if got := describePath(t, env.Files, "/etc/f"); got != "link to ../run/f" {
 		t.Errorf("the symlink became %s", got)
@@ -91,6 +93,7 @@ func TestBlockFollowsALink(t *testing.T) {
 	if err := b.Undo(t.Context(), env, o); err != nil {
 		t.Fatal(err)
 	}
+
 	if d := (resourcetest.Scenario{}).Differences(before, m.State()); len(d) > 0 {
 		t.Errorf("Undo did not restore the original state: %q", d)
 	}
@@ -110,6 +113,7 @@ func TestBlockLeavesWhatOthersWrote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, b, env)
 	resourcetest.Write("/f", "mine\n# BEGIN kubewright h\nx\n# END kubewright h\n")(t, m, env)
 	if err := b.Undo(t.Context(), env, o); err != nil {

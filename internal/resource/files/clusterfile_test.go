@@ -19,6 +19,7 @@ func TestClusterFileReport(t *testing.T) {
 		string(got.(files.ClusterFileFound).Content) != "# ours\n" {
 		t.Errorf("%v, %v", got, err)
 	}
+
 	healthy := files.ClusterFileReport{Healthy: true}
 	if got, err := healthy.Look(t.Context(), env); err != nil || len(got.(files.ClusterFileFound).Content) > 0 {
 		t.Errorf("without a stored healthy file: %v, %v", got, err)

@@ -21,6 +21,7 @@ func (d Directory) ownEntries() []string {
 		"/var/lib/containers/cache", "/var/cache/containers"}, d.Path) {
 		return nil
 	}
+
 	switch d.Mode {
 	case 0o700:
 		return []string{

@@ -24,6 +24,7 @@ func TestPurgeKeepsTheUsersEntriesInADataDirectory(t *testing.T) {
 		if err := json.Unmarshal([]byte(record), &d); err != nil {
 			t.Fatal(err)
 		}
+
 		m := hosttest.New("m", nil)
 		env := m.Env(nil)
 		for _, installation := range []string{"into a new directory", "beside the user's data"} {
@@ -31,9 +32,11 @@ func TestPurgeKeepsTheUsersEntriesInADataDirectory(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for name := range strings.FieldsSeq(own + " pv") {
 				resourcetest.Write(d.Path+"/"+name+"/x", "data")(t, m, env)
 			}
+
 			for range 2 { // an interrupted reset is repeated
 				err := d.Undo(t.Context(), env, before)
 				if left, _ := env.Files.List(d.Path); err != nil || strings.Join(left, " ") != "pv" {

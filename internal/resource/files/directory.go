@@ -56,6 +56,7 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(i.Type),
 		"mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}}
 	switch {
@@ -111,6 +112,7 @@ func (d Directory) Diff(o resource.Observed) []resource.Change {
 	if o.Value("type") != "directory" {
 		return nil // a symlink to a directory, or blocked
 	}
+
 	var changes []resource.Change
 	if want := ModeName(d.mode()); o.Value("mode") != want {
 		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want})
@@ -147,10 +149,12 @@ func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resourc
 	if previous.Value("type") != "directory" {
 		return nil
 	}
+
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
 		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", d.Path, previous.Value("mode"))
 	}
+
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	err = env.Files.SetAttributes(d.Path, resource.Attributes{Mode: fs.FileMode(mode), Owner: owner, Group: group})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -172,6 +176,7 @@ func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) er
 	if d.ownEntries() == nil {
 		return deleteAll(d.Path)
 	}
+
 	names, err := resource.ListIfExists(env, d.Path)
 	if err != nil {
 		return err
@@ -182,6 +187,7 @@ func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) er
 		return deleteAll(d.Path)
 	}
 	env.ReportProgress("keeping other data in " + d.Path + ": " + words.Join(kept, 5))
+
 	for _, name := range names {
 		if !d.Purges(name) {
 			continue
@@ -208,6 +214,7 @@ func RemoveEmpty(env *resource.Env, dir, top string) error {
 				return err
 			}
 		}
+
 		if dir == top || dir == "/" {
 			return nil
 		}

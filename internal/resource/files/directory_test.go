@@ -36,6 +36,7 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 			if err := env.Files.Mkdir("/data", resource.Attributes{Mode: 0o700}); err != nil {
 				t.Fatal(err)
 			}
+
 			d := files.Directory{Path: "/data", Purge: c.purge}
 			if c.link {
 				d.Path = "/srv/link"
@@ -43,6 +44,7 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			put := func(name string) {
 				t.Helper()
 				if err := env.Files.Write("/data/"+name, resource.Attributes{Mode: 0o600},
@@ -53,12 +55,14 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 			for _, name := range c.had {
 				put(name)
 			}
+
 			before, err := d.Observe(t.Context(), env)
 			if err != nil {
 				t.Fatal(err)
 			}
 			resourcetest.Settled(t, d, env)
 			put("ours")
+
 			for range 2 {
 				if err := d.Undo(t.Context(), env, before); err != nil {
 					t.Fatal(err)
@@ -67,6 +71,7 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 					t.Errorf("the directory contains %q, %v", left, err)
 				}
 			}
+
 			if i, err := env.Files.Stat("/data"); err != nil || i.Mode != 0o700 {
 				t.Errorf("got %+v, %v", i, err)
 			}
@@ -85,6 +90,7 @@ func TestClearLeavesMounts(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	tree := machine.Files
 	dir := t.TempDir()
 	link := filepath.Join(t.TempDir(), "link")
@@ -95,6 +101,7 @@ func TestClearLeavesMounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	mount := func(where string) {
 		t.Helper()
 		if err := unix.Mount("none", where, "tmpfs", 0, "size=64k"); err != nil {
@@ -105,23 +112,27 @@ func TestClearLeavesMounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	mount(sub)
 	for _, name := range []string{dir, link} {
 		if err := tree.Clear(name); err == nil || !strings.Contains(err.Error(), "a file system is mounted at "+sub) {
 			t.Errorf("clearing %s: %v", name, err)
 		}
 	}
+
 	for _, name := range []string{filepath.Join(sub, "x"), filepath.Join(dir, "ours")} {
 		if _, err := os.Stat(name); err != nil {
 			t.Error(err)
 		}
 	}
+
 	if err := unix.Unmount(sub, 0); err != nil {
 		t.Fatal(err)
 	}
 	if err := tree.Clear(link); err != nil {
 		t.Error(err)
 	}
+
 	mount(dir) // like a dedicated, empty disk
 	if err := tree.Clear(dir); err != nil {
 		t.Error(err)
@@ -129,6 +140,7 @@ func TestClearLeavesMounts(t *testing.T) {
 	if left, err := tree.List(dir); err != nil || len(left) > 0 {
 		t.Errorf("the directory contains %q, %v", left, err)
 	}
+
 	if err := unix.Unmount(dir, 0); err != nil {
 		t.Errorf("the directory is no longer a mount point: %v", err)
 	}

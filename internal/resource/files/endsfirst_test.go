@@ -22,6 +22,7 @@ func TestAnotherPodEndsFirst(t *testing.T) {
 		did = append(did, op)
 		return nil
 	}
+
 	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{{
 			Id: "api", State: cri.PodSandboxState_SANDBOX_READY,
@@ -34,6 +35,7 @@ func TestAnotherPodEndsFirst(t *testing.T) {
 			Metadata: &cri.ContainerMetadata{Name: "kube-apiserver"},
 		}},
 	})
+
 	apply := func(content string) []string {
 		t.Helper()
 		did = nil
@@ -48,6 +50,7 @@ func TestAnotherPodEndsFirst(t *testing.T) {
 		return slices.DeleteFunc(did,
 			func(op string) bool { return !strings.HasPrefix(op, "stop") && !strings.HasPrefix(op, "write") })
 	}
+
 	for _, c := range []struct {
 		what, content string
 		stops         bool

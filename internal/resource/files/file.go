@@ -91,22 +91,26 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(i.Type),
 		"mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}}
 	if i.Type != 0 {
 		o.Values["target"] = i.Link
 		return o, nil
 	}
+
 	r, err := env.Files.Open(f.Path)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	defer func() { _ = r.Close() }()
+
 	hash := sha256.New()
 	var text bytes.Buffer
 	if _, err := io.Copy(io.MultiWriter(hash, &prefixWriter{&text, resource.MaxText}), r); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading %s: %w", f.Path, err)
 	}
+
 	o.Values["digest"] = resource.HashDigest(hash)
 	if o.Values["digest"] != f.Digest && i.Size <= resource.MaxText {
 		o.Text, _ = f.displayText(text.Bytes(), i.Mode)
@@ -159,6 +163,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		}
 		return []resource.Change{c}
 	}
+
 	var changes []resource.Change
 	if t := o.Value("type"); t != "file" {
 		return []resource.Change{{What: "type", Old: t, New: "file"}}
@@ -166,6 +171,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	if o.Value("digest") != f.Digest {
 		changes = append(changes, f.contentChange(o))
 	}
+
 	if want := ModeName(f.mode()); o.Value("mode") != want {
 		// A restart helps a program that has just gained access to the file. It is pointless when permissions are only
 		// removed.
@@ -173,6 +179,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want,
 			Inert: f.mode()&^fs.FileMode(is) == 0})
 	}
+
 	if want := cmp.Or(f.Owner, "root") + ":" + cmp.Or(f.Group, "root"); o.Value("owner") != want {
 		changes = append(changes, resource.Change{What: "owner", Old: o.Value("owner"), New: want})
 	}
@@ -199,6 +206,7 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 			}
 		}
 	}
+
 	if c.Why == "" && f.EndsFirst.Name != "" {
 		c.Why = f.EndsFirst.Name + " also restarts"
 	}
@@ -240,11 +248,13 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 	case o.Value("digest") == f.Digest:
 		return env.Files.SetAttributes(f.Path, attributes)
 	}
+
 	r, err := f.source(ctx, env)
 	if err != nil {
 		return fmt.Errorf("fetching the content of %s: %w", f.Path, err)
 	}
 	defer func() { _ = r.Close() }()
+
 	if f.EndsFirst.Name != "" && o.State == resource.Present {
 		if err := resource.StopStaticPod(ctx, env, f.EndsFirst); err != nil {
 			return err
@@ -271,6 +281,7 @@ func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	if _, err := env.Files.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	switch {
 	case previous.State == resource.Absent:
 		return env.Files.Remove(path)
@@ -279,10 +290,12 @@ func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	case previous.Value("type") != "file":
 		return nil // Apply refused to replace it
 	}
+
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
 		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", path, previous.Value("mode"))
 	}
+
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	r, err := env.Kept(previous.Value("digest"))
 	if err != nil {

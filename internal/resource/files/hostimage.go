@@ -100,6 +100,7 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	if err := relabel(ctx, env, h.Dir()); err != nil {
 		return err
 	}
+
 	fingerprints := map[string]string{}
 	for _, name := range names {
 		if fingerprints[name], err = h.fingerprint(env, name); err != nil {
@@ -115,12 +116,14 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []strin
 	if err != nil {
 		return nil, err
 	}
+
 	tree := newImageTree()
 	if err := eachEntry(ctx, env, layers, func(at entryID, e *tar.Header, _ io.Reader) error {
 		return tree.add(at, e)
 	}); err != nil {
 		return nil, err
 	}
+
 	paths := map[entryID][]string{} // the paths of each regular file; more than one if it has hard links
 	err = tree.root.walk(".", func(name string, n *imageNode) error {
 		names = append(names, name)
@@ -137,6 +140,7 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []strin
 	if err != nil {
 		return nil, err
 	}
+
 	return names, eachEntry(ctx, env, layers, func(at entryID, e *tar.Header, content io.Reader) error {
 		return writeCopies(env, paths[at], e, content)
 	})
@@ -156,6 +160,7 @@ func (h HostImage) fetch(ctx context.Context, env *resource.Env) (layers [][]byt
 		if err != nil {
 			return nil, err
 		}
+
 		left -= len(layer)
 		if left < 0 {
 			return nil, fmt.Errorf("the layers are larger than %d MiB", maxHostImage>>20)
@@ -228,6 +233,7 @@ func writeCopies(env *resource.Env, paths []string, e *tar.Header, content io.Re
 	if err := env.Files.Write(paths[0], attributesOf(e), content); err != nil {
 		return err
 	}
+
 	for _, to := range paths[1:] {
 		first, err := env.Files.Open(paths[0])
 		if err != nil {

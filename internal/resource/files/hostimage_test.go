@@ -35,6 +35,7 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 			t.Errorf("%s: after the repair, the files are %q", name, m.Files.Tree(t))
 		}
 	}
+
 	if err := h.Undo(t.Context(), m.Env, before); err != nil || len(m.Files.Tree(t)) > 0 {
 		t.Errorf("Undo left %q: %v", m.Files.Tree(t), err)
 	}
@@ -56,6 +57,7 @@ func TestHostImageStaysInItsDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		z, err := zstd.NewWriter(nil)
 		if err != nil {
 			t.Fatal(err)
@@ -65,6 +67,7 @@ func TestHostImageStaysInItsDirectory(t *testing.T) {
 		if err := resource.Ensure(t.Context(), m.Env, h); err == nil || m.Observe(t, h).State != resource.Absent {
 			t.Errorf("%s: the image counts as unpacked", name)
 		}
+
 		for file := range m.Files.Tree(t) {
 			if strings.HasSuffix(file, "/out") {
 				t.Errorf("%s: Apply wrote %s", name, file)

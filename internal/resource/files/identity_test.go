@@ -32,6 +32,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 	if first.Cluster != "abc" || first.ClusterName != "prod" {
 		t.Errorf("got %+v", first)
 	}
+
 	renamed := files.Identity{Cluster: "abc", ClusterName: "production"}
 	o, err := renamed.Observe(t.Context(), env)
 	if err != nil {
@@ -41,6 +42,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 	if len(d) != 1 || d[0].String() != "cluster: prod → production" {
 		t.Errorf("after renaming the cluster: got diff %v", d)
 	}
+
 	resourcetest.Settled(t, renamed, env)
 	if second := readIdentity(t, env); second.Cluster != "abc" || second.ClusterName != "production" {
 		t.Errorf("got %+v", second)
@@ -55,6 +57,7 @@ func TestIdentityOfOthersStays(t *testing.T) {
 		resource.Observed{State: resource.Absent}); err != nil {
 		t.Fatal(err)
 	}
+
 	if id := readIdentity(t, env); id.Cluster != "xyz" {
 		t.Errorf("got %+v", id)
 	}

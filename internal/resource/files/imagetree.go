@@ -54,6 +54,7 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 	if e.Typeflag == tar.TypeXGlobalHeader || inImage(e.Name) == "." {
 		return nil
 	}
+
 	dir, name, err := t.parent(e.Name, at.layer)
 	if err != nil {
 		return fmt.Errorf("%q: %w", e.Name, err)
@@ -68,6 +69,7 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 		dir.hide(hidden, at.layer)
 		return nil
 	}
+
 	n := &imageNode{header: e, content: at, layer: at.layer}
 	switch e.Typeflag {
 	case tar.TypeReg, tar.TypeSymlink:
@@ -107,12 +109,14 @@ resolve:
 		if !fs.ValidPath(name) || name == "." {
 			return nil, "", errors.New("the path leaves the image")
 		}
+
 		dir := t.root
 		parts := strings.Split(name, "/")
 		for i, part := range parts[:len(parts)-1] {
 			if dir.children[part] == nil {
 				dir.children[part] = implicitDirectory()
 			}
+
 			dir = dir.children[part]
 			switch target := dir.header.Linkname; {
 			case dir.header.Typeflag == tar.TypeSymlink && path.IsAbs(target):

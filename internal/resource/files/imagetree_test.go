@@ -45,6 +45,7 @@ func gzipLayer(t *testing.T, entries string) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -73,6 +74,7 @@ func TestHostImageWithUpstreamLayers(t *testing.T) {
 			for layer := range strings.SplitSeq(c.layers, "|") {
 				h.Layers = append(h.Layers, m.Blobs.Add(gzipLayer(t, layer)))
 			}
+
 			want := map[string]string{}
 			for text := range strings.FieldsSeq(c.want) {
 				e, content := parseEntry(text)
@@ -81,6 +83,7 @@ func TestHostImageWithUpstreamLayers(t *testing.T) {
 					want[path.Join(h.Dir(), e.Name)] = "→ " + e.Linkname
 				}
 			}
+
 			before := m.Apply(t, h)
 			if err := h.Apply(t.Context(), m.Env, before); err != nil { // a repair finds the files of all layers
 				t.Fatal(err)
@@ -122,6 +125,7 @@ func FuzzImageTree(f *testing.F) {
 				_ = tree.add(entryID{layer, i}, e)
 			}
 		}
+
 		types := map[string]byte{}
 		_ = tree.root.walk(".", func(name string, n *imageNode) error {
 			if _, twice := types[name]; twice ||

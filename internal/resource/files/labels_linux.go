@@ -39,6 +39,7 @@ func (l *labeler) label(created, name string, fileType fs.FileMode) error {
 	if l == nil {
 		return nil
 	}
+
 	var want string
 	var err error
 	if old, statErr := os.Lstat(name); created != name && statErr == nil && old.Mode().Type() == fileType {
@@ -95,6 +96,7 @@ func (l *labeler) write(name, label string) error {
 func matchpathcon(name string, fileType fs.FileMode) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	kind := map[fs.FileMode]string{0: "file", fs.ModeDir: "dir", fs.ModeSymlink: "lnk_file"}[fileType]
 	cmd := exec.CommandContext(ctx, "/usr/sbin/matchpathcon", "-N", "-n", "-m", kind, path.Clean(name))
 	var stderr strings.Builder

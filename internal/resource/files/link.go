@@ -35,6 +35,7 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	if o.Value("type") == "directory" {
 		o.Blocked = fmt.Sprintf("%s is a directory; move it away if it is not needed", l.Path)
 	}
+
 	if l.MustExist {
 		switch _, err := env.Files.Stat(l.resolve(l.Target)); {
 		case errors.Is(err, fs.ErrNotExist):

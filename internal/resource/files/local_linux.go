@@ -97,10 +97,12 @@ func (l Local) Stat(name string) (resource.Info, error) {
 			return resource.Info{}, err
 		}
 	}
+
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	if !ok {
 		return resource.Info{}, fmt.Errorf("cannot determine the owner of %s", name)
 	}
+
 	i.ModTime = fi.ModTime()
 	i.Changed = time.Unix(st.Ctim.Unix())
 	i.Inode = st.Ino
@@ -144,6 +146,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := l.tree.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	f, err := l.tree.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -154,6 +157,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 			_ = l.tree.Remove(temp)
 		}
 	}()
+
 	if _, err := io.Copy(f, content); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
@@ -163,6 +167,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := l.labels.label(temp, name, 0); err != nil {
 		return err
 	}
+
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
@@ -190,6 +195,7 @@ func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
 	if err != nil {
 		return err
 	}
+
 	gid, err := l.ownerID("/etc/group", a.Group)
 	if err != nil {
 		return err
@@ -198,6 +204,7 @@ func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
 	if err != nil {
 		return err
 	}
+
 	if st, ok := fi.Sys().(*syscall.Stat_t); !ok || int(st.Uid) != uid || int(st.Gid) != gid {
 		if err := l.tree.Lchown(in, uid, gid); err != nil {
 			return err
@@ -238,6 +245,7 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 			return err
 		}
 	}
+
 	switch err := l.tree.Mkdir(l.treePath(name), 0o700); {
 	case err == nil:
 		if err := l.labels.label(name, name, fs.ModeDir); err != nil {
@@ -251,6 +259,7 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
+
 	if fi, err := l.tree.Lstat(l.treePath(name)); err != nil {
 		return err
 	} else if !fi.IsDir() {
@@ -271,6 +280,7 @@ func (l Local) Link(target, name string) error {
 	if err := l.tree.Symlink(target, temp); err != nil {
 		return err
 	}
+
 	err := l.labels.label(temp, name, fs.ModeSymlink)
 	if err == nil {
 		err = l.tree.Rename(temp, l.treePath(name))
@@ -371,6 +381,7 @@ func (l Local) empty(name string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, h := range holds {
 		if h == lostAndFound {
 			continue
@@ -391,6 +402,7 @@ func (l Local) List(name string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names, err := d.Readdirnames(-1)
 	if err := errors.Join(err, d.Close()); err != nil {
 		return nil, err
@@ -409,6 +421,7 @@ func (l Local) Move(from, to string) error {
 	if err := l.tree.Rename(l.treePath(from), l.treePath(to)); err != nil {
 		return err
 	}
+
 	if path.Dir(from) != path.Dir(to) {
 		if err := l.sync(path.Dir(from)); err != nil {
 			return err
@@ -427,6 +440,7 @@ func (l Local) Free(name string) (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		var st unix.Statfs_t
 		err = unix.Fstatfs(int(f.Fd()), &st)
 		if err := errors.Join(err, f.Close()); err != nil {

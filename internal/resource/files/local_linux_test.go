@@ -25,12 +25,14 @@ func localFiles(t *testing.T) (resource.Files, string) {
 	if err := os.Mkdir(filepath.Join(root, "etc"), 0o755); err != nil {
 		t.Fatal(err)
 	}
+
 	for file, id := range map[string]int{"passwd": os.Getuid(), "group": os.Getgid()} {
 		if err := os.WriteFile(filepath.Join(root, "etc", file), fmt.Appendf(nil, "root:x:%d:\nbroken\n", id),
 			0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	l, err := local.New(root)
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +64,7 @@ func describePath(t *testing.T, f resource.Files, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	switch {
 	case i.Type&fs.ModeSymlink != 0:
 		return "link to " + i.Link
@@ -72,6 +75,7 @@ func describePath(t *testing.T, f resource.Files, path string) string {
 		}
 		return fmt.Sprintf("%04o %s:%s %v", i.Mode, i.Owner, i.Group, holds)
 	}
+
 	r, err := f.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -235,6 +239,7 @@ func TestLocalOwners(t *testing.T) {
 	if names, err := f.List("/"); err != nil || !slices.Equal(names, []string{"etc"}) {
 		t.Errorf("remaining entries: %q, %v", names, err)
 	}
+
 	me, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
@@ -246,6 +251,7 @@ func TestLocalOwners(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "etc/passwd"), []byte("somebody:x:4000000:\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	if i, err := f.Stat("/c"); err != nil || i.Owner != me.Uid || i.Group != "root" {
 		t.Errorf("an owner without a name is reported as %s:%s, %v", i.Owner, i.Group, err)
 	}

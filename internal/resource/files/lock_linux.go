@@ -26,6 +26,7 @@ func (l Local) Lock(ctx context.Context, name string) (unlock func(), err error)
 	unlock = func() { _ = f.Close() }
 	retry := time.NewTicker(lockRetry)
 	defer retry.Stop()
+
 	for {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if errors.Is(err, unix.EWOULDBLOCK) {

@@ -17,10 +17,12 @@ func TestLockWaitsForOtherHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
+
 	other := flock.New(filepath.Join(root, "lock"))
 	if err := other.Lock(); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := l.Lock(ctx, "/lock"); !errors.Is(err, context.DeadlineExceeded) {
@@ -29,6 +31,7 @@ func TestLockWaitsForOtherHolder(t *testing.T) {
 	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	unlock, err := l.Lock(t.Context(), "/lock")
 	if err != nil {
 		t.Fatal(err)

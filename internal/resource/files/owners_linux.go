@@ -54,6 +54,7 @@ func statFileState(fi fs.FileInfo) (s fileState, ok bool) {
 func (l Local) readOwners(file string) ([]localOwner, error) {
 	l.owners.mu.Lock()
 	defer l.owners.mu.Unlock()
+
 	// For a symlink, this is the state of the link, which never matches the cached file, so the file is read every
 	// time.
 	if fi, err := l.tree.Lstat(l.treePath(file)); err == nil {
@@ -62,6 +63,7 @@ func (l Local) readOwners(file string) ([]localOwner, error) {
 			return read.owners, nil
 		}
 	}
+
 	f, err := l.tree.OpenFile(l.treePath(file), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return []localOwner{{"root", 0}}, nil
@@ -70,12 +72,14 @@ func (l Local) readOwners(file string) ([]localOwner, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	// Take the state before reading. If the file changes during the read, the cached state is then outdated and the
 	// next call reads the file again.
 	fi, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := limited.ReadAll(f, limited.Records)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", file, err)
@@ -122,6 +126,7 @@ func (l Local) ownerID(file, name string) (int, error) {
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {
 		return int(id), nil
 	}
+
 	owners, err := l.readOwners(file)
 	for _, o := range owners {
 		if o.name == name {

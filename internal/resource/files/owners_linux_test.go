@@ -39,6 +39,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := os.Mkdir(filepath.Join(root, "etc"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -50,6 +51,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	counted := &countedTree{tree: l.tree, opened: map[string]int{}}
 	l.tree = counted
 	defer func() { _ = l.tree.Close() }()
+
 	is := func(what, owner string, opened int) {
 		t.Helper()
 		var all sync.WaitGroup
@@ -63,11 +65,13 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 		if got := counted.opened["etc/passwd"]; got != opened {
 			t.Errorf("%s: the file was opened %d times, want %d", what, got, opened)
 		}
 	}
+
 	is("first read", "anna", 1)
 	write(passwd, "anne:x:"+me+":\n", then.Add(time.Second))
 	is("changed mtime", "anne", 2)
@@ -78,6 +82,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	is("replaced file", "otto", 3)
 	write(passwd, "ottilie:x:"+me+":\n", then.Add(time.Second))
 	is("changed size", "ottilie", 4)
+
 	// A symlink's target can change while the link does not.
 	if err := os.Rename(passwd, passwd+".real"); err != nil {
 		t.Fatal(err)
@@ -85,10 +90,12 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	if err := os.Symlink("passwd.real", passwd); err != nil {
 		t.Fatal(err)
 	}
+
 	is("a link", "ottilie", 10)
 	if err := os.Remove(passwd); err != nil {
 		t.Fatal(err)
 	}
+
 	if id, err := l.ownerID("/etc/passwd", "ottilie"); err == nil {
 		t.Errorf("without a passwd file, ottilie has ID %d", id)
 	}

@@ -37,11 +37,13 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
+
 	sum := sha256.New()
 	_, err = io.Copy(sum, own)
 	if err := errors.Join(err, own.Close()); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
+
 	digest := resource.HashDigest(sum)
 	o, err := p.file(digest).Observe(ctx, env)
 	if err == nil && o.State == resource.Present {
@@ -62,6 +64,7 @@ func (p OwnProgram) isCurrent(env *resource.Env) bool {
 		return false
 	}
 	defer func() { _ = own.Close() }()
+
 	installed, err := env.Files.Open(p.Path)
 	if err != nil {
 		return false

@@ -91,6 +91,7 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if file != nil {
 		o.State = resource.Present
 		o.Values = file
@@ -101,6 +102,7 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 			}
 		}
 	}
+
 	for _, c := range p.Commands {
 		link, err := observePath(ctx, env, p.link(c), Stamp{})
 		if err != nil {
@@ -123,6 +125,7 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	if err != nil {
 		return nil, err
 	}
+
 	v := map[string]string{"type": TypeName(i.Type), "mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}
 	switch {
 	case i.Type&fs.ModeSymlink != 0:
@@ -133,11 +136,13 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 		v["digest"] = s.Digest
 		return v, nil
 	}
+
 	r, err := env.Files.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = r.Close() }()
+
 	sum := sha256.New()
 	if _, err := io.Copy(sum, resource.Interruptible(ctx, r)); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", name, err)
@@ -175,6 +180,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 			changes = append(changes, resource.Change{What: "owner", Old: o.Value("owner"), New: want})
 		}
 	}
+
 	command := "link to " + path.Base(p.Path)
 	if p.Replaceable {
 		command = "script that runs " + path.Base(p.Path)
@@ -230,6 +236,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name, t)}
 		}
 	}
+
 	var err error
 	if !p.installed(o) {
 		err = p.install(ctx, env)
@@ -239,6 +246,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	if err != nil {
 		return err
 	}
+
 	for _, c := range p.Commands {
 		if p.hasCommand(o, c) {
 			continue
@@ -256,12 +264,14 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 		return fmt.Errorf("fetching program %s: %w", p.Name, err)
 	}
 	defer func() { _ = blob.Close() }()
+
 	r, err := openProgram(env.Decompressors, &resource.Counted{From: resource.Interruptible(ctx, blob),
 		What: "program " + p.Name, Total: p.Size, Env: env}, cmp.Or(p.From, p.Path)[1:])
 	if err != nil {
 		return fmt.Errorf("unpacking program %s: %w", p.Name, err)
 	}
 	defer r.close()
+
 	if err := resource.RequireDiskSpace(env, path.Dir(p.Path), r.size, "program "+p.Name); err != nil {
 		return err
 	}
@@ -303,6 +313,7 @@ func openProgram(d *resource.Decompressors, blob io.Reader, name string) (*progr
 	if err != nil {
 		return nil, err
 	}
+
 	r := &programReader{blob: blob, zstd: z, tar: tar.NewReader(z), name: name, sum: sha256.New()}
 	h, err := nextFile(r.tar)
 	if err == nil && path.Clean(h.Name) != name {
@@ -342,11 +353,13 @@ func (r *programReader) Read(b []byte) (int, error) {
 	if !errors.Is(err, io.EOF) {
 		return n, err
 	}
+
 	if h, err := nextFile(r.tar); err == nil {
 		return n, fmt.Errorf("the blob contains %s in addition to %s", h.Name, r.name)
 	} else if !errors.Is(err, io.EOF) {
 		return n, err
 	}
+
 	// The blob is verified only once it has been read to the end.
 	if _, err := io.Copy(io.Discard, r.zstd); err != nil {
 		return n, err
@@ -381,6 +394,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 		}
 		errs = append(errs, PutBack(env, p.link(c), before))
 	}
+
 	errs = append(errs, PutBack(env, p.Path, previous))
 	if previous.Value("blob") == "" {
 		errs = append(errs, env.Files.Remove(p.stamp().Path))
@@ -399,6 +413,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	if err != nil {
 		return all
 	}
+
 	for _, name := range names {
 		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
 		if err != nil {
@@ -420,6 +435,7 @@ func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, e
 	if err := tar.NewWriter(&head).WriteHeader(h); err != nil {
 		return nil, err
 	}
+
 	file, err := env.Files.Open(s.Path)
 	if err != nil {
 		return nil, err

@@ -77,6 +77,7 @@ func TestProgramCompressedAnotherWay(t *testing.T) {
 	if got := m.Differs(t, other); len(got) != 0 {
 		t.Errorf("for another blob with the same content, the diff is %q", got)
 	}
+
 	other.Content = "sha256:another"
 	if got := m.Differs(t, other); len(got) != 1 {
 		t.Errorf("for different content, the diff is %q", got)
@@ -91,11 +92,13 @@ func TestProgramPutsBackWhatWasThere(t *testing.T) {
 	if err := m.Files.Link("elsewhere", "/usr/local/bin/two"); err != nil {
 		t.Fatal(err)
 	}
+
 	was := m.Files.Tree(t)
 	if got := m.Differs(t, p); len(got) != 3 || !strings.Contains(got[0], "not the one that Kubewright installed") ||
 		got[2] != "command two: link to elsewhere → link to many" {
 		t.Errorf("the diff is %q", got)
 	}
+
 	before := m.Apply(t, p)
 	if err := p.Undo(t.Context(), m.Env, before); err != nil {
 		t.Fatal(err)
@@ -126,6 +129,7 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			if err != nil {
 				return err
 			}
+
 			// File timestamps change only with the clock tick, so repeat until the ctime differs.
 			for now := i; err == nil && now.Changed.Equal(i.Changed); now, err = m.Files.Stat(path) {
 				err = errors.Join(os.WriteFile(m.Files.At(path), []byte("fIrst"), 0o755), os.Chtimes(m.Files.At(path),
@@ -166,6 +170,7 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			if err := c.happen(m, p.Path); err != nil {
 				t.Fatal(err)
 			}
+
 			got := m.Differs(t, p)
 			if c.want == "" {
 				if len(got) != 0 {
@@ -176,6 +181,7 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
 				t.Fatalf("the diff is %q, want %q", got, c.want)
 			}
+
 			m.Apply(t, p)
 			if got := m.Files.Tree(t)[p.Path]; got != "-rwxr-xr-x first" {
 				t.Errorf("after the repair, the file is %q", got)
@@ -247,6 +253,7 @@ func TestProgramLeavesDirectoriesAlone(t *testing.T) {
 	if err := m.Files.Mkdir("/usr/local/bin/two", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	var blocked resource.BlockedError
 	if err := resource.Ensure(t.Context(), m.Env, p); !errors.As(err, &blocked) ||
 		!strings.Contains(err.Error(), "/usr/local/bin/two is a directory") {
@@ -267,6 +274,7 @@ func TestReplaceableCommands(t *testing.T) {
 	if err := os.WriteFile(m.Files.At(p.link("one")), []byte("theirs"), 0o755); err != nil { // as cp does
 		t.Fatal(err)
 	}
+
 	if said, err := exec.Command(m.Files.At(p.link("two")), "x").Output(); string(said) != "two x\n" {
 		t.Errorf("the other command printed %q, %v", said, err)
 	}

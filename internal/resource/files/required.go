@@ -33,6 +33,7 @@ func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if err := f.Close(); err != nil {
 		return resource.Observed{}, err
 	}

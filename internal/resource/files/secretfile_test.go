@@ -55,6 +55,7 @@ func TestWhatFewMayReadIsNotShown(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			changes := c.r.Diff(o)
 			if len(changes) == 0 {
 				t.Fatal("nothing changes")
@@ -63,6 +64,7 @@ func TestWhatFewMayReadIsNotShown(t *testing.T) {
 			for _, change := range changes {
 				text += strings.Join(change.Lines, "\n")
 			}
+
 			if shown := strings.Contains(text, "tiger"); shown != c.shown {
 				t.Errorf("the content is shown: %t; want %t: %+v, %+v", shown, c.shown, o, changes)
 			}
@@ -139,6 +141,7 @@ func TestManifestIsShownMasked(t *testing.T) {
 			if err := env.Files.Write(f.Path, resource.Attributes{Mode: 0o600}, strings.NewReader(c.was)); err != nil {
 				t.Fatal(err)
 			}
+
 			o, err := f.Observe(t.Context(), env)
 			if err != nil {
 				t.Fatal(err)
@@ -147,6 +150,7 @@ func TestManifestIsShownMasked(t *testing.T) {
 			if all := fmt.Sprint(o, got); strings.Contains(all, "tiger") || strings.Contains(all, "leopard") {
 				t.Errorf("a secret is shown: %s", all)
 			}
+
 			c.want.What = "content"
 			c.want.Disturbs = true
 			if !reflect.DeepEqual(got, []resource.Change{c.want}) {

@@ -27,6 +27,7 @@ func TestSetAside(t *testing.T) {
 			for _, f := range c.files {
 				resourcetest.Write(f, "x")(t, m, env)
 			}
+
 			o, err := d.Observe(t.Context(), env)
 			if err != nil || len(d.Diff(o)) > 0 != c.moves {
 				t.Fatalf("observed %+v, diff %v, %v", o, d.Diff(o), err)
@@ -34,6 +35,7 @@ func TestSetAside(t *testing.T) {
 			if err := resource.Ensure(t.Context(), env, d); err != nil {
 				t.Fatal(err)
 			}
+
 			if o, err := d.Observe(t.Context(), env); err != nil || len(d.Diff(o)) > 0 {
 				t.Errorf("afterwards the diff is %v, %v", d.Diff(o), err)
 			}
@@ -41,12 +43,14 @@ func TestSetAside(t *testing.T) {
 			if err != nil && len(c.files) > 0 {
 				t.Fatal(err)
 			}
+
 			aside := ""
 			for _, name := range names {
 				if strings.HasPrefix(name, "member.aside-") {
 					aside = "/var/lib/etcd/" + name
 				}
 			}
+
 			if aside != "" != c.moves {
 				t.Fatalf("got entries %q", names)
 			}
@@ -56,6 +60,7 @@ func TestSetAside(t *testing.T) {
 			if _, err := env.Files.Stat(aside + "/snap/db"); err != nil {
 				t.Errorf("the original data was not kept: %v", err)
 			}
+
 			// A second move within the same second must not overwrite the first.
 			resourcetest.Write(c.files[0], "y")(t, m, env)
 			if err := resource.Ensure(t.Context(), env, d); err == nil {

@@ -34,6 +34,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		if err != nil {
 			return f, err
 		}
+
 		switch {
 		case i.Type&fs.ModeSymlink != 0 && path.IsAbs(i.Link):
 			f.path = path.Clean(i.Link)
@@ -46,6 +47,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		case i.Size > maxEdited:
 			return f, fmt.Errorf("%s is too large for a configuration file (%d bytes)", f.path, i.Size)
 		}
+
 		r, err := env.Files.Open(f.path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return f, nil // removed since the Stat
@@ -53,6 +55,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		if err != nil {
 			return f, err
 		}
+
 		f.Present = true
 		f.Attributes = resource.Attributes{Mode: i.Mode, Owner: i.Owner, Group: i.Group}
 		b, err := io.ReadAll(io.LimitReader(r, maxEdited))

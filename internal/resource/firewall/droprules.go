@@ -48,6 +48,7 @@ func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	if err != nil {
 		return nil, err
 	}
+
 	list := []string{}
 	for line := range strings.Lines(tables) {
 		words := strings.Fields(line)

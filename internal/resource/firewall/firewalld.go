@@ -36,6 +36,7 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if state.Code == firewalldStopped {
 		o.Values[daemonValue] = "stopped"
@@ -45,6 +46,7 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	zone, err := f.zone(ctx, env, command, in.Zone)
 	if err != nil {
 		return resource.Observed{}, err
@@ -55,6 +57,7 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 	if len(f.rules())+len(in.Was) == 0 {
 		return o, nil
 	}
+
 	now, err := firewalldRules(ctx, env, command, zone)
 	boot := now // the offline command lists the permanent configuration, and there is no other
 	if err == nil && command == firewallCmd {
@@ -63,9 +66,11 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.firewalldState(now, boot)
 	}
+
 	for _, r := range f.unwanted(in) {
 		o.Values[obsoletePrefix+r.key()] = r.firewalldState(now, boot)
 	}
@@ -94,6 +99,7 @@ func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded st
 	if err != nil || f.Interface == "" {
 		return standard, err
 	}
+
 	out, err := env.Exec.Run(ctx,
 		resource.Command{Name: command, Args: []string{"--get-zone-of-interface=" + f.Interface}})
 	zone := strings.TrimSpace(out.Stdout)
@@ -105,6 +111,7 @@ func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded st
 	case out.Code != 0:
 		return "", fmt.Errorf("querying firewalld for the zone of %s: %s", f.Interface, out.Last())
 	}
+
 	if command == firewallOfflineCmd {
 		// Network services assign zones when firewalld starts, so its files may not name one. That is no reason to
 		// close the ports in the recorded zone.
@@ -145,10 +152,12 @@ func firewalld(ctx context.Context, env *resource.Env, command, zone, verb strin
 				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
 			}
 		}
+
 		for kind, zone := range map[string]string{"port": zone, "protocol": zone, "source": "trusted"} {
 			if len(args[kind]) == 0 {
 				continue
 			}
+
 			all := append([]string{"--zone=" + zone}, args[kind]...)
 			switch {
 			case command == firewallOfflineCmd && !permanent:

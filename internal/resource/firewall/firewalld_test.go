@@ -29,6 +29,7 @@ func newStoppedFirewalld(t *testing.T) (*stoppableFirewalld, *hosttest.Machine) 
 	if err := m.Env(nil).Files.Mkdir(resource.Dir, resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	m.SetProgram("firewall-cmd", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		switch {
 		case !f.running:
@@ -38,6 +39,7 @@ func newStoppedFirewalld(t *testing.T) (*stoppableFirewalld, *hosttest.Machine) 
 		}
 		return firewalldAnswer(c.Args, f.runtime, f.zone), nil
 	})
+
 	m.SetProgram("firewall-offline-cmd", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		return firewalldAnswer(c.Args, f.permanent, ""), nil
 	})

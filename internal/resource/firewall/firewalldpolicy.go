@@ -87,6 +87,7 @@ func (FirewalldPolicy) Observe(ctx context.Context, env *resource.Env) (resource
 	case err != nil:
 		return resource.Observed{}, err
 	}
+
 	out, err := env.Exec.Run(ctx,
 		resource.Command{Name: firewallCmd, Args: []string{"--policy=" + podPolicy, "--list-rich-rules"}})
 	switch {
@@ -110,6 +111,7 @@ func (p FirewalldPolicy) compare(o resource.Observed) (missing, extra []string) 
 	if o.State != resource.Present {
 		return nil, nil
 	}
+
 	missing = p.richRules()
 	for line := range strings.Lines(o.Value(policyRules)) {
 		rule := strings.TrimSpace(line)
@@ -129,11 +131,13 @@ func (p FirewalldPolicy) Diff(o resource.Observed) []resource.Change {
 			Why: "firewalld loads a new policy only on a reload, which discards rules that are not permanent " +
 				"and, before firewalld 2.0, flushes iptables"}}
 	}
+
 	var changes []resource.Change
 	missing, extra := p.compare(o)
 	for _, rule := range missing {
 		changes = append(changes, resource.Change{What: rule, Old: "absent", New: "present"})
 	}
+
 	if len(extra) > 0 {
 		changes = append(changes, resource.Change{What: "other rules", Old: fmt.Sprint(len(extra)), New: "0"})
 	}
@@ -155,9 +159,11 @@ func (p FirewalldPolicy) correctRules(ctx context.Context, env *resource.Env, o 
 	for _, rule := range missing {
 		edits = append(edits, "--add-rich-rule="+rule)
 	}
+
 	for _, rule := range extra {
 		edits = append(edits, "--remove-rich-rule="+rule)
 	}
+
 	for _, edit := range edits {
 		if _, err := env.Output(ctx, firewallCmd, "--policy="+podPolicy, edit); err != nil {
 			return err

@@ -53,6 +53,7 @@ func TestFirewalldPolicy(t *testing.T) {
 	if text := string(list[0].(files.File).Content); !strings.Contains(text, line) {
 		t.Errorf("the policy lacks %s:\n%s", line, text)
 	}
+
 	policy := list[1].(firewall.FirewalldPolicy)
 	m := hosttest.New("m", nil)
 	d := &policyDaemon{stopped: true}
@@ -62,6 +63,7 @@ func TestFirewalldPolicy(t *testing.T) {
 		t.Errorf("without support for policies, the warning is %q", o.Warning)
 	}
 	resourcetest.WriteFile(t, env, "/usr/lib/firewalld/policies/allow-host-ipv6.xml", "")
+
 	if o := resourcetest.Settled(t, policy, env); o.Warning != "" {
 		t.Errorf("with a stopped firewalld, the warning is %q", o.Warning)
 	}
@@ -71,6 +73,7 @@ func TestFirewalldPolicy(t *testing.T) {
 			t.Errorf("%s: %d reloads and the rules %q, want 1 and %q", when, d.reloads, d.rules, rules)
 		}
 	}
+
 	d.stopped = false
 	resourcetest.Settled(t, policy, env)
 	want("after the first apply", richRule4, richRule6)

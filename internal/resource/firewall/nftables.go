@@ -16,6 +16,7 @@ func NftablesRules(nft, unit, description string, rules files.File, tables ...st
 	for _, t := range tables {
 		end += "ExecStop=-" + nft + " delete table " + t + "\n"
 	}
+
 	text := files.NewFile("/etc/systemd/system/"+unit,
 		`# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
 [Unit]

@@ -28,6 +28,7 @@ func (t NftablesTables) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", t.Unit, err)
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if u.Active != "active" {
 		return o, nil
@@ -36,6 +37,7 @@ func (t NftablesTables) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	for _, table := range t.Tables {
 		if !strings.Contains("\n"+list+"\n", "\ntable "+table+"\n") {
 			o.Values[table] = "absent"

@@ -22,6 +22,7 @@ func TestNftablesTables(t *testing.T) {
 		}
 		return resource.Output{Stdout: tables}, nil
 	})
+
 	r := firewall.NftablesTables{Unit: unit, Tables: []string{"ip ours", "ip6 ours"}}
 	for _, c := range []struct {
 		name         string
@@ -40,10 +41,12 @@ func TestNftablesTables(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var gone []string
 		for _, d := range r.Diff(o) {
 			gone = append(gone, d.What)
 		}
+
 		why, err := r.Check(t.Context(), env)
 		if err != nil || strings.Join(gone, ", ") != c.gone || !strings.Contains(why.Message, c.gone) ||
 			(!why.Failed()) != (c.gone == "") {

@@ -188,16 +188,19 @@ func (r rule) coveredBy(open []string) bool {
 	if r.kind == "source" {
 		return slices.ContainsFunc(open, func(s string) bool { return sourceName(s) == r.what })
 	}
+
 	want, ok := parsePorts(r.what)
 	if !ok {
 		return slices.Contains(open, r.what)
 	}
+
 	var ranges []portRange
 	for _, s := range open {
 		if p, ok := parsePorts(s); ok && p.protocol == want.protocol {
 			ranges = append(ranges, p)
 		}
 	}
+
 	slices.SortFunc(ranges, func(a, b portRange) int { return cmp.Compare(a.first, b.first) })
 	next := want.first // the first port that is not known to be open
 	for _, p := range ranges {
@@ -231,6 +234,7 @@ func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Obse
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.ufwState(added)
@@ -240,6 +244,7 @@ func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Obse
 			}
 		}
 	}
+
 	in, err := f.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -256,12 +261,14 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
 		return err
 	}
+
 	path := "/etc/ufw/before.rules"
 	chain := "ufw-before-input"
 	if ipv6 {
 		path = "/etc/ufw/before6.rules"
 		chain = "ufw6-before-input"
 	}
+
 	before, err := files.ReadText(env, path)
 	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
 		o.Values[r.key()] = firewallOpen
@@ -310,6 +317,7 @@ func (f Ports) Diff(o resource.Observed) []resource.Change {
 			changes = append(changes, resource.Change{What: r.key(), Old: was, New: firewallOpen})
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if key, ok := strings.CutPrefix(name, obsoletePrefix); ok {
 			changes = append(changes, resource.Change{What: key, Old: o.Value(name), New: firewallClosed,
@@ -330,6 +338,7 @@ func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed
 	if in.Zone != "" && in.Zone != o.Value("zone") {
 		gone = in.rules() // the zone changed, so all recorded rules are obsolete
 	}
+
 	// Remove first: an obsolete rule, such as a port range, may cover wanted rules, which then have to be added.
 	if len(gone) > 0 {
 		if err := f.removeRules(ctx, env, gone, in, o); err != nil {
@@ -345,10 +354,12 @@ func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed
 			return err
 		}
 	}
+
 	missing := slices.DeleteFunc(f.rules(), func(r rule) bool { return o.Value(r.key()) == firewallOpen })
 	if len(missing) == 0 {
 		return nil
 	}
+
 	in.Zone = o.Value("zone")
 	if in.Was == nil {
 		in.Was = map[string]string{}
@@ -358,6 +369,7 @@ func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed
 			in.Was[r.key()] = o.Value(r.key())
 		}
 	}
+
 	if err := f.writeRecord(env, in); err != nil {
 		return err
 	}
@@ -382,6 +394,7 @@ func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule,
 		}
 		return err
 	}
+
 	added, err := env.Output(ctx, "ufw", "show", "added")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -389,6 +402,7 @@ func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule,
 	if err != nil {
 		return err
 	}
+
 	for _, r := range rules {
 		if r.ufwState(added) != firewallOpen {
 			continue // only rules that exist can be deleted

@@ -27,6 +27,7 @@ func firewalld(m *hosttest.Machine) {
 		false: {"port": {"22/tcp", "2379-2381/tcp"}},
 		true:  {"port": {"22/tcp"}},
 	}
+
 	save := func() error {
 		var s strings.Builder
 		for _, permanent := range []bool{false, true} {
@@ -40,6 +41,7 @@ func firewalld(m *hosttest.Machine) {
 	if err := save(); err != nil {
 		panic(err)
 	}
+
 	m.SetProgram("firewall-cmd", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		permanent := slices.Contains(c.Args, "--permanent")
 		set := kept[permanent]
@@ -76,6 +78,7 @@ func ufw(m *hosttest.Machine) {
 	if err := save(); err != nil {
 		panic(err)
 	}
+
 	m.SetProgram("ufw", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		switch line := strings.Join(c.Args, " "); {
 		case line == "show added":
@@ -110,6 +113,7 @@ func TestFirewalldMergesPorts(t *testing.T) {
 			}
 			return resource.Output{}, nil
 		})
+
 		r := firewall.Ports{Tool: "firewalld", Ports: []string{"2379-2380/tcp"}}
 		o, err := r.Observe(t.Context(), m.Env(nil))
 		if err != nil {
@@ -149,6 +153,7 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 		if err := env.Files.Mkdir("/var/lib/kubewright", resource.Attributes{Mode: 0o755}); err != nil {
 			t.Fatal(err)
 		}
+
 		before := m.State()
 		first := firewall.Ports{Tool: c.tool, Ports: c.first}
 		then := firewall.Ports{Tool: c.tool, Ports: c.then}
@@ -156,6 +161,7 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resourcetest.Settled(t, first, env)
 		o, err := then.Observe(t.Context(), env)
 		if err != nil {
@@ -165,9 +171,11 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 		for _, d := range then.Diff(o) {
 			changes = append(changes, d.String())
 		}
+
 		if !slices.Equal(changes, c.changes) {
 			t.Errorf("from %q to %q: the diff is %q", c.first, c.then, changes)
 		}
+
 		resourcetest.Settled(t, then, env)
 		program := "ufw"
 		args := []string{"show", "added"}
@@ -180,6 +188,7 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 			(strings.TrimSpace(list) != c.asked && strings.TrimSpace(out.Stdout) != c.asked) {
 			t.Errorf("from %q to %q leaves %q open", c.first, c.then, out.Stdout)
 		}
+
 		for range 2 {
 			if err := then.Undo(t.Context(), env, previous); err != nil {
 				t.Fatal(err)
@@ -202,6 +211,7 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	if err := env.Files.Write(record, resource.Attributes{}, strings.NewReader("{")); err != nil {
 		t.Fatal(err)
 	}
+
 	before := m.State()
 	if err := resource.Ensure(t.Context(), env, f); err == nil || !strings.Contains(err.Error(), "reading "+record) ||
 		!strings.Contains(err.Error(), "remove the file, but then the ports that Kubewright opened stay open") {
@@ -221,6 +231,7 @@ func TestUFWWithoutVRRP(t *testing.T) {
 		}
 		return resource.Output{}, nil
 	})
+
 	env := m.Env(nil)
 	f := firewall.Ports{Tool: "ufw", Protocols: []string{"vrrp"}}
 	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, rule) {
@@ -229,6 +240,7 @@ func TestUFWWithoutVRRP(t *testing.T) {
 	if err := env.Files.Write("/etc/ufw/before.rules", resource.Attributes{}, strings.NewReader(rule)); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := resource.Ensure(t.Context(), env, f); err != nil {
 		t.Errorf("after the fix: %v", err)
 	}

@@ -76,6 +76,7 @@ func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	files := map[string][]byte{}
 	for t := tar.NewReader(z); ; {
 		h, err := t.Next()
@@ -87,6 +88,7 @@ func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 		case h.Size > r.remaining:
 			return nil, fmt.Errorf("it is larger than %d MiB", maxUnpacked>>20)
 		}
+
 		r.remaining -= h.Size
 		if _, name, nested := strings.Cut(h.Name, "/"); nested && h.Typeflag == tar.TypeReg {
 			content, err := io.ReadAll(t)
@@ -105,15 +107,18 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 	if files["Chart.yaml"] == nil {
 		return nil, errors.New("the file Chart.yaml is missing")
 	}
+
 	c := &chart{}
 	for _, name := range []string{"Chart.yaml", "requirements.yaml"} { // charts for Helm 2 list dependencies separately
 		if err := yaml.Unmarshal(files[name], &c.metadata); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+
 	if err := yaml.Unmarshal(files["values.yaml"], &c.defaults); err != nil {
 		return nil, fmt.Errorf("values.yaml: %w", err)
 	}
+
 	subcharts := map[string]map[string][]byte{}
 	sum := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -138,6 +143,7 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 			subcharts[entry] = unpacked
 		}
 	}
+
 	c.digest = resource.HashDigest(sum)
 	for _, entry := range slices.Sorted(maps.Keys(subcharts)) {
 		sub, err := r.parse(subcharts[entry], depth+1)
@@ -159,6 +165,7 @@ func (c *chart) enabledCRDs(values map[string]any) []crdFile {
 		if len(uses) == 0 {
 			uses = []dependency{{Name: sub.Name}}
 		}
+
 		for _, d := range uses {
 			key := cmp.Or(d.Alias, d.Name)
 			given, _ := values[key].(map[string]any)
@@ -185,6 +192,7 @@ func (d dependency) enabled(values map[string]any) bool {
 			return on
 		}
 	}
+
 	enabled := true
 	for _, tag := range d.Tags {
 		switch lookUp(values, "tags", tag) {

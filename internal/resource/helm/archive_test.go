@@ -29,6 +29,7 @@ func packAt(t testing.TB, level int, files map[string]string) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	if w.Close() != nil || z.Close() != nil {
 		t.Fatal("cannot finish the archive")
 	}
@@ -81,6 +82,7 @@ func TestEnabledCRDs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for values, want := range UmbrellaCases {
 		var names []string
 		for _, f := range c.enabledCRDs(parseYAML(t, values)) {
@@ -103,6 +105,7 @@ func TestDigest(t *testing.T) {
 		}
 		return want.digest
 	}
+
 	archive := Pack(t, files)
 	if digest(archive, `{"a":1,"b":2}`) != digest(packAt(t, gzip.NoCompression, files), `{"b": 2, "a": 1}`) {
 		t.Error("the digest depends on the compression or on the order of values")

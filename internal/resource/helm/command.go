@@ -78,11 +78,13 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 		return "", err
 	}
 	defer stop()
+
 	kubeconfig, release, err := memoryFile(credentials)
 	if err != nil {
 		return "", err
 	}
 	defer release()
+
 	// The program timeout enforces the limit even if the agent is killed. Other hosts rely on that deadline.
 	args := []string{"-s", "KILL", strconv.Itoa(int(cmd.limit.Seconds())), r.Program, cmd.verb, cmd.release.Name,
 		"--namespace=" + cmd.release.Namespace, "--kubeconfig=" + kubeconfig}
@@ -94,6 +96,7 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 		defer release()
 		args = append(args, archive, "--values=-")
 	}
+
 	// With a home directory that cannot exist, helm loads none of root's plugins and writes no caches.
 	const home = "/proc/no-home"
 	o, err := env.Exec.Run(ctx, resource.Command{Name: "timeout", Args: append(args, cmd.flags...),
@@ -121,6 +124,7 @@ func (cmd command) failure(o resource.Output) error {
 		return fmt.Errorf("helm %s was killed: it exceeded its limit of %s, or the host ran out of memory. If the "+
 			"chart's hooks need more time, raise its timeout", cmd.verb, cmd.limit)
 	}
+
 	text := errorText(o.Stderr)
 	err := fmt.Errorf("helm %s failed: %s", cmd.verb,
 		cmp.Or(shorten(cmd.redactor.message(text)), "exit code "+strconv.Itoa(o.Code)))
@@ -163,6 +167,7 @@ func (r Runner) runsHere(env *resource.Env, namespace, name string) (bool, error
 	if err != nil {
 		return false, fmt.Errorf("listing processes: %w", err)
 	}
+
 	for _, entry := range entries {
 		id, err := strconv.Atoi(entry)
 		if err != nil {

@@ -62,6 +62,7 @@ func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err := applyDifferences(ctx, env, c, differences, r.Namespace, redactor{}); err != nil {
 		return err
 	}
+
 	var applied []kube.Ref
 	for _, d := range differences {
 		if d.err != nil && !d.webhookIsDown() {
@@ -71,6 +72,7 @@ func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Clien
 			applied = append(applied, d.ref())
 		}
 	}
+
 	why, err := resource.Poll(ctx, env, 200*time.Millisecond, establishTime, func(ctx context.Context) (string, error) {
 		ready, err := workload.CheckReady(ctx, env, c, applied)
 		return ready.Why.Message, kubeapi.MarkTransient(err)

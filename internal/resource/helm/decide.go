@@ -39,6 +39,7 @@ func decide(release *releaseState, digest string) decision {
 	if why := release.refusal(); why != "" {
 		return decision{refuse, why}
 	}
+
 	d := decision{action: install}
 	if _, found := h.lastSuccess(); found {
 		d.action = upgrade

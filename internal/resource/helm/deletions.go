@@ -71,6 +71,7 @@ func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, a action, 
 	if err != nil {
 		return d, err
 	}
+
 	objects, err := e.locate(ctx, c, next.Manifest)
 	if err != nil {
 		return d, err
@@ -79,11 +80,13 @@ func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, a action, 
 	if err != nil {
 		return d, err
 	}
+
 	for _, o := range old {
 		if !slices.ContainsFunc(objects, o.sameAs) && upgradeDeletes(ctx, c, o) {
 			d.dropped = append(d.dropped, o.ref())
 		}
 	}
+
 	existing := slices.DeleteFunc(refsOf(hooks), func(r kube.Ref) bool {
 		_, err := c.Get(ctx, r)
 		return kube.IsNotFound(err)

@@ -44,6 +44,7 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err := s.prepareHistory(ctx, c, stored); err != nil {
 		return err
 	}
+
 	cmd := r.command(s, a, want, r.redactor(want, stored))
 	cmd.prepare = func(ctx context.Context, next storedRelease) error {
 		deleted, err := s.deletedByRevision(ctx, c, a, stored, next)
@@ -55,6 +56,7 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		}
 		return volume.Retain(ctx, env, c, deleted.all)
 	}
+
 	if a == install {
 		flags, err := r.prepareInstall(ctx, c, h)
 		if err != nil {
@@ -62,11 +64,13 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		}
 		cmd.flags = append(cmd.flags, flags...)
 	}
+
 	labels := with(r.claim(env.Kernel.Now().Add(cmd.limit)), map[string]string{ChartLabel: r.Name,
 		digestLabel: want.digest, revisionLabel: strconv.Itoa(h.latest().number() + 1)})
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		cmd.flags = append(cmd.flags, "--labels="+key+"="+labels[key])
 	}
+
 	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", a, r.Name, kube.OneLine(want.chart.title())))
 	_, failure := r.run(ctx, env, c, cmd)
 	after, err := r.readState(ctx, c, s.Entry)
@@ -87,6 +91,7 @@ func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, store
 	if err != nil {
 		return err
 	}
+
 	base, _ := h.upgradeBase()
 	for _, r := range h {
 		var e edit
@@ -98,6 +103,7 @@ func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, store
 			e.manifest = &manifest
 			e.labels = map[string]string{digestLabel: ""}
 		}
+
 		if e.failure == "" && e.manifest == nil {
 			continue
 		}
@@ -135,16 +141,19 @@ func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.
 	if err != nil {
 		return ""
 	}
+
 	var details []string
 	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, rec.Manifest)
 	if err != nil {
 		details = append(details, err.Error())
 	}
+
 	for _, o := range objects {
 		if strings.Contains(rec.Info.Description, o.GetNamespace()+"/"+o.GetName()+" "+o.GroupVersionKind().String()) {
 			details = append(details, o.name()+" comes from "+o.source)
 		}
 	}
+
 	for _, hook := range rec.Hooks {
 		if phase := hook.LastRun.Phase; phase == "" || phase == "Succeeded" {
 			continue
@@ -155,6 +164,7 @@ func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.
 			details = append(details, hide.text(ready.Why.Message))
 		}
 	}
+
 	if len(details) == 0 {
 		return ""
 	}

@@ -49,6 +49,7 @@ func (d difference) changes(hide redactor) []resource.Change {
 	case d.Live.GetDeletionTimestamp() != nil:
 		return []resource.Change{{What: d.name(), Old: "being deleted", New: "present", Action: resource.Create}}
 	}
+
 	var changes []resource.Change
 	for _, c := range d.Changes {
 		c.What = d.name() + " " + c.What
@@ -99,6 +100,7 @@ func findDrift(ctx context.Context, c *kube.Client, objects []object, deployedAt
 		}
 		return d
 	})
+
 	return slices.DeleteFunc(all, func(d difference) bool {
 		expires := d.GetKind() == "Job" && lookUp(d.Object, "spec", "ttlSecondsAfterFinished") != nil
 		return d.err == nil && (!d.differs() || (expires && (d.Live == nil || d.Live.GetDeletionTimestamp() != nil)))
@@ -144,6 +146,7 @@ func removeOwned(value any, fields, keys map[string]any) {
 			}
 			removeOwned(m[field], children, nil)
 		}
+
 		var itemKeys map[string]any
 		if text, ok := strings.CutPrefix(name, "k:"); ok && json.Unmarshal([]byte(text), &itemKeys) == nil {
 			list, _ := value.([]any)
@@ -175,6 +178,7 @@ func applyDifferences(ctx context.Context, env *resource.Env, c *kube.Client, di
 			why := d.name() + " is being deleted; it is re-created once the deletion is complete"
 			return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), d.ref()))}
 		}
+
 		err := kubeapi.AwaitKind(ctx, env, c, d.ref(), establishTime)
 		if err == nil {
 			err = d.place(ctx, c, namespace)

@@ -68,6 +68,7 @@ func TestParseObjects(t *testing.T) {
 	for _, o := range objects {
 		got = append(got, o.name(), o.source)
 	}
+
 	if want := "[Service a a/templates/again.yaml Pod a a/templates/list.yaml]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
 	}

@@ -88,6 +88,7 @@ func (g *guard) list(ctx context.Context, w http.ResponseWriter, selector string
 	if err = cmp.Or(err, mismatch); err != nil {
 		return err
 	}
+
 	w.Header().Set("Content-Type", runtime.ContentTypeJSON)
 	_, err = w.Write(asJSON(list))
 	return err
@@ -109,6 +110,7 @@ func (g *guard) admit(request *http.Request) error {
 	if secret.Labels["owner"] != "helm" {
 		return nil
 	}
+
 	r, next, valid := g.release.parseRevision(&secret)
 	if !valid || g.prepare == nil {
 		return fmt.Errorf("helm tried to store the unexpected revision %s", kube.OneLine(secret.Name))

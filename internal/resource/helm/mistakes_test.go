@@ -75,6 +75,7 @@ func (s server) manualRollback(t *testing.T) {
 	if err := removed.Apply(t.Context(), s.env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	s.run(t, "kubectl --namespace rollback get deployment web")
 	s.follow(t, s.plan(t, removed), "adopt it")
 	s.apply(t, removed)

@@ -73,6 +73,7 @@ func parseObjects(text, source, manager string) (all []object, invalid error) {
 		if err != nil && invalid == nil {
 			invalid = fmt.Errorf("%s: %w", source, err)
 		}
+
 		for _, u := range items {
 			o := object{u, source, manager}
 			if i, duplicate := index[o.ref()]; duplicate {
@@ -91,6 +92,7 @@ func parseDocument(document string) (objects []*unstructured.Unstructured, inval
 	if err != nil { // the message may quote a secret
 		return nil, fmt.Errorf("invalid YAML%s", regexp.MustCompile(` line \d+`).FindString(err.Error()))
 	}
+
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(text, &fields) != nil {
 		return nil, errors.New("a document is not a Kubernetes object")
@@ -99,6 +101,7 @@ func parseDocument(document string) (objects []*unstructured.Unstructured, inval
 	if len(fields) > 0 && json.Unmarshal(fields["items"], &items) != nil {
 		items = []json.RawMessage{text}
 	}
+
 	for _, item := range items {
 		var head struct {
 			Metadata struct{ Name, GenerateName string }
@@ -173,6 +176,7 @@ func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (stri
 			}
 			unserved = unserved && missing[kind]
 		}
+
 		if ctx.Err() != nil {
 			return "", ctx.Err()
 		}
@@ -180,6 +184,7 @@ func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (stri
 			served = append(served, document)
 		}
 	}
+
 	if slices.Equal(served, all) {
 		return manifest, nil
 	}

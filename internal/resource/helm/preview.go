@@ -59,21 +59,25 @@ func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Cli
 	if next, p.err = r.render(ctx, env, c, cmd); p.err != nil {
 		return p
 	}
+
 	var objects []object
 	if objects, p.err = releaseObjects(ctx, c, r.Namespace, r.Name, next.Manifest); p.err != nil {
 		return p
 	}
+
 	for _, d := range compareEach(objects, func(o object) difference { return compareObject(ctx, c, o) }) {
 		if d.err != nil && !d.webhookIsDown() {
 			p.rejected = append(p.rejected, d.failed(d.err, hide))
 		}
 		p.changes = append(p.changes, d.changes(hide)...)
 	}
+
 	deleted, err := r.entry().deletedByRevision(ctx, c, action(cmd.verb), stored, next)
 	for _, ref := range deleted.dropped {
 		p.changes = append(p.changes, resource.Change{What: kube.OneLine(ref.String()), Old: "present", New: "absent",
 			Why: "no longer in the chart", Action: resource.Delete, Removes: removedCRDs(ref)})
 	}
+
 	p.deleted = deleted.all
 	p.err = err
 	return p
@@ -106,6 +110,7 @@ func stableChanges(first, second []resource.Change) []resource.Change {
 				Disturbs: c.Disturbs})
 		}
 	}
+
 	if unmatched {
 		stable = append(stable, resource.Change{What: "objects or fields with random names", New: generated})
 	}

@@ -35,6 +35,7 @@ type readiness struct {
 func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, scope workload.Scope) (readiness, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+
 	h, _, err := readHistory(ctx, c, e)
 	if err != nil {
 		return readiness{}, err
@@ -44,6 +45,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 		why := condition.New(condition.NotFound, e.Name, "the release is not installed")
 		return readiness{application.NotApplied, workload.Readiness{Why: why}}, nil
 	}
+
 	stored, err := readStored(ctx, c, latest)
 	if err != nil {
 		return readiness{}, err
@@ -54,6 +56,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 			kube.OneLine(string(latest.status())), shorten(hide.message(stored.Info.Description)))
 		return readiness{application.Failed, workload.Readiness{Why: why}}, nil
 	}
+
 	objects, err := releaseObjects(ctx, c, e.Namespace, e.Name, stored.Manifest)
 	if err != nil {
 		return readiness{}, err
@@ -62,6 +65,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 	if !ready.Why.Failed() {
 		return readiness{phase: application.Ready}, err
 	}
+
 	for _, o := range objects {
 		hide = hide.sparing(o.name())
 	}
@@ -135,6 +139,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	states := make([]application.State, len(r.Entries))
 	var g errgroup.Group
 	g.SetLimit(comparisonsAtOnce)

@@ -93,6 +93,7 @@ func (r Runner) readState(ctx context.Context, c *kube.Client, e Entry) (s *rele
 	if s.history, s.ignored, err = readHistory(ctx, c, e); err != nil {
 		return nil, err
 	}
+
 	text, found, err := ownership.Releases.Read(ctx, c, e.recordName())
 	if found {
 		err = ownership.Releases.Decode(e.recordName(), text, recordVersion, &s.record)

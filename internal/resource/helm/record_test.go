@@ -79,12 +79,14 @@ func (f *fakeCluster) remove(t *testing.T, uninstalls int) string {
 	if err = errors.Join(err, o.Refusal(), f.removed.Apply(t.Context(), f.env, o)); err != nil {
 		t.Fatal(err)
 	}
+
 	planned := 0
 	for _, c := range f.removed.Diff(o) {
 		if c.Action == resource.Delete {
 			planned++
 		}
 	}
+
 	if planned != uninstalls || len(f.ran) != uninstalls {
 		t.Errorf("want %d uninstalls, but planned %v and ran %q", uninstalls, f.removed.Diff(o), f.ran)
 	}
@@ -120,6 +122,7 @@ func TestCopiesAndUnreadableSecretsAreLeftAlone(t *testing.T) {
 			if d := decide(f.state(t), "same"); d.action != repair {
 				t.Errorf("the original is affected: %v", d)
 			}
+
 			f.removed.Keep = nil
 			f.removed.Inherited = []Entry{{Name: "web", Namespace: "copy"}}
 			if f.remove(t, 1); fmt.Sprint(f.ran) != "[uninstall web --namespace=shop]" {
@@ -221,6 +224,7 @@ func TestUninstallStartsOnlyAfterVolumesAreRetained(t *testing.T) {
 			t.Errorf("although %s fails: ran %q, %v", denied, f.ran, err)
 		}
 	}
+
 	f.SetFailure(nil)
 	text := f.remove(t, 1)
 	v := f.Object(kube.Ref{APIVersion: "v1", Kind: "PersistentVolume", Name: "a"})

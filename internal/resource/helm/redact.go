@@ -97,6 +97,7 @@ func occurrences(s, value string) (ranges [][2]int) {
 	for _, i := range indexes(s, value) {
 		ranges = append(ranges, [2]int{i, i + len(value)})
 	}
+
 	for _, cut := range indexes(s, "…") {
 		rest := cut + len("…")
 		for n := shortValue; n < len(value); n++ {
@@ -139,6 +140,7 @@ func (r redactor) text(s string) string {
 			}
 		}
 	}
+
 	var b strings.Builder
 	for i := range len(s) {
 		switch {
@@ -173,6 +175,7 @@ func (r redactor) change(c resource.Change) resource.Change {
 	if differed && c.Old == c.New {
 		c.New = hiddenChanged
 	}
+
 	c.Lines = slices.Clone(c.Lines)
 	for i, line := range c.Lines {
 		if line != "" && line[0] != '@' {

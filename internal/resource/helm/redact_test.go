@@ -23,6 +23,7 @@ replicas: 3000
 image: {repository: example.com/web, pullPassword: letmein}
 env: [{name: API_TOKEN, value: 4711}]
 text: "first line\nsecond \"line\""`)).sparing("shop")
+
 	for text, want := range map[string]string{
 		"url=hunter2@db":                         "url=(not shown)@db",
 		"aHVudGVyMg==":                           "(not shown)",
@@ -41,6 +42,7 @@ text: "first line\nsecond \"line\""`)).sparing("shop")
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
+
 	c := hide.change(resource.Change{Old: "changeme", New: "hunter2", Lines: []string{"@@ line 1 @@", "+a: hunter2"}})
 	got := fmt.Sprint(c.Old, "|", c.New, c.Lines)
 	if got != "(not shown)|(changed, not shown)[@@ line 1 @@ +a: (not shown)]" {

@@ -91,6 +91,7 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{State: resource.Present, Blocked: "invalid chart: " + kube.OneLine(err.Error())}, nil
 	}
+
 	c, err := r.Open(ctx, env)
 	if r.NotCreatedYet(err) {
 		return observation{changes: inputChanges(want, storedRelease{})}.observed(resource.Absent), nil
@@ -98,6 +99,7 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	s, err := r.readState(ctx, c, r.entry())
 	if err != nil {
 		return resource.Observed{}, err
@@ -107,6 +109,7 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if d.action == refuse {
 		return resource.Observed{State: resource.Present, Blocked: d.why}, nil
 	}
+
 	if len(s.history) > 0 {
 		state = resource.Present
 	}
@@ -114,6 +117,7 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	var o observation
 	o.addOwnership(s)
 	if d.action == repair {
@@ -149,6 +153,7 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 	if err := o.addDifferences(r.crdDrift(ctx, c, want.crds), cmd.redactor); err != nil {
 		return err
 	}
+
 	const advice = "To keep an object that leaves the chart, annotate it with " + policyAnnotation + "=keep"
 	subject := "the " + cmd.verb + " of chart " + r.Name
 	latest := cmd.release.history.latest()
@@ -161,6 +166,7 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 	if latest.Labels[digestLabel] == want.digest && !latest.manual() { // an earlier plan covered this upgrade
 		return nil
 	}
+
 	worst, err := r.entry().deletedByRevision(ctx, c, upgrade, stored, storedRelease{})
 	if err != nil {
 		return err
@@ -232,6 +238,7 @@ func (o *observation) addDifferences(differences []difference, hide redactor) er
 			return requestError("comparing", d.object, d.err, hide)
 		}
 	}
+
 	if len(skipped) > 0 {
 		o.note = "not compared, because a webhook does not respond: " + words.Join(skipped, kubeapi.MaxNames)
 	}
@@ -280,6 +287,7 @@ func (r Release) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	c, err := r.Open(ctx, env)
 	if err != nil {
 		return err
@@ -292,11 +300,13 @@ func (r Release) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if d.action == refuse {
 		return resource.BlockedError{Reason: d.why}
 	}
+
 	if len(s.history) == 0 {
 		if err := r.checkMoved(ctx, env, c); err != nil {
 			return err
 		}
 	}
+
 	if err := s.save(ctx, c); err != nil {
 		return err
 	}
@@ -315,6 +325,7 @@ func (r Release) checkMoved(ctx context.Context, env *resource.Env, c *kube.Clie
 	if err != nil {
 		return err
 	}
+
 	for _, e := range slices.DeleteFunc(known, func(e Entry) bool { return e.Name != r.Name }) {
 		h, _, err := readHistory(ctx, c, e)
 		if err != nil {
@@ -338,6 +349,7 @@ func (r Release) repair(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return err
 	}
+
 	differences := findDrift(ctx, c, objects, latest.modified())
 	deleted, err := deletedByRepair(ctx, c, differences)
 	if err != nil {

@@ -107,6 +107,7 @@ func (s server) interrupt(t *testing.T, r resource.Resource, namespace string) (
 		}
 		return err == nil
 	})
+
 	return func() {
 		cancel()
 		contains(t, <-done, "canceled")
@@ -202,6 +203,7 @@ func (s server) crds(t *testing.T) {
 	contains(t, s.plan(t, r), "CustomResourceDefinition things.a.example.com: absent → present",
 		"cannot be previewed")
 	s.apply(t, r)
+
 	files["crds/thing.yaml"] = crd("a.example.com", "second")
 	r.Archive = helm.Pack(t, files)
 	contains(t, s.plan(t, r), "the chart's files have changed", "description: first → second")
@@ -253,6 +255,7 @@ func (s server) killed(t *testing.T) {
 		s.apply(t, r)
 		s.run(t, "kubectl --namespace killed delete job hook")
 	}
+
 	contains(t, s.run(t, "helm --namespace killed history killed"), "Interrupted; resumed by Kubewright")
 }
 
@@ -266,6 +269,7 @@ func (s server) adoption(t *testing.T) {
 	if p := s.plan(t, s.removal(t, r)); p != "" {
 		t.Errorf("a user's release would be uninstalled: %s", p)
 	}
+
 	s.follow(t, r.Apply(t.Context(), s.env, resource.Observed{}), "adopt it")
 	s.apply(t, r)
 	s.run(t, upgrade)
@@ -312,6 +316,7 @@ func (s server) invalidSecret(t *testing.T) {
 	r.Archive = helm.Pack(t, files)
 	err := r.Apply(t.Context(), s.env, resource.Observed{})
 	contains(t, err, "web/templates/pin.yaml: stringData.pin must be a string")
+
 	states, _ := helm.Report{API: r.API, Entries: []helm.Entry{{Name: r.Name, Namespace: r.Namespace}}}.
 		Look(t.Context(), s.env)
 	if text := fmt.Sprint(err, states); strings.Contains(text, "246810") {
@@ -395,6 +400,7 @@ func TestSubchartsMatchHelm(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "top.tgz"), helm.Umbrella(t), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for values, want := range helm.UmbrellaCases {
 		c := apiservertest.Command(t, dir, "helm template top top.tgz --include-crds --values=-")
 		c.Stdin = bytes.NewBufferString(values)

@@ -81,6 +81,7 @@ func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err != nil {
 		return l, err
 	}
+
 	for _, e := range slices.DeleteFunc(known, r.keeps) {
 		stays := "release " + e.path() + " is no longer in the cluster file, but is not uninstalled"
 		switch s, err := r.readState(ctx, c, e); {
@@ -103,6 +104,7 @@ func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Clien
 			l.orphans = append(l.orphans, orphan{e, stored})
 		}
 	}
+
 	slices.SortStableFunc(l.orphans, func(a, b orphan) int {
 		return b.stored.Info.FirstDeployed.Compare(a.stored.Info.FirstDeployed.Time)
 	})
@@ -115,6 +117,7 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if r.New {
 		return resource.Observed{State: resource.Absent}, nil
 	}
+
 	c, err := r.Open(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -123,14 +126,17 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	var o observation
 	for _, e := range l.ended {
 		o.changes = append(o.changes, resource.Change{What: "ownership record of release " + e.path(), Old: "written",
 			Why: "the release was uninstalled or handed over, or is unreadable"})
 	}
+
 	for _, held := range l.held {
 		o.warn(held.warning, held.remedy)
 	}
+
 	var names []string
 	for _, each := range l.orphans {
 		if err := o.addUninstall(ctx, c, each, r.Keep[each.Name]); err != nil {
@@ -138,6 +144,7 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		}
 		names = append(names, each.path())
 	}
+
 	if len(names) > 0 && r.Spare == nil && !r.installed(env) {
 		o = observation{blocked: fmt.Sprintf("cannot uninstall %s, because the bundle does not contain helm. Add it "+
 			"with %s", words.Join(names, kubeapi.MaxNames), r.BundleCommand)}
@@ -160,6 +167,7 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 	if err != nil {
 		return err
 	}
+
 	change := resource.Change{What: release.changeName(),
 		Old: kube.OneLine(release.stored.Chart.Metadata.title()),
 		New: string(uninstalled), Why: "no longer in the cluster file", Action: resource.Delete,
@@ -171,6 +179,7 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 	if lost := describeLoss(deleted, claims); lost != "" {
 		warning += "; this deletes " + lost
 	}
+
 	if len(left) > 0 {
 		warning += "; this leaves " + words.Join(words.Strings(left), maxLosses)
 		if release.stored.hasDeleteHooks() {
@@ -217,11 +226,13 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	for _, e := range l.ended {
 		if err := r.forget(ctx, c, e); err != nil {
 			return err
 		}
 	}
+
 	if r.Spare != nil {
 		// This also removes the copy that an interrupted run has left.
 		defer func() { err = errors.Join(err, r.Spare.Undo(ctx, env, resource.Observed{State: resource.Absent})) }()
@@ -232,6 +243,7 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 			r.Program = r.Spare.Path
 		}
 	}
+
 	for _, o := range l.orphans {
 		if err := r.uninstall(ctx, env, c, o.Entry); err != nil {
 			return fmt.Errorf("release %s: %w", o.path(), err)
@@ -254,6 +266,7 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err := s.save(ctx, c); err != nil {
 		return err
 	}
+
 	stored, err := readStored(ctx, c, s.history.latest())
 	if err != nil {
 		return err
@@ -262,10 +275,12 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err != nil {
 		return err
 	}
+
 	deleted, err := e.deletedByUninstall(ctx, c, stored)
 	if err != nil {
 		return err
 	}
+
 	if stored.hasDeleteHooks() {
 		claims, err := orphan{e, stored}.claimsExcept(ctx, c, nil)
 		if err != nil {
@@ -273,6 +288,7 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 		}
 		deleted = append(deleted, claims...)
 	}
+
 	if err := volume.Retain(ctx, env, c, deleted); err != nil {
 		return err
 	}
@@ -283,6 +299,7 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err := s.editRevision(ctx, c, s.history.latest(), edit{labels: claim, manifest: &manifest}); err != nil {
 		return err
 	}
+
 	env.ReportProgress("helm uninstall " + e.Name)
 	if _, err := r.run(ctx, env, c, cmd); err != nil {
 		return fmt.Errorf("%w. For details, run: helm --namespace %s uninstall %s --debug", err, e.Namespace, e.Name)

@@ -80,6 +80,7 @@ func TestRemovedWarnsAboutData(t *testing.T) {
 	for _, name := range []string{"files", "kept", "d-db-0", "d-db-other-0", "d-cache-0"} {
 		a.Put("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {namespace: shop, name: " + name + "}}")
 	}
+
 	o, err := Removed{Runner: Runner{API: api}, Spare: &files.Program{}}.Observe(t.Context(), env)
 	want := "release shop/web will be uninstalled (no longer in the cluster file); this deletes " +
 		"PersistentVolumeClaim shop/d-cache-0 (not bound to a volume), " +
@@ -89,6 +90,7 @@ func TestRemovedWarnsAboutData(t *testing.T) {
 	if err != nil || o.Warning != want {
 		t.Errorf("got %q, %v\nwant %q", o.Warning, err, want)
 	}
+
 	subjects := []resource.Subject{{Kind: resource.SubjectCRD, Name: "as.example.com"},
 		{Kind: resource.SubjectChart, Name: "web"}}
 	if changes := (Removed{}).Diff(o); len(changes) != 1 || !slices.Equal(changes[0].Removes, subjects) {
@@ -102,6 +104,7 @@ func TestRemovedWithoutHelm(t *testing.T) {
 	if o, err := r.Observe(t.Context(), env); err != nil || o.Blocked != "" {
 		t.Errorf("without releases: got %q, %v", o.Blocked, err)
 	}
+
 	putRelease(t, a, "deployed", "")
 	if o, err := r.Observe(t.Context(), env); err != nil || !strings.HasSuffix(o.Blocked, "Add it with COMMAND") {
 		t.Errorf("got %q, %v", o.Blocked, err)
@@ -131,9 +134,11 @@ func TestRemovedInstallsHelmTemporarily(t *testing.T) {
 		content, _ := resource.ReadFile(env, c.Args[3])
 		ran = fmt.Sprintf("%s %v", content, c.Args[4:7])
 	})
+
 	if err := env.Files.Mkdir("/proc", resource.Attributes{Mode: 0o555}); err != nil {
 		t.Fatal(err)
 	}
+
 	err := Removed{Runner: Runner{API: api, Program: ProgramPath}, Spare: &spare}.Apply(t.Context(), env,
 		resource.Observed{})
 	if err != nil || ran != "binary [uninstall web --namespace=shop]" {

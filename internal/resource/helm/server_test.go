@@ -31,6 +31,7 @@ func startServer(t *testing.T) server {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := server{api.Dir, machine.Env(), helm.Runner{Host: "cp1", Program: apiservertest.Program(t, "helm"),
 		API: kubeapi.API{Kubeconfig: filepath.Join(api.Dir, "conf"), Servers: api.API.Servers}}}
 	s.env.Kube = &kube.Pool{}

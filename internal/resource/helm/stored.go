@@ -83,6 +83,7 @@ func readBase(ctx context.Context, c *kube.Client, h history) (stored storedRele
 			return storedRelease{}, err
 		}
 	}
+
 	success, _ := h.lastSuccess()
 	for _, r := range h {
 		if r.number() < success.number() || r.Name == base.Name {
@@ -145,6 +146,7 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 	if json.Unmarshal(content["info"], &info) != nil || info == nil {
 		return fmt.Errorf("%s is not a valid Helm release: it has no status", r.ref())
 	}
+
 	labels := with(nil, e.labels)
 	if e.failure != "" {
 		labels["status"] = string(failed)
@@ -152,6 +154,7 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 		info["description"] = asJSON(e.failure)
 		content["info"] = asJSON(info)
 	}
+
 	if e.manifest != nil {
 		edited, err := readStored(ctx, c, r)
 		if err != nil {
@@ -165,6 +168,7 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 		}
 		content["manifest"] = asJSON(*e.manifest)
 	}
+
 	stored, err := encodeContent(content)
 	if err == nil {
 		_, err = c.Patch(ctx, r.ref(), types.MergePatchType, asJSON(map[string]any{

@@ -29,6 +29,7 @@ func valueChanges(path string, old, updated map[string]any) []resource.Change {
 		if inOld == inNew && reflect.DeepEqual(a, b) {
 			continue
 		}
+
 		c := resource.Change{What: path + "." + kube.OneLine(key)}
 		oldMap, wasMap := a.(map[string]any)
 		newMap, isMap := b.(map[string]any)
@@ -44,6 +45,7 @@ func valueChanges(path string, old, updated map[string]any) []resource.Change {
 			c.Old = resource.Hidden
 			c.New = hiddenChanged
 		}
+
 		changes = append(changes, c)
 	}
 	return changes

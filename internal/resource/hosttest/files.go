@@ -97,6 +97,7 @@ func (m *Machine) makeParents(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var missing []string
 	for dir := path.Dir(p); ; dir = path.Dir(dir) {
 		n := m.nodes[dir]
@@ -108,6 +109,7 @@ func (m *Machine) makeParents(name string) (string, error) {
 		}
 		missing = append(missing, dir)
 	}
+
 	for _, dir := range missing {
 		m.nodes[dir] = m.node(node{kind: directory, attributes: resource.Attributes{Mode: 0o755, Owner: "root",
 			Group: "root"}})
@@ -136,6 +138,7 @@ func (f files) Stat(name string) (resource.Info, error) {
 	if err != nil {
 		return resource.Info{}, err
 	}
+
 	i := resource.Info{Mode: n.attributes.Mode, Owner: n.attributes.Owner, Group: n.attributes.Group,
 		ModTime: n.written, Changed: n.changed, Inode: n.inode}
 	switch n.kind {
@@ -167,6 +170,7 @@ func (f files) Write(name string, a resource.Attributes, content io.Reader) erro
 	if err := f.m.before("write %s", name); err != nil {
 		return err
 	}
+
 	// Read without the lock, because the content may arrive slowly.
 	b, err := io.ReadAll(content)
 	if err != nil {
@@ -175,9 +179,11 @@ func (f files) Write(name string, a resource.Attributes, content io.Reader) erro
 	shared := f.m.contents.intern(b)
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	if uint64(len(b)) > f.m.free {
 		return fmt.Errorf("writing %s: %w", name, syscall.ENOSPC)
 	}
+
 	p, err := f.m.makeParents(name)
 	if err != nil {
 		return err
@@ -195,6 +201,7 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.resolve(name, false)
 	if err != nil {
 		return err
@@ -203,6 +210,7 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 	if n == nil {
 		return &fs.PathError{Op: "chmod", Path: name, Err: syscall.ENOENT}
 	}
+
 	changed := *n
 	changed.attributes = complete(a)
 	if changed.attributes != n.attributes {
@@ -218,6 +226,7 @@ func (f files) Mkdir(name string, a resource.Attributes) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.makeParents(name)
 	if err != nil {
 		return err
@@ -229,6 +238,7 @@ func (f files) Mkdir(name string, a resource.Attributes) error {
 	if n.kind != directory {
 		return fmt.Errorf("%s is a %s; move it away if it is not needed", name, n.kind)
 	}
+
 	changed := *n
 	changed.attributes = complete(a)
 	f.m.nodes[p] = &changed
@@ -241,6 +251,7 @@ func (f files) Link(target, name string) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.makeParents(name)
 	if err != nil {
 		return err
@@ -259,6 +270,7 @@ func (f files) Remove(name string) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.resolve(name, false)
 	if err != nil {
 		return err
@@ -276,10 +288,12 @@ func (f files) Move(from, to string) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	was, err := f.m.resolve(from, false)
 	if err != nil {
 		return err
 	}
+
 	is, err := f.m.resolve(to, false)
 	if err != nil {
 		return err
@@ -290,10 +304,12 @@ func (f files) Move(from, to string) error {
 	if f.m.nodes[is] != nil {
 		return &fs.PathError{Op: "move", Path: to, Err: fs.ErrExist}
 	}
+
 	for _, p := range f.m.below(was) {
 		f.m.nodes[is+strings.TrimPrefix(p, was)] = f.m.nodes[p]
 		delete(f.m.nodes, p)
 	}
+
 	f.m.nodes[is] = f.m.nodes[was]
 	delete(f.m.nodes, was)
 	return nil
@@ -317,6 +333,7 @@ func (f files) RemoveAll(name string) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.resolve(name, false)
 	if err != nil {
 		return err
@@ -334,10 +351,12 @@ func (f files) Clear(name string) error {
 	}
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.resolve(name, true)
 	if err != nil {
 		return err
 	}
+
 	for _, b := range f.m.below(p) {
 		if rest := strings.TrimPrefix(b, p+"/"); rest != "lost+found" && !strings.HasPrefix(rest, "lost+found/") {
 			delete(f.m.nodes, b)
@@ -349,6 +368,7 @@ func (f files) Clear(name string) error {
 func (f files) List(name string) ([]string, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+
 	p, err := f.m.resolve(name, true)
 	if err != nil {
 		return nil, err
@@ -360,6 +380,7 @@ func (f files) List(name string) ([]string, error) {
 	case n.kind != directory:
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOTDIR}
 	}
+
 	names := []string{}
 	for _, b := range f.m.below(p) {
 		if path.Dir(b) == p {

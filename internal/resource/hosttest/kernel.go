@@ -146,6 +146,7 @@ func (k kernel) SetSysctl(name, value string) error {
 	}
 	k.m.mu.Lock()
 	defer k.m.mu.Unlock()
+
 	s := k.m.sysctl(name)
 	switch {
 	case s == nil:
@@ -223,6 +224,7 @@ func (k kernel) SwapOn(a resource.SwapArea) error {
 	}
 	k.m.mu.Lock()
 	defer k.m.mu.Unlock()
+
 	a.Size = 1 << 30
 	if a.Priority < 0 {
 		a.Priority = -2

@@ -42,6 +42,7 @@ func (c *Contents) intern(b []byte) *content {
 	if held := c.held[sum].Value(); held != nil {
 		return held
 	}
+
 	held := &content{slices.Clip(slices.Clone(b))}
 	c.held[sum] = weak.Make(held)
 	runtime.AddCleanup(held, c.forget, sum)
@@ -108,11 +109,13 @@ func New(hostname string, contents *Contents) *Machine {
 		hostname: hostname,
 		programs: map[string]Program{},
 	}
+
 	for _, dir := range []string{"/", "/etc", "/etc/systemd", unitDir, "/usr", "/usr/local", "/usr/local/bin", "/var",
 		"/var/lib", "/run", "/tmp"} {
 		m.nodes[dir] = m.node(node{kind: directory, attributes: resource.Attributes{Mode: 0o755, Owner: "root",
 			Group: "root"}})
 	}
+
 	m.nodes["/etc/hostname"] = m.node(node{content: []byte(hostname + "\n"),
 		attributes: resource.Attributes{Mode: 0o644, Owner: "root", Group: "root"}})
 	return m
@@ -166,17 +169,21 @@ func (m *Machine) Reboot() {
 			delete(m.nodes, p)
 		}
 	}
+
 	for _, mod := range m.modules {
 		mod.state = mod.boot
 	}
+
 	for name := range m.lines("/etc/modules-load.d") {
 		if mod := m.modules[strings.TrimSpace(name)]; mod != nil && mod.state == resource.ModuleAvailable {
 			mod.state = resource.ModuleLoaded
 		}
 	}
+
 	for _, s := range m.sysctls {
 		s.value = s.boot
 	}
+
 	for line := range m.lines("/etc/sysctl.d") {
 		name, value, _ := strings.Cut(line, "=")
 		if s := m.sysctl(strings.TrimPrefix(strings.TrimSpace(name), "-")); s != nil && s.readOnly == "" &&
@@ -184,6 +191,7 @@ func (m *Machine) Reboot() {
 			s.value = strings.TrimSpace(value)
 		}
 	}
+
 	if n, err := m.find("/etc/hostname", true); err == nil && strings.TrimSpace(string(n.content)) != "" {
 		m.hostname = strings.TrimSpace(string(n.content))
 	}
@@ -219,6 +227,7 @@ func (m *Machine) lines(dir string) func(yield func(string) bool) {
 func (m *Machine) State() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	s := map[string]string{"hostname": m.hostname}
 	for p, n := range m.nodes {
 		if dir, name := path.Split(p); dir == unitDir+"/" && n.kind == file {
@@ -227,31 +236,39 @@ func (m *Machine) State() map[string]string {
 		s["path "+p] = fmt.Sprintf("%v %04o %s:%s %x%s", n.kind, n.attributes.Mode, n.attributes.Owner,
 			n.attributes.Group, sha256.Sum256(n.content), n.link)
 	}
+
 	for name, u := range m.units {
 		if load := m.load(name, u); load != "not-found" {
 			s["unit "+name] = fmt.Sprintf("%s %s %s", load, u.active, m.unitFile(name, u))
 		}
 	}
+
 	for name := range m.sysctls {
 		if p := m.sysctl(name); p != nil {
 			s["sysctl "+name] = strings.Join(strings.Fields(p.value), " ")
 		}
 	}
+
 	for name, mod := range m.modules {
 		s["module "+name] = string(mod.state)
 	}
+
 	for i, mount := range m.mounts {
 		s[fmt.Sprintf("mount %s %d", mount, i)] = "mounted"
 	}
+
 	for _, link := range m.links {
 		s["link "+link] = "present"
 	}
+
 	for _, to := range m.routes {
 		s["route "+to.String()] = "present"
 	}
+
 	for _, group := range m.cgroups {
 		s["cgroup "+group] = "present"
 	}
+
 	for _, a := range m.swaps {
 		s["swap "+a.Path] = fmt.Sprint(a.Size, " priority ", a.Priority)
 	}

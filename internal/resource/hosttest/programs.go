@@ -16,6 +16,7 @@ func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output,
 	if err := p.m.before("run %s", strings.Join(append([]string{c.Name}, c.Args...), " ")); err != nil {
 		return resource.Output{}, err
 	}
+
 	p.m.mu.Lock()
 	program := p.m.programs[c.Name]
 	p.m.mu.Unlock()

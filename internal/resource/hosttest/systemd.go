@@ -93,6 +93,7 @@ func (m *Machine) DeclareUnit(name string, active, enabled bool) {
 func (m *Machine) SetUnit(name, active string, log ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	u := m.unit(name)
 	u.active = active
 	u.log = append(u.log, log...)
@@ -168,6 +169,7 @@ func (s systemd) Service(_ context.Context, name string) (resource.ServiceState,
 func (s systemd) Loaded(_ context.Context, patterns ...string) ([]string, error) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
+
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.m.units)) {
 		u := s.m.units[name]

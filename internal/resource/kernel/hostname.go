@@ -31,6 +31,7 @@ func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"kernel": kernel, "file": staticName(f.Text)}}
 	if f.Present {
@@ -98,6 +99,7 @@ func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource
 	if err := setHostname(env, o.Value("kernel"), previous.Value("kernel")); err != nil {
 		return err
 	}
+
 	text, was := previous.Values["text"]
 	if !was {
 		return env.Files.Remove(hostnamePath)
@@ -105,10 +107,12 @@ func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource
 	if now, is := o.Values["text"]; is && now == text {
 		return nil
 	}
+
 	f, err := files.ReadText(env, hostnamePath)
 	if err != nil {
 		return err
 	}
+
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
 		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", hostnamePath, previous.Value("mode"))

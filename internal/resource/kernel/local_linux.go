@@ -50,6 +50,7 @@ func (Local) SysctlSettable(name string) (bool, string) {
 	case err != nil:
 		return false, err.Error()
 	}
+
 	var st unix.Statfs_t
 	if err := unix.Statfs(p, &st); err == nil && st.Flags&unix.ST_RDONLY != 0 {
 		return false, "/proc/sys is mounted read-only"
@@ -84,6 +85,7 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 			return resource.ModuleLoaded, nil
 		}
 	}
+
 	loaded, err := os.ReadFile("/proc/modules")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
@@ -91,11 +93,13 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 	if _, ok := moduleUsers(loaded, name); ok {
 		return resource.ModuleLoaded, nil
 	}
+
 	if sign, ok := builtInSigns[name]; ok {
 		if _, err := os.Stat(sign); err == nil {
 			return resource.ModuleLoaded, nil
 		}
 	}
+
 	filesystems, err := os.ReadFile("/proc/filesystems")
 	if err != nil {
 		return "", err
@@ -103,6 +107,7 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 	if slices.Contains(strings.Fields(string(filesystems)), name) {
 		return resource.ModuleLoaded, nil
 	}
+
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return "", fmt.Errorf("reading the kernel release: %w", err)
@@ -146,6 +151,7 @@ func listsModule(file, name string) (bool, error) {
 		return false, err
 	}
 	defer func() { _ = f.Close() }()
+
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -182,6 +188,7 @@ func (k Local) modprobe(ctx context.Context, args ...string) error {
 	if err != nil {
 		return err
 	}
+
 	switch said := o.Last(); {
 	case o.Code == 0:
 		return nil
@@ -208,6 +215,7 @@ func (k Local) UnloadModule(ctx context.Context, name string) error {
 	if used, err := inUse(); used || err != nil {
 		return err
 	}
+
 	err := k.modprobe(ctx, "-r", name)
 	if err == nil {
 		return nil
@@ -257,6 +265,7 @@ func parseSwaps(text string) ([]resource.SwapArea, error) {
 		if len(fields) < 5 {
 			return nil, fmt.Errorf("malformed line in /proc/swaps: %q", line)
 		}
+
 		kib, err := strconv.ParseUint(fields[2], 10, 64)
 		if err != nil {
 			return nil, fmt.Errorf("malformed line in /proc/swaps: %q: %w", line, err)

@@ -20,6 +20,7 @@ func TestParseSwaps(t *testing.T) {
 	if got, err := parseSwaps(head); err != nil || len(got) > 0 {
 		t.Errorf("none: %v, %v", got, err)
 	}
+
 	for _, bad := range []string{"/dev/sda2\n", "/dev/sda2 partition much 0 -2\n", "/dev/sda2 partition 8 0 first\n",
 		"/dev/sda2 partition 8\n"} {
 		if got, err := parseSwaps(head + bad); err == nil {
@@ -53,17 +54,20 @@ func TestModuleLists(t *testing.T) {
 			t.Errorf("%s: %d, %v", name, users, loaded)
 		}
 	}
+
 	list := filepath.Join(t.TempDir(), "modules.dep")
 	if err := os.WriteFile(list,
 		[]byte("kernel/net/bridge/br_netfilter.ko.xz: kernel/net/bridge/bridge.ko.xz\nkernel/x/nf-log.ko:\n"),
 		0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]bool{"br_netfilter": true, "bridge": false, "nf_log": true, "br": false} {
 		if got, err := listsModule(list, name); err != nil || got != want {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
+
 	if got, err := listsModule(list+".none", "x"); err != nil || got {
 		t.Errorf("with a missing list: %v, %v", got, err)
 	}

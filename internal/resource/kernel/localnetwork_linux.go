@@ -86,10 +86,12 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, err
 	}
+
 	var list []netip.Prefix
 	for _, each := range found {
 		a, ok := netip.AddrFromSlice(each.IP)
@@ -149,6 +151,7 @@ func (Local) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	links, err := retryDump(netlink.LinkList)
 	if err != nil {
 		return nil, err
@@ -157,6 +160,7 @@ func (Local) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
 	for _, l := range links {
 		names[l.Attrs().Index] = l.Attrs().Name
 	}
+
 	counts := map[string]int{}
 	for _, r := range routes {
 		if bits, _ := r.Dst.Mask.Size(); r.Gw != nil && bits > within.Bits() {
@@ -186,6 +190,7 @@ func (Local) RemoveIPSets(prefix string) error {
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
 		return nil
 	}
+
 	for _, s := range sets {
 		if strings.HasPrefix(s.SetName, prefix) {
 			// A large set is listed more than once, so it may already be gone.
@@ -251,6 +256,7 @@ func removeCgroup(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.IsDir() {
 			if err := removeCgroup(filepath.Join(dir, e.Name())); err != nil {
@@ -258,6 +264,7 @@ func removeCgroup(dir string) error {
 			}
 		}
 	}
+
 	if err := unix.Rmdir(dir); err != nil && !errors.Is(err, unix.ENOENT) {
 		return &fs.PathError{Op: "rmdir", Path: dir, Err: err}
 	}

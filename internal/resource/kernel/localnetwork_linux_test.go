@@ -38,6 +38,7 @@ func localAddresses4And6() error {
 	if err := errors.Join(netlink.LinkAdd(bridge), netlink.LinkSetUp(bridge)); err != nil {
 		return err
 	}
+
 	old := netip.MustParsePrefix("10.244.1.1/24")
 	stays := netip.MustParsePrefix("fd00:1::1/64")
 	for _, a := range []netip.Prefix{old, stays} {
@@ -49,6 +50,7 @@ func localAddresses4And6() error {
 			return err
 		}
 	}
+
 	var k Local
 	has := func(want ...netip.Prefix) error {
 		got, err := k.Addresses("cni0")
@@ -60,6 +62,7 @@ func localAddresses4And6() error {
 	if err := has(old, stays); err != nil {
 		return err
 	}
+
 	for pods, route := range map[string][2]string{
 		"10.244.0.0/16": {"10.244.2.0/24", "10.244.1.2"}, "fd00:1::/56": {"fd00:1:0:2::/64", "fd00:1::2"},
 	} {
@@ -67,6 +70,7 @@ func localAddresses4And6() error {
 			return fmt.Errorf("%s: %w", pods, err)
 		}
 	}
+
 	// Removing an address twice is not an error.
 	if err := errors.Join(k.RemoveAddress("cni0", old), k.RemoveAddress("cni0", old), has(stays)); err != nil {
 		return err
@@ -88,6 +92,7 @@ func countAndRemoveRoute(link netlink.Link, pods netip.Prefix, subnet, gateway s
 		Gw: netip.MustParseAddr(gateway).AsSlice()}); err != nil {
 		return err
 	}
+
 	var k Local
 	before, errBefore := k.GatewayRoutes(pods)
 	errRemove := k.RemoveRoutes(pods)

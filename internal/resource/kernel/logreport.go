@@ -82,6 +82,7 @@ func kernelComplaints(log string) []Complaint {
 		if slices.ContainsFunc(harmlessComplaints, func(words string) bool { return strings.Contains(low, words) }) {
 			continue
 		}
+
 		for _, c := range complaints {
 			if !strings.Contains(low, c.words) {
 				continue

@@ -18,6 +18,7 @@ func TestKernelLogReport(t *testing.T) {
 		if slices.ContainsFunc(c.Args, func(a string) bool { return strings.HasPrefix(a, "--priority") }) {
 			return resource.Output{}, nil // the kernel logs many of these messages at info level
 		}
+
 		return resource.Output{
 			Stdout: `2026-11-27T10:00:00+0000 m kernel: oom-kill:constraint=CONSTRAINT_MEMCG,nodemask=(null),task=stress
 2026-11-27T10:00:00+0000 m kernel: Memory cgroup out of memory: Killed process 7 (stress)
@@ -30,6 +31,7 @@ func TestKernelLogReport(t *testing.T) {
 2026-11-27T10:00:06+0000 m kernel: INFO: task etcd:9 blocked for more than 120 seconds.
 `}, nil
 	})
+
 	got, err := kernel.LogReport{Hours: 6}.Look(t.Context(), m.Env(nil))
 	const at = "2026-11-27T10:00:0"
 	want := []kernel.Complaint{
@@ -44,6 +46,7 @@ func TestKernelLogReport(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
+
 	m.SetProgram("journalctl", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Code: 1, Stderr: "No journal files were found.\n"}, nil
 	})

@@ -25,6 +25,7 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("querying kernel module %s: %w", m.Name, err)
 	}
+
 	why := "this kernel has no module " + m.Name + ", or is not allowed to load it"
 	switch {
 	case state == resource.ModuleLoaded:
@@ -82,6 +83,7 @@ func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.O
 	if previous.State == resource.Present || previous.Note != "" {
 		return nil
 	}
+
 	state, err := env.Kernel.Module(m.Name)
 	if err == nil && state == resource.ModuleLoaded {
 		err = env.Kernel.UnloadModule(ctx, m.Name)

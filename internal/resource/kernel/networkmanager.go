@@ -62,6 +62,7 @@ func (NetworkManagerReloaded) Refire(ctx context.Context, env *resource.Env) err
 	if !s.Runs() {
 		return nil
 	}
+
 	// "nmcli general reload conf" makes the same call, but needs version 1.22.
 	_, err = env.Output(ctx, "busctl", "call", busName, "/org/freedesktop/NetworkManager", busName, "Reload", "u",
 		filesOnly)

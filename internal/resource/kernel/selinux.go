@@ -31,6 +31,7 @@ func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	} else if err != nil {
 		return resource.Observed{}, err
 	}
+
 	running, err := files.ReadText(env, selinuxEnforce)
 	if err != nil {
 		return resource.Observed{}, err
@@ -39,6 +40,7 @@ func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"running": "permissive"}}
 	if strings.TrimSpace(running.Text) == "1" {
 		o.Values["running"] = "enforcing"
@@ -91,6 +93,7 @@ func setSELinux(ctx context.Context, env *resource.Env, o resource.Observed, run
 	if err != nil {
 		return err
 	}
+
 	if _, with, ok := cutSELinuxMode(f.Text); ok && boot != "" {
 		if err := f.Write(env, with(boot)); err != nil {
 			return err

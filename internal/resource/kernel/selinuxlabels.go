@@ -32,6 +32,7 @@ func (s SELinuxLabels) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for line := range strings.Lines(out) {
 		// Would relabel PATH from LABEL to LABEL

@@ -20,6 +20,7 @@ func TestSELinuxLabels(t *testing.T) {
 		return resource.Output{Stdout: "/data not reset as customized by admin to " + old + "\n" +
 			"Would relabel /bin/kubelet from " + old + " to " + defined + "\n"}, nil
 	})
+
 	env := m.Env(nil)
 	labels := kernel.SELinuxLabels{Paths: []string{"/data", "/bin/kubelet"}}
 	o, err := labels.Observe(t.Context(), env)
@@ -28,6 +29,7 @@ func TestSELinuxLabels(t *testing.T) {
 		changes[0].New != defined {
 		t.Errorf("got %+v, %v", changes, err)
 	}
+
 	// Observe must not write, and Apply must not descend into volumes.
 	want := []string{"-n -v -i /data /bin/kubelet", "-i /data /bin/kubelet"}
 	if err := labels.Apply(t.Context(), env, o); err != nil || !slices.Equal(commands, want) {

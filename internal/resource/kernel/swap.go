@@ -47,6 +47,7 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("listing swap areas: %w", err)
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if env.Kernel.Shared() {
 		if len(areas) > 0 {
@@ -56,14 +57,17 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 		}
 		return o, nil
 	}
+
 	for _, a := range areas {
 		o.Values[swapArea+a.Path] = strconv.FormatUint(a.Size, 10)
 		o.Values[swapPrio+a.Path] = strconv.Itoa(a.Priority)
 	}
+
 	names, err := swapUnits(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	for _, name := range names {
 		u, err := env.Systemd.Unit(ctx, name)
 		if err != nil {
@@ -102,6 +106,7 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	if err != nil {
 		return err
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if unit, ok := strings.CutPrefix(key, swapUnit); ok {
 			if err := stopAndMask(ctx, env, unit); err != nil {
@@ -109,10 +114,12 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 			}
 		}
 	}
+
 	areas, err := env.Kernel.Swaps()
 	if err != nil {
 		return fmt.Errorf("listing swap areas: %w", err)
 	}
+
 	for _, a := range areas {
 		env.ReportProgress("turning off swap on " + a.Path)
 		if err := env.Kernel.SwapOff(a.Path); err != nil {
@@ -131,6 +138,7 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 	if err != nil || !u.MayStart() {
 		return err
 	}
+
 	masked := env.Systemd.Mask(ctx, unit)
 	if masked == nil {
 		return nil
@@ -139,6 +147,7 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 	if err := env.Systemd.Disable(ctx, unit); err != nil {
 		return errors.Join(masked, err)
 	}
+
 	u, err = env.Systemd.Unit(ctx, unit)
 	if err != nil || !u.MayStart() {
 		return err
@@ -160,10 +169,12 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 			return err
 		}
 	}
+
 	areas, err := env.Kernel.Swaps()
 	if err != nil {
 		return fmt.Errorf("listing swap areas: %w", err)
 	}
+
 	for _, a := range observedAreas(previous) {
 		if slices.ContainsFunc(areas, func(on resource.SwapArea) bool { return on.Path == a.Path }) {
 			continue
@@ -198,6 +209,7 @@ func restoreUnit(ctx context.Context, env *resource.Env, unit, active, file stri
 	if err != nil {
 		return err
 	}
+
 	if u.Masked() && file != "masked" {
 		if err := env.Systemd.Unmask(ctx, unit); err != nil {
 			return err
@@ -209,9 +221,11 @@ func restoreUnit(ctx context.Context, env *resource.Env, unit, active, file stri
 			return err
 		}
 	}
+
 	if u.Load == "not-found" {
 		return nil // the unit returns when its fstab line is restored
 	}
+
 	if file == "enabled" && u.File != "enabled" {
 		if err := env.Systemd.Enable(ctx, unit); err != nil {
 			return err

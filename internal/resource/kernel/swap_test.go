@@ -19,11 +19,13 @@ func TestSwapKeepsItsPriorities(t *testing.T) {
 		{Path: "/zram", Size: 1 << 30, Priority: 100}, {Path: "/b", Size: 1 << 30, Priority: 0},
 		{Path: "/second", Size: 1 << 30, Priority: -2}, {Path: "/first", Size: 1 << 30, Priority: -3},
 	}
+
 	m.SetSwaps(was...)
 	before, err := kernel.Swap{}.Observe(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, kernel.Swap{}, env)
 	if err := (kernel.Swap{}).Undo(t.Context(), env, before); err != nil {
 		t.Fatal(err)

@@ -65,6 +65,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", s.Name, err)
 	}
+
 	values := map[string]string{"value": normalize(value)}
 	o := resource.Observed{State: resource.Present, Values: values}
 	if s.SatisfiedBy(value) {
@@ -74,11 +75,13 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	for _, name := range moves {
 		if v, err := env.Kernel.Sysctl(name); err == nil { // the interface may have been removed in the meantime
 			values[sideEffectPrefix+name] = normalize(v)
 		}
 	}
+
 	settable, why := env.Kernel.SysctlSettable(s.Name)
 	if settable && s.Optional != "" {
 		if why, err = unsupported(env, s.ID(), normalize(s.Value)); err != nil {
@@ -112,11 +115,13 @@ func (s Sysctl) sideEffects(env *resource.Env) ([]string, error) {
 	default:
 		return nil, nil
 	}
+
 	dir := "/proc/sys/" + strings.ReplaceAll(strings.TrimSuffix(family, "."), ".", "/")
 	interfaces, err := resource.ListIfExists(env, dir)
 	if err != nil {
 		return nil, fmt.Errorf("listing per-interface kernel parameters: %w", err)
 	}
+
 	for _, i := range interfaces {
 		if i != "all" {
 			names = append(names, family+strings.ReplaceAll(i, ".", "/")+".forwarding")
@@ -170,6 +175,7 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		}
 		err = resource.BlockedError{Reason: "it stays " + normalize(value)}
 	}
+
 	if _, refused := errors.AsType[resource.BlockedError](err); !refused && !isUnsupported(err) {
 		return fmt.Errorf("setting kernel parameter %s to %s: %w", s.Name, s.Value, err)
 	}
@@ -186,6 +192,7 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 	if err := forgetUnsupported(env, s.ID()); err != nil {
 		return err
 	}
+
 	was, ok := previous.Values["value"]
 	if !ok {
 		return nil // the parameter disappears with its module
@@ -197,6 +204,7 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 	if err := restoreSysctl(env, s.Name, was); err != nil {
 		return err
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(previous.Values)) {
 		if name, ok := strings.CutPrefix(key, sideEffectPrefix); ok {
 			if err := restoreSysctl(env, name, previous.Values[key]); err != nil {

@@ -23,11 +23,13 @@ func TestSysctlOfAModuleThatIsPlanned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if d := s.Diff(o); o.Blocked != "" || len(d) != 1 || d[0].String() != "value: unset → 1" {
 		t.Errorf("observed %+v, diff %v", o, d)
 	}
 	resourcetest.Settled(t, kernel.Module{Name: "br_netfilter"}, env)
 	resourcetest.Settled(t, s, env)
+
 	// The parameter disappears with its module, so Undo has no value to restore.
 	if err := s.Undo(t.Context(), env, o); err != nil {
 		t.Error(err)
@@ -47,6 +49,7 @@ func TestSysctlThatRefuses(t *testing.T) {
 		if !strings.Contains(o.Note, "cannot be set to 1") || !strings.Contains(o.Note, "it is only faster") {
 			t.Errorf("%v: got note %q", refusal, o.Note)
 		}
+
 		// A different value is tried again.
 		other := kernel.Sysctl{Name: "a.b", Value: "2", Optional: "it is only faster"}
 		if o, err := other.Observe(t.Context(), env); err != nil || len(other.Diff(o)) == 0 {
@@ -75,6 +78,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 		file.Parameters = append(file.Parameters, kernel.SysctlLine{Name: s.Name, Value: s.Value, AtLeast: s.AtLeast,
 			Optional: s.Name == "a.switch", Why: "W."})
 	}
+
 	for _, c := range []struct{ when, value, want, line string }{
 		{"the host has more", "100", "100", "# The host has more than a.b = 10 by itself."},
 		{"a reboot lowers it", "5", "10", "a.b = 10"},
@@ -86,6 +90,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 		for _, s := range now {
 			resourcetest.Settled(t, s, env)
 		}
+
 		if o := resourcetest.Settled(t, file, env); o.State != resource.Present {
 			t.Errorf("%s, the file is %s", c.when, o.State)
 		}
@@ -93,6 +98,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		b, err := io.ReadAll(r)
 		if want := "# H\n\n# W.\n" + c.line + "\n\n# W.\n-a.switch = 1\n\n# W.\na.three = 1 2 3\n"; err != nil ||
 			string(b) != want {
@@ -115,6 +121,7 @@ func TestSysctlThatWasRaisedFurther(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resourcetest.Settled(t, s, env)
 		m.SetSysctl("a.b", after)
 		if err := s.Undo(t.Context(), env, before); err != nil {
@@ -138,20 +145,24 @@ func TestSysctlThatMovesOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	before := map[string]string{"net.ipv4.ip_forward": "0", redirects: "0", one: "1", other: "0"}
 	for name, value := range before {
 		m.DeclareSysctl(name, value, "")
 	}
+
 	s := kernel.Sysctl{Name: "net.ipv4.ip_forward", Value: "1"}
 	found, err := s.Observe(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
 	resourcetest.Settled(t, s, env)
+
 	// Simulate what the kernel does when ip_forward returns to 0.
 	for name, value := range map[string]string{redirects: "1", one: "0", other: "0"} {
 		m.SetSysctl(name, value)
 	}
+
 	for range 2 { // the second time there is nothing to do
 		if err := s.Undo(t.Context(), env, found); err != nil {
 			t.Fatal(err)
@@ -162,6 +173,7 @@ func TestSysctlThatMovesOthers(t *testing.T) {
 			}
 		}
 	}
+
 	found.Values["moved net.ipv4.conf.gone.forwarding"] = "1"
 	if err := s.Undo(t.Context(), env, found); err != nil {
 		t.Errorf("with a removed interface: %v", err)

@@ -72,6 +72,7 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		if !p.AtLeast {
 			continue
 		}
+
 		is, err := env.Kernel.Sysctl(p.Name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -83,6 +84,7 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 			more = append(more, p.Name)
 		}
 	}
+
 	o, err := s.file(more).Observe(ctx, env)
 	if err != nil {
 		return o, err

@@ -81,12 +81,14 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 	if err := r.read(ctx, env, r.AuditLog, add); err != nil {
 		return nil, fmt.Errorf("reading the audit log %s: %w", r.AuditLog, err)
 	}
+
 	dir := path.Dir(r.AuditLog)
 	base := path.Base(r.AuditLog)
 	names, err := env.Files.List(dir)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, name := range names {
 		// The name of a rotated file contains the rotation time in UTC: audit-2026-01-02T15-04-05.000.log.
 		stamp, ours := strings.CutPrefix(name, strings.TrimSuffix(base, path.Ext(base))+"-")
@@ -98,6 +100,7 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 			return nil, fmt.Errorf("reading the audit log %s: %w", path.Join(dir, name), err)
 		}
 	}
+
 	slices.SortFunc(uses, func(a, b CredentialUse) int {
 		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Program, b.Program),
 			cmp.Compare(a.Credential, b.Credential))
@@ -111,16 +114,19 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	from := resource.Interruptible(ctx, f)
 	if path.Ext(file) == ".gz" {
 		if from, err = gzip.NewReader(from); err != nil {
 			return err
 		}
 	}
+
 	kind := "X509SHA256="
 	if r.Tokens {
 		kind = "JTI="
 	}
+
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 1<<20), maxAuditLine)
 	for lines.Scan() {
@@ -154,11 +160,13 @@ func credentialUseIn(line []byte) CredentialUse {
 	if json.Unmarshal(line, &e) != nil {
 		return CredentialUse{}
 	}
+
 	u := CredentialUse{
 		Credential: cmp.Or(e.User.Extra[credentialIDKey]...), User: e.User.Username, From: cmp.Or(e.SourceIPs...),
 		Program: e.UserAgent[:strings.IndexAny(e.UserAgent+" ", "/ ")],
 		First:   e.RequestReceivedTimestamp, Last: e.RequestReceivedTimestamp,
 	}
+
 	account, ok := strings.CutPrefix(u.User, "system:serviceaccount:")
 	if pod := cmp.Or(e.User.Extra[podNameKey]...); ok && pod != "" {
 		namespace, _, _ := strings.Cut(account, ":")

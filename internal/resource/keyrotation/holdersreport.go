@@ -53,6 +53,7 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if err != nil {
 		return nil, err
 	}
+
 	var h Holders
 	err = c.EachNode(ctx, "", func(n *corev1.Node) { h.Nodes = append(h.Nodes, n.Name) })
 	if err == nil && !r.Before.IsZero() {
@@ -74,6 +75,7 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, error) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
+
 	var pods []string
 	err := c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
 		_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
@@ -113,6 +115,7 @@ func (r HoldersReport) bundles(ctx context.Context, c *kube.Client) ([]string, e
 		bundle, _ := base64.StdEncoding.DecodeString(text) // the API accepts only valid base64
 		return bundleHasAny(string(bundle), r.OldCAs...) && !bundleHasAny(string(bundle), r.NewCA)
 	}
+
 	oldWebhook := func(webhook map[string]any) bool { return old(webhook, "clientConfig") }
 	var found []string
 	for _, kind := range []kube.Ref{

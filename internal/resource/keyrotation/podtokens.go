@@ -58,6 +58,7 @@ func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	if err := podTokensRecord().Write(env, p.KeyID); err != nil {
 		return err
 	}
+
 	_, err := resource.Poll(ctx, env, time.Second, podTokensTime, func(ctx context.Context) (string, error) {
 		old, err := podsWithOldTokens(ctx, env, p.KeyID)
 		if len(old) == 0 {

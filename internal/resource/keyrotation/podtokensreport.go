@@ -41,11 +41,13 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	pods := []string{}
 	for _, uid := range uids {
 		if info, err := env.Files.Stat(path.Join(kubeletPods, uid)); err == nil && info.Type.IsRegular() {
 			continue
 		}
+
 		err := eachSmallFile(env, path.Join(kubeletPods, uid, "volumes/kubernetes.io~projected"), func(token string) {
 			var claims struct {
 				Of struct {

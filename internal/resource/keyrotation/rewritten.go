@@ -79,6 +79,7 @@ func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	if err != nil {
 		return err
 	}
+
 	failed, err := rewriteAll(ctx, env, s.api, stale)
 	if err != nil {
 		return err
@@ -96,6 +97,7 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 	versions := map[schema.GroupVersionResource]string{}
 	pace := time.NewTicker(rewritePause)
 	defer pace.Stop()
+
 	for i, o := range all {
 		if i%500 == 0 {
 			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
@@ -103,10 +105,12 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if o.internal || refusals[o.of] >= maxRefusals {
 			continue
 		}
+
 		<-pace.C
 		if err := interruption(ctx, env); err != nil {
 			return nil, err
 		}
+
 		version, known := versions[o.of]
 		if !known {
 			var err error
@@ -115,12 +119,14 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 			}
 			versions[o.of] = version
 		}
+
 		if version == "" {
 			refusals[o.of]++
 			failed[o.key] = fmt.Errorf("the API serves no version of this resource; enable one (in its "+
 				"CustomResourceDefinition or with --runtime-config), or delete the key %s from etcd", o.key)
 			continue
 		}
+
 		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
 		if _, lost := errors.AsType[*kube.UnreachableError](err); lost {
 			return nil, kubeapi.MarkTransient(fmt.Errorf("rewriting %s: %w", o, err))
@@ -152,6 +158,7 @@ func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionRe
 	if of.Version != "" || of.Group == unknownGroup {
 		return of.Version, nil
 	}
+
 	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
 		Name: of.GroupResource().String()})
 	if kube.IsNotFound(err) {
@@ -160,6 +167,7 @@ func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionRe
 	if err != nil {
 		return "", err
 	}
+
 	version := ""
 	for _, v := range mapsAt(crd.Object, "spec", "versions") {
 		if v["served"] == true && (version == "" || v["storage"] == true) {
@@ -175,6 +183,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 	if len(stale) == 0 {
 		return nil
 	}
+
 	var names, reasons []string
 	explained := map[schema.GroupVersionResource]bool{}
 	mayPass := true
@@ -188,12 +197,14 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 			}
 		}
 	}
+
 	if len(names) == 0 {
 		names = words.Strings(stale)
 		reasons = []string{"The API server accepted all updates, but etcd does not store these objects with the " +
 			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
 			"left in an etcd that no longer serves them expire by themselves"}
 	}
+
 	err := fmt.Errorf("not rewritten: %s. %s", words.Join(names, kubeapi.MaxNames), strings.Join(reasons, ". "))
 	if mayPass {
 		return resource.TransientError{Err: err}

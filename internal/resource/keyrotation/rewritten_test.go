@@ -66,6 +66,7 @@ func TestRewritten(t *testing.T) {
 				text += "  - " + provider + "\n"
 			}
 		}
+
 		server.WriteFile(t, "encryption", text)
 		stop = server.StartAPIServer(t, fmt.Sprintf(`--etcd-servers=%s --etcd-servers-overrides=/events#%s
 			--encryption-provider-config=encryption --audit-log-path=audit.log --audit-policy-file=policy`,

@@ -40,6 +40,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
+
 	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
 	var lacking []string
 	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
@@ -49,6 +50,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
+
 	published := map[string]bool{}
 	named := kube.Query{Fields: "metadata.name=" + rootCAName}
 	if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, named, func(m *corev1.ConfigMap) {
@@ -56,6 +58,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
+
 	lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] })
 	if len(lacking) == 0 {
 		return condition.Condition{}, nil

@@ -68,12 +68,14 @@ func TestAggregationCAs(t *testing.T) {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: %s}, "+
 			"data: {client-ca-file: %q, other: %q}}", ref.Name, bundle, old))
 	}
+
 	put(old)
 	env.Progress = func(why string) {
 		if strings.Contains(why, "is missing") {
 			put(old + foreign + current)
 		}
 	}
+
 	converges(t, env, keyrotation.AggregationCAs{API: api, Key: "client-ca-file", Certificates: current,
 		Retired: []string{retired}})
 	want := map[string]any{"client-ca-file": foreign + current, "other": old}
@@ -106,17 +108,20 @@ func TestTokenSecrets(t *testing.T) {
 		a.Put(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: %s}, type: %s, "+
 			"data: {token: %s}}", s[0], s[1], inBase64(aJWT(s[0], ""))))
 	}
+
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if strings.HasSuffix(r.URL.Path, "/fixed") {
 			return &kubetest.Failure{Code: 422, Message: "its content"}
 		}
 		return nil
 	})
+
 	r := keyrotation.TokenSecrets{API: api, KeyID: "new"}
 	if err := resource.Ensure(t.Context(), env, r); err == nil || !strings.Contains(err.Error(), "a/fixed") ||
 		strings.Contains(err.Error(), "its content") {
 		t.Error(err)
 	}
+
 	checkReport(t, env, keyrotation.HoldersReport{API: api, KeyID: "new"},
 		keyrotation.Holders{Secrets: []string{"a/fixed"}})
 	a.SetFailure(nil)
@@ -135,6 +140,7 @@ func TestPodTokens(t *testing.T) {
 			"r": aJWT("old", "another"), "s": "no.token.here"} {
 			resourcetest.WriteFile(t, env, "/var/lib/kubelet/pods/"+pod+"/volumes/kubernetes.io~projected/v/..1/t", token)
 		}
+
 		converges(t, env, keyrotation.PodTokens{KeyID: "new"})
 		checkReport(t, env, keyrotation.PodTokensReport{KeyID: "new"}, []string{"a/p"})
 		converges(t, env, keyrotation.PodTokens{KeyID: "next"})
@@ -156,6 +162,7 @@ func TestHoldersReport(t *testing.T) {
 		{"note", "kubernetes.io/config.mirror"}, {"serviceAccountToken", "secret"}} {
 		a.Put(strings.Replace(fmt.Sprintf(pod, i), but[0], but[1], 1))
 	}
+
 	for _, text := range []string{
 		"admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, webhooks: [{}, {clientConfig: %s}]",
 		"apiregistration.k8s.io/v1, kind: APIService, spec: %s",
@@ -165,6 +172,7 @@ func TestHoldersReport(t *testing.T) {
 			a.Put(fmt.Sprintf("{metadata: {name: %s}, apiVersion: "+text+"}", name, "{caBundle: "+inBase64(bundle)+"}"))
 		}
 	}
+
 	checkReport(t, env, keyrotation.HoldersReport{API: api}, keyrotation.Holders{Nodes: []string{"m1"}})
 	r := keyrotation.HoldersReport{API: api, OldCAs: []string{oldDigest}, NewCA: digest,
 		Before: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -173,6 +181,7 @@ func TestHoldersReport(t *testing.T) {
 	for i := range 1001 {
 		a.Put(fmt.Sprintf(pod, i))
 	}
+
 	if h, err := r.Look(t.Context(), env); err != nil || len(h.(keyrotation.Holders).Pods) != 1000 {
 		t.Errorf("not 1,000 Pods: %v", err)
 	}
@@ -186,10 +195,12 @@ func TestCredentialsReport(t *testing.T) {
 			`"authentication.kubernetes.io/pod-name":[%q]}},"sourceIPs":["10.0.0.%d"],"userAgent":%q,`+
 			`"requestReceivedTimestamp":%q}`+"\n", user, id, pod, n, agent, day(n).Format(time.RFC3339))
 	}
+
 	r := keyrotation.CredentialsReport{AuditLog: "/log/audit.log", Since: day(3)}
 	if _, err := r.Look(t.Context(), env); err == nil {
 		t.Error("a missing log did not cause an error")
 	}
+
 	const id, account = "X509SHA256=1", "system:serviceaccount:kube-system:x"
 	resourcetest.WriteFile(t, env, "/log/audit-2026-01-01T00-00-00.000.log.gz", "too old to be read")
 	resourcetest.WriteFile(t, env, "/log/audit-2026-01-05T00-00-00.000.log",

@@ -34,6 +34,7 @@ func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, e
 		strings.Count(r.Marker, ":") < 5) {
 		return s, fmt.Errorf("the marker %q does not name a key; expected \"k8s:enc:PROVIDER:VERSION:KEY:\"", r.Marker)
 	}
+
 	s = storage{want: r, env: env, prefix: strings.TrimSuffix(path.Join("/", r.Prefix), "/") + "/"}
 	if s.api, err = r.Open(ctx, env); err != nil {
 		return s, err
@@ -55,6 +56,7 @@ func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
 		return nil, fmt.Errorf("etcd at %s has no key %s; check --etcd-servers and --etcd-prefix of the API servers",
 			words.Join(s.want.Etcd, kubeapi.MaxNames), landmark)
 	}
+
 	found, _, err := s.scan(ctx, s.want.Etcd, s.prefix, most)
 	if err != nil || len(found) == most || len(s.want.EventsEtcd) == 0 {
 		return found, err
@@ -82,12 +84,14 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 			}
 			return len(stale) < most && stopped == nil
 		})
+
 		stopped = cmp.Or(stopped, ctx.Err())
 		if err == nil || stopped != nil {
 			return stale, read, stopped
 		}
 		reasons = append(reasons, member+": "+err.Error())
 	}
+
 	return nil, 0, resource.TransientError{
 		Err: fmt.Errorf("cannot read from any etcd member: %s",
 			cmp.Or(strings.Join(reasons, "; "), "no member is known"))}

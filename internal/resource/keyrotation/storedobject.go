@@ -60,6 +60,7 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 		first = second
 		rest = afterSecond
 	}
+
 	o.of = schema.GroupVersionResource{Group: group, Resource: first}
 	if served, ok := builtIn[first]; ok && (group == unknownGroup || group == served.Group) {
 		o.of = served

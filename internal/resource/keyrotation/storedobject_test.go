@@ -14,6 +14,7 @@ func TestStoredObjects(t *testing.T) {
 		r := schema.ParseGroupResource(name)
 		builtIn[r.Resource] = r.WithVersion("v1")
 	}
+
 	const marker = "k8s:enc:secretbox:v1:key-1:"
 	for _, key := range []string{"masterleases/10.0.0.1", "peerserverleases/a", "ranges/servicenodeports"} {
 		for value, want := range map[string]bool{"plain": false, marker: false, "k8s:enc:aescbc:v1:old:": true} {
@@ -22,6 +23,7 @@ func TestStoredObjects(t *testing.T) {
 			}
 		}
 	}
+
 	for _, c := range []struct{ key, name, in, notIn string }{
 		{"secrets/a/b", "secrets a/b", "secrets", "secrets.example.com"},
 		{"minions/n", "nodes n", "*.", "*.apps"},
@@ -37,6 +39,7 @@ func TestStoredObjects(t *testing.T) {
 		if o.String() != c.name {
 			t.Errorf("%s is %s", c.key, o)
 		}
+
 		// The values are whether the object is stale if its resource is encrypted, if another resource is, and if
 		// encryption is off.
 		for value, want := range map[string][3]bool{

@@ -35,6 +35,7 @@ func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	old, err := oldTokenSecrets(ctx, c, s.KeyID)
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(err)
@@ -60,6 +61,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return kubeapi.MarkTransient(err)
 	}
+
 	var refused []string
 	var first error
 	for i, secret := range old {
@@ -69,6 +71,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		if i%100 == 0 {
 			env.ReportProgress(fmt.Sprintf("replacing tokens: %d of %d", i, len(old)))
 		}
+
 		ref := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
 		switch err := setData(ctx, c, ref, secret.ResourceVersion, "token", nil); {
 		case err == nil || kube.IsNotFound(err):
@@ -79,6 +82,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 			first = cmp.Or(first, err)
 		}
 	}
+
 	if first != nil {
 		return fmt.Errorf("replacing the token of %s: %w; if a Secret is immutable or must not be updated, delete it "+
 			"and create it again without a token", words.Join(refused, kubeapi.MaxNames), secretRefusal{first})

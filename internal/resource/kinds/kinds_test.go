@@ -44,6 +44,7 @@ func TestKindsOfTheFirstRelease(t *testing.T) {
 			t.Errorf("%s: %v, %v", kind, r, err)
 		}
 	}
+
 	for _, kind := range []string{
 		"unit-active", "answers", "runtime-answers", "node-ready", "rollout", "http-answers", "static-pod",
 		"external-etcd-answers",
@@ -53,6 +54,7 @@ func TestKindsOfTheFirstRelease(t *testing.T) {
 			t.Errorf("%s: %v, %v", kind, p, err)
 		}
 	}
+
 	if r, err := kinds.Decode(resource.Encoded{Kind: "none", Spec: []byte("{}")}); err == nil {
 		t.Errorf("none: %v", r)
 	}
@@ -84,6 +86,7 @@ func TestReportsTravel(t *testing.T) {
 			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
 	}
+
 	if _, err := kinds.DecodeReport(resource.Encoded{Kind: "file"}); err == nil {
 		t.Error("a file resource was decoded as a report")
 	}
@@ -97,6 +100,7 @@ func TestAPITravels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range []resource.Resource{
 		configMap, kubeapi.BootstrapToken{API: api},
 		objectset.Pruned{Pruner: objectset.Pruner{API: api, Planned: map[string]bool{}}},
@@ -114,6 +118,7 @@ func TestAPITravels(t *testing.T) {
 			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
 	}
+
 	for _, p := range []resource.Probe{
 		kubenode.Ready{API: api, Name: "m1"}, workload.Rollout{API: api, Kind: "Deployment", Namespace: "a",
 			Name: "b"},

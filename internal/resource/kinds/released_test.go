@@ -23,6 +23,7 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var entries []struct {
 		ID       resource.ID
 		Resource resource.Encoded
@@ -31,6 +32,7 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 	if err := json.Unmarshal(text, &entries); err != nil || len(entries) == 0 {
 		t.Fatalf("%d entries, %v", len(entries), err)
 	}
+
 	for _, e := range entries {
 		t.Run(e.ID.String(), func(t *testing.T) {
 			r, err := kinds.Decode(e.Resource)
@@ -40,6 +42,7 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 			if r.ID() != e.ID {
 				t.Errorf("its ID is now %s", r.ID())
 			}
+
 			u, ok := r.(resource.Undoer)
 			if !ok {
 				t.Fatal("the resource does not implement Undoer")
@@ -62,9 +65,11 @@ func checkUndo(t *testing.T, u resource.Undoer, paths []string, previous resourc
 			t.Fatal(err)
 		}
 	}
+
 	if err := u.Undo(t.Context(), env, previous); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, p := range paths {
 		content, err := resource.ReadFile(env, p)
 		switch path.Base(p) {

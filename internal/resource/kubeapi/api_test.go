@@ -45,17 +45,20 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			drain.NodeAbsent{API: api, Name: "m1"},
 		}
 	}
+
 	t.Run("no credentials", func(t *testing.T) {
 		_, env, api := kubeapitest.Start(t)
 		if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, r := range resources(api) {
 			if o, err := r.Observe(t.Context(), env); err == nil ||
 				!strings.Contains(err.Error(), "/etc/kubernetes/admin.conf") {
 				t.Errorf("%s: %v, %v", r.ID(), o, err)
 			}
 		}
+
 		api.New = true
 		for _, r := range resources(api) {
 			if o, err := r.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
@@ -63,6 +66,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("unreachable", func(t *testing.T) {
 		a, env, api := kubeapitest.Start(t)
 		a.Close()
@@ -73,6 +77,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 				t.Errorf("%s: %v, %v", r.ID(), o, err)
 			}
 		}
+
 		api.New = true
 		for _, r := range resources(api) {
 			if o, err := r.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
@@ -86,6 +91,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("unreachable after being ready", func(t *testing.T) {
 		a, env, api := kubeapitest.Start(t)
 		api.New = true
@@ -94,6 +100,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 				t.Errorf("%s: %v", r.ID(), err)
 			}
 		}
+
 		a.Close()
 		for _, r := range resources(api) {
 			o, err := r.Observe(t.Context(), env)
@@ -122,6 +129,7 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 			}
 			return &kubetest.Failure{Code: code, Reason: f.reason, Message: "quoted"}
 		})
+
 		err := object(t, api, aConfigMap).Apply(t.Context(), env, resource.Observed{})
 		if _, transient := errors.AsType[resource.TransientError](err); transient != f.transient ||
 			!strings.Contains(err.Error(), "ConfigMap a/b: quoted") {
@@ -130,6 +138,7 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 		if code != 422 && code != 500 {
 			continue
 		}
+
 		if err := object(t, api, strings.Replace(aConfigMap, "ConfigMap", "Secret", 1)).Apply(t.Context(), env,
 			resource.Observed{}); err == nil || strings.Contains(err.Error(), "quoted") {
 			t.Errorf("%d, for a Secret: %v", code, err)

@@ -88,6 +88,7 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	id, secret, err := b.token(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -99,6 +100,7 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 	if err != nil {
 		return resource.Observed{}, MarkTransient(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
 	}
+
 	until, err := time.Parse(time.RFC3339, string(live.Data["expiration"]))
 	if err != nil || string(live.Data["token-secret"]) != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
 		return resource.Observed{State: resource.Absent}, nil
@@ -120,6 +122,7 @@ func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource
 	if err != nil {
 		return err
 	}
+
 	id, secret, err := b.token(ctx, env)
 	if err != nil {
 		return err
@@ -148,6 +151,7 @@ func tokenObject(id, secret, description string, until time.Time) *unstructured.
 	} {
 		data[key] = base64.StdEncoding.EncodeToString([]byte(value))
 	}
+
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": r.APIVersion, "kind": r.Kind, "metadata": map[string]any{"namespace": r.Namespace,
 			"name": r.Name},

@@ -23,12 +23,14 @@ func TestBootstrapToken(t *testing.T) {
 	if o, err := b.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
 		t.Fatalf("without a client that provides the token: %v, %v", o, err)
 	}
+
 	env.Secret = func(_ context.Context, of resource.ID, name string) ([]byte, error) {
 		if of != b.ID() || name != credential.BootstrapTokenSecret {
 			t.Errorf("%s requested the secret %s", of, name)
 		}
 		return []byte("abcdef.0123456789abcdef"), nil
 	}
+
 	o, err := b.Observe(t.Context(), env)
 	if err != nil || resourcetest.FormatChanges(b.Diff(o)) != "present: absent → present (valid for one hour)" {
 		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(b.Diff(o)))
@@ -36,6 +38,7 @@ func TestBootstrapToken(t *testing.T) {
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, b, env)
 	ref := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "bootstrap-token-abcdef"}
 	s := a.Object(ref)
@@ -49,6 +52,7 @@ func TestBootstrapToken(t *testing.T) {
 			t.Errorf("%s is %q, %v", key, got, err)
 		}
 	}
+
 	if s.Object["type"] != "bootstrap.kubernetes.io/token" {
 		t.Errorf("type = %v", s.Object["type"])
 	}
@@ -57,6 +61,7 @@ func TestBootstrapToken(t *testing.T) {
 	if left := time.Until(until); err != nil || left < 59*time.Minute || left > time.Hour {
 		t.Errorf("the token is valid for %v, %v", left, err)
 	}
+
 	// A token that is about to expire counts as absent.
 	for _, left := range []time.Duration{9 * time.Minute, 11 * time.Minute} {
 		data["expiration"] = base64.StdEncoding.EncodeToString([]byte(time.Now().Add(left).UTC().Format(time.RFC3339)))
@@ -70,6 +75,7 @@ func TestBootstrapToken(t *testing.T) {
 			t.Errorf("with %v left: got %v, %v", left, o, err)
 		}
 	}
+
 	env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte("tiger"), nil }
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err == nil || strings.Contains(err.Error(), "tiger") {
 		t.Errorf("malformed token: %v", err)

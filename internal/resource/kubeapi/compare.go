@@ -28,6 +28,7 @@ func UserObject(text []byte) (*unstructured.Unstructured, error) {
 	for _, name := range serverMetadata {
 		unstructured.RemoveNestedField(u.Object, "metadata", name)
 	}
+
 	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", lastApplied)
 	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", "deployment.kubernetes.io/revision")
 	unstructured.RemoveNestedField(u.Object, "spec", "template", "metadata", "creationTimestamp")
@@ -48,6 +49,7 @@ func mergeStringData(secret map[string]any) error {
 		if !isMap && secret[field] != nil {
 			return fmt.Errorf("%s must be a map", field)
 		}
+
 		for _, key := range keysOfBoth(values, nil) {
 			value, isString := values[key].(string)
 			if !isString && values[key] != nil {
@@ -62,8 +64,10 @@ func mergeStringData(secret map[string]any) error {
 			}
 			merged[key] = base64.StdEncoding.EncodeToString(content)
 		}
+
 		delete(secret, field)
 	}
+
 	if len(merged) > 0 {
 		secret["data"] = merged
 	}
@@ -112,6 +116,7 @@ func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructur
 		if AppliedBy(manager, live, want) {
 			return live, live, nil
 		}
+
 		// A dry run returns the resource version that it started from.
 		trial, err = dryRun()
 		if err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {

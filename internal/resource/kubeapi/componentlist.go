@@ -49,6 +49,7 @@ func (a API) findListed(ctx context.Context, memo *resource.Memo, c *kube.Client
 	if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
 		return nil, err
 	}
+
 	for _, live := range all {
 		if kube.RefOf(&live) == r {
 			return &live, nil

@@ -28,6 +28,7 @@ func TestObjectsInTheSharedList(t *testing.T) {
 			return err
 		}
 	}
+
 	for _, c := range []struct {
 		name          string
 		change        change
@@ -58,11 +59,13 @@ func TestObjectsInTheSharedList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, o := range objects {
 				if err := resource.Ensure(t.Context(), env, o); err != nil {
 					t.Fatal(err)
 				}
 			}
+
 			client, err := api.Open(t.Context(), env)
 			if err == nil {
 				err = c.change(t.Context(), a, client)
@@ -70,16 +73,19 @@ func TestObjectsInTheSharedList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			k := objects[1]
 			want, err := k.Observe(t.Context(), env)
 			if err != nil || (len(k.Diff(want)) > 0) != c.differs {
 				t.Fatalf("without the list: observed %+v, %v", want, err)
 			}
+
 			a.Requests()
 			env.Memo = &resource.Memo{}
 			if got, err := k.Observe(t.Context(), env); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("observed %+v, %v; want %+v", got, err, want)
 			}
+
 			requests := a.Requests()
 			if slices.ContainsFunc(requests, func(r string) bool {
 				return strings.HasPrefix(r, "GET /api/v1/namespaces/a/configmaps/m")

@@ -37,6 +37,7 @@ func addressConflict(ctx context.Context, c *kube.Client, want *unstructured.Uns
 	if len(wanted) == 0 {
 		return "", nil
 	}
+
 	err = c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Service"}, func(other *unstructured.Unstructured) {
 		for _, address := range clusterIPs(other) {
 			if slices.Contains(wanted, address) && kube.NameOf(other) != kube.NameOf(want) {
@@ -62,6 +63,7 @@ func hostPortConflict(ctx context.Context, c *kube.Client, want *unstructured.Un
 	if err != nil || len(holders) == 0 {
 		return "", err
 	}
+
 	selector, _, _ := unstructured.NestedStringMap(want.Object, "spec", "template", "spec", "nodeSelector")
 	var held []string
 	free := false
@@ -92,6 +94,7 @@ func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured
 	if !valid || len(wanted) == 0 { // the API server reports an invalid object
 		return nil, nil
 	}
+
 	own := labels.SelectorFromSet(d.Spec.Template.Labels)
 	holders := map[string]string{}
 	err := c.EachPod(ctx, "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {

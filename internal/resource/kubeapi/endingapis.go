@@ -50,6 +50,7 @@ func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil || len(found) == 0 || r.AuditLog == "" {
 		return found, err
 	}
+
 	log, err := env.Files.Open(r.AuditLog)
 	if errors.Is(err, fs.ErrNotExist) {
 		return found, nil
@@ -57,6 +58,7 @@ func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil {
 		return nil, err
 	}
+
 	by, err := deprecatedAPIClients(log)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", r.AuditLog, err)
@@ -87,6 +89,7 @@ func endingAPIs(ctx context.Context, c *kube.Client) ([]EndingAPI, error) {
 				Removed: of["removed_release"]})
 		}
 	})
+
 	slices.SortFunc(found, func(a, b EndingAPI) int { return strings.Compare(a.Name, b.Name) })
 	// The metric has one series per subresource, so remove duplicates.
 	return slices.CompactFunc(found, func(a, b EndingAPI) bool { return a.Name == b.Name }), err

@@ -19,6 +19,7 @@ func (k Object) applyKeepingIgnored(ctx context.Context, c *kube.Client, want *u
 	if len(k.Ignored) == 0 {
 		return c.Apply(ctx, want, false)
 	}
+
 	for attempt := 1; ; attempt++ {
 		next := want.DeepCopy()
 		switch live, err := c.Get(ctx, kube.RefOf(want)); {

@@ -28,6 +28,7 @@ func (j JoinToken) Make(ctx context.Context, env *resource.Env) (MadeToken, erro
 	if err != nil {
 		return MadeToken{}, err
 	}
+
 	token, err := NewToken()
 	if err != nil {
 		return MadeToken{}, err

@@ -28,6 +28,7 @@ func TestJoinToken(t *testing.T) {
 	if s == nil || s.Object["type"] != "bootstrap.kubernetes.io/token" {
 		t.Fatalf("the API has %v", s)
 	}
+
 	data, _, _ := unstructured.NestedStringMap(s.Object, "data")
 	for key, want := range map[string]string{
 		"token-id": id, "token-secret": secret, "description": `Asked for by "kubewright join-command"`,
@@ -38,6 +39,7 @@ func TestJoinToken(t *testing.T) {
 			t.Errorf("%s is %q, %v", key, got, err)
 		}
 	}
+
 	if left := time.Until(made.Until); left < 119*time.Minute || left > 2*time.Hour {
 		t.Errorf("the token is valid for %v", left)
 	}
@@ -45,6 +47,7 @@ func TestJoinToken(t *testing.T) {
 		other.Token == made.Token {
 		t.Errorf("second token = %v, %v", other, err)
 	}
+
 	a.SetFailure(func(*http.Request) *kubetest.Failure {
 		return &kubetest.Failure{Code: 422, Reason: metav1.StatusReasonInvalid, Message: "quoted"}
 	})

@@ -32,6 +32,7 @@ func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Ob
 	if err != nil {
 		return nil, fmt.Errorf("filling in the manifest of %s: %w", component, err)
 	}
+
 	var objects []Object
 	for document := range strings.SplitSeq(text, "\n---\n") {
 		var object map[string]any

@@ -30,6 +30,7 @@ func TestObjectsOf(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{
 		`{"apiVersion":"v1","kind":"ServiceAccount","metadata":{"labels":{"app.kubernetes.io/managed-by":"kubewright","kubewright.dev/component":"part"},"name":"a","namespace":"b"}}`,
 		`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"labels":{"app":"x","app.kubernetes.io/managed-by":"kubewright","kubewright.dev/component":"part"},"name":"a"},` +
@@ -38,6 +39,7 @@ func TestObjectsOf(t *testing.T) {
 	if len(objects) != len(want) {
 		t.Fatalf("there are %d objects; want %d", len(objects), len(want))
 	}
+
 	for i, o := range objects {
 		if string(o.Object) != want[i] {
 			t.Errorf("got\n%s\nwant\n%s", o.Object, want[i])

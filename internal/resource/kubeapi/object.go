@@ -99,6 +99,7 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	c, err := k.API.Open(ctx, env)
 	if k.API.NotCreatedYet(err) {
 		return resource.Observed{State: resource.Absent}, nil
@@ -106,6 +107,7 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	switch live, err := k.findListed(ctx, env.Memo, c, kube.RefOf(want)); {
 	case err != nil:
 		return resource.Observed{}, k.failed("reading", err)
@@ -142,6 +144,7 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 	case trial == live:
 		return k.guardPods(ctx, c, o, live, live)
 	}
+
 	changes := objectChanges(live, trial)
 	o = o.WithDetails(changes)
 	if len(changes) > 0 {
@@ -177,6 +180,7 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err != nil {
 		return err
 	}
+
 	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return err
@@ -184,10 +188,12 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err := AwaitKind(ctx, env, c, kube.RefOf(want), establishTime); err != nil {
 		return k.failed("applying", err)
 	}
+
 	now, err := k.applyKeepingIgnored(ctx, c, want)
 	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
 		return resource.TransientError{Err: k.failed("applying", err)}
 	}
+
 	deleted := kube.RefOf(want)
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):

@@ -31,6 +31,7 @@ func TestKubeObject(t *testing.T) {
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, k, env)
 	if a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "b"}) == nil {
 		t.Error("the ConfigMap was not created")
@@ -110,6 +111,7 @@ func TestObjectChanges(t *testing.T) {
 			if got := resourcetest.FormatChanges(k.Diff(o)); got != c.words {
 				t.Errorf("got\n%s\nwant\n%s", got, c.words)
 			}
+
 			if v := fmt.Sprint(o.Values) + string(o.Details); strings.Contains(v, "tiger") ||
 				strings.Contains(v, "dGlnZXI=") {
 				t.Errorf("the observation reveals a secret: %s", v)
@@ -130,6 +132,7 @@ func TestManyFieldsChange(t *testing.T) {
 		live.WriteString(string(letter) + ": one, ")
 		want.WriteString(string(letter) + ": two, ")
 	}
+
 	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {" + live.String() +
 		"token: tiger}}")
 	k := object(t, api, "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {"+want.String()+
@@ -138,6 +141,7 @@ func TestManyFieldsChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	words := resourcetest.FormatChanges(k.Diff(o))
 	for _, part := range []string{"content\n", "  -  a: one\n", "  +  z: two\n",
 		"data.token: (not shown) → (changed, not shown)"} {
@@ -145,6 +149,7 @@ func TestManyFieldsChange(t *testing.T) {
 			t.Errorf("the diff lacks %q:\n%s", part, words)
 		}
 	}
+
 	if strings.Contains(words, "tiger") || strings.Contains(words, "lion") {
 		t.Errorf("the diff reveals a secret:\n%s", words)
 	}
@@ -156,11 +161,13 @@ func TestPodsAreReplaced(t *testing.T) {
 		return "{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b, labels: {" + labels +
 			"}}, spec: {" + spec + "template: {spec: {containers: [{name: x, image: " + image + "}]}}}}"
 	}
+
 	var one, two strings.Builder
 	for i := range 30 {
 		fmt.Fprintf(&one, "l%d: one, ", i)
 		fmt.Fprintf(&two, "l%d: two, ", i)
 	}
+
 	for _, c := range []struct {
 		name, live, want string
 		disrupts         bool
@@ -180,6 +187,7 @@ func TestPodsAreReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		changes := k.Diff(o)
 		if got := slices.ContainsFunc(changes, func(c resource.Change) bool { return c.Disturbs }); len(changes) == 0 ||
 			got != c.disrupts {
@@ -198,6 +206,7 @@ func TestWhatCannotBeChanged(t *testing.T) {
 		return &kubetest.Failure{Code: 422, Reason: metav1.StatusReasonInvalid,
 			Message: "spec.selector: field is immutable"}
 	})
+
 	o, err := object(t, api, aConfigMap).Observe(t.Context(), env)
 	if err != nil || !strings.Contains(o.Blocked, "field is immutable") ||
 		!strings.Contains(o.Blocked, "delete the object with kubectl first") {

@@ -33,11 +33,13 @@ func (k Object) observeAbsent(ctx context.Context, c *kube.Client, want *unstruc
 	if k.API.New {
 		return o, nil
 	}
+
 	// Other errors are expected: the object's namespace or kind may be created earlier in the same run.
 	_, rejection := c.Apply(ctx, want, true)
 	if r := kube.RefusalOf(rejection); r != nil {
 		return k.refused(ctx, c, o, r), nil
 	}
+
 	o.Blocked, err = conflict(ctx, c, want)
 	if err == nil && o.Blocked == "" && k.hasInvalidPatch(rejection) {
 		o.Blocked = k.patchRejection(rejection, want)
@@ -75,6 +77,7 @@ func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Uns
 	if status, _, _ := conditionOf(live, "NamespaceDeletionDiscoveryFailure"); status != "True" {
 		return o
 	}
+
 	// The condition outlasts its cause by up to a minute. If the list fails, apply waits and quotes the condition.
 	services, _ := c.List(ctx, kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}, "")
 	var names []string
@@ -83,6 +86,7 @@ func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Uns
 			names = append(names, s.GetName())
 		}
 	}
+
 	if len(names) > 0 {
 		o.Temporary = true
 		o.Blocked = fmt.Sprintf("it is stuck in Terminating: %s. Repair the unavailable %s, or run: kubectl delete "+
@@ -101,11 +105,13 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 	if kind := live.GetKind(); (kind != "DaemonSet" && kind != "Deployment") || (k.API.New && !removes) {
 		return o, nil
 	}
+
 	if !removes {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, warningTime)
 		defer cancel()
 	}
+
 	r, err := c.ReplacementRefusal(ctx, trial)
 	switch {
 	case err != nil && removes:
@@ -113,6 +119,7 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 	case r == nil:
 		return o, nil
 	}
+
 	remedy := c.Remedy(ctx, r, live.GetNamespace())
 	why := "the change would remove Pods, and their replacements would be rejected by " + r.String() + ". " + remedy
 	if removes && ready > 0 {
@@ -120,6 +127,7 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 		o.Temporary = r.Unreachable
 		return o, nil
 	}
+
 	if removes {
 		// The webhook may be down because these Pods are. The step's other objects, such as a corrected ConfigMap, can
 		// still repair the Pods that exist, so only this change waits.

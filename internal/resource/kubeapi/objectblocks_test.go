@@ -17,6 +17,7 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 			"status: {currentNumberScheduled: %d, numberReady: %d}}",
 			image, existing, ready)
 	}
+
 	for _, c := range []struct {
 		name, live             string
 		blocks, warns, applies bool
@@ -36,6 +37,7 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 			strings.Contains(o.Warning, "rejected by webhook dead.example.com") != c.warns {
 			t.Errorf("%s: %+v, %v", c.name, o, err)
 		}
+
 		err = resource.Ensure(t.Context(), env, k)
 		_, retried := errors.AsType[resource.TransientError](err)
 		if (c.applies && err != nil) || (!c.applies && !retried) {
@@ -53,6 +55,7 @@ func TestBlockedObjects(t *testing.T) {
 		return "{apiVersion: v1, kind: Service, metadata: {namespace: a, name: " + name +
 			"}, spec: {" + addresses + "}}"
 	}
+
 	const (
 		metrics = "{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: a, name: m}, spec: {template: " +
 			"{metadata: {labels: {app: m}}, spec: {hostNetwork: true, containers: [{name: c, ports: " +
@@ -68,6 +71,7 @@ func TestBlockedObjects(t *testing.T) {
 			"{conditions: [{type: Available, status: 'False'}]}}"
 	)
 	dns := service("dns", "clusterIP: 10.96.0.10")
+
 	node := kubeapitest.Node
 	for _, c := range []struct {
 		name, want string

@@ -89,6 +89,7 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 	if inIs == inBecomes && reflect.DeepEqual(is, becomes) {
 		return
 	}
+
 	isMap, ok1 := is.(map[string]any)
 	becomesMap, ok2 := becomes.(map[string]any)
 	if (ok1 || !inIs) && (ok2 || !inBecomes) && len(isMap)+len(becomesMap) > 0 {
@@ -99,6 +100,7 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 		}
 		return
 	}
+
 	isList, ok1 := is.([]any)
 	becomesList, ok2 := becomes.([]any)
 	if ok1 && ok2 && d.compareLists(path, isList, becomesList) {
@@ -118,6 +120,7 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 	if inBecomes {
 		f.New = formatValue(b)
 	}
+
 	f.secret = !reflect.DeepEqual(a, is) || !reflect.DeepEqual(b, becomes)
 	if f.secret && f.Old == f.New {
 		f.New = hiddenChanged
@@ -145,6 +148,7 @@ func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
 	if len(is) != len(becomes) || !onlyMaps(is) || !onlyMaps(becomes) {
 		return false
 	}
+
 	for i := range is {
 		d.compare(path+"["+strconv.Itoa(i)+"]", is[i], becomes[i], true, true)
 	}
@@ -201,6 +205,7 @@ func formatValue(v any) string {
 		}) {
 			return yamlOf(v)
 		}
+
 		var s strings.Builder
 		for _, item := range v {
 			fmt.Fprintln(&s, item)
@@ -235,6 +240,7 @@ func (s secrets) hide(path, value string) bool {
 	if s == secretKind && strings.HasPrefix(path, "metadata.annotations") && strings.Contains(value, "{") {
 		return true
 	}
+
 	// The value of an environment variable is judged by the variable's name: env[DB_PASSWORD].value.
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(path, ".value"), "]"))
 	name = strings.NewReplacer("_", "", "-", "").Replace(name[strings.LastIndexAny(name, ".[")+1:])
@@ -242,6 +248,7 @@ func (s secrets) hide(path, value string) bool {
 	if (strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")) && resource.NamesSecret(name) {
 		return true
 	}
+
 	return slices.ContainsFunc([]string{"token", "password", "passwd", "passphrase", "secret", "apikey", "accesskey",
 		"privatekey", "secretkey", "credentials"}, func(like string) bool {
 		return strings.HasSuffix(name, like)
@@ -332,6 +339,7 @@ func (f fieldDiff) inPodTemplate() bool {
 	if f.Path != wholeObject {
 		return strings.HasPrefix(f.Path, "spec.template.")
 	}
+
 	template := func(text string) any {
 		var o struct {
 			Spec struct {

@@ -40,6 +40,7 @@ func AppliedBy(manager string, live, want *unstructured.Unstructured) bool {
 	if owned == nil {
 		return false
 	}
+
 	// These fields identify the object and have no owner.
 	applied := maps.Clone(want.Object)
 	delete(applied, "apiVersion")
@@ -104,6 +105,7 @@ func mapApplied(owned, live, want map[string]any) bool {
 			return false
 		}
 	}
+
 	for name, value := range want {
 		is, there := live[name]
 		field, known := owned["f:"+name]
@@ -119,6 +121,7 @@ func listApplied(owned map[string]any, live, want []any) bool {
 	if len(live) != len(want) {
 		return false
 	}
+
 	below := make([]map[string]any, len(live))
 	for key, v := range owned {
 		if key == "." {
@@ -131,6 +134,7 @@ func listApplied(owned map[string]any, live, want []any) bool {
 		}
 		below[at] = fields
 	}
+
 	for i := range live {
 		if !fieldApplied(below[i], live[i], want[i]) {
 			return false
@@ -147,6 +151,7 @@ func itemAt(list []any, key string) int {
 	if err := json.Unmarshal([]byte(text), &like); err != nil {
 		return -1
 	}
+
 	keys, _ := like.(map[string]any)
 	is := func(item any) bool {
 		switch kind {
@@ -161,6 +166,7 @@ func itemAt(list []any, key string) int {
 		}
 		return false
 	}
+
 	at := slices.IndexFunc(list, is)
 	if at >= 0 && slices.ContainsFunc(list[at+1:], is) {
 		return -1

@@ -296,12 +296,14 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 				}
 				return text
 			}
+
 			a.Put(with(anAppliedDeployment, c.live))
 			k := object(t, api, with(aDeployment, c.want))
 			o, err := k.Observe(t.Context(), env)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if got := hasDryRun(a.Requests()); got != c.tried {
 				t.Errorf("dry run sent: %v", got)
 			}
@@ -364,6 +366,7 @@ func TestObjectThatIsApplied(t *testing.T) {
 			t.Errorf("after it was applied: %v, %v", k.Diff(o), err)
 		}
 	}
+
 	if o := a.Object(ref); o == nil || len(o.GetLabels()) > 0 {
 		t.Errorf("got %v", o)
 	}

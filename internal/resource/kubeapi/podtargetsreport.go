@@ -52,12 +52,14 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil {
 		return nil, err
 	}
+
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
 	policies := kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}
 	if r.SystemOnly {
 		policies.Namespace = metav1.NamespaceSystem
 	}
+
 	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
 		found.Policies = append(found.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {
@@ -69,9 +71,11 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	}); err != nil {
 		return nil, MarkTransient(err)
 	}
+
 	slices.Sort(found.Restricted)
 	found.Restricted = slices.Compact(found.Restricted)
 	slices.Sort(found.Policies)
+
 	for _, l := range labels {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, l, kube.Current)
 		if err != nil {

@@ -18,6 +18,7 @@ func TestPodTargetsReport(t *testing.T) {
 			`, protocol: TCP}]}]` + more + `}, status: {
 			conditions: [{type: Ready, status: "True"}], podIPs: [{ip: "` + ip + `"}, {ip: "fd00::1"}]}}`)
 	}
+
 	pod("coredns-a", "kube-dns", "w1", "10.244.1.2", "53", "")
 	pod("coredns-host", "kube-dns", "w2", "10.0.0.22", "53", ", hostNetwork: true")
 	pod("metrics-a", "metrics-server", "w2", "10.244.2.2", "10250", "")
@@ -28,6 +29,7 @@ func TestPodTargetsReport(t *testing.T) {
 		a.Put(`{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {namespace: ` + namespace +
 			`, name: p}, spec: {podSelector: {}, policyTypes: [` + types + `]}}`)
 	}
+
 	policy("shop", "Ingress")
 	policy("bank", "Ingress, Egress")
 	at := func(ip, port string) []netip.AddrPort {
@@ -41,6 +43,7 @@ func TestPodTargetsReport(t *testing.T) {
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
+
 	// A policy in kube-system can be assumed to allow only DNS, without which no Pod could resolve names.
 	policy("kube-system", "Ingress")
 	want.Pods = want.Pods[:1]
@@ -49,6 +52,7 @@ func TestPodTargetsReport(t *testing.T) {
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("with a policy in kube-system: got %+v, %v; want %+v", got, err, want)
 	}
+
 	want.Restricted = nil
 	want.Policies = []string{"kube-system/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api, SystemOnly: true}).Look(t.Context(), env); err != nil ||

@@ -48,6 +48,7 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, err
 	}
+
 	found := []RequestFound{}
 	pending := 0
 	requests := kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"}
@@ -66,6 +67,7 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	}); err != nil {
 		return nil, MarkTransient(err)
 	}
+
 	if pending > maxPendingRequests {
 		return nil, fmt.Errorf("%d are pending, which exceeds the limit of %d", pending, maxPendingRequests)
 	}

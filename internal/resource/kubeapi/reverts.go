@@ -23,6 +23,7 @@ func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
 	for f := range before {
 		installed[f.path] = installed[f.path] || isInstaller(f.manager)
 	}
+
 	for f := range before {
 		if after[f] || installed[f.path] {
 			continue
@@ -72,6 +73,7 @@ func visitOwned(set, value any, path string, visit func(path string)) {
 		visit(path)
 		return
 	}
+
 	fields, _ := value.(map[string]any)
 	items, _ := value.([]any)
 	names := itemNames(items)

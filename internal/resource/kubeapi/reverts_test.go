@@ -19,6 +19,7 @@ func TestOnlyAValueThatAnotherManagerSetCountsAsReverted(t *testing.T) {
 			entries += `, {manager: ` + m +
 				`, fieldsV1: {"f:spec": {"f:containers": {'k:{"name":"a"}': {"f:image": {}}}}}}`
 		}
+
 		u := &unstructured.Unstructured{}
 		text := fmt.Sprintf(
 			"{metadata: {managedFields: [%s]}, spec: {hostname: %s, containers: [{name: a, image: %s}]}}",
@@ -28,6 +29,7 @@ func TestOnlyAValueThatAnotherManagerSetCountsAsReverted(t *testing.T) {
 		}
 		return u
 	}
+
 	for managers, want := range map[string]string{
 		"kubectl-edit": "kubectl-edit", "b a": "a b", "kubewright": "", "kubectl kubewright": "", "kubeadm": "", "": "",
 	} {

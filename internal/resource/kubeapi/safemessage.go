@@ -36,6 +36,7 @@ func SafeMessage(err error, object *unstructured.Unstructured) string {
 			return "the API server rejected it" + notShown
 		}
 	}
+
 	values := secrets(object.GetKind()).values("", object.Object)
 	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
 	for _, value := range values {

@@ -35,6 +35,7 @@ func (k Object) HowToKeep(field string) string {
 		"kube-proxy data.config.conf":  "kubeProxy.config",
 		"kubelet-config data.kubelet":  "kubelet.config",
 	}[r.Name+" "+field]
+
 	entry := fmt.Sprintf("an entry of patches with target: {kind: %s, name: %s}", r.Kind, r.Name)
 	switch {
 	case r.Kind == "IPAddressPool" && field == "spec.addresses":

@@ -49,6 +49,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	if err != nil {
 		return nil, err
 	}
+
 	ref := kube.Ref{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest", Name: "kubewright-user-" +
 		random.Hex(5)}
 	request := &unstructured.Unstructured{Object: map[string]any{
@@ -61,6 +62,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	if _, err := c.Apply(ctx, request, false); err != nil {
 		return nil, MarkTransient(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
 	}
+
 	defer func() {
 		if err == nil {
 			return
@@ -72,6 +74,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 			err = errors.Join(err, fmt.Errorf("could not delete %s: %w", ref, left))
 		}
 	}()
+
 	approval := []byte(
 		`{"status":{"conditions":[{"type":"Approved","status":"True","reason":"Kubewright","message":"asked for by \"kubewright kubeconfig\""}]}}`)
 	if _, err := c.Patch(ctx, ref, types.MergePatchType, approval, "approval"); err != nil {
@@ -113,6 +116,7 @@ func signedCertificate(request *unstructured.Unstructured) (certificate []byte, 
 			return nil, resource.WithReason(reason, message)
 		}
 	}
+
 	text, _, _ := unstructured.NestedString(request.Object, "status", "certificate")
 	if text == "" {
 		return nil, ""

@@ -36,6 +36,7 @@ func TestUserCertificate(t *testing.T) {
 	if err != nil || string(certificate) != "the certificate" {
 		t.Fatalf("got %q, %v", certificate, err)
 	}
+
 	asked := a.Requests()
 	if len(asked) < 3 || !strings.HasPrefix(asked[0],
 		"PATCH /apis/certificates.k8s.io/v1/certificatesigningrequests/kubewright-user-") ||
@@ -56,6 +57,7 @@ func TestUserCertificateThatIsNotSigned(t *testing.T) {
 		!strings.Contains(err.Error(), "SignerValidationFailure: refused") {
 		t.Errorf("got %v", err)
 	}
+
 	asked := a.Requests()
 	if last := asked[len(asked)-1]; !strings.HasPrefix(last,
 		"DELETE /apis/certificates.k8s.io/v1/certificatesigningrequests/kubewright-user-") {
@@ -65,6 +67,7 @@ func TestUserCertificateThatIsNotSigned(t *testing.T) {
 		return &kubetest.Failure{Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden,
 			Message: "system:masters group is not allowed"}
 	})
+
 	_, err := u.Issue(t.Context(), env)
 	if _, passes := errors.AsType[resource.TransientError](err); err == nil || passes ||
 		!strings.Contains(err.Error(), "system:masters group is not allowed") {

@@ -74,12 +74,14 @@ func confirmShared(ctx context.Context, c *kube.Client, suspected []SharedAddres
 	if err := resource.Sleep(ctx, statusLag); err != nil {
 		return nil, err
 	}
+
 	suspects := map[PodOnNode]bool{}
 	for _, s := range suspected {
 		for _, p := range s.Pods {
 			suspects[p] = true
 		}
 	}
+
 	var mu sync.Mutex
 	users := addressUsers{}
 	var g errgroup.Group
@@ -98,6 +100,7 @@ func confirmShared(ctx context.Context, c *kube.Client, suspected []SharedAddres
 			return nil
 		})
 	}
+
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,7 @@ func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		for i, t := range trials {
 			running.Go(func() { rejections[i] = dryRun(ctx, c, t.pod) })
 		}
+
 		running.Wait()
 		rejected := []RejectedPod{}
 		for i, t := range trials {
@@ -82,6 +83,7 @@ func (r AdmissionReport) trials(ctx context.Context, c *kube.Client) ([]trial, e
 	for _, namespace := range namespaces {
 		trials = append(trials, trial{namespace: namespace, pod: podIn(namespace, sampleTemplate())})
 	}
+
 	for _, ref := range r.Workloads {
 		workload, err := c.Get(ctx, ref)
 		if kube.IsNotFound(err) { // the workload's rollout probe reports this
@@ -103,6 +105,7 @@ func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names := []string{metav1.NamespaceDefault, metav1.NamespaceSystem}
 	for _, h := range hooks {
 		selector := h.namespaces()

@@ -62,6 +62,7 @@ func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, er
 		}); err != nil {
 			return nil, fmt.Errorf("listing APIServices: %w", err)
 		}
+
 		states, err := backends(ctx, c, services)
 		for i, a := range list {
 			list[i].UnchangedFor = min(a.UnchangedFor, now.Sub(states[a.Service].changed))

@@ -27,6 +27,7 @@ func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 			return verdict{}
 		}
 	}
+
 	if static || p.Status.Phase != corev1.PodPending || a.now.Sub(since) < CreationTime {
 		return verdict{}
 	}

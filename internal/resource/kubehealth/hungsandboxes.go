@@ -55,6 +55,7 @@ func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*cor
 			onNode[node]++
 		}
 	}
+
 	explained := make([]bool, len(suspects))
 	var g errgroup.Group
 	for i, p := range suspects {
@@ -65,6 +66,7 @@ func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*cor
 			})
 		})
 	}
+
 	if err := g.Wait(); err != nil {
 		return nil, fmt.Errorf("listing the events of Pods without a sandbox: %w", err)
 	}

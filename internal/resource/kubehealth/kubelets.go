@@ -26,6 +26,7 @@ func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (map[string]string, error) {
 		ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 		defer cancel()
+
 		failures := make([]string, len(r.Nodes))
 		var requests errgroup.Group
 		for i, node := range r.Nodes {
@@ -38,6 +39,7 @@ func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (any, error
 				return err
 			})
 		}
+
 		err := requests.Wait()
 		unreached := map[string]string{}
 		for i, why := range failures {

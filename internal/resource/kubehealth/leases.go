@@ -101,6 +101,7 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 	if err != nil || first.Fresh {
 		return first, err
 	}
+
 	rejection := dryRun(ctx, c, map[string]any{
 		"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
 		"metadata": map[string]any{"namespace": e.Namespace, "name": e.Name},
@@ -110,6 +111,7 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 	if rejection != nil && rejection.Reason == condition.WebhookFailed { // no candidate can take over
 		wait = min(wait, RenewalWait)
 	}
+
 	for {
 		l, at, err := e.read(ctx, c, now)
 		l.Fresh = l.Holder != "" && !at.Equal(renewed)
@@ -136,11 +138,13 @@ func (e Election) read(ctx context.Context, c *kube.Client, now func() time.Time
 	if err != nil {
 		return Lease{}, time.Time{}, fmt.Errorf("reading %s: %w", ref, err)
 	}
+
 	l := Lease{
 		Exists: true, Holder: kube.OneLine(o.Spec.HolderIdentity), Age: now().Sub(o.Spec.RenewTime.Time),
 		HeldFor:  now().Sub(o.Spec.AcquireTime.Time),
 		Duration: time.Duration(o.Spec.LeaseDurationSeconds) * time.Second,
 	}
+
 	valid := l.Duration
 	if e.Duration > 0 {
 		valid = min(valid, e.Duration)

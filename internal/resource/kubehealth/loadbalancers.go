@@ -72,6 +72,7 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 		}); err != nil {
 			return found, fmt.Errorf("listing LoadBalancer Services: %w", err)
 		}
+
 		for i, p := range found.Pending {
 			found.Pending[i].Why = c.Explain(ctx, "", now, coreRef("Service", p.Namespace, p.Name))
 		}

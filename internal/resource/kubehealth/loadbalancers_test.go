@@ -13,6 +13,7 @@ func TestLoadBalancers(t *testing.T) {
 		return fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {namespace: web, name: %s, creationTimestamp: %q},
 			spec: {%s}, status: {loadBalancer: {ingress: [%s]}}}`, name, ago(age), spec, address)
 	}
+
 	const balanced = "type: LoadBalancer"
 	a, env, api := kubeapitest.Start(t)
 	for _, s := range []string{service("ingress", time.Hour, balanced, "{ip: 192.0.2.1}"),
@@ -21,6 +22,7 @@ func TestLoadBalancers(t *testing.T) {
 		service("foreign", time.Hour, balanced+", loadBalancerClass: other", "")} {
 		a.Put(s)
 	}
+
 	equal(t, look[LoadBalancers](t, a, env, LoadBalancersReport{API: api, Ingress: Service{"web", "ingress"}}),
 		LoadBalancers{Ingress: []string{"192.0.2.1"}, Count: 1,
 			Pending: []PendingService{{Service: Service{"web", "pending"}}}})

@@ -62,6 +62,7 @@ func stuckNamespace(n *corev1.Namespace, now time.Time) (s StuckNamespace, stuck
 	if n.DeletionTimestamp == nil {
 		return s, false
 	}
+
 	s = StuckNamespace{Name: n.Name, Age: now.Sub(n.DeletionTimestamp.Time)}
 	limit := stuckOnContent
 	for _, c := range n.Status.Conditions {
@@ -78,6 +79,7 @@ func stuckNamespace(n *corev1.Namespace, now time.Time) (s StuckNamespace, stuck
 			limit = min(limit, stuckOnFinalizers)
 		}
 	}
+
 	if len(n.Finalizers) > 0 {
 		s.Conditions = append(s.Conditions, kube.OneLine("its finalizers: "+strings.Join(n.Finalizers, ", ")))
 		limit = min(limit, stuckOnFinalizers)

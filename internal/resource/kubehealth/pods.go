@@ -76,6 +76,7 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 			result.Incomplete = fmt.Sprintf("%d Pods have not started, and only %d of them were examined",
 				len(s.starting)+s.skipped, len(s.starting))
 		}
+
 		if slices.ContainsFunc(s.starting, lacksSandbox) {
 			limited, cancel := context.WithTimeout(ctx, eventsTime)
 			defer cancel()
@@ -87,6 +88,7 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 				result.Incomplete = kube.OneLine(err.Error())
 			}
 		}
+
 		result.StartFailures = s.starts.failures(s.starting)
 		explainCreations(ctx, c, s.starts.now, result.StartFailures)
 		return result, nil
@@ -114,6 +116,7 @@ func (s *podSurvey) add(p *corev1.Pod) {
 	s.scheduling.add(p)
 	s.addresses.add(p)
 	s.starts.add(p)
+
 	switch {
 	case !isStarting(p):
 	case len(s.starting) == maxStartingPods:
@@ -151,6 +154,7 @@ func (s *scheduling) add(p *corev1.Pod) {
 		p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
 		return
 	}
+
 	c := kube.PodCondition(p, corev1.PodScheduled)
 	switch {
 	case c.Status == corev1.ConditionTrue:

@@ -39,6 +39,7 @@ func TestStuckPods(t *testing.T) {
 		putPod(a, "p", node, started("Pending", fmt.Sprintf(
 			"containerStatuses: [{image: web, state: {waiting: {reason: %s, message: %s}}}]", reason, message)))
 	}
+
 	const silent = "it has been in ContainerCreating for over 2 minutes, and the kubelet reports no error"
 	creating := func(a *kubetest.API, spec string, age time.Duration) {
 		putPod(a, "p", node+spec, started("Pending", podCondition(sandbox, "False", age)))
@@ -50,6 +51,7 @@ func TestStuckPods(t *testing.T) {
 				involvedObject: {uid: p}, source: {component: %s}, lastTimestamp: %q}`, reason, component, ago(age)))
 		}
 	}
+
 	failure := func(stage Stage, nodeAtFault bool, message string) Pods {
 		return Pods{StartFailures: []StartFailure{{"w1", stage, nodeAtFault, StuckPods{1, "ns", "p", message}}}}
 	}
@@ -140,6 +142,7 @@ func TestSharedAddresses(t *testing.T) {
 		}
 		return nil
 	})
+
 	equal(t, look[Pods](t, a, env, PodsReport{API: api}), Pods{
 		Shared:     []SharedAddress{{"10.244.1.2", []PodOnNode{{"ns", "a", "w1"}, {"ns", "b", "w1"}}}},
 		Incomplete: "listing FailedCreatePodSandBox events: no etcd",

@@ -24,6 +24,7 @@ func query[T any](ctx context.Context, env *resource.Env, api kubeapi.API, limit
 ) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	c, err := api.Open(ctx, env)
 	if err != nil {
 		return nil, err

@@ -92,10 +92,12 @@ func TestLeaseRenewedWithWrongClock(t *testing.T) {
 		}
 		return nil
 	})
+
 	go func() {
 		<-read
 		a.Put(lease("cp1", 15, time.Hour-2*time.Second))
 	}()
+
 	r := LeasesReport{api, []Election{{Namespace: "kube-system", Name: "l", Wait: MaxLeaseWait}}}
 	if got := look[[]Lease](t, a, env, r)[0]; !got.Fresh {
 		t.Errorf("got %+v", got)
@@ -189,10 +191,12 @@ func TestNamespaces(t *testing.T) {
 			phase: Terminating, conditions: [{type: %s, status: "True", message: m}, {type: Other, status: "False"}]}}`,
 			name, ago(2*time.Minute), condition))
 	}
+
 	got := look[[]StuckNamespace](t, a, env, NamespacesReport{api})
 	for i := range got {
 		got[i].Age = got[i].Age.Round(time.Minute)
 	}
+
 	equal(t, got, []StuckNamespace{
 		{"api", 2 * time.Minute, []string{"NamespaceDeletionDiscoveryFailure: m"}, true},
 		{"finalizers", 2 * time.Minute, []string{"NamespaceFinalizersRemaining: m"}, false},
@@ -212,11 +216,13 @@ func TestWorkloads(t *testing.T) {
 			creationTimestamp: %q}, status: {%s}}`, kind, name, ago(age), status))
 		return kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: "ns", Name: name}
 	}
+
 	put("Deployment", "new", 0, "")
 	put("DaemonSet", "recovered", time.Hour, "desiredNumberScheduled: 2, currentNumberScheduled: 2, numberReady: 1")
 	put("DaemonSet", "starting", 0, "desiredNumberScheduled: 2, currentNumberScheduled: 2")
 	putEvent(a, "recovered", "FailedCreate", time.Minute, time.Minute)
 	putEvent(a, "short", "FailedCreate", time.Minute, time.Minute)
+
 	want := []BlockedWorkload{
 		{put("Deployment", "failing", 0,
 			"conditions: [{type: ReplicaFailure, reason: FailedCreate, message: m}]"), "m", false},

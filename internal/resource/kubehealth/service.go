@@ -54,6 +54,7 @@ func backends(ctx context.Context, c *kube.Client, services []Service) (map[Serv
 		if started[s] {
 			continue
 		}
+
 		started[s] = true
 		g.Go(func() error {
 			b, err := s.backend(ctx, c)
@@ -77,6 +78,7 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 	if err != nil || service.Spec.Type == corev1.ServiceTypeExternalName {
 		return backend{}, err
 	}
+
 	b := backend{problem: "Service " + s.String() + " has no ready endpoints"}
 	ref := kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: s.Namespace}
 	err = kube.Visit(ctx, c, ref, kube.Query{Labels: "kubernetes.io/service-name=" + s.Name}, func(e *endpointSlice) {

@@ -78,6 +78,7 @@ func (a startAnalysis) add(p *corev1.Pod) {
 	if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
 		times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
 	}
+
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Running != nil {
 			a.running[c.Image] = true
@@ -135,12 +136,14 @@ func (a startAnalysis) judge(p *corev1.Pod) verdict {
 		}
 		return verdict{}
 	}
+
 	if v := a.judgeSandbox(p); v.stage != "" {
 		return v
 	}
 	if a.hung[p.UID] {
 		return a.judgeHung(p)
 	}
+
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if v := a.judgeContainer(p, c); v.stage != "" {
 			return v

@@ -84,6 +84,7 @@ func admissionWebhooks(ctx context.Context, c *kube.Client) ([]admissionWebhook,
 		Metadata metav1.ObjectMeta  `json:"metadata"`
 		Webhooks []admissionWebhook `json:"webhooks"`
 	}
+
 	var hooks []admissionWebhook
 	for _, kind := range []string{"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"} {
 		ref := kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}

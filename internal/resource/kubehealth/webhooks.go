@@ -61,12 +61,14 @@ func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) (any, error
 		if err != nil {
 			return nil, err
 		}
+
 		var services []Service
 		for _, h := range hooks {
 			if s := h.ClientConfig.Service; s != nil {
 				services = append(services, *s)
 			}
 		}
+
 		states, err := backends(ctx, c, services)
 		for _, h := range hooks {
 			w := Webhook{Kind: h.kind, Configuration: h.configuration, Name: h.Name, FailsClosed: h.failsClosed(),
@@ -96,6 +98,7 @@ func EvictionRisks(ctx context.Context, c *kube.Client) (risks []string, err err
 	if err != nil {
 		return nil, err
 	}
+
 	for i, h := range hooks {
 		subject := fmt.Sprintf("webhook %s of %s %s must admit new Pods", h.Name, h.kind, h.configuration)
 		if b := states[services[i]]; b.problem != "" {
@@ -168,6 +171,7 @@ func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		}); err != nil {
 			return nil, fmt.Errorf("listing CustomResourceDefinitions: %w", err)
 		}
+
 		states, err := backends(ctx, c, services)
 		list := []Conversion{}
 		for _, s := range services {

@@ -98,6 +98,7 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 					list = append(list, BlockedWorkload{Ref: ref, Unready: true})
 					unready++
 				}
+
 				switch failure := w.failure(); {
 				case m.DeletionTimestamp != nil:
 				case failure != "":
@@ -112,9 +113,11 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 				return nil, fmt.Errorf("listing %ss: %w", kind, err)
 			}
 		}
+
 		if len(short) == 0 {
 			return list, nil
 		}
+
 		failures, err := readFailures(ctx, c, "FailedCreate")
 		for _, uid := range short {
 			if f, failed := failures[uid]; failed && now.Sub(f.last) <= maxRetryPause {

@@ -48,6 +48,7 @@ func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Na
 func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, capacityTime)
 	defer cancel()
+
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
@@ -56,6 +57,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, fmt.Errorf("listing pending Pods: %w", err)
 	}
+
 	nodes, err := r.nodes(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
@@ -64,6 +66,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if len(nodes) > capacity.MaxSample {
 		used = usedCPU(ctx, c)
 	}
+
 	var workers []capacity.Worker
 	for _, n := range capacity.Sample(nodes, used, len(starved) > 0) {
 		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
@@ -72,6 +75,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 		}
 		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !slices.Contains(r.Staying, n.Name)})
 	}
+
 	found := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
 	if found.Pending.Like == "" {
 		found.Idle = capacity.FindIdle(workers)
@@ -91,6 +95,7 @@ func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.No
 			byName[n.Name] = n
 		}
 	})
+
 	var nodes []*corev1.Node
 	for _, name := range r.Workers {
 		if n := byName[name]; n != nil {

@@ -25,6 +25,7 @@ func TestCapacityReport(t *testing.T) {
 			containers: [{resources: {requests: {cpu: "3"}}}]}, status: {phase: %s}}`,
 			name, map[bool]string{true: "Succeeded", false: "Running"}[i <= 3]))
 	}
+
 	look := func() kubenode.Capacity {
 		found, err := report.Look(t.Context(), env)
 		if err != nil {
@@ -36,12 +37,14 @@ func TestCapacityReport(t *testing.T) {
 		c.Examined != capacity.MaxSample {
 		t.Errorf("got %+v", c)
 	}
+
 	requests := a.Requests()
 	for _, r := range requests {
 		if strings.Contains(r, "/pods") && (!strings.Contains(r, "spec.nodeName") || !strings.Contains(r, "limit=")) {
 			t.Errorf("unfiltered or unpaged request: %s", r)
 		}
 	}
+
 	if len(requests) > capacity.MaxSample+5 {
 		t.Errorf("too many requests: %d", len(requests))
 	}

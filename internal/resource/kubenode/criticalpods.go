@@ -33,6 +33,7 @@ func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-p
 func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	c, err := AsKubelet(limited, env, p.API, p.Node)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -41,10 +42,12 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (conditio
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
+
 	for _, pod := range pods {
 		if !critical(pod) {
 			continue
 		}
+
 		for _, s := range pod.Status.ContainerStatuses {
 			if s.Ready && strings.HasPrefix(s.ContainerID, p.Runtime+"://") {
 				continue

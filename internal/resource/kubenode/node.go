@@ -99,6 +99,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	d := nodeDetails{
 		Labels: map[string]string{}, SetLabels: splitList(live.Annotations[labelsAnnotation]),
 		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
@@ -106,11 +107,13 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		Replaced: live.Annotations[replacedAnnotation], Leaving: IsLeaving(live), Cordoned: live.Spec.Unschedulable,
 		Queued: HasTaint(live, QueuedTaint),
 	}
+
 	for _, key := range union(n.labelNames(), d.SetLabels) {
 		if value, ok := live.Labels[key]; ok {
 			d.Labels[key] = value
 		}
 	}
+
 	wanted := union(n.taintNames(), d.SetTaints)
 	for _, t := range live.Spec.Taints {
 		if slices.Contains(wanted, taintName(t)) {
@@ -166,6 +169,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		changes = append(changes, resource.Change{What: "registered", Old: "no", New: "yes"})
 	}
+
 	d := resource.DetailsOf[nodeDetails](o)
 	add := func(kind string, live map[string]string, name, want string, wanted bool) {
 		is, there := live[name]
@@ -174,10 +178,12 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 				New: resource.Presence(want, wanted)})
 		}
 	}
+
 	for _, key := range union(n.labelNames(), d.SetLabels) {
 		want, ok := n.Labels[key]
 		add("label", d.Labels, key, want, ok)
 	}
+
 	for _, name := range union(n.taintNames(), d.SetTaints) {
 		i := slices.IndexFunc(n.Taints, func(t Taint) bool { return t.name() == name })
 		if i < 0 {
@@ -186,6 +192,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 			add("taint", d.Taints, name, n.Taints[i].Value, true)
 		}
 	}
+
 	if o.State != resource.Absent && n.wrongKubelet(d.Kubelet) {
 		changes = append(changes, resource.Change{What: "kubelet", Old: d.Kubelet, New: n.Kubelet})
 	}
@@ -195,6 +202,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	if n.Replaces != "" && d.Replaced != n.Replaces {
 		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
 	}
+
 	if d.Queued {
 		changes = append(changes, resource.Change{What: "taint " + QueuedTaint, Old: "present", New: "absent",
 			Why: "an unfinished rollout left it"})
@@ -207,9 +215,11 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes,
 			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
 	}
+
 	if len(changes) > 0 {
 		return changes
 	}
+
 	// Record labels and taints that already match, so that they are removed once they are no longer wanted.
 	for annotation, names := range map[string][2]string{
 		labelsAnnotation: {strings.Join(d.SetLabels, ","), strings.Join(n.labelNames(), ",")},
@@ -246,6 +256,7 @@ func Patch(ctx context.Context, c *kube.Client, live *corev1.Node,
 		if err != nil {
 			return err
 		}
+
 		_, err = c.Patch(ctx, ref, types.MergePatchType, b)
 		if !kube.IsConflict(err) {
 			if err != nil {
@@ -307,14 +318,17 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	for _, key := range splitList(was[labelsAnnotation]) {
 		labels[key] = nil
 	}
+
 	for key, value := range n.Labels {
 		labels[key] = value
 	}
+
 	taints := slices.DeleteFunc(slices.Clone(live.Spec.Taints), func(t corev1.Taint) bool {
 		name := taintName(t)
 		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name) ||
 			t.Key == QueuedTaint
 	})
+
 	taints = append(taints, lists.Map(n.Taints, Taint.Core)...)
 	annotations := map[string]any{labelsAnnotation: nil, taintsAnnotation: nil}
 	if len(n.Labels) > 0 {
@@ -326,6 +340,7 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	if n.Replaces != "" {
 		annotations[replacedAnnotation] = n.Replaces
 	}
+
 	spec := map[string]any{"taints": taints}
 	if IsLeaving(live) {
 		annotations[LeavingAnnotation] = nil

@@ -29,6 +29,7 @@ func TestNode(t *testing.T) {
 	if got := resourcetest.FormatChanges(n.Diff(o)); err != nil || got != want {
 		t.Fatalf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
+
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {theirs: x, zone: b}},
 		spec: {podCIDR: 10.0.0.0/24, taints: [{key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"}, {key: theirs, value: x, effect: NoSchedule}]}}`)
 	o, err = n.Observe(t.Context(), env)
@@ -36,6 +37,7 @@ func TestNode(t *testing.T) {
 		"label zone: b → a") || strings.Contains(resourcetest.FormatChanges(n.Diff(o)), "registered") {
 		t.Fatalf("error %v, got\n%s", err, resourcetest.FormatChanges(n.Diff(o)))
 	}
+
 	// The first patch conflicts with a controller.
 	faster := true
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
@@ -45,9 +47,11 @@ func TestNode(t *testing.T) {
 		}
 		return nil
 	})
+
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, n, env)
 	check := func(labels string, taints ...string) {
 		t.Helper()
@@ -58,6 +62,7 @@ func TestNode(t *testing.T) {
 				got = append(got, k+"="+v)
 			}
 		}
+
 		if strings.Join(got, " ") != labels {
 			t.Errorf("labels = %q", got)
 		}
@@ -71,6 +76,7 @@ func TestNode(t *testing.T) {
 			}
 			got = append(got, s)
 		}
+
 		if strings.Join(got, ", ") != strings.Join(taints, ", ") {
 			t.Errorf("taints = %q", got)
 		}
@@ -80,6 +86,7 @@ func TestNode(t *testing.T) {
 	}
 	check("node-role.kubernetes.io/control-plane= theirs=x zone=a", "node.kubernetes.io/not-ready:NoExecute since",
 		"theirs:NoSchedule", "node-role.kubernetes.io/control-plane:NoSchedule")
+
 	// Labels and taints that are no longer wanted are removed. Those set by others stay.
 	n.Labels = map[string]string{"rack": "1"}
 	n.Taints = nil
@@ -92,12 +99,14 @@ func TestNode(t *testing.T) {
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, n, env)
 	check("theirs=x rack=1", "node.kubernetes.io/not-ready:NoExecute since", "theirs:NoSchedule")
 	n.Labels = nil
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Settled(t, n, env)
 	if got := a.Object(m1).GetAnnotations(); len(got) > 0 {
 		t.Errorf("annotations remain although nothing is set: %v", got)
@@ -135,6 +144,7 @@ func TestNodeIsWaitedFor(t *testing.T) {
 		resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	if len(said) != 1 || said[0] != "the kubelet of m1 has not registered its node yet" ||
 		a.Object(m1).GetLabels()["a"] != "b" {
 		t.Errorf("progress = %q; the node is %v", said, a.Object(m1))

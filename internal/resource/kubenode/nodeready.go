@@ -26,6 +26,7 @@ func (p Ready) ID() resource.ID { return resource.ID{Kind: "node-ready", Name: p
 func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	c, err := p.API.Open(limited, env)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -38,6 +39,7 @@ func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Conditio
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
+
 	ready, why := nodeReady(node)
 	if ready {
 		return condition.Condition{}, nil

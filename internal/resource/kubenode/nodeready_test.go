@@ -33,12 +33,14 @@ func TestNodeReady(t *testing.T) {
 			t.Errorf("%s: %q, %v", c.node, why, err)
 		}
 	}
+
 	a.SetFailure(func(*http.Request) *kubetest.Failure {
 		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
 	})
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no leader") {
 		t.Errorf("got %q, %v", why, err)
 	}
+
 	a.Close()
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no API server is ready") {
 		t.Errorf("got %q, %v", why, err)

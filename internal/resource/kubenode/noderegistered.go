@@ -56,6 +56,7 @@ func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting the kubelet to register its node: %w", err)
 	}
+
 	why, err = n.wait(ctx, env, RegisterTime)
 	if err != nil || why == "" {
 		return err

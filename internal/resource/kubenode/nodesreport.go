@@ -77,6 +77,7 @@ func nodeFound(n *corev1.Node) NodeFound {
 		Kubelet: n.Status.NodeInfo.KubeletVersion, Runtime: n.Status.NodeInfo.ContainerRuntimeVersion,
 		Uninitialized: HasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
 	}
+
 	f.Ready, f.Why = nodeReady(n)
 	f.Why = kube.OneLineOf(f.Why, maxNodeReason)
 	for _, kind := range []corev1.NodeConditionType{
@@ -86,16 +87,19 @@ func nodeFound(n *corev1.Node) NodeFound {
 			f.Pressure = append(f.Pressure, string(kind))
 		}
 	}
+
 	for _, t := range n.Spec.Taints {
 		if t.Effect != corev1.TaintEffectPreferNoSchedule {
 			f.Taints = append(f.Taints, t.Key+":"+string(t.Effect))
 		}
 	}
+
 	for _, a := range n.Status.Addresses {
 		if a.Type == corev1.NodeInternalIP && a.Address != "" {
 			f.Addresses = append(f.Addresses, a.Address)
 		}
 	}
+
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, "node-role.kubernetes.io/"); ok && role != "" {
 			f.Roles = append(f.Roles, role)

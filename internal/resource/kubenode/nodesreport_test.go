@@ -18,6 +18,7 @@ func TestNodesReport(t *testing.T) {
 		`{apiVersion: v1, kind: Node, metadata: {name: cp1, labels: {node-role.kubernetes.io/control-plane: ""}}, status: {
 		conditions: [{type: Ready, status: "True"}], nodeInfo: {kubeletVersion: v1.37.1, containerRuntimeVersion: "containerd://2.4.2"},
 		addresses: [{type: Hostname, address: cp1}, {type: InternalIP, address: 10.0.0.11}]}}`)
+
 	got, err := kubenode.NodesReport{API: api}.Look(t.Context(), env)
 	want := []kubenode.NodeFound{
 		{Name: "cp1", Ready: true, Kubelet: "v1.37.1", Runtime: "containerd://2.4.2", Addresses: []string{"10.0.0.11"},
@@ -28,6 +29,7 @@ func TestNodesReport(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
 	}
+
 	a.SetReady("[-]etcd failed")
 	env.Kube = nil
 	if _, err := (kubenode.NodesReport{API: api}).Look(t.Context(), env); err == nil ||

@@ -45,10 +45,12 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
 		return Paths{}, err
 	}
+
 	root, err := resource.KubeletRoot(env)
 	if err != nil {
 		return Paths{}, err
 	}
+
 	var result Paths
 	files := []string{config.ResolvConf, "/etc/hosts"}
 	dirs := slices.Compact([]string{kubeletDir, root, root + "/pods", config.PodLogsDir, "/run", "/var/lib/cni"})
@@ -62,6 +64,7 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 			result.Missing = append(result.Missing, MissingPath{path, info.Link})
 		}
 	}
+
 	result.Rooms, err = env.Measure.Rooms(dirs...)
 	return result, err
 }

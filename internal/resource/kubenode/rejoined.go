@@ -54,6 +54,7 @@ func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condi
 	if err != nil {
 		return condition.Condition{}, err
 	}
+
 	node, err := c.Node(ctx, p.Node, kube.Current)
 	if err != nil {
 		return condition.Condition{}, err
@@ -64,6 +65,7 @@ func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condi
 	if ready, why := nodeReady(node); !ready {
 		return condition.Newf(condition.NotReady, p.Node, "node %s is not ready: %s", p.Node, why), nil
 	}
+
 	pods, err := c.PodsOn(ctx, p.Node)
 	if err != nil {
 		return condition.Condition{}, err
@@ -92,6 +94,7 @@ func (p Rejoined) checkPods(ctx context.Context, env *resource.Env, pods []*core
 		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return name == daemonSet })
 	}
+
 	if len(missing) > 0 {
 		return fmt.Sprintf("DaemonSet %s has no Pod on the node", missing[0])
 	}
@@ -106,6 +109,7 @@ func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string 
 	if !kube.IsPodReady(pod) {
 		return "is not ready"
 	}
+
 	for _, s := range pod.Status.ContainerStatuses {
 		_, id, _ := strings.Cut(s.ContainerID, "://")
 		if c, err := env.CRI.Container(ctx, id); err != nil || c.GetState() != cri.ContainerState_CONTAINER_RUNNING {

@@ -35,6 +35,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	if err != nil {
 		return nil, err
 	}
+
 	type use struct{ path, namespace, controller string }
 	users := map[use][]string{}
 	err = c.EachPod(ctx, "", func(pod *corev1.Pod) {
@@ -54,6 +55,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	if err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
+
 	found := []string{}
 	for u, pods := range users {
 		found = append(found, fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",

@@ -109,6 +109,7 @@ func (q Queue) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var patches errgroup.Group
 	patches.SetLimit(patchAtOnce)
 	sorted := slices.Sorted(slices.Values(q.Nodes))

@@ -36,6 +36,7 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	if err != nil {
 		return resource.Output{}, err
 	}
+
 	cmd := exec.CommandContext(ctx, program, c.Args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "PATH=") || strings.HasPrefix(v, "LC_") || strings.HasPrefix(v, "LANG")
@@ -49,6 +50,7 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = leftOpen
 	err = cmd.Run()
+
 	o := resource.Output{Stdout: stdout.String(), Stderr: stderr.String()}
 	if ctx.Err() != nil {
 		return o, fmt.Errorf("running %s: %w", c.Name, ctx.Err())

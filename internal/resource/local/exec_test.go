@@ -29,6 +29,7 @@ func TestLocalExec(t *testing.T) {
 		Args: []string{"-c", "kill -9 $$"}}); err != nil || o.Code != 137 {
 		t.Errorf("killed: %+v, %v", o, err)
 	}
+
 	for _, name := range []string{"no-such-program", "/no/such/program"} {
 		if _, err := (Exec{}).Run(t.Context(), resource.Command{Name: name}); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s: %v", name, err)
@@ -41,11 +42,13 @@ func TestLocalExecKillsChildren(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
+
 	_, err := Exec{}.Run(ctx, resource.Command{Name: "sh", Args: []string{"-c", `sleep 600 & echo $! > "$0"; wait`,
 		pidFile}})
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("error = %v", err)
 	}
+
 	b, err := os.ReadFile(pidFile)
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +57,7 @@ func TestLocalExecKillsChildren(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	child, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
 		return // the child has already exited and was reaped
@@ -62,6 +66,7 @@ func TestLocalExecKillsChildren(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Close(child)
+
 	// The child was signaled and must exit soon.
 	if n, err := unix.Poll([]unix.PollFd{{Fd: int32(child), Events: unix.POLLIN}}, 5000); err != nil || n == 0 {
 		t.Errorf("the child still runs: %v", err)

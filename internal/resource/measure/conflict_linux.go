@@ -32,6 +32,7 @@ func (Local) Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration
 		if link == nil && err == nil {
 			continue
 		}
+
 		c := Conflict{Address: a}
 		switch {
 		case err != nil:
@@ -65,6 +66,7 @@ func findARPLink(a netip.Addr) (netlink.Link, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var near netlink.Link
 	for _, l := range links {
 		if len(l.Attrs().HardwareAddr) != 6 || l.Attrs().RawFlags&unix.IFF_NOARP != 0 {
@@ -74,6 +76,7 @@ func findARPLink(a netip.Addr) (netlink.Link, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, has := range all {
 			if ip, ok := netip.AddrFromSlice(has.IP.To4()); ok && ip == a {
 				return l, nil
@@ -125,17 +128,20 @@ func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr
 		return "", fmt.Errorf("opening an ARP socket: %w", err)
 	}
 	defer func() { _ = unix.Close(fd) }()
+
 	to := unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index, Halen: 6,
 		Addr: [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}}
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index}); err != nil {
 		return "", fmt.Errorf("listening for ARP on %s: %w", link.Attrs().Name, err)
 	}
+
 	// Probe twice, in case one packet is lost.
 	b := make([]byte, 1<<11)
 	for range 2 {
 		if err := unix.Sendto(fd, arpProbe(link.Attrs().HardwareAddr, a), 0, &to); err != nil {
 			return "", fmt.Errorf("sending an ARP probe on %s: %w", link.Attrs().Name, err)
 		}
+
 		for end := time.Now().Add(wait / 2); ; {
 			left := time.Until(end)
 			if ctx.Err() != nil {
@@ -144,6 +150,7 @@ func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr
 			if left <= 0 {
 				break
 			}
+
 			// Poll in short intervals to notice when ctx ends.
 			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}},
 				int(min(left, 100*time.Millisecond)/time.Millisecond)+1)
@@ -153,6 +160,7 @@ func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr
 			if n <= 0 {
 				continue
 			}
+
 			length, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT)
 			if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR) {
 				continue

@@ -24,6 +24,7 @@ func findNDPLink(a netip.Addr) (netlink.Link, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	index := 0
 	for _, has := range all {
 		switch ip, _ := netip.AddrFromSlice(has.IP); {
@@ -33,6 +34,7 @@ func findNDPLink(a netip.Addr) (netlink.Link, error) {
 			index = has.LinkIndex
 		}
 	}
+
 	if index == 0 {
 		return nil, nil
 	}
@@ -80,10 +82,12 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 	group := netip.MustParseAddr("ff02::1:ff00:0").As16() // the solicited-node address ends like a
 	copy(group[13:], a.AsSlice()[13:])
 	via := &ipv6.ControlMessage{HopLimit: ndpHopLimit, IfIndex: link.Attrs().Index}
 	b := make([]byte, 1<<11)
+
 	// Probe twice, in case one packet is lost.
 	for range 2 {
 		_, err := conn.IPv6PacketConn().WriteTo(solicitation(link.Attrs().HardwareAddr, a), via,
@@ -91,6 +95,7 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 		if err != nil {
 			return "", fmt.Errorf("sending a neighbor solicitation on %s: %w", link.Attrs().Name, err)
 		}
+
 		for err = conn.SetReadDeadline(time.Now().Add(wait / 2)); err == nil; {
 			var n int
 			n, _, err = conn.ReadFrom(b)

@@ -24,6 +24,7 @@ func FuzzAdvertisedMAC(f *testing.F) {
 		}
 		f.Add(b)
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if got := advertisedMAC(b, a); got != nil && len(got) != 6 {
 			t.Errorf("got the MAC address %s", got)

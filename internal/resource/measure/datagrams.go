@@ -51,6 +51,7 @@ func (d *Datagrams) AwaitUDP(texts []string, limit time.Duration) (missing []str
 		return nil, errors.New("the UDP port was not opened")
 	}
 	defer func() { _ = socket.Close() }()
+
 	missing = slices.Clone(texts)
 	buffer := make([]byte, 512)
 	for err = socket.SetDeadline(time.Now().Add(limit)); err == nil && len(missing) > 0; {

@@ -18,12 +18,14 @@ func TestDatagramsReportWhatDidNotArrive(t *testing.T) {
 		if other.ListenUDP(at) == nil {
 			t.Fatal("opened a port that is in use")
 		}
+
 		if missing, err := other.AwaitUDP([]string{"a"}, time.Second); err == nil {
 			t.Errorf("without a port: missing %q and no error", missing)
 		}
 		for _, text := range []string{"unexpected", "b", "a"} {
 			other.SendUDP(text, []netip.AddrPort{at})
 		}
+
 		got, err := receiver.AwaitUDP(append([]string{"a", "b"}, want...), time.Second)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("missing %q, %v; want %q", got, err, want)

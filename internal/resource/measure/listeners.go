@@ -37,6 +37,7 @@ func (Local) Listeners() ([]Listener, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		found, err := parseSockets(f, strings.TrimSuffix(table, "6"))
 		_ = f.Close()
 		if err != nil {
@@ -44,10 +45,12 @@ func (Local) Listeners() ([]Listener, error) {
 		}
 		sockets = append(sockets, found...)
 	}
+
 	owners, err := socketOwners(proc) // after the sockets, so that newer sockets are ignored
 	if err != nil {
 		return nil, err
 	}
+
 	var list []Listener
 	for _, s := range sockets {
 		if o, ok := owners[s.inode]; ok {
@@ -103,6 +106,7 @@ func parseEndpoint(s string) (netip.Addr, uint16, error) {
 	for i := 0; i < len(b); i += 4 {
 		binary.NativeEndian.PutUint32(b[i:], binary.BigEndian.Uint32(b[i:]))
 	}
+
 	n, err := strconv.ParseUint(port, 16, 16)
 	if err != nil {
 		return netip.Addr{}, 0, fmt.Errorf("invalid port in %q", s)
@@ -122,6 +126,7 @@ func socketOwners(proc string) (map[string]process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	owners := map[string]process{}
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
@@ -132,6 +137,7 @@ func socketOwners(proc string) (map[string]process, error) {
 		if err != nil {
 			continue
 		}
+
 		name := ""
 		for _, fd := range fds {
 			to, err := os.Readlink(filepath.Join(proc, e.Name(), "fd", fd.Name()))
@@ -139,6 +145,7 @@ func socketOwners(proc string) (map[string]process, error) {
 			if err != nil || !ok {
 				continue
 			}
+
 			if name == "" {
 				b, err := os.ReadFile(filepath.Join(proc, e.Name(), "comm"))
 				if err != nil {
@@ -146,6 +153,7 @@ func socketOwners(proc string) (map[string]process, error) {
 				}
 				name = strings.TrimSpace(string(b))
 			}
+
 			inode = strings.TrimSuffix(inode, "]")
 			// For a shared socket, the lowest PID is usually the owner, and the other processes inherited it.
 			if o, taken := owners[inode]; !taken || pid < o.pid {

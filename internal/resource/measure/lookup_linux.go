@@ -20,6 +20,7 @@ func lookUp(s *os.File, name string, ipv6 bool) error {
 	if err != nil {
 		return fmt.Errorf("querying %q: %w", name, err)
 	}
+
 	kind := dnsmessage.TypeA
 	if ipv6 {
 		kind = dnsmessage.TypeAAAA
@@ -30,6 +31,7 @@ func lookUp(s *os.File, name string, ipv6 bool) error {
 		Header:    dnsmessage.Header{ID: binary.BigEndian.Uint16(id[:]), RecursionDesired: true},
 		Questions: []dnsmessage.Question{{Name: of, Type: kind, Class: dnsmessage.ClassINET}},
 	}
+
 	question, err := m.Pack()
 	if err != nil {
 		return fmt.Errorf("querying %q: %w", name, err)
@@ -37,12 +39,14 @@ func lookUp(s *os.File, name string, ipv6 bool) error {
 	if _, err := s.Write(question); err != nil {
 		return err
 	}
+
 	b := make([]byte, maxAnswer)
 	for {
 		n, err := s.Read(b)
 		if err != nil {
 			return err
 		}
+
 		var answer dnsmessage.Message
 		if answer.Unpack(b[:n]) != nil || !answer.Response || answer.ID != m.ID {
 			continue // an unrelated or stale response

@@ -29,10 +29,12 @@ func TestSync(t *testing.T) {
 	if _, err := local.Sync(t.Context(), "/proc", time.Millisecond); err == nil {
 		t.Error("Sync succeeded in an unwritable directory")
 	}
+
 	took := make([]time.Duration, 200)
 	for i := range took {
 		took[i] = time.Duration(len(took) - i)
 	}
+
 	if got := withPercentiles(Syncs{}, took); got != (Syncs{Count: 200, P50: 100, P99: 198, Most: 200}) {
 		t.Errorf("percentiles of 1 to 200: %+v", got)
 	}
@@ -56,15 +58,18 @@ func TestListeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = tcp.Close() }()
+
 	udp, err := net.ListenPacket("udp", "[::1]:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = udp.Close() }()
+
 	list, err := local.Listeners()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for network, address := range map[string]net.Addr{"tcp": tcp.Addr(), "udp": udp.LocalAddr()} {
 		at := netip.MustParseAddrPort(address.String())
 		if !slices.ContainsFunc(list, func(l Listener) bool {
@@ -98,6 +103,7 @@ func TestNameServers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var served sync.WaitGroup
 		served.Go(func() {
 			b := make([]byte, 512)
@@ -106,6 +112,7 @@ func TestNameServers(t *testing.T) {
 				if err != nil {
 					return
 				}
+
 				var m dnsmessage.Message
 				if m.Unpack(b[:n]) != nil {
 					continue
@@ -126,11 +133,13 @@ func TestNameServers(t *testing.T) {
 		})
 		return c.LocalAddr().String()
 	}
+
 	deaf, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = deaf.Close() }()
+
 	servers := []string{answer(dnsmessage.RCodeSuccess), answer(dnsmessage.RCodeNameError),
 		answer(dnsmessage.RCodeServerFailure), answer(dnsmessage.RCodeRefused)}
 	found := local.NameServers(t.Context(), servers, "example.org.", 20*time.Second)
@@ -163,6 +172,7 @@ func TestConflict(t *testing.T) {
 		"000000000000"+"c0000207" {
 		t.Errorf("got ARP probe %s", got)
 	}
+
 	said := func(change func(b []byte)) []byte {
 		b := arpProbe(other, a)
 		b[7] = arpReply
@@ -172,6 +182,7 @@ func TestConflict(t *testing.T) {
 		}
 		return b
 	}
+
 	for name, each := range map[string]struct {
 		b    []byte
 		want net.HardwareAddr
@@ -190,6 +201,7 @@ func TestConflict(t *testing.T) {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
 		}
 	}
+
 	if got := local.Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"),
 		netip.MustParseAddr("127.0.0.1"),
 		netip.MustParseAddr("::1")}, time.Millisecond); len(got) > 0 {

@@ -33,6 +33,7 @@ func (Local) NameServers(ctx context.Context, servers []string, name string, lim
 func askNameServer(ctx context.Context, server, name string, limit time.Duration) NameServer {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	r := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		if _, err := netip.ParseAddrPort(server); err == nil {
 			return (&net.Dialer{}).DialContext(ctx, network, server)
@@ -41,6 +42,7 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	}}
 	start := time.Now()
 	_, err := r.LookupNS(limited, name)
+
 	n := NameServer{Address: server, Took: time.Since(start)}
 	// NXDOMAIN and a refusal both count as a response.
 	if failed, ok := errors.AsType[*net.DNSError](err); (ok && !failed.IsNotFound &&

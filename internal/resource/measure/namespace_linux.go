@@ -16,6 +16,7 @@ func runInNamespace(namespace *os.File, do func() error) error {
 	if namespace == nil {
 		return do()
 	}
+
 	done := make(chan error, 1)
 	go func() {
 		// The thread is never unlocked, so it exits with this goroutine and no other code runs in the namespace by

@@ -69,8 +69,10 @@ func (p *Path) measure(ctx context.Context) error {
 		return fmt.Errorf("opening an ICMP socket: %w", err)
 	}
 	defer func() { _ = c.Close() }()
+
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
+
 	e := echo{c: c, to: p.To, id: uint16(os.Getpid())}
 	p.Took, p.Answers, err = e.try(ctx, smallPacket, firstReplyTimeout)
 	if err != nil || !p.Answers {
@@ -81,6 +83,7 @@ func (p *Path) measure(ctx context.Context) error {
 		p.Carries = mtu
 		return err
 	}
+
 	// Binary-search for the smallest size that gets no reply.
 	shorter := slices.DeleteFunc(slices.Clone(commonMTUs), func(n int) bool { return n >= mtu })
 	var failed error
@@ -110,10 +113,12 @@ func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.D
 		return false, err
 	}
 	defer func() { _ = c.Close() }()
+
 	raw, err := c.(*net.UDPConn).SyscallConn()
 	if err != nil {
 		return false, err
 	}
+
 	for range tries {
 		_, _ = c.Write(make([]byte, mtu-header)) // the port need not be open
 		select {
@@ -121,12 +126,14 @@ func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.D
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}
+
 		level := unix.IPPROTO_IP
 		option := unix.IP_MTU
 		if to.Is6() {
 			level = unix.IPPROTO_IPV6
 			option = unix.IPV6_MTU
 		}
+
 		var now int
 		if failed := errors.Join(raw.Control(func(fd uintptr) {
 			now, err = unix.GetsockoptInt(int(fd), level, option)
@@ -160,6 +167,7 @@ func routeMTU(to netip.Addr) (int, error) {
 	if routes[0].MTU > 0 {
 		return routes[0].MTU, nil
 	}
+
 	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
 	if err != nil {
 		return 0, err
@@ -209,6 +217,7 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 		header = ipv6.HeaderLen
 		asks = ipv6.ICMPTypeEchoRequest
 	}
+
 	const icmpHeader = 8
 	e.seq++
 	m := icmp.Message{Type: asks, Body: &icmp.Echo{ID: int(e.id), Seq: int(e.seq),
@@ -217,6 +226,7 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 	if err != nil {
 		return 0, false, err
 	}
+
 	start := time.Now()
 	if err := e.c.SetDeadline(start.Add(wait)); err != nil {
 		return 0, false, err
@@ -224,11 +234,13 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 	if ctx.Err() != nil {
 		return 0, false, ctx.Err()
 	}
+
 	if _, err := e.c.WriteTo(b, &net.IPAddr{IP: e.to.AsSlice()}); errors.Is(err, unix.EMSGSIZE) {
 		return 0, false, nil
 	} else if err != nil {
 		return 0, false, err
 	}
+
 	in := make([]byte, 1<<16)
 	for {
 		n, from, err := e.c.ReadFrom(in)

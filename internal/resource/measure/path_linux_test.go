@@ -25,6 +25,7 @@ func TestPathsThroughARouter(t *testing.T) {
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
 		t.Skip("creating network namespaces requires root and iproute2")
 	}
+
 	name := func(what string) string { return fmt.Sprintf("kw-measure-%d-%s", os.Getpid(), what) }
 	ip := func(args string) {
 		t.Helper()
@@ -32,11 +33,13 @@ func TestPathsThroughARouter(t *testing.T) {
 			t.Fatalf("ip %s: %v: %s", args, err, out)
 		}
 	}
+
 	for _, n := range []string{"a", "r", "b"} {
 		ip("netns add " + name(n))
 		t.Cleanup(func() { ip("netns del " + name(n)) })
 		ip("-n " + name(n) + " link set lo up")
 	}
+
 	connect := func(a, b, mtu, addressA, addressB string) {
 		t.Helper()
 		ip("-n " + name(a) + " link add to" + b + " mtu " + mtu + " type veth peer name to" + a + " mtu " + mtu +
@@ -46,6 +49,7 @@ func TestPathsThroughARouter(t *testing.T) {
 			ip("-n " + name(end[0]) + " link set to" + end[1] + " up")
 		}
 	}
+
 	connect("a", "r", "1500", "192.0.2.1/26", "192.0.2.2/26")
 	connect("r", "b", "1400", "192.0.2.65/26", "192.0.2.66/26")
 	ip("-n " + name("a") + " route add 192.0.2.64/26 via 192.0.2.2")
@@ -60,6 +64,7 @@ func TestPathsThroughARouter(t *testing.T) {
 		}
 		return out
 	}
+
 	inside("r", "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
 	paths := func() []Path {
 		t.Helper()
@@ -70,6 +75,7 @@ func TestPathsThroughARouter(t *testing.T) {
 		}
 		return found
 	}
+
 	found := paths()
 	if p := found[0]; !p.Answers || p.Sends != 1500 || p.Carries != 1400 || !p.Told {
 		t.Errorf("through a router that reports the MTU: %+v", p)
@@ -77,6 +83,7 @@ func TestPathsThroughARouter(t *testing.T) {
 	if p := found[1]; !p.NoRoute || p.Answers {
 		t.Errorf("to an address without a route: %+v", p)
 	}
+
 	inside("a", "nft",
 		"add table inet t; add chain inet t in { type filter hook input priority 0; }; add rule inet t in icmp type "+
 			"destination-unreachable drop")

@@ -26,6 +26,7 @@ func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]R
 		}
 		defer func() { _ = f.Close() }()
 	}
+
 	list := make([]Reached, len(targets))
 	failed := make([]error, len(targets))
 	var all sync.WaitGroup
@@ -52,6 +53,7 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		r.Obstacle = met.obstacle
 		r.Why = met.why
 	}
+
 	// Try TCP too, to detect a filter that blocks only UDP.
 	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
 		r.Why += "; the server is reachable over TCP, so UDP is blocked"
@@ -81,6 +83,7 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 	if err := s.SetDeadline(time.Now().Add(wait)); err != nil {
 		return err
 	}
+
 	stop := context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if t.Name != "" {
@@ -99,6 +102,7 @@ func (t Target) connect() (int, error) {
 	if t.Name != "" {
 		kind = unix.SOCK_DGRAM
 	}
+
 	if a := t.At.Addr(); a.Is6() {
 		domain = unix.AF_INET6
 		level = unix.SOL_IPV6
@@ -107,10 +111,12 @@ func (t Target) connect() (int, error) {
 	} else {
 		to = &unix.SockaddrInet4{Port: int(t.At.Port()), Addr: a.As4()}
 	}
+
 	fd, err := unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, fmt.Errorf("opening a socket: %w", err)
 	}
+
 	// With RECVERR, the kernel also reports the address that rejected a packet.
 	if err := unix.SetsockoptInt(fd, level, option, 1); err != nil {
 		return 0, errors.Join(fmt.Errorf("setting socket options: %w", err), unix.Close(fd))
@@ -128,6 +134,7 @@ func waitConnected(s *os.File) error {
 	if err != nil {
 		return err
 	}
+
 	var failed error
 	waited := raw.Write(func(fd uintptr) bool {
 		code, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)

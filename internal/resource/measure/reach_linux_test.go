@@ -27,6 +27,7 @@ func privateNamespace(t *testing.T) *os.File {
 		t.Fatal(err)
 	}
 	defer func() { _ = here.Close() }()
+
 	var own *os.File
 	// The thread exits afterwards, and the open file keeps the namespace alive.
 	if err := runInNamespace(here, func() (err error) {
@@ -39,11 +40,13 @@ func privateNamespace(t *testing.T) *os.File {
 		t.Skipf("cannot create a network namespace: %v", err)
 	}
 	t.Cleanup(func() { _ = own.Close() })
+
 	h, err := netlink.NewHandleAt(netns.NsHandle(own.Fd()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer h.Close()
+
 	lo, err := h.LinkByName("lo")
 	if err == nil {
 		err = h.LinkSetUp(lo)
@@ -51,6 +54,7 @@ func privateNamespace(t *testing.T) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// Simulate routers that have no route, prohibit the traffic, or drop it.
 	for to, kind := range map[string]int{"192.0.2.1/32": unix.RTN_UNREACHABLE, "192.0.2.2/32": unix.RTN_PROHIBIT,
 		"192.0.2.3/32": unix.RTN_BLACKHOLE} {
@@ -72,6 +76,7 @@ func dnsServer(c net.PacketConn, knows string, address dnsmessage.ResourceBody) 
 	if _, ipv6 := address.(*dnsmessage.AAAAResource); ipv6 {
 		kind = dnsmessage.TypeAAAA
 	}
+
 	b := make([]byte, maxAnswer)
 	for n := 0; ; n++ {
 		length, from, err := c.ReadFrom(b)
@@ -82,6 +87,7 @@ func dnsServer(c net.PacketConn, knows string, address dnsmessage.ResourceBody) 
 		if m.Unpack(b[:length]) != nil || n == 0 {
 			continue
 		}
+
 		m.Response = true
 		if q := m.Questions[0]; q.Name.String() == knows {
 			if q.Type == kind {
@@ -91,6 +97,7 @@ func dnsServer(c net.PacketConn, knows string, address dnsmessage.ResourceBody) 
 		} else {
 			m.RCode = dnsmessage.RCodeNameError
 		}
+
 		if out, err := m.Pack(); err == nil {
 			_, _ = c.WriteTo(out, from)
 		}
@@ -111,6 +118,7 @@ func TestReach(t *testing.T) {
 		if by6, err = net.ListenPacket("udp6", "[::1]:0"); err != nil {
 			return err
 		}
+
 		for _, c := range []*net.PacketConn{&known, &known6, &unknown, &silent} {
 			if *c, err = net.ListenPacket("udp4", "127.0.0.1:0"); err != nil {
 				return err
@@ -120,9 +128,11 @@ func TestReach(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []interface{ Close() error }{tcp, tcp6, known, known6, by6, unknown, silent} {
 		t.Cleanup(func() { _ = c.Close() })
 	}
+
 	const name = "kubernetes.default.svc.cluster.local."
 	ipv4 := &dnsmessage.AResource{A: [4]byte{10, 96, 0, 1}}
 	ipv6 := &dnsmessage.AAAAResource{AAAA: [16]byte{0xfd, 15: 1}}
@@ -130,6 +140,7 @@ func TestReach(t *testing.T) {
 	go dnsServer(known6, name, ipv6)
 	go dnsServer(by6, name, ipv4)
 	go dnsServer(unknown, "other.", ipv4)
+
 	at := func(a net.Addr) netip.AddrPort { return netip.MustParseAddrPort(a.String()) }
 	cases := []struct {
 		what     string
@@ -156,10 +167,12 @@ func TestReach(t *testing.T) {
 		{"no server over IPv6", Target{At: netip.MustParseAddrPort("[::1]:2"), Name: name}, Rejected,
 			"rejected by ::1 (connection refused)"},
 	}
+
 	var targets []Target
 	for _, c := range cases {
 		targets = append(targets, c.to)
 	}
+
 	before, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
@@ -168,16 +181,19 @@ func TestReach(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i, c := range cases {
 		if got[i].Target != c.to || got[i].Obstacle != c.obstacle || !strings.Contains(got[i].Why, c.why) ||
 			(got[i].Why == "") != (c.why == "") {
 			t.Errorf("%s: %+v; want %q, %q", c.what, got[i], c.obstacle, c.why)
 		}
 	}
+
 	// No thread may stay in the namespace. /proc/self shows the main thread's namespace to the whole process.
 	if after, err := os.Readlink("/proc/self/ns/net"); err != nil || after != before {
 		t.Errorf("the process is in %s, %v; it was in %s", after, err, before)
 	}
+
 	// A thread exits shortly after its goroutine.
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		left := threadsIn(t, own)
@@ -201,6 +217,7 @@ func threadsIn(t *testing.T, namespace *os.File) (list []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, task := range tasks {
 		if in, err := os.Readlink("/proc/self/task/" + task.Name() + "/ns/net"); err == nil && in == there {
 			list = append(list, task.Name())
@@ -221,6 +238,7 @@ func TestReachEnds(t *testing.T) {
 	if _, err := local.Reach(t.Context(), "/no/such/namespace", nil); err == nil {
 		t.Error("Reach succeeded with a missing namespace")
 	}
+
 	_, err := local.Reach(t.Context(), "/dev/null", []Target{{At: netip.MustParseAddrPort("127.0.0.1:2")}})
 	if err == nil || !strings.Contains(err.Error(), "/dev/null") {
 		t.Errorf("with a file that is not a namespace: %v", err)

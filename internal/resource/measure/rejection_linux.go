@@ -29,6 +29,7 @@ func rejection(s *os.File) (e icmpError) {
 	if err != nil {
 		return e
 	}
+
 	_ = raw.Control(func(fd uintptr) {
 		packet := make([]byte, 64)
 		about := make([]byte, 512)
@@ -40,6 +41,7 @@ func rejection(s *os.File) (e icmpError) {
 		if err != nil {
 			return
 		}
+
 		for _, m := range messages {
 			const extended, origin, kind, code = 16, 4, 5, 6 // struct size, then field offsets
 			if len(m.Data) < extended {

@@ -16,6 +16,7 @@ func (Local) Rooms(dirs ...string) ([]Room, error) {
 		device   uint64
 		readOnly bool
 	}
+
 	seen := map[mount]bool{}
 	for _, dir := range dirs {
 		var s unix.Statfs_t
@@ -28,6 +29,7 @@ func (Local) Rooms(dirs ...string) ([]Room, error) {
 		if err := unix.Statfs(dir, &s); err != nil {
 			return list, fmt.Errorf("checking the file system of %s: %w", dir, err)
 		}
+
 		m := mount{on.Dev, s.Flags&unix.ST_RDONLY != 0}
 		if seen[m] {
 			continue

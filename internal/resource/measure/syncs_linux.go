@@ -33,6 +33,7 @@ func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, 
 		}
 		dir = filepath.Dir(dir)
 	}
+
 	var on unix.Statfs_t
 	if err := unix.Statfs(dir, &on); err != nil {
 		return Syncs{}, fmt.Errorf("checking the file system of %s: %w", dir, err)
@@ -43,10 +44,12 @@ func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, 
 		return s, err
 	}
 	defer func() { _ = f.Close() }()
+
 	piece := make([]byte, syncedSize)
 	for i := range piece {
 		piece[i] = byte(i * 7) // not zeros, which a disk could skip
 	}
+
 	var took []time.Duration
 	for end := time.Now().Add(limit); time.Now().Before(end) && len(took)*syncedSize < mostSynced; {
 		if err := ctx.Err(); err != nil {

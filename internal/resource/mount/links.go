@@ -45,6 +45,7 @@ func (h host) followFirst(name string) (next string, isLink bool) {
 		if err != nil {
 			return "", false
 		}
+
 		if info.Link != "" {
 			if path.IsAbs(info.Link) {
 				dir = "/"

@@ -31,6 +31,7 @@ func machine(t *testing.T, fstab, table string, more map[string]string) *resourc
 			t.Fatal(err)
 		}
 	}
+
 	put("/etc/fstab", "UUID=1 / ext4 defaults 0 1\n/swap none swap sw 0 0\n\n"+fstab)
 	put(mountTable, rootMounted+table)
 	for name, content := range more {

@@ -34,6 +34,7 @@ func Read(env *resource.Env, dirs ...string) (facts.Mounts, error) {
 	if err != nil {
 		return facts.Mounts{}, err
 	}
+
 	all := facts.Mounts{Declared: h.mounts}
 	for _, dir := range dirs {
 		if targets := h.follow(dir); len(targets) > 0 {
@@ -77,6 +78,7 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	byPoint := map[string]facts.DeclaredMount{}
 	for name, file := range units {
 		if escaped, isMount := strings.CutSuffix(name, ".mount"); isMount {
@@ -84,6 +86,7 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 			byPoint[point] = facts.DeclaredMount{Point: point, File: file}
 		}
 	}
+
 	for _, m := range parseFstab(string(fstab)) {
 		m.Point = h.resolve(m.Point)
 		if m.BindSource != "" {
@@ -91,6 +94,7 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 		}
 		byPoint[m.Point] = m
 	}
+
 	delete(byPoint, "/")
 	var list []facts.DeclaredMount
 	for _, point := range slices.Sorted(maps.Keys(byPoint)) {
@@ -115,6 +119,7 @@ func (h host) unitFiles() (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", dir, err)
 		}
+
 		for _, name := range names {
 			if !strings.HasSuffix(name, ".mount") {
 				continue
@@ -140,6 +145,7 @@ func parseFstab(text string) []facts.DeclaredMount {
 		if strings.HasPrefix(source, "#") || !path.IsAbs(point) || kind == "swap" {
 			continue
 		}
+
 		m := facts.DeclaredMount{Point: path.Clean(unescape(point)), File: facts.Fstab}
 		if path.IsAbs(source) && (slices.Contains(options, "bind") || slices.Contains(options, "rbind")) {
 			m.BindSource = path.Clean(unescape(source))

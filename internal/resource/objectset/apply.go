@@ -32,6 +32,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if d.Obstacle != "" {
 		return errors.New(d.Obstacle)
 	}
+
 	c, err := e.Open(ctx, env)
 	if err != nil {
 		return err
@@ -44,6 +45,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	for i, m := range a.members {
 		a.index[m.Ref] = i
 	}
+
 	unfinished := func(why string) record {
 		r := e.finalRecord(stored, a.members)
 		r.Applied = false
@@ -51,6 +53,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		r.FinishedJobs = stored.FinishedJobs
 		return r
 	}
+
 	if !e.handedOver(stored) {
 		if err := e.owner().writeRecord(ctx, c, unfinished("")); err != nil {
 			return err
@@ -80,12 +83,14 @@ func (a applier) run(ctx context.Context, d difference) error {
 	for definitions < len(pending) && isDefinition(pending[definitions].Ref) {
 		definitions++
 	}
+
 	if err := a.applyAll(ctx, pending[:definitions]); err != nil {
 		return err
 	}
 	if err := a.validate(ctx, a.at(d.Redefined)); err != nil {
 		return err
 	}
+
 	if err := volume.Retain(ctx, a.env, a.client, d.ScaledDown); err != nil {
 		return err
 	}
@@ -95,6 +100,7 @@ func (a applier) run(ctx context.Context, d difference) error {
 	if err := a.awaitWebhooks(ctx); err != nil {
 		return err
 	}
+
 	// The step's probe cannot check these objects, because they may be gone by the time of the next plan.
 	transient := a.expiringJobs()
 	if a.CreateOnce {
@@ -119,6 +125,7 @@ func (a applier) applyAll(ctx context.Context, objects []Object) error {
 			reasons[i], err = a.apply(ctx, objects[i], &webhooks)
 			return err
 		})
+
 		var remaining []Object
 		for i, why := range reasons {
 			if why != "" {
@@ -128,6 +135,7 @@ func (a applier) applyAll(ctx context.Context, objects []Object) error {
 		objects = remaining
 		return summarize(reasons), failure
 	})
+
 	err = cmp.Or(failure, err)
 	if err == nil && why != "" {
 		return fmt.Errorf("%s (retried for %s)", why, a.Wait)
@@ -155,6 +163,7 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 			return err
 		})
 	}
+
 	switch {
 	case err == nil || isDisconnected(err):
 		return "", kubeapi.MarkTransient(err)
@@ -174,6 +183,7 @@ func (a applier) validate(ctx context.Context, objects []Object) error {
 			return errors.New(target{Object: o}.explain(err))
 		}
 	}
+
 	why, err := resource.Poll(ctx, a.env, retryInterval, schemaDelay, func(context.Context) (string, error) {
 		var webhooks deadWebhooks
 		problems := make([]string, len(objects))
@@ -207,6 +217,7 @@ func (a applier) awaitWebhooks(ctx context.Context) error {
 	if a.CreateOnce || !slices.ContainsFunc(refsOf(a.Objects), isWebhookConfiguration) {
 		return nil
 	}
+
 	// Requests use the outer context, so that the time limit never cuts off an attempt.
 	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(context.Context) (string, error) {
 		x := examination{Entry: a.Entry, client: a.client}

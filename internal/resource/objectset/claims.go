@@ -84,6 +84,7 @@ func protectClaims(ctx context.Context, env *resource.Env, c *kube.Client, delet
 	if err := volume.Retain(ctx, env, c, deleted); err != nil {
 		return err
 	}
+
 	return concurrently(len(a.live), func(i int) error {
 		if err := addNamespaceAsOwner(ctx, c, a.live[i]); err != nil {
 			return kubeapi.MarkTransient(fmt.Errorf("the owner of %s was not deleted, because the claim could not "+
@@ -101,6 +102,7 @@ func addNamespaceAsOwner(ctx context.Context, c *kube.Client, live *unstructured
 	if err != nil {
 		return err
 	}
+
 	owners := live.GetOwnerReferences()
 	added := metav1.OwnerReference{APIVersion: r.APIVersion, Kind: r.Kind, Name: r.Name, UID: namespace.GetUID()}
 	if slices.Contains(owners, added) {

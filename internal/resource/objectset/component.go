@@ -49,6 +49,7 @@ func (k Component) load(records map[string]string) (set, error) {
 			return set{}, err
 		}
 	}
+
 	s.current = s.stored
 	if !s.stored.exists() {
 		s.current.Members = s.stored.lookUp(k.Inherited)
@@ -85,6 +86,7 @@ func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	records, err := ownership.Components.List(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
@@ -181,10 +183,12 @@ func (p Pruner) observeComponents(ctx context.Context, env *resource.Env, all ..
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	records, err := ownership.Components.List(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	sets := make([]set, len(all))
 	for i, k := range all {
 		if sets[i], err = k.load(records); err != nil {

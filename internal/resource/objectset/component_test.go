@@ -108,6 +108,7 @@ func TestOnlyRecordedUIDsAreDeleted(t *testing.T) {
 	f.apply("a", "b", "c")
 	f.server.Remove(account("a"))
 	f.apply("a", "b", "c")
+
 	for _, name := range []string{"b", "d"} { // exact copies, including the managed fields
 		copied := f.server.Object(account("b"))
 		copied.SetName(name)
@@ -128,6 +129,7 @@ func TestOnlyPlannedObjectsAreDeleted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		encoded, err := resource.Encode(pruner.(resource.Bounded).Bound(pruner.Diff(o)[:shown]))
 		if err == nil {
 			pruner, err = kinds.Decode(encoded)
@@ -135,6 +137,7 @@ func TestOnlyPlannedObjectsAreDeleted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		resourcetest.Settled(t, pruner, f.env)
 		f.wantAccounts(want)
 		f.apply()
@@ -161,6 +164,7 @@ func TestRequestsOfAComponent(t *testing.T) {
 	if err := f.try("a", "b", "c", "d"); err != nil {
 		t.Fatal(err)
 	}
+
 	if r := f.server.Requests(); len(r) != 4*3+4 {
 		t.Errorf("requests at creation = %q; want three for each object, and four for the record", r)
 	}
@@ -179,6 +183,7 @@ func TestDeadWebhookPostponesOnlyTheRecord(t *testing.T) {
 	if err := f.try("a"); err != nil {
 		t.Fatal(err)
 	}
+
 	f.wantAccounts("a")
 	if o, err := f.resources("a")[2].Observe(t.Context(), f.env); !strings.Contains(o.Warning, "dead.example.com") {
 		t.Errorf("the warning %q does not name the webhook: %v", o.Warning, err)

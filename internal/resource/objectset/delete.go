@@ -48,6 +48,7 @@ func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client
 		w := waveOf(o.Member.Ref)
 		waves[w] = append(waves[w], o)
 	}
+
 	limit := cmp.Or(p.Wait, time.Minute)
 	for _, remaining := range waves {
 		// Claims are protected for each wave, because workloads can create more while an earlier wave waits.
@@ -55,6 +56,7 @@ func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client
 			return err
 		}
 		var failure error
+
 		// Requests use the outer context, so that the time limit never cuts off an attempt.
 		why, err := resource.Poll(ctx, env, retryInterval, limit, func(context.Context) (why string, _ error) {
 			remaining, why, failure = deleteWave(ctx, c, remaining, env.Kernel.Now())
@@ -81,17 +83,20 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 		gone[i], rejections[i], err = deleteOne(ctx, c, objects[i], &webhooks)
 		return err
 	}
+
 	// A webhook may refuse to delete a custom resource that a later one refers to.
 	if refs := refsOfLeftovers(objects); len(refs) > 0 && waveOf(refs[0]) == customResources {
 		err = kindByKind(refs, attempt)
 	} else {
 		err = concurrently(len(objects), attempt)
 	}
+
 	for i, o := range objects {
 		if !gone[i] {
 			remaining = append(remaining, o)
 		}
 	}
+
 	why = summarize(rejections)
 	if why == "" && err == nil && len(remaining) > 0 {
 		first := remaining[0].Member.Ref
@@ -142,12 +147,14 @@ func release(ctx context.Context, c *kube.Client, o leftover) error {
 			`{"metadata":{"uid":%q,"labels":{%q:null},"annotations":{%q:null}}}`,
 			o.Member.UID, o.Owner.label(), AdoptedAnnotation))
 	}
+
 	switch {
 	case err == nil || kube.IsNotFound(err):
 		return nil
 	case isDisconnected(err):
 		return kubeapi.MarkTransient(err)
 	}
+
 	// The live object tells which secrets to hide.
 	live, _ := c.Get(ctx, r)
 	if live == nil {

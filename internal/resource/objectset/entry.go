@@ -67,6 +67,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()
+
 	c, err := e.Open(ctx, env)
 	if e.NotCreatedYet(err) {
 		if problem := e.Check(); problem != "" {
@@ -81,6 +82,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	stored, err := e.owner().readRecord(ctx, c)
 	if err != nil {
 		return resource.Observed{}, err
@@ -89,6 +91,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if !stored.exists() {
 		o.State = resource.Absent
 	}
+
 	var d difference
 	if !e.handedOver(stored) {
 		x := examination{Entry: e, client: c, stored: stored}
@@ -105,6 +108,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	if len(claims) > 0 {
 		o.Warning = "scaling down deletes " + claims.String()
 		o.Remedy = claims.Remedy()
@@ -243,6 +247,7 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	if !kind.Namespaced {
 		t.Ref.Namespace = ""
 	}
+
 	want.SetNamespace(t.Ref.Namespace)
 	setMetadata(want, "labels", Label, e.Name)
 	t.live, err = c.Get(ctx, t.Ref)
@@ -252,6 +257,7 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 	if err != nil || e.CreateOnce { // an existing object stays untouched, so its owner is irrelevant
 		return t, err
 	}
+
 	if adopts(t.live) || wasAdopted(t.live) {
 		setMetadata(want, "annotations", AdoptedAnnotation, "true")
 	}

@@ -55,6 +55,7 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 	if blocked != "" || err != nil {
 		return d, blocked, err
 	}
+
 	verdicts, members := make([]verdict, len(x.Objects)), x.stored.lookUp(refsOf(x.Objects))
 	examine := func(definitions bool) error {
 		return concurrently(len(x.Objects), func(i int) (err error) {
@@ -67,12 +68,14 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 	if err := examine(true); err != nil {
 		return d, "", err
 	}
+
 	x.redefined = map[schema.GroupKind]bool{}
 	for i, o := range x.Objects {
 		if kindName(o.Ref) == crdKind && len(verdicts[i].changes) > 0 {
 			x.redefined[definedKind(o)] = true
 		}
 	}
+
 	if err := examine(false); err != nil {
 		return d, "", err
 	}
@@ -95,6 +98,7 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 		if len(v.changes) == 0 {
 			continue
 		}
+
 		d.Pending = append(d.Pending, i)
 		d.ScaledDown = append(d.ScaledDown, v.scaledDown...)
 		if x.redefined[groupKind(o.Ref)] {
@@ -105,6 +109,7 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 			d.Obstacle = kube.OneLine(fmt.Sprintf("%s: %s: namespace %s does not exist; add the Namespace to the "+
 				"manifest, or list the entry that creates it in after", o.Source, o.Ref, o.Ref.Namespace))
 		}
+
 		for _, c := range v.changes {
 			lines += len(c.Lines)
 			if lines > maxLines && len(c.Lines) > 0 {
@@ -174,6 +179,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	case !x.CreateOnce:
 		v, err = x.examinePresent(ctx, t)
 	}
+
 	_, refused := errors.AsType[refusal](err)
 	switch {
 	case err == nil || isDisconnected(err):
@@ -183,6 +189,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	case len(v.changes) > 0:
 		return v, nil
 	}
+
 	why := t.message(err)
 	if isInvalid(err) {
 		why = definitionChanges
@@ -226,6 +233,7 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 	if err != nil {
 		return v, err
 	}
+
 	trial := t.want
 	if !exists {
 		// A dry run in another namespace finds the same mistakes. This one always exists, and rarely has limits.
@@ -233,6 +241,7 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 		trial = t.want.DeepCopy()
 		trial.SetNamespace(metav1.NamespacePublic)
 	}
+
 	err = x.webhooks.try(kube.RefOf(trial), func() error {
 		_, err := x.client.ApplyStrict(ctx, trial, fieldManager, true)
 		return err
@@ -267,6 +276,7 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 		}
 		return verdict{changes: []resource.Change{{What: name, Old: "being deleted", New: "present"}}}, nil
 	}
+
 	var v verdict
 	if adopts(t.live) {
 		v.changes = []resource.Change{{What: name, Old: "unmanaged", New: "adopted",
@@ -275,6 +285,7 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 	if kubeapi.AppliedBy(fieldManager, t.live, t.want) {
 		return v, nil
 	}
+
 	var compared kubeapi.Comparison
 	err := x.webhooks.try(t.Ref, func() (err error) {
 		compared, err = kubeapi.Compare(ctx, x.client, t.want, fieldManager)
@@ -283,6 +294,7 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 	if err == nil && compared.Live == nil { // it was deleted a moment ago
 		return x.examineAbsent(ctx, t)
 	}
+
 	for _, c := range compared.Changes {
 		if adopts(t.live) && (strings.Contains(c.What, Label) || strings.Contains(c.What, AdoptedAnnotation)) {
 			continue

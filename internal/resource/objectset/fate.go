@@ -58,6 +58,7 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	if err != nil {
 		return decision{}, err
 	}
+
 	m.APIVersion = kind.APIVersion
 	if !kind.Namespaced {
 		m.Namespace = ""
@@ -67,6 +68,7 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	if s.own(m.Ref) || s.handedOver(m.Ref) || (s.others(m.Ref) && !s.removed) {
 		return decision{fate: forgotten}, nil
 	}
+
 	d, err := s.owner.decideUndeclared(ctx, c, m)
 	if d.live != nil && s.others(m.Ref) {
 		return decision{fate: retained}, err
@@ -93,6 +95,7 @@ func (o owner) decideUndeclared(ctx context.Context, c *kube.Client, m member) (
 	case o.isComponent() && live.GetDeletionTimestamp() != nil: // a user's finalizer must not hold up the cluster
 		return decision{fate: forgotten}, nil
 	}
+
 	other, err := o.otherOwner(ctx, c, live)
 	switch why := keepReason(live); {
 	case err != nil:

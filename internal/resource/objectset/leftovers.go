@@ -41,6 +41,7 @@ func (l Leftovers) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	if l.New {
 		return resource.Observed{State: resource.Present}, nil
 	}
+
 	c, err := l.Open(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -49,6 +50,7 @@ func (l Leftovers) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	var sets []set
 	s := set{removed: l.Entry == "", own: l.Own.contains(), handedOver: l.HandedOver.contains(),
 		others: l.Others.contains()}

@@ -61,6 +61,7 @@ func Namesakes(entries [][]Object) [][]Object {
 			byName[nameOf(o)][i] = append(byName[nameOf(o)][i], Object{Ref: o.Ref, Source: o.Source})
 		}
 	}
+
 	namesakes := make([][]Object, len(entries))
 	for i, objects := range entries {
 		done := map[identity]bool{}

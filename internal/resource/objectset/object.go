@@ -40,6 +40,7 @@ func ObjectsOf(m application.Manifest) ([]Object, error) {
 	if m.Err != nil {
 		return nil, m.Err
 	}
+
 	var objects []Object
 	for _, o := range m.Objects {
 		var head struct {
@@ -50,6 +51,7 @@ func ObjectsOf(m application.Manifest) ([]Object, error) {
 				Namespace string `json:"namespace"`
 			} `json:"metadata"`
 		}
+
 		err := json.Unmarshal(o.JSON, &head)
 		source := o.Source()
 		r := kube.Ref{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name,

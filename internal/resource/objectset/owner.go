@@ -89,6 +89,7 @@ func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructure
 	if release == "" || len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0 {
 		return "", nil
 	}
+
 	// The annotations remain on objects that an uninstalled release has kept.
 	secrets := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace}
 	revision, err := kube.First[metav1.PartialObjectMetadata](ctx, c, secrets,

@@ -82,6 +82,7 @@ func (t target) explain(err error) string {
 	if holdsData(t.Ref) {
 		return text + ". Restore the previous value, because deleting the object would delete data"
 	}
+
 	command := "kubectl"
 	if t.Ref.Namespace != "" {
 		command += " --namespace " + t.Ref.Namespace

@@ -80,6 +80,7 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 		if err != nil {
 			return resource.Observed{}, err
 		}
+
 		before := w
 		if onlyRecord := w.add(s, decisions); onlyRecord {
 			if refusal := s.owner.refusal(ctx, p.API, c, w.Write[len(w.Write)-1].Record); refusal != nil {
@@ -92,6 +93,7 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 			warnings = append(warnings, s.warning)
 		}
 	}
+
 	claims, err := findClaims(ctx, c, refsOfLeftovers(w.Delete))
 	if err != nil {
 		return resource.Observed{}, err
@@ -123,6 +125,7 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 		if d.fate == retained || d.fate == forgotten {
 			continue
 		}
+
 		o := leftover{s.owner, member{kube.RefOf(d.live), d.live.GetUID()}}
 		change := resource.Change{What: describe(o.Member.Ref), Old: "managed", New: "left behind", Why: d.why}
 		switch d.fate {
@@ -133,6 +136,7 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 		}
 		w.Changes = append(w.Changes, change)
 	}
+
 	change := s.owner.recordChange()
 	if s.removed && len(final.Members) == 0 {
 		final = record{}
@@ -142,6 +146,7 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 	if final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members) {
 		return false
 	}
+
 	w.Write = append(w.Write, ownedRecord{s.owner, final})
 	onlyRecord = len(w.Changes) == shown
 	if onlyRecord {
@@ -178,6 +183,7 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if before.State == resource.Absent {
 		return errNotObserved()
 	}
+
 	w := resource.DetailsOf[work](before)
 	releaseAll := func(definitions bool) error {
 		return concurrently(len(w.Release), func(i int) error {
@@ -187,6 +193,7 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 			return nil
 		})
 	}
+
 	// To remove a label from a definition, the API server processes its whole schema. No deletion depends on that label
 	// in a manifest, so both run at the same time.
 	var definitions errgroup.Group
@@ -197,6 +204,7 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err = cmp.Or(err, definitions.Wait()); err != nil {
 		return err
 	}
+
 	return concurrently(len(w.Write), func(i int) error {
 		return w.Write[i].Owner.writeRecord(ctx, c, w.Write[i].Record)
 	})

@@ -57,6 +57,7 @@ func (p Ready) Takes() time.Duration { return p.Wait }
 func (p Ready) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+
 	c, err := p.API.Open(limited, env)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -114,6 +115,7 @@ func stateOf(ctx context.Context, env *resource.Env, c *kube.Client, entry strin
 	case !stored.Applied:
 		return state(application.Failed, cmp.Or(stored.Error, "the last apply is still running or was interrupted"))
 	}
+
 	ready, err := workload.CheckReady(ctx, env, c, stored.refs())
 	switch {
 	case err != nil:

@@ -46,6 +46,7 @@ func (j *job) removeAccounts(ctx context.Context) error {
 	if len(j.record.Brought) > 0 {
 		return nil
 	}
+
 	const noSuchAccount = 6 // userdel(8), groupdel(8)
 	for i, name := range slices.Concat(j.record.Users, j.record.Groups) {
 		del := "userdel"
@@ -56,6 +57,7 @@ func (j *job) removeAccounts(ctx context.Context) error {
 			j.env.ReportProgress(fmt.Sprintf("cannot remove account %s: %v", name, err))
 		}
 	}
+
 	j.record.Users = nil
 	j.record.Groups = nil
 	return ctx.Err()
@@ -80,6 +82,7 @@ func systemNames(env *resource.Env, file string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var names []string
 	for line := range strings.Lines(f.Text) {
 		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) > 2 {

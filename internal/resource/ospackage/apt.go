@@ -26,6 +26,7 @@ func (j *job) installDebs(ctx context.Context) error {
 	if err := j.recoverDpkg(ctx, interrupted); err != nil {
 		return err
 	}
+
 	var bundle *Source
 	own := without(j.missing(), j.Requested)
 	if err := j.aptInstall(ctx, own, bundle, noStart); err != nil {
@@ -46,6 +47,7 @@ func (j *job) recoverDpkg(ctx context.Context, programs string) error {
 	if err := j.refresh(ctx); err != nil {
 		return err
 	}
+
 	broken, err := j.removable(ctx, filter(slices.Sorted(maps.Keys(j.record.Brought)),
 		func(name string) bool { return j.states[name].present() && !j.states[name].installed() }))
 	if err != nil || len(broken) == 0 {
@@ -74,6 +76,7 @@ func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program,
 	case s.URL == "":
 		return apt, j.env.Files.Mkdir(j.Dir, resource.Attributes{Mode: 0o755})
 	}
+
 	apt.args = append(apt.args, "-oDir::Etc::SourceList="+j.sourceFile("sources.list"),
 		"-oDir::Etc::SourceParts=/dev/null", "-oDir::State::Lists="+j.sourceFile("cache"),
 		"-oDir::Cache::pkgcache=", "-oDir::Cache::srcpkgcache=", "-oAcquire::Languages=none",
@@ -114,6 +117,7 @@ func (j *job) aptInstall(ctx context.Context, names []string, s *Source, program
 	if len(names) == 0 {
 		return nil
 	}
+
 	apt, err := j.aptFrom(ctx, s, programs)
 	if err != nil {
 		return err
@@ -122,10 +126,12 @@ func (j *job) aptInstall(ctx context.Context, names []string, s *Source, program
 	if err != nil {
 		return err
 	}
+
 	takers := j.replacements(names)
 	if err := j.admit(names, t, slices.Collect(maps.Keys(takers))); err != nil {
 		return err
 	}
+
 	apt.args = slices.Concat(apt.args, []string{"install"}, names)
 	if s == nil {
 		err = j.fetch(ctx, t.installs)

@@ -38,6 +38,7 @@ func (j *job) unpackRepository(ctx context.Context) error {
 		return err
 	}
 	defer z.Close()
+
 	for t := tar.NewReader(io.LimitReader(z, maxList)); ; {
 		h, err := t.Next()
 		if errors.Is(err, io.EOF) {
@@ -46,6 +47,7 @@ func (j *job) unpackRepository(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("reading the package repository: %w", err)
 		}
+
 		name := path.Join("/", h.Name)
 		a := resource.Attributes{Mode: fs.FileMode(h.Mode & 0o777)}
 		switch below := strings.HasPrefix(name, path.Clean(j.Dir)+"/"); {
@@ -69,6 +71,7 @@ func (j *job) fetch(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
+
 	digests := map[string]string{} // keyed by file path
 	var size, installed int64
 	for stanza := range strings.SplitSeq(string(list), "\n\n") {
@@ -84,10 +87,12 @@ func (j *job) fetch(ctx context.Context, names []string) error {
 			size += packed
 		}
 	}
+
 	if err := cmp.Or(resource.RequireDiskSpace(j.env, "/usr", size+installed, "installing packages"),
 		resource.RequireDiskSpace(j.env, j.Dir, size, "fetching packages")); err != nil {
 		return err
 	}
+
 	for i, file := range slices.Sorted(maps.Keys(digests)) {
 		j.env.ReportProgress(fmt.Sprintf("package %s: %d of %d", path.Base(file), i+1, len(digests)))
 		r, err := j.env.Blob(ctx, digests[file])

@@ -17,6 +17,7 @@ func (j *job) installRPMs(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
+
 	j.Source = cmp.Or(j.Source, &Source{}) // bundles have no RPMs
 	install := j.dnfInstall
 	if j.Manager == "zypper" {
@@ -27,10 +28,12 @@ func (j *job) installRPMs(ctx context.Context) error {
 	if err == nil {
 		t, err = install(ctx, names)
 	}
+
 	// Trust the key only for this installation, whether or not it succeeded.
 	if err := cmp.Or(err, j.remove(ctx, filter(j.leftovers(), isKey))); err != nil {
 		return j.Source.wrapError(names, err)
 	}
+
 	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now.
 	came := filter(t.installs, func(name string) bool { return !j.states[name].present() })
 	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, came...)...)
@@ -48,6 +51,7 @@ func (j *job) writeRepo(ctx context.Context) error {
 		j.Source.URL, j.sourceFile(keyFile))); err != nil {
 		return err
 	}
+
 	_, failed := run(ctx, j.env, "rpm", "--import", j.sourceFile(keyFile))
 	now, err := j.db.list(ctx)
 	for name := range now {
@@ -66,6 +70,7 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 		dnf.args = append(dnf.args, "--setopt=reposdir="+j.sourceFile("repos"), "--repo=kubewright",
 			"--setopt=cachedir="+j.sourceFile("cache"))
 	}
+
 	out, err := dnf.run(ctx, "--assumeno")
 	t := parseDnf(out.Stdout)
 	if err != nil && !strings.Contains(out.Stderr, "Operation aborted") {
@@ -106,6 +111,7 @@ func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction,
 		zypper.args = append(zypper.args, "--reposd-dir", j.sourceFile("repos"), "--cache-dir", j.sourceFile("cache"))
 		install = append(install, "--repo", "kubewright")
 	}
+
 	dry := slices.Concat(install, []string{"--dry-run"}, names)
 	out, err := zypper.run(ctx, append([]string{"--xmlout"}, dry...)...)
 	if err != nil {
@@ -131,12 +137,14 @@ func parseZypper(out string) (t transaction, err error) {
 		Comes []solvable `xml:"install-summary>to-install>solvable"`
 		Goes  []solvable `xml:"install-summary>to-remove>solvable"`
 	}
+
 	err = xml.Unmarshal([]byte(out), &said)
 	for _, s := range said.Comes {
 		if s.Type == "package" {
 			t.installs = append(t.installs, s.Name)
 		}
 	}
+
 	for _, s := range said.Goes {
 		t.removals = append(t.removals, s.Name)
 	}

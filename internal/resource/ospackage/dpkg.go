@@ -33,6 +33,7 @@ func parseDpkgStatus(list string) map[string]packageState {
 		if len(status) != 3 || status[2] == "not-installed" {
 			continue
 		}
+
 		s, second := all[name]
 		if !s.installed() {
 			s.version = field(stanza, "Version")

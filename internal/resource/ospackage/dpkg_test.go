@@ -20,6 +20,7 @@ func realDpkg(t *testing.T, packages ...string) (*resourcetest.RootMachine, *int
 	if _, err := exec.LookPath("dpkg"); err != nil {
 		t.Skip("this computer has no dpkg")
 	}
+
 	m := resourcetest.NewRootMachine(t)
 	runs := 0
 	status := ""
@@ -29,10 +30,12 @@ func realDpkg(t *testing.T, packages ...string) (*resourcetest.RootMachine, *int
 		}
 		status += "Package: " + p + "\nArchitecture: all\nDescription: d\n Version: 0\nVersion: 1\nMaintainer: m\n\n"
 	}
+
 	m.Write(t, "/var/lib/dpkg/status", status, 0o644)
 	if err := m.Files.Mkdir("/var/lib/dpkg/updates", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	m.Exec = resourcetest.ExecFunc(func(ctx context.Context, c resource.Command) (resource.Output, error) {
 		runs++
 		c.Args = append([]string{"--admindir=" + m.Files.At("/var/lib/dpkg")}, c.Args...)
@@ -70,6 +73,7 @@ func TestWhatGoes(t *testing.T) {
 			for _, change := range p.Diff(m.Observe(t, p)) {
 				goes = append(goes, change.What)
 			}
+
 			if strings.Join(goes, " ") != c.goes {
 				t.Errorf("removes %q, want %q", goes, c.goes)
 			}
@@ -89,6 +93,7 @@ func TestNothingToDoRunsNoProgram(t *testing.T) {
 		!slices.Equal(brought, []string{"app", "lib"}) {
 		t.Errorf("ran %d commands and got %v and %q, %v", *runs, o, brought, err)
 	}
+
 	// A killed dpkg has not merged its updates into the status file yet.
 	m.Write(t, "/var/lib/dpkg/updates/0000",
 		"Package: app\nStatus: install ok unpacked\nArchitecture: all\nVersion: 2\n", 0o644)

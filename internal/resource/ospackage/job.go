@@ -31,6 +31,7 @@ func (p Packages) newJob(ctx context.Context, env *resource.Env) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if r.Brought == nil {
 		r.Brought = map[string]bool{}
 	}
@@ -54,6 +55,7 @@ func (j *job) converge(ctx context.Context) error {
 	if err := j.noteAccounts(); err != nil {
 		return err
 	}
+
 	install := j.installRPMs
 	if j.ID().Name == "apt" {
 		install = j.installDebs
@@ -64,6 +66,7 @@ func (j *job) converge(ctx context.Context) error {
 	if err := j.remove(ctx, j.leftovers()); err != nil {
 		return err
 	}
+
 	if err := j.settle(ctx); err != nil {
 		return err
 	}
@@ -74,6 +77,7 @@ func (j *job) converge(ctx context.Context) error {
 		j.env.Files.RemoveAll(j.sourceFile(""))); err != nil {
 		return err
 	}
+
 	j.record.Names = j.Names
 	j.record.Unfinished = false
 	return j.save()
@@ -106,12 +110,14 @@ func (j *job) admit(names []string, t transaction, mayGo []string) error {
 				"not needed, or remove the setting that needs the new packages from the cluster file",
 			strings.Join(names, ", "), strings.Join(others, ", "))}
 	}
+
 	// A virtual package name would never count as installed.
 	if virtual := without(names, t.installs); len(virtual) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
 			"there is no package named %s (%s would install %s); use the real package name in hostPreparation",
 			strings.Join(virtual, ", "), j.ID().Name, cmp.Or(strings.Join(t.installs, ", "), "nothing"))}
 	}
+
 	for _, name := range t.installs {
 		if _, known := j.record.Brought[name]; !known && !j.states[name].present() {
 			j.record.Brought[name] = j.states[name].status != ""

@@ -65,6 +65,7 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, name := range p.Names {
 		if is := j.states[name]; is.installed() {
@@ -78,6 +79,7 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 			}
 		}
 	}
+
 	var goes []string
 	if !j.record.prunedFor(p.Names) {
 		if goes, err = j.removable(ctx, j.leftovers()); err != nil {
@@ -87,11 +89,13 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	for _, name := range goes {
 		o.Values[unwantedPrefix+name] = j.states[name].status
 	}
+
 	for _, name := range j.dueForReinstall(goes) {
 		if !j.states[name].installed() {
 			o.Values[reinstallPrefix+name] = cmp.Or(j.record.Replaced[name].By, "what took its place")
 		}
 	}
+
 	if j.record.Unfinished || j.record.Before != nil {
 		o.Values[unfinished] = "interrupted"
 	}
@@ -108,11 +112,13 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes,
 			resource.Change{What: what, Old: from, New: "removed", Why: why, Action: resource.Delete})
 	}
+
 	for _, name := range slices.Sorted(slices.Values(p.Names)) {
 		if o.Value(name) == "" {
 			add(name, "absent", "installed", "")
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutPrefix(key, replacedPrefix); ok {
 			remove(name, "installed", o.Value(key)+" replaces it")
@@ -122,6 +128,7 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 			add(name, "removed", "installed", o.Value(key)+" is removed")
 		}
 	}
+
 	if len(changes) == 0 && o.Value(unfinished) != "" {
 		add(unfinished, o.Value(unfinished), "finished", "")
 	}
@@ -146,6 +153,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	// Retry here, because a reset is not retried the way steps are. The timeout limits only the waiting; it must not
 	// kill a package manager.
 	_, interrupted := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
@@ -159,6 +167,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err := cmp.Or(interrupted, err); err != nil {
 		return err
 	}
+
 	if stay := j.leftovers(); len(stay) > 0 {
 		env.ReportProgress("keeping packages that others now depend on: " + strings.Join(stay, ", "))
 	}

@@ -47,6 +47,7 @@ Transaction Summary
 			t.Errorf("%s: got transaction %+v", manager, got)
 		}
 	}
+
 	got := neededCapabilities("error: Failed dependencies:\n\tlibx.so.1()(64bit) is needed by (installed) z-1-1\n" +
 		"\t((a or b) if perl(C)) is needed by (installed) z-1-1\n")
 	if !slices.Equal(got, []string{"libx.so.1()(64bit)", "a", "or", "b", "if", "perl(C)"}) {
@@ -97,6 +98,7 @@ func TestFileOfAPackageThatHasGone(t *testing.T) {
 	if err := f.Undo(t.Context(), m.Env, before); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := m.Files.Stat("/etc/chrony"); err == nil {
 		t.Error("Undo re-created the directory")
 	}

@@ -41,6 +41,7 @@ func (p program) run(ctx context.Context, args ...string) (resource.Output, erro
 	if out.Code == 0 || (p.name == "zypper" && slices.Contains([]int{102, 103, 106}, out.Code)) {
 		return out, nil
 	}
+
 	for line := range strings.Lines(out.Stderr + out.Stdout) {
 		if slices.ContainsFunc(lockMessages, func(s string) bool { return strings.Contains(line, s) }) {
 			return out, resource.TransientError{Err: fmt.Errorf("another process%s holds the package manager lock: %s",
@@ -67,6 +68,7 @@ func failureReason(out resource.Output) string {
 			said += line
 		}
 	}
+
 	said = cmp.Or(strings.Join(strings.Fields(said+out.Stderr), " "), out.Last())
 	if len(said) > most {
 		said = strings.ToValidUTF8(said[:most/2]+" … "+said[len(said)-most/2:], "")

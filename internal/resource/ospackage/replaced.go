@@ -43,6 +43,7 @@ func (j *job) replace(ctx context.Context, goes []string, takers map[string]stri
 	if len(goes) == 0 {
 		return nil
 	}
+
 	for _, name := range without(goes, j.leftovers()) {
 		auto, err := run(ctx, j.env, "apt-mark", "showauto", name)
 		if err != nil {
@@ -50,6 +51,7 @@ func (j *job) replace(ctx context.Context, goes []string, takers map[string]stri
 		}
 		j.record.Replaced[name] = replacedPackage{j.states[name].version, auto.Stdout != "", takers[name]}
 	}
+
 	if err := j.save(); err != nil {
 		return err
 	}
@@ -81,11 +83,13 @@ func (j *job) restore(ctx context.Context) error {
 		if isTransient(err) || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
 		}
+
 		delete(j.record.Replaced, name)
 		if err != nil {
 			return errors.Join(fmt.Errorf("cannot reinstall the replaced package %s: %w. Install it yourself, then "+
 				"run this command again; it will continue with or without the package", name, err), j.save())
 		}
+
 		if !back {
 			j.env.ReportProgress("not reinstalling package " + name + ": another package has replaced it")
 		}
@@ -102,6 +106,7 @@ func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err 
 	if j.states[name].installed() {
 		return true, nil
 	}
+
 	j.env.ReportProgress("restoring " + name)
 	if _, err := j.env.Files.Stat(file); err == nil {
 		out, err := run(ctx, j.env, "dpkg", "--force-confdef", "--force-confold", "--install", file)
@@ -116,6 +121,7 @@ func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err 
 			return false, err
 		}
 	}
+
 	apt := j.aptGet(systemPath)
 	if t, err := simulate(ctx, apt, name); err != nil || len(t.removals) > 0 {
 		return false, err

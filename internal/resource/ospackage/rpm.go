@@ -37,6 +37,7 @@ func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
 	if len(needed) == 0 {
 		return nil, failed
 	}
+
 	// Ignore the error: the query fails for words that no package provides, but still prints the other providers.
 	out, _ = run(ctx, r.env, "rpm",
 		append([]string{"--query", "--queryformat", `%{NAME}\n`, "--whatprovides"}, needed...)...)

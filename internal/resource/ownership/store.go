@@ -78,6 +78,7 @@ func (s Store) List(ctx context.Context, memo *resource.Memo, c *kube.Client) (m
 		client *kube.Client
 		store  Store
 	}
+
 	return resource.Memoize(memo, key{c, s}, func() (map[string]string, error) {
 		texts := map[string]string{}
 		err := kube.Visit(ctx, c, s.Ref(""), kube.Query{Labels: s.label()}, func(m *corev1.ConfigMap) {
@@ -109,6 +110,7 @@ func (s Store) write(ctx context.Context, c *kube.Client, name string, record an
 	if err != nil {
 		return fmt.Errorf("encoding %s: %w", ref, err)
 	}
+
 	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": ref.APIVersion, "kind": ref.Kind,
 		"metadata": map[string]any{"namespace": ref.Namespace, "name": ref.Name, "labels": map[string]any{

@@ -15,12 +15,14 @@ func TestCopiesAreNotRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := map[string]string{"a": `{"version":1}`, strings.Repeat("long", 25): `{"version":1}`}
 	for name := range want {
 		if err := ownership.Releases.Write(t.Context(), c, name, map[string]int{"version": 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: kubewright-release-copy, " +
 		"labels: {kubewright.dev/release-record: a}}}")
 	a.Put("{apiVersion: v1, kind: ConfigMap, metadata: {namespace: default, name: kubewright-release-b, " +

@@ -53,6 +53,7 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil || !c.IPv4 {
 		return o, err
 	}
+
 	routes, err := firstRoutes(env)
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
@@ -82,6 +83,7 @@ func (c Calico) Apply(ctx context.Context, env *resource.Env, o resource.Observe
 	if !c.Gone {
 		return c.file().Apply(ctx, env, o)
 	}
+
 	why, err := resource.Poll(ctx, env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
 		pods, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "calico-node"})
 		if slices.ContainsFunc(pods, sandboxRuns) {
@@ -110,6 +112,7 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err := left.Empty(ctx, env, resource.Observed{}); err != nil {
 		return err
 	}
+
 	// The kernel frees deleted rules in the background, and their IP sets remain in use until then.
 	_, err := resource.Poll(ctx, env, 100*time.Millisecond, 10*time.Second, func(context.Context) (string, error) {
 		if err := env.Kernel.RemoveIPSets("cali"); err != nil {
@@ -120,6 +123,7 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil {
 		return err
 	}
+
 	addresses, err := env.Kernel.Addresses("tunl0") // the interface itself belongs to the kernel module
 	for cidr := range c.Record.BlockSizes {
 		pool, _ := netip.ParsePrefix(cidr)
@@ -132,6 +136,7 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil {
 		return fmt.Errorf("removing Calico's address from tunl0: %w", err)
 	}
+
 	for _, path := range []string{
 		"/opt/cni/bin/calico", "/opt/cni/bin/calico-ipam", "/etc/cni/net.d/calico-kubeconfig",
 		"/var/lib/calico", "/var/log/calico", "/run/calico", facts.CalicoFile,

@@ -27,6 +27,7 @@ func TestCalicoStateIsRemoved(t *testing.T) {
 -A INPUT -p tcp --dport 179 -m comment --comment "cali-bgp: mine" -j ACCEPT
 COMMIT
 `))
+
 	var restored []byte
 	m.SetProgram("iptables-nft-restore", func(_ context.Context, c resource.Command) (o resource.Output, err error) {
 		restored, err = io.ReadAll(c.Stdin)
@@ -35,6 +36,7 @@ COMMIT
 	if err := (podnetwork.Calico{}).Undo(t.Context(), env, resource.Observed{}); err != nil || restored != nil {
 		t.Fatalf("Undo touched a Calico that Kubewright does not manage: %v, %s", err, restored)
 	}
+
 	resourcetest.Settled(t, podnetwork.Calico{}, env)
 	resourcetest.Settled(t, podnetwork.Calico{Gone: true}, env)
 	links, _ := env.Kernel.Links()
@@ -67,6 +69,7 @@ func TestCalicoAddresses(t *testing.T) {
 			links = append(links, podnetwork.CalicoLink(p))
 		}
 	}
+
 	m.SetLinks(links...)
 	m.SetRuntime(&hosttest.Runtime{Pods: pods})
 	a := podnetwork.CalicoAddresses{From: time.Unix(0, 10), To: time.Unix(0, 20)}

@@ -28,6 +28,7 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("listing network interfaces: %w", err)
 	}
+
 	pods, err := env.CRI.Pods(ctx, nil)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, p := range pods {

@@ -59,6 +59,7 @@ func (f FlannelAddress) Observe(ctx context.Context, env *resource.Env) (resourc
 	case live == nil:
 		return resource.Observed{State: resource.Absent}.WithDetails(flannelAddresses{}), err
 	}
+
 	configured, announced := f.annotations()
 	var d flannelAddresses
 	d.Configured, _ = netip.ParseAddr(live.Annotations[configured])
@@ -79,6 +80,7 @@ func (f FlannelAddress) Diff(o resource.Observed) []resource.Change {
 	if d == nil {
 		return nil
 	}
+
 	var changes []resource.Change
 	if d.Configured != f.Address {
 		configured, _ := f.annotations()
@@ -125,6 +127,7 @@ func (f FlannelAddress) annotate(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	configured, _ := f.annotations()
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"annotations": map[string]any{configured: f.Address}}})

@@ -35,6 +35,7 @@ func TestFlannelAddress(t *testing.T) {
 		return "{apiVersion: v1, kind: Node, metadata: {name: m1, annotations: {" +
 			strings.ReplaceAll(annotations, "/", "flannel.alpha.coreos.com/") + "}}}"
 	}
+
 	for _, c := range []struct {
 		name, address, annotations string
 		changes, stops             int
@@ -54,6 +55,7 @@ func TestFlannelAddress(t *testing.T) {
 					a.Put(node(`/node-public-ipv6: "fd00::1", /public-ipv6: "fd00::1"`))
 				}
 			}
+
 			f := podnetwork.FlannelAddress{Node: "m1", API: api, Address: netip.MustParseAddr(c.address)}
 			o, err := f.Observe(t.Context(), env)
 			if got := f.Diff(o); err != nil || len(got) != c.changes {

@@ -90,6 +90,7 @@ func (f FlannelRoutes) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err := restartFlannel(ctx, env); err != nil {
 		return err
 	}
+
 	why, err := resource.Poll(ctx, env, time.Second, kubenode.RegisterTime, func(context.Context) (string, error) {
 		counts, err := countRoutes(env, f.Ranges)
 		if counts.Lost(f.Peers) {

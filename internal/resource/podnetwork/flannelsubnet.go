@@ -59,6 +59,7 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil || (text == nil && !flannelSettled(ctx, env)) {
 		return o, err
 	}
+
 	live, _, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
 	if err != nil || live == nil {
 		return o, err
@@ -66,6 +67,7 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	if text == nil && live.Annotations[flannelAnnotation] != "true" {
 		return o, nil // flanneld has never had a subnet, so it is waiting for something else
 	}
+
 	return o.WithDetails(flannelDetails{
 		Subnets:   flannelSubnets(string(text)),
 		Ranges:    slices.Sorted(slices.Values(kubenode.PodRanges(live))),
@@ -126,6 +128,7 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	if d == nil || (slices.Equal(d.Subnets, d.Ranges) && d.Announced) {
 		return nil
 	}
+
 	var is, wanted string
 	if len(d.Ranges) > 0 && !slices.Equal(d.Subnets, d.Ranges) {
 		is = strings.Join(d.Subnets, ", ")
@@ -154,6 +157,7 @@ func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err := restartFlannel(ctx, env); err != nil {
 		return err
 	}
+
 	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime,
 		func(ctx context.Context) (string, error) {
 			o, err := f.Observe(ctx, env)

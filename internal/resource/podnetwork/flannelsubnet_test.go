@@ -51,6 +51,7 @@ func TestFlannelSubnet(t *testing.T) {
 		if err := env.Files.Remove(file); err != nil {
 			t.Fatal(err)
 		}
+
 		if c.file != "" {
 			write(c.file)
 		}

@@ -93,6 +93,7 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 		if u.detached {
 			f.Detached = append(f.Detached, PodAddress{Address: u.addresses[0], Pod: u.pod, Sandbox: u.id})
 		}
+
 		for _, a := range u.addresses {
 			use := PodAddress{Address: a, Pod: u.pod, Sandbox: u.id, Owner: owners[a]}
 			owners[a] = cmp.Or(use.Owner, u.pod)
@@ -105,6 +106,7 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 			}
 		}
 	}
+
 	leased := slices.SortedFunc(maps.Keys(s.leases), netip.Addr.Compare)
 	unused := slices.DeleteFunc(slices.Clone(leased), func(a netip.Addr) bool {
 		return s.known[s.leases[a].holder] || owners[a] != ""

@@ -52,6 +52,7 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the addresses of Pods: %w", err)
 	}
+
 	leases := map[netip.Addr]lease{}
 	for _, name := range names {
 		a, err := netip.ParseAddr(name)
@@ -62,6 +63,7 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch info, err := env.Files.Stat(path.Join(dir, name)); {
 		case err == nil:
 			leases[a] = lease{holder: holder, modified: info.ModTime}
@@ -77,6 +79,7 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurvey, error) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
+
 	before, unanswered := env.CRI.Pods(ctx, nil)
 	s := leaseSurvey{now: env.Kernel.Now(), known: map[string]bool{}}
 	addresses := map[string][]netip.Addr{}
@@ -88,10 +91,12 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 			addresses[id], failures[id] = env.CRI.Addresses(ctx, id)
 		}
 	}
+
 	var err error
 	if s.leases, err = readLeases(env, l.dir()); err != nil {
 		return leaseSurvey{}, err
 	}
+
 	links, err := env.Kernel.Links()
 	if err != nil {
 		return leaseSurvey{}, fmt.Errorf("listing network interfaces: %w", err)
@@ -100,6 +105,7 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 	for _, id := range tasks {
 		s.known[id] = true
 	}
+
 	detached := container.DetachedSandboxes(env, l.Network)
 	after, err := env.CRI.Pods(ctx, nil)
 	unanswered = errors.Join(unanswered, err)
@@ -116,6 +122,7 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 				pod: pod.GetMetadata().GetNamespace() + "/" + pod.GetMetadata().GetName(), detached: detached[id]})
 		}
 	}
+
 	if unanswered != nil {
 		s = leaseSurvey{}
 	}
@@ -162,10 +169,12 @@ func (l AddressLeases) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "address leases of " + f.LostPods(), Old: "lost",
 			New: "restored", Why: "new Pods could get the same addresses"})
 	}
+
 	for _, d := range f.Duplicates {
 		changes = append(changes, resource.Change{What: "restart of " + d.Pod, Disturbs: true,
 			Why: fmt.Sprintf("it has the same IP address, %s, as the older Pod %s", d.Address, d.Owner)})
 	}
+
 	if len(f.Detached) > 0 {
 		changes = append(changes, resource.Change{What: "restart of " + f.DescribeDetached(), Disturbs: true,
 			Why: "they are no longer connected to the node's bridge"})
@@ -194,6 +203,7 @@ func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err := l.rewrite(ctx, env, s, f); err != nil {
 		return fmt.Errorf("repairing the address leases in %s: %w", l.dir(), err)
 	}
+
 	for _, d := range slices.Concat(f.Duplicates, f.Detached) {
 		if err := container.StopSandbox(ctx, env, d.Sandbox); err != nil {
 			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", d.Pod, err)}
@@ -207,11 +217,13 @@ func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.
 func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, s leaseSurvey, f LeaseFaults) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseLockTime)
 	defer cancel()
+
 	unlock, err := env.Files.Lock(ctx, path.Join(l.dir(), "lock"))
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	current, err := readLeases(env, l.dir())
 	if err != nil {
 		return err
@@ -226,6 +238,7 @@ func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, s leaseSu
 				resource.Attributes{Mode: 0o600}, strings.NewReader(lost.Sandbox+"\r\neth0")))
 		}
 	}
+
 	for _, a := range f.Leaked {
 		if unchanged(a) && !s.recent(a) {
 			err = errors.Join(err, env.Files.Remove(path.Join(l.dir(), a.String())))

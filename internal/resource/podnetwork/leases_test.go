@@ -69,9 +69,11 @@ func TestLeakedLeases(t *testing.T) {
 			resourcetest.WriteFile(t, env, leaseDir+"10.244.5.2", "web\r\neth0")
 			resourcetest.WriteFile(t, env, leaseDir+"10.244.5.3", "unlisted\r\neth0")
 			resourcetest.WriteFile(t, env, "/run/containerd/io.containerd.runtime.v2.task/k8s.io/unlisted/log", "")
+
 			for n := range c.leaks {
 				resourcetest.WriteFile(t, env, fmt.Sprint(leaseDir, "10.244.5.", n+4), "gone"[:n%5])
 			}
+
 			m.SetClock(0)
 			l := podnetwork.AddressLeases{Node: "m1", API: api, Network: "cbr0"}
 			if got := changesOf(t, l, env); got != c.want {
@@ -80,6 +82,7 @@ func TestLeakedLeases(t *testing.T) {
 			if c.want == "" {
 				return
 			}
+
 			waited := false
 			locked := false
 			env.Progress = func(string) { waited = true; m.SetClock(time.Hour) }
@@ -91,6 +94,7 @@ func TestLeakedLeases(t *testing.T) {
 				}
 				return nil
 			}
+
 			resourcetest.Settled(t, l, env)
 			left, _ := env.Files.List(leaseDir)
 			if !slices.Equal(left, []string{"10.244.5.2", "10.244.5.3"}) || waited != (c.age == 0) || locked {
@@ -113,12 +117,14 @@ func TestLostLeases(t *testing.T) {
 	if got := changesOf(t, l, env); got != want {
 		t.Fatalf("got %q; want %q", got, want)
 	}
+
 	var stopped []string
 	m.SetProgram("crictl", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		stopped = append(stopped, c.Args[len(c.Args)-1])
 		m.SetRuntime(runtimeWith(survivors...))
 		return resource.Output{}, nil
 	})
+
 	resourcetest.Settled(t, l, env)
 	if got := resourcetest.Content(t, env, leaseDir+"10.244.5.2"); got != "older\r\neth0" ||
 		!slices.Equal(stopped, []string{"newer"}) {
@@ -153,6 +159,7 @@ func TestFlannelFileIsRewritten(t *testing.T) {
 	if got := changesOf(t, f, env); got != "" {
 		t.Errorf("while flanneld starts: got %q", got)
 	}
+
 	m.SetClock(time.Minute)
 	missing := changesOf(t, f, env)
 	resourcetest.WriteFile(t, env, "/run/flannel/subnet.env",
@@ -173,6 +180,7 @@ func TestDetachedPodsRestart(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/var/lib/cni/results/cbr0-"+name+"-eth0", fmt.Sprintf(`{"containerId": %q,
 "networkName": "cbr0", "result": {"interfaces": [{"name": "cni0"}, {"name": "veth%[1]s"}, {"name": "eth0"}]}}`, name))
 	}
+
 	resourcetest.WriteFile(t, env, "/sys/class/net/vethattached/master", "")
 	resourcetest.WriteFile(t, env, "/sys/class/net/vethdetached/mtu", "")
 	var stopped []string
@@ -181,6 +189,7 @@ func TestDetachedPodsRestart(t *testing.T) {
 		m.SetRuntime(runtimeWith(pods[:2]...))
 		return resource.Output{}, nil
 	})
+
 	resourcetest.Settled(t, podnetwork.AddressLeases{Node: "m1", API: api, Network: "cbr0"}, env)
 	if !slices.Equal(stopped, []string{"detached"}) {
 		t.Errorf("the stopped sandboxes are %q", stopped)

@@ -73,6 +73,7 @@ func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read ku
 	if err != nil || len(found.unmanaged) > 0 {
 		return found, err // the remaining Pods still need the bridge as their gateway
 	}
+
 	addresses, err := env.Kernel.Addresses(p.Bridge)
 	if err != nil {
 		return strays{}, fmt.Errorf("listing the addresses of %s: %w", p.Bridge, err)
@@ -93,6 +94,7 @@ func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Pre
 			missing = append(missing, gateway)
 		}
 	}
+
 	if len(missing) == 0 || p.Policy {
 		return nil, nil
 	}
@@ -100,6 +102,7 @@ func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Pre
 	if err != nil || !slices.Contains(links, p.Bridge) {
 		return nil, err
 	}
+
 	leases, err := readLeases(env, container.LeaseDir(p.Network))
 	return slices.DeleteFunc(missing, func(gateway netip.Prefix) bool {
 		return !slices.ContainsFunc(slices.Collect(maps.Keys(leases)), gateway.Contains)
@@ -115,6 +118,7 @@ func ownPodCIDRs(ctx context.Context, env *resource.Env, a kubeapi.API, node str
 	if err != nil || live == nil {
 		return nil, err
 	}
+
 	var ranges []netip.Prefix
 	for _, text := range kubenode.PodRanges(live) {
 		r, err := netip.ParsePrefix(text)
@@ -136,6 +140,7 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil || len(running) == 0 {
 		return strayPods{}, err // the usual case, which needs no API request
 	}
+
 	c, err := kubenode.AsKubelet(ctx, env, p.API, p.Node)
 	if err != nil {
 		return strayPods{}, err
@@ -165,6 +170,7 @@ func sortStrays(running []*cri.PodSandbox, pods []*corev1.Pod) strayPods {
 			found.unmanaged = append(found.unmanaged, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
 		}
 	}
+
 	slices.SortFunc(found.managed, kube.CompareNames)
 	slices.Sort(found.unmanaged)
 	return found
@@ -194,15 +200,18 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	for _, a := range found.addresses {
 		d.Bridge = append(d.Bridge, a.Masked().String())
 	}
+
 	for _, pod := range found.managed {
 		d.Pods = append(d.Pods, kube.NameOf(pod))
 	}
+
 	switch {
 	case len(found.leases) > 0 && p.Policy:
 		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
 	case len(found.leases) > 0:
 		d.Why = "they were connected by Calico, which the cluster no longer uses"
 	}
+
 	o := resource.Observed{State: resource.Present}.WithDetails(d)
 	if len(found.unmanaged) > 0 {
 		o.Warning = words.Join(found.unmanaged, kubeapi.MaxNames) + ": " + cmp.Or(d.Why,
@@ -224,10 +233,12 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 			Why: "the node was registered again and got a different Pod CIDR",
 		})
 	}
+
 	for _, gateway := range d.Gateways {
 		changes = append(changes, resource.Change{What: "address of " + p.Bridge, New: gateway.String(),
 			Why: "the node's Pods use it as their gateway"})
 	}
+
 	if len(d.Pods) > 0 {
 		changes = append(changes, resource.Change{
 			What: "Pods", Old: strings.Join(d.Pods, ", "), New: "re-created", Disturbs: true,
@@ -244,6 +255,7 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
+
 	if len(found.managed) > 0 {
 		if err := errors.Join(p.evictAll(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
 			return err
@@ -253,11 +265,13 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 			return err
 		}
 	}
+
 	for _, a := range found.addresses {
 		if err := env.Kernel.RemoveAddress(p.Bridge, a); err != nil {
 			return fmt.Errorf("removing address %s from %s: %w", a, p.Bridge, err)
 		}
 	}
+
 	for _, a := range found.gateways {
 		if err := env.Kernel.AddAddress(p.Bridge, a); err != nil {
 			return fmt.Errorf("adding address %s to %s: %w", a, p.Bridge, err)
@@ -298,6 +312,7 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 	if err != nil {
 		return "", nil, err
 	}
+
 	var whys []string
 	for _, pod := range found.managed {
 		var why, remedy string

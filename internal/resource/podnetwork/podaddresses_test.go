@@ -136,6 +136,7 @@ func TestPodsFollowPolicy(t *testing.T) {
 		t.Skip("slow")
 	}
 	t.Parallel()
+
 	for policy, goes := range map[bool]string{true: "bridged", false: "routed"} {
 		a, m, env, api := kubeapitest.StartJoined(t, nil)
 		a.Put(reregistered)
@@ -149,11 +150,13 @@ func TestPodsFollowPolicy(t *testing.T) {
 				`, uid: ` + name + `, ownerReferences: [{kind: ReplicaSet, name: x, controller: true}]}}`)
 			resourcetest.Settled(t, files.NewFile(dir+address, name+"\r\neth0"), env)
 		}
+
 		m.SetLinks("cni0", "veth1", podnetwork.CalicoLink(pods["routed"]))
 		m.SetRuntime(&hosttest.Runtime{Pods: slices.Collect(maps.Values(pods))})
 		env.Progress = func(string) { pods[goes].State = cri.PodSandboxState_SANDBOX_NOTREADY }
 		resourcetest.Settled(t, podnetwork.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0",
 			Policy: policy}, env)
+
 		for name, address := range addresses {
 			evicted := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: name}) == nil
 			if _, err := env.Files.Stat(dir + address); evicted != (name == goes) || evicted != (err != nil) {

@@ -29,10 +29,12 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the addresses of Pods: %w", err)
 	}
+
 	links, err := env.Kernel.Links()
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
+
 	other := "cali"
 	if p.Policy {
 		other = "veth"
@@ -50,6 +52,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		}
 		held[id] = append(held[id], a)
 	}
+
 	if len(held) == 0 {
 		return nil, nil, nil // the usual case, which works without the runtime
 	}
@@ -57,10 +60,12 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	if err != nil {
 		return nil, nil, err
 	}
+
 	// list again to include the interfaces of Pods that started meanwhile
 	if links, err = env.Kernel.Links(); err != nil {
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
+
 	leases = map[string]string{}
 	for _, s := range all {
 		addresses := held[s.GetId()]
@@ -84,6 +89,7 @@ func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map
 	if err != nil {
 		return err
 	}
+
 	for lease, id := range leases {
 		runs := slices.ContainsFunc(all, func(s *cri.PodSandbox) bool {
 			return s.GetId() == id && s.GetState() == cri.PodSandboxState_SANDBOX_READY

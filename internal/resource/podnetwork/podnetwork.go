@@ -39,6 +39,7 @@ func (n Leftovers) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("listing network interfaces: %w", err)
 	}
+
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, l := range n.Links {
 		if slices.Contains(links, l) {
@@ -46,6 +47,7 @@ func (n Leftovers) Observe(_ context.Context, env *resource.Env) (resource.Obser
 			o.Values[l] = "yes"
 		}
 	}
+
 	if routesLocalnet(env) {
 		o.Values[routeLocalnet] = "1"
 	}
@@ -78,6 +80,7 @@ func (n Leftovers) Empty(ctx context.Context, env *resource.Env, previous resour
 	if previous.State == resource.Present {
 		return nil
 	}
+
 	// This comes first, so that services on loopback are never exposed.
 	if slices.Contains(n.Chains, "KUBE-") && previous.Values[routeLocalnet] == "" && routesLocalnet(env) {
 		if err := env.Kernel.SetSysctl(routeLocalnet, "0"); err != nil {
@@ -90,11 +93,13 @@ func (n Leftovers) Empty(ctx context.Context, env *resource.Env, previous resour
 			env.ReportProgress(err.Error())
 		}
 	}
+
 	for _, l := range n.Links {
 		if err := env.Kernel.RemoveLink(l); err != nil {
 			return fmt.Errorf("removing network interface %s: %w", l, err)
 		}
 	}
+
 	for _, r := range n.Ranges {
 		to, err := netip.ParsePrefix(r)
 		if err != nil {
@@ -104,6 +109,7 @@ func (n Leftovers) Empty(ctx context.Context, env *resource.Env, previous resour
 			return fmt.Errorf("removing routes to %s: %w", to, err)
 		}
 	}
+
 	if err := n.removeChains(ctx, env); err != nil {
 		return err
 	}
@@ -125,6 +131,7 @@ func (n Leftovers) removeChains(ctx context.Context, env *resource.Env) error {
 		if err != nil {
 			return err
 		}
+
 		removal := chainsRemoval(saved, n.Chains)
 		if removal == "" {
 			continue
@@ -170,6 +177,7 @@ func chainsRemoval(saved string, prefixes []string) string {
 			remove.Reset()
 		}
 	}
+
 	if !strings.Contains(all.String(), "\n-X ") {
 		return ""
 	}
@@ -196,6 +204,7 @@ func (n Leftovers) removeTables(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	for line := range strings.Lines(listed) {
 		table, ok := strings.CutPrefix(strings.TrimSpace(line), "table ")
 		if !ok {
@@ -211,6 +220,7 @@ func (n Leftovers) removeTables(ctx context.Context, env *resource.Env) error {
 			}
 			remove = remove || doesNothing(holds)
 		}
+
 		if remove {
 			if _, err := env.Output(ctx, "nft", "delete", "table", family, name); err != nil {
 				return err

@@ -69,6 +69,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 		restored += string(b)
 		return resource.Output{}, err
 	})
+
 	var nft []string
 	m.SetProgram("nft", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		said := strings.Join(c.Args, " ")
@@ -84,6 +85,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 				"table ip6 nat {\n\tchain PREROUTING {\n\t\ttype nat hook prerouting priority dstnat; policy accept;\n\t}\n}\n",
 		}[said]}, nil
 	})
+
 	if err := podNetwork.Empty(t.Context(), env, resource.Observed{State: resource.Absent}); err != nil {
 		t.Fatal(err)
 	}
@@ -94,6 +96,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 			t.Errorf("%s exists: %v", key, !want)
 		}
 	}
+
 	if restored != removal {
 		t.Errorf("unexpected iptables-restore input:\n%s", strings.Join(resource.DiffLines(removal, restored), "\n"))
 	}
@@ -138,6 +141,7 @@ func TestLoopbackIsClosedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		m.SetSysctl(name, "1") // as kube-proxy does
 		if err := podNetwork.Undo(t.Context(), env, previous); err != nil {
 			t.Fatal(err)

@@ -59,6 +59,7 @@ func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.
 			return resource.Observed{}, failed
 		}
 	}
+
 	o, err := f.file(ranges).Observe(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -83,10 +84,12 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 	if err != nil {
 		return "", kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", f.Node, err))
 	}
+
 	list := kubenode.PodRanges(node)
 	if len(list) == 0 {
 		return "", nil
 	}
+
 	var sets [][]map[string]string // a Pod gets one address from each set
 	for _, r := range list {
 		sets = append(sets, []map[string]string{{"subnet": r}})

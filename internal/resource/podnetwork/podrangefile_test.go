@@ -35,6 +35,7 @@ func TestPodRangeFile(t *testing.T) {
 		}
 		return o
 	}
+
 	before := says("present: absent → present (with the Pod CIDRs that are assigned to the node when it registers)")
 	kubeapitest.WriteKubeletConf(t, env, a.Kubeconfig)
 	says("present: absent → present (with the Pod CIDRs that are assigned to the node when it registers)")
@@ -44,12 +45,14 @@ func TestPodRangeFile(t *testing.T) {
 		said = append(said, m)
 		a.Put(withRange)
 	}
+
 	resourcetest.Settled(t, f, env)
 	const want = `{"ranges": [[{"subnet":"10.0.1.0/24"}],[{"subnet":"fd00:1::/64"}]]}` + "\n"
 	if got := resourcetest.Content(t, env, rangesPath); got != want || len(said) != 1 ||
 		said[0] != "node m1 has no Pod CIDR yet" {
 		t.Errorf("the file contains %q; progress = %q", got, said)
 	}
+
 	// A node that was registered again has a different Pod CIDR.
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.0.2.0/24}}`)
 	o, err := f.Observe(t.Context(), env)
@@ -58,12 +61,14 @@ func TestPodRangeFile(t *testing.T) {
 		t.Errorf("error %v, got\n%s", err, got)
 	}
 	resourcetest.Settled(t, f, env)
+
 	// A changed template also changes the file.
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
 	o, err = f.Observe(t.Context(), env)
 	if err != nil || len(f.Diff(o)) != 1 {
 		t.Errorf("error %v, got %v", err, f.Diff(o))
 	}
+
 	resourcetest.Settled(t, f, env)
 	if err := f.Undo(t.Context(), env, before); err != nil {
 		t.Fatal(err)
@@ -85,6 +90,7 @@ func TestPodRangeFileWithoutAPI(t *testing.T) {
 	if err != nil || len(f.Diff(o)) > 0 {
 		t.Errorf("%v, %v", f.Diff(o), err)
 	}
+
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
 	if o, err := f.Observe(t.Context(), env); err == nil {
 		t.Errorf("with a changed template: changes %v, want an error", f.Diff(o))
@@ -108,6 +114,7 @@ func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
 	if conf == string(a.Kubeconfig) {
 		t.Fatalf("no token field found in the kubeconfig:\n%s", conf)
 	}
+
 	kubeapitest.WriteKubeletConf(t, env, []byte(conf))
 	f := rangesFile(api)
 	if o, err := f.Observe(t.Context(), env); err != nil || o.Value("ranges") != "" {
@@ -117,6 +124,7 @@ func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
 		strings.NewReader(certificate+key)); err != nil {
 		t.Fatal(err)
 	}
+
 	if o, err := f.Observe(t.Context(), env); err != nil || o.Value("ranges") == "" {
 		t.Errorf("with the pair: %v, %v", o, err)
 	}
@@ -148,6 +156,7 @@ func TestOwnNodeIsReadFromMemory(t *testing.T) {
 		strings.NewReader("FLANNEL_SUBNET=10.244.5.1/24\n")); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range []resource.Resource{
 		kubenode.Registered{Node: "m1", API: api},
 		podnetwork.FlannelSubnet{Node: "m1", API: api},

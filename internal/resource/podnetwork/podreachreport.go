@@ -53,6 +53,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if len(r.HostTargets) > 0 {
 		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, "", r.HostTargets) })
 	}
+
 	found, err := r.probeFromPod(ctx, env)
 	probing.Wait()
 	if err = cmp.Or(err, hostErr); err != nil {
@@ -73,6 +74,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		return p.GetState() != cri.PodSandboxState_SANDBOX_READY || p.GetLabels()[testpod.Label] != "" ||
 			slices.Contains(r.Restricted, p.GetMetadata().GetNamespace())
 	})
+
 	slices.SortStableFunc(pods, func(a, b *cri.PodSandbox) int {
 		others := func(p *cri.PodSandbox) int {
 			// kube-system Pods are unlikely to be cut off from the cluster network.
@@ -83,6 +85,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		}
 		return cmp.Or(cmp.Compare(others(a), others(b)), cmp.Compare(a.GetCreatedAt(), b.GetCreatedAt()))
 	})
+
 	var best PodReachFound
 	var failed []error
 	fewest := len(r.Targets) + 1
@@ -93,6 +96,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		if err == nil && network != "" {
 			reached, err = env.Measure.Reach(ctx, network, r.Targets)
 		}
+
 		switch {
 		case ctx.Err() != nil:
 			return PodReachFound{}, ctx.Err()
@@ -102,17 +106,20 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		case network == "":
 			continue
 		}
+
 		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
 		if missed < fewest {
 			of := p.GetMetadata()
 			fewest = missed
 			best = PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
 		}
+
 		tried++
 		if fewest == 0 || tried == maxReachPods {
 			break
 		}
 	}
+
 	if best.Pod == "" && len(failed) > 0 {
 		return PodReachFound{}, errors.Join(failed...)
 	}

@@ -29,6 +29,7 @@ func TestPodReachReport(t *testing.T) {
 		}
 		return list
 	}
+
 	onHost := agedSandbox("kube-system", "kube-proxy", 99, ready)
 	for _, c := range []struct {
 		name       string
@@ -66,6 +67,7 @@ func TestPodReachReport(t *testing.T) {
 					networks[p.GetId()] = "/netns/" + p.GetId()
 				}
 			}
+
 			m.SetRuntime(&hosttest.Runtime{Pods: c.pods, Networks: networks})
 			m.SetMeasured(hosttest.Measured{Unreached: c.unreached})
 			found, err := podnetwork.PodReachReport{Restricted: c.restricted,
@@ -77,6 +79,7 @@ func TestPodReachReport(t *testing.T) {
 					missed++
 				}
 			}
+
 			if name := strings.Trim(got.Namespace+"/"+got.Pod, "/"); err != nil ||
 				!ok ||
 				name != c.want ||
@@ -86,11 +89,13 @@ func TestPodReachReport(t *testing.T) {
 			}
 		})
 	}
+
 	m := hosttest.New("w1", nil)
 	r := podnetwork.PodReachReport{Targets: targets}
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil {
 		t.Error("Look succeeded without a container runtime")
 	}
+
 	m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{agedSandbox("shop", "web", 1, ready)},
 		Networks: map[string]string{"web": "/gone"}})
 	m.SetMeasured(hosttest.Measured{Err: errors.New("no such file")})

@@ -46,6 +46,7 @@ func (r PodRules) allowance(ctx context.Context) time.Duration {
 	}
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.Metrics, nil)
 	if err != nil {
 		return slowRulesTime
@@ -55,6 +56,7 @@ func (r PodRules) allowance(ctx context.Context) time.Duration {
 		return slowRulesTime
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	metrics, _ := io.ReadAll(io.LimitReader(response.Body, maxMetrics)) // on error, use what was read
 	for line := range strings.Lines(string(metrics)) {
 		if strings.HasPrefix(line, "kubeproxy_sync_proxy_rules_last_timestamp_seconds") &&
@@ -76,6 +78,7 @@ func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cr
 			return nil
 		}
 	}
+
 	pods, _ := env.CRI.Pods(ctx, map[string]string{r.Label: r.App})
 	if len(pods) == 0 {
 		return nil

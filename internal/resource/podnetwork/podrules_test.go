@@ -35,6 +35,7 @@ func TestSlowKubeProxyIsNotRestarted(t *testing.T) {
 			Containers: []*cri.Container{{PodSandboxId: "p", State: cri.ContainerState_CONTAINER_RUNNING,
 				CreatedAt: time.Now().Add(-c.age).UnixNano()}},
 		})
+
 		r := podnetwork.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES", Metrics: server.URL}
 		if o, err := r.Observe(t.Context(), m.Env(nil)); err != nil || len(r.Diff(o)) > 0 != c.want {
 			t.Errorf("%s: the changes are %v, %v", name, r.Diff(o), err)

@@ -266,6 +266,7 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return json.Unmarshal(data.Materialize(), v)
 	}
+
 	r := data.Reader()
 	kind, err := r.ReadByte()
 	if err != nil {
@@ -275,6 +276,7 @@ func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 		c.Received = r
 		return nil
 	}
+
 	why, err := io.ReadAll(r)
 	c.Failed = string(why)
 	return err

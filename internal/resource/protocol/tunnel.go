@@ -40,6 +40,7 @@ func Carry(s messages, c net.Conn, sent func() error) {
 			}
 		}
 	})
+
 	for {
 		var piece Chunk
 		if s.RecvMsg(&piece) != nil || piece.Failed != "" {

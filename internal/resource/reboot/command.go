@@ -64,6 +64,7 @@ func (c Command) Observe(_ context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"succeeded": resource.YesNo(last == c.run())}}
 	if last != c.run() && boot != c.BootID {
@@ -87,6 +88,7 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	planned := c.Planned.UTC().Format(time.RFC3339Nano)
 	started, err := commandRecord(startedFile).Read(env)
 	if err == nil && started != c.run() && string(failed) != planned {
@@ -95,6 +97,7 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	var out output
 	if err := c.wait(ctx, env, &out); err != nil {
 		return err
@@ -103,6 +106,7 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	switch code := strings.TrimSpace(string(code)); code {
 	case "0":
 		err = commandRecord(facts.RebootCommandFile).Write(env, c.run())
@@ -128,6 +132,7 @@ func (c Command) start(ctx context.Context, env *resource.Env) error {
 		return fmt.Errorf("an earlier command is still running; wait for it, or run \"systemctl stop %s\" on the host",
 			commandUnit)
 	}
+
 	private := resource.Attributes{Mode: 0o600}
 	if err := errors.Join(env.Files.RemoveAll(commandDir),
 		env.Files.Mkdir(commandDir, resource.Attributes{Mode: 0o700}),
@@ -137,6 +142,7 @@ func (c Command) start(ctx context.Context, env *resource.Env) error {
 		commandRecord(startedFile).Write(env, c.run())); err != nil {
 		return err
 	}
+
 	// needrestart must only list services: it would restart this unit too, and the reboot restarts them all anyway.
 	if _, err := env.Output(ctx, "systemd-run", "--quiet", "--collect", "--unit="+commandUnit, "--setenv=HOME=/root",
 		"--setenv=DEBIAN_FRONTEND=noninteractive", "--setenv=NEEDRESTART_MODE=l", "/bin/sh", wrapperFile); err != nil {
@@ -152,6 +158,7 @@ func (c Command) wait(ctx context.Context, env *resource.Env, out *output) error
 	limit := time.NewTimer(c.Timeout)
 	defer tick.Stop()
 	defer limit.Stop()
+
 	for {
 		// An update of systemd makes it unavailable for a moment.
 		unit, err := env.Systemd.Unit(ctx, commandUnit)
@@ -162,6 +169,7 @@ func (c Command) wait(ctx context.Context, env *resource.Env, out *output) error
 		case err != nil, finished:
 			return err
 		}
+
 		select {
 		case <-tick.C:
 		case <-limit.C:

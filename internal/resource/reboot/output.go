@@ -54,11 +54,13 @@ func (o *output) unread(env *resource.Env) ([]byte, error) {
 	case info.Size > maxOutput:
 		return nil, errTooMuchOutput
 	}
+
 	f, err := env.Files.Open(outputFile)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	if _, err := io.CopyN(io.Discard, f, o.offset); err != nil {
 		return nil, err
 	}

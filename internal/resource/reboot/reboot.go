@@ -86,9 +86,11 @@ func (r Reboot) shutDown(ctx context.Context, env *resource.Env) error {
 			return err
 		}
 	}
+
 	if r.StaticPods {
 		container.StopAll(ctx, env)
 	}
+
 	// A soft reboot would keep the running kernel.
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "systemctl", Args: []string{"reboot"},
 		Env: []string{"SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1"}})

@@ -30,6 +30,7 @@ func rebootingMachine(t *testing.T, code int) (*hosttest.Machine, *resource.Env,
 	for _, unit := range (Reboot{VirtualIP: true, StaticPods: true}).units() {
 		m.DeclareUnit(unit, true, true)
 	}
+
 	m.SetProgram("systemctl", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Code: code, Stderr: "Operation inhibited"}, nil
 	})
@@ -50,17 +51,20 @@ func TestRebootsOnce(t *testing.T) {
 	if _, err := booted.Check(t.Context(), env); err == nil {
 		t.Error("the probe waits although no reboot has started")
 	}
+
 	resourcetest.Settled(t, r, env)
 	resourcetest.Settled(t, r, env) // while the host shuts down
 	if why, err := booted.Check(t.Context(), env); !why.Failed() || err != nil {
 		t.Errorf("during the shutdown: %q, %v", why, err)
 	}
+
 	m.Reboot()
 	resourcetest.WriteFile(t, env, bootFile, "second\n")
 	resourcetest.Settled(t, r, env)
 	if why, err := booted.Check(t.Context(), env); why.Failed() || err != nil {
 		t.Errorf("after the boot: %q, %v", why, err)
 	}
+
 	want := []string{"stop " + facts.BalancerUnit, "stop " + facts.AddressUnit, "stop kubelet.service",
 		"run systemctl reboot"}
 	if !slices.Equal(*ops, want) {
@@ -74,11 +78,13 @@ func TestRefusedRebootRestartsServices(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, r); err == nil || !strings.Contains(err.Error(), "inhibited") {
 		t.Errorf("got %v", err)
 	}
+
 	for _, name := range r.units() {
 		if unit, _ := env.Systemd.Unit(t.Context(), name); !unit.Runs() {
 			t.Errorf("%s stays stopped", name)
 		}
 	}
+
 	if UnderWay(env) {
 		t.Error("the host counts as shutting down")
 	}

@@ -110,6 +110,7 @@ func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.
 	case err != nil:
 		return w, err
 	}
+
 	total, _ := strconv.Atoi(o.Metadata.Annotations["deployment.kubernetes.io/desired-replicas"])
 	w = Workload{Revision: o.Status.UpdateRevision, Desired: o.Spec.Replicas, Total: cmp.Or(total, o.Spec.Replicas)}
 	if o.Status.Replicas < o.Spec.Replicas {
@@ -117,6 +118,7 @@ func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.
 			w.Rejected = quotes.AppendTo("new Pods are rejected")
 		}
 	}
+
 	delete(o.Spec.Selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey)
 	selector, err := metav1.LabelSelectorAsSelector(&o.Spec.Selector)
 	if err != nil {

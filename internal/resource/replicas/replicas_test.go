@@ -28,6 +28,7 @@ func web(desired int, pods string) Workload {
 		p.Name = name
 		p.UID = types.UID(name)
 		p.Spec.RestartPolicy = corev1.RestartPolicyAlways
+
 		for trait := range strings.SplitSeq(traits, ",") {
 			switch trait {
 			case "here", "draining":
@@ -58,6 +59,7 @@ func web(desired int, pods string) Workload {
 				hash = "2"
 			}
 		}
+
 		p.Labels = map[string]string{"pod-template-hash": hash, "traits": traits}
 		p.OwnerReferences = []metav1.OwnerReference{
 			{APIVersion: "apps/v1", Name: "web-" + hash, UID: types.UID(hash), Controller: new(true)}}
@@ -113,6 +115,7 @@ func decisions(k *Keeper, now Workload) (got string) {
 	k.Node = "here"
 	k.Timeout = timeout
 	k.Warn = func(string) { last = "warn" }
+
 	for _, minutes := range []time.Duration{0, 3, 10} {
 		d, err := k.Decide(now.leaving(), testCluster{now}, noon().Add(minutes*time.Minute))
 		if _, stuck := errors.AsType[*StuckError](err); stuck {

@@ -120,6 +120,7 @@ func (f *rootFiles) Tree(t *testing.T) map[string]string {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		rel, _ := filepath.Rel(f.Root, name)
 		i, err := d.Info()
 		if err != nil {
@@ -130,6 +131,7 @@ func (f *rootFiles) Tree(t *testing.T) map[string]string {
 			all["/"+rel] = "→ " + target
 			return err
 		}
+
 		b, err := os.ReadFile(name)
 		all["/"+rel] = i.Mode().String() + " " + string(b)
 		return err
@@ -241,6 +243,7 @@ func (m *RootMachine) Apply(t *testing.T, r resource.Resource) resource.Observed
 			}
 		}
 	}
+
 	if err := resource.Ensure(t.Context(), m.Env, r); err != nil {
 		t.Fatal(err)
 	}
@@ -269,6 +272,7 @@ func ArchiveOf(t *testing.T, files ...[2]string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := tar.NewWriter(z)
 	for _, f := range files {
 		h := &tar.Header{Name: f[0], Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(f[1]))}
@@ -282,6 +286,7 @@ func ArchiveOf(t *testing.T, files ...[2]string) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}

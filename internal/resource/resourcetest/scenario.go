@@ -73,6 +73,7 @@ func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 	if err := env.Files.Mkdir("/var/lib/kubewright", resource.Attributes{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}
+
 	if s.Machine != nil {
 		s.Machine(t, m, env)
 	}
@@ -93,6 +94,7 @@ func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 			kept[resource.DigestOf(b)] = b
 		}
 	}
+
 	env.Kept = func(digest string) (io.ReadCloser, error) {
 		b, ok := kept[digest]
 		if !ok {
@@ -136,11 +138,13 @@ func (s Scenario) Differences(before, after map[string]string) []string {
 			d = append(d, fmt.Sprintf("%s: %q, was %q", key, after[key], before[key]))
 		}
 	}
+
 	for key := range before {
 		if _, ok := after[key]; !ok {
 			d = append(d, key+" is gone")
 		}
 	}
+
 	return slices.DeleteFunc(d, func(line string) bool {
 		return slices.ContainsFunc(s.Stays, func(key string) bool { return strings.HasPrefix(line, key) })
 	})
@@ -168,6 +172,7 @@ func (s Scenario) cycle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if ops > 0 && !s.Asks {
 		t.Errorf("Observe performed %d operations, want none", ops)
 	}
@@ -177,6 +182,7 @@ func (s Scenario) cycle(t *testing.T) {
 	if !strings.Contains(previous.Note, s.Note) || (previous.Note == "") != (s.Note == "") {
 		t.Errorf("note: %q, want %q", previous.Note, s.Note)
 	}
+
 	if s.Blocked != "" {
 		if _, ok := errors.AsType[resource.BlockedError](resource.Ensure(t.Context(), env, s.Resource)); !ok {
 			t.Error("a blocked resource was applied")
@@ -186,10 +192,12 @@ func (s Scenario) cycle(t *testing.T) {
 		}
 		return
 	}
+
 	var got []string
 	for _, c := range s.Resource.Diff(previous) {
 		got = append(got, c.String())
 	}
+
 	if !slices.Equal(got, s.Changes) {
 		t.Errorf("changes = %q, want %q", got, s.Changes)
 	}
@@ -198,10 +206,12 @@ func (s Scenario) cycle(t *testing.T) {
 	if len(s.Changes) == 0 && len(s.Differences(before, after)) > 0 {
 		t.Errorf("the resource had no differences, but applying it changed %q", s.Differences(before, after))
 	}
+
 	Settled(t, s.Resource, env)
 	if d := s.Differences(after, m.State()); len(d) > 0 {
 		t.Errorf("applying it again changed %q", d)
 	}
+
 	for range 2 {
 		if err := undo(t, s.Resource, env, previous); err != nil {
 			t.Fatalf("undo: %v", err)
@@ -226,6 +236,7 @@ func (s Scenario) interrupt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		left := point
 		m.Before = func(string) error {
 			left--
@@ -234,6 +245,7 @@ func (s Scenario) interrupt(t *testing.T) {
 			}
 			return nil
 		}
+
 		applied := resource.Ensure(t.Context(), env, s.Resource)
 		if applied == nil {
 			// Apply has succeeded, so the remaining count interrupts Undo.
@@ -241,6 +253,7 @@ func (s Scenario) interrupt(t *testing.T) {
 				return
 			}
 		}
+
 		m.Before = nil
 		Settled(t, s.Resource, env)
 		if err := undo(t, s.Resource, env, previous); err != nil {

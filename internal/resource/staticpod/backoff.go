@@ -32,6 +32,7 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 	if pod == nil || last == nil {
 		return o, nil
 	}
+
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")
 		if !path.IsAbs(file) || file == InputsOf(*pod).AuditLog {
@@ -51,6 +52,7 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *cri.Container, sandboxes []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	pods, _ := resource.StaticPods(ctx, env, r.Name)
 	var all []*cri.Container
 	for _, pod := range pods {
@@ -61,6 +63,7 @@ func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *c
 		all = append(all, list...)
 		sandboxes = append(sandboxes, pod.GetId())
 	}
+
 	alive := func(c *cri.Container) bool { return c.GetState() != cri.ContainerState_CONTAINER_EXITED }
 	if len(all) == 0 || slices.ContainsFunc(all, alive) {
 		return nil, nil

@@ -43,6 +43,7 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 			Containers: []*cri.Container{{Id: "c", PodSandboxId: "p", State: c.state,
 				Metadata: &cri.ContainerMetadata{Attempt: c.attempt}, CreatedAt: env.Kernel.Now().UnixNano()}},
 		})
+
 		m.SetClock(2 * time.Minute)
 		resourcetest.WriteFile(t, env, c.written, "right")
 		removed := false
@@ -50,6 +51,7 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 			removed = slices.Contains(c.Args, "rmp") && slices.Contains(c.Args, "p")
 			return resource.Output{}, nil
 		})
+
 		fix := staticpod.Runs{Name: "server"}.Escalation(condition.Condition{Reason: condition.Crashed}).Fix
 		if err := resource.Ensure(t.Context(), env, fix); err != nil || removed != c.removed {
 			t.Errorf("%s: the sandbox was removed: %t, %v", name, removed, err)

@@ -33,12 +33,14 @@ func Values(name, own, users string) []string {
 	if !t.List {
 		return []string{users}
 	}
+
 	all := extraargs.Entries(users)
 	for _, entry := range extraargs.Entries(own) {
 		if !slices.ContainsFunc(all, func(other string) bool { return subject(other) == subject(entry) }) {
 			all = append(all, entry)
 		}
 	}
+
 	if t.Repeated {
 		return all
 	}

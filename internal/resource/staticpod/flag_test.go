@@ -38,6 +38,7 @@ func TestFlagsOfTheUser(t *testing.T) {
 			t.Errorf("Values(%s, %s, %s) = %q; want %q", c.name, c.own, c.users, got, c.want)
 		}
 	}
+
 	got := Command("kube-apiserver", map[string]string{"service-account-issuer": cluster, "secure-port": "6443"},
 		map[string]string{"service-account-issuer": "https://a.example", "v": "4"})
 	if want := []string{"kube-apiserver", "--secure-port=6443", "--service-account-issuer=https://a.example",

@@ -52,6 +52,7 @@ func InputsOf(pod corev1.Pod) Inputs {
 			r.AuditLog = value
 		}
 	}
+
 	if !path.IsAbs(r.AuditLog) { // "-" means standard output
 		r.AuditLog = ""
 	}
@@ -116,6 +117,7 @@ func replaced(env *resource.Env, p resource.Process, mount string) bool {
 	if err != nil {
 		return false
 	}
+
 	host, err := env.Files.Stat(mount)
 	switch {
 	case mounted.Type.IsDir():
@@ -123,6 +125,7 @@ func replaced(env *resource.Env, p resource.Process, mount string) bool {
 	case !mounted.Type.IsRegular():
 		return false
 	}
+
 	old, errOld := resource.ReadFile(env, inside)
 	now, errNow := resource.ReadFile(env, mount)
 	return errOld == nil && errNow == nil && !bytes.Equal(old, now)
@@ -137,6 +140,7 @@ func (r Inputs) lostLog(env *resource.Env, p resource.Process) string {
 	if r.AuditLog == "" {
 		return ""
 	}
+
 	lost := slices.ContainsFunc(r.Mounts, func(m string) bool {
 		return strings.HasPrefix(r.AuditLog, m+"/") && replaced(env, p, m)
 	})

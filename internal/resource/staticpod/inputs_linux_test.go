@@ -61,6 +61,7 @@ func startPod(t *testing.T, age time.Duration, root string, open ...*os.File) (*
 		Containers: []*cri.Container{{Id: containerID, PodSandboxId: "p", State: cri.ContainerState_CONTAINER_RUNNING,
 			CreatedAt: time.Now().Add(-age).UnixNano()}},
 	})
+
 	local, err := files.NewLocal("/")
 	succeed(t, err)
 	env := m.Env(nil)
@@ -120,6 +121,7 @@ func TestLostAuditLog(t *testing.T) {
 			change := exec.Command("sh", "-c", c.change)
 			change.Dir = dir
 			succeed(t, change.Run())
+
 			r := staticpod.Inputs{Name: "server", Digest: "d", Mounts: []string{dir}, AuditLog: dir + "/audit.log"}
 			if why := restartReason(t, r, env); (why != "") != c.lost {
 				t.Errorf("the reason is %q; want one: %t", why, c.lost)
@@ -139,6 +141,7 @@ func TestStalePodInputs(t *testing.T) {
 		writeAll(t, host+name, "a")
 		writeAll(t, root+host+name, inside)
 	}
+
 	_, young := startPod(t, -time.Second, root)
 	_, old := startPod(t, 10*time.Second, root)
 	for _, c := range []struct {
@@ -174,6 +177,7 @@ func TestOnlyHungPodsAreRestarted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
+
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/silent" {
@@ -182,6 +186,7 @@ func TestOnlyHungPodsAreRestarted(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	defer server.Close()
+
 	for name, c := range map[string]struct {
 		age           time.Duration
 		path          string
@@ -198,6 +203,7 @@ func TestOnlyHungPodsAreRestarted(t *testing.T) {
 			_, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
 			succeed(t, err)
 		}
+
 		r := staticpod.HungPodRestarted{Name: "server", URL: server.URL + c.path}
 		if got := restartReason(t, r, env) != ""; got != c.want {
 			t.Errorf("%s: restarted is %t", name, got)

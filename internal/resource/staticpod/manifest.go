@@ -26,11 +26,13 @@ func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, erro
 	if err != nil {
 		return failed(err)
 	}
+
 	sum := sha256.New()
 	sum.Write(b)
 	for _, r := range reads {
 		fmt.Fprintf(sum, "\n%s", r)
 	}
+
 	digest := hex.EncodeToString(sum.Sum(nil))[:16]
 	annotations := maps.Clone(pod.Annotations)
 	if annotations == nil {
@@ -38,6 +40,7 @@ func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, erro
 	}
 	annotations[resource.ManifestAnnotation] = digest
 	pod.Annotations = annotations
+
 	b, err = yaml.Marshal(pod)
 	if err != nil {
 		return failed(err)

@@ -21,6 +21,7 @@ func TestManifestIsShownWithoutSecrets(t *testing.T) {
 	if f.Mode != 0o600 || !strings.Contains(string(f.Content), "tiger") {
 		t.Errorf("unexpected manifest: %+v", f)
 	}
+
 	changes := f.Diff(resource.Observed{State: resource.Absent})
 	if len(changes) != 1 {
 		t.Fatalf("got changes %+v; want one", changes)

@@ -52,6 +52,7 @@ func (m ManifestCopies) copies(env *resource.Env) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var copies []string
 	for _, name := range names {
 		if name == path.Base(m.Manifest) {
@@ -71,6 +72,7 @@ func manifestFiles(env *resource.Env, dir string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing %s: %w", dir, err)
 	}
+
 	var manifests []string
 	for _, name := range names {
 		if strings.HasPrefix(name, ".") {
@@ -121,6 +123,7 @@ func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, _ resource.O
 	if err := env.Files.Mkdir(to, resource.Attributes{Mode: 0o700}); err != nil {
 		return err
 	}
+
 	for _, name := range copies {
 		if err := env.Files.Move(path.Join(dir, name), path.Join(to, name)); err != nil {
 			return fmt.Errorf("moving %s to %s: %w", path.Join(dir, name), to, err)
@@ -140,6 +143,7 @@ func (m ManifestCopies) touch(env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	text, err := resource.ReadFile(env, m.Manifest)
 	if err != nil {
 		return err

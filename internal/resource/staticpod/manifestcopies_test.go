@@ -28,11 +28,13 @@ func TestManifestCopies(t *testing.T) {
 		"mine.yaml": podManifest("mine", "kube-system"), "other.yaml": podManifest("kube-scheduler", "default"),
 		"etcd.yaml": podManifest("etcd", "kube-system"),
 	}
+
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	for name, text := range files {
 		resourcetest.Write(dir+"/"+name, text)(t, m, env)
 	}
+
 	if err := env.Files.Mkdir(dir+"/kept", resource.Attributes{Mode: 0o700}); err != nil {
 		t.Fatal(err)
 	}
@@ -41,6 +43,7 @@ func TestManifestCopies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var says []string
 	for _, c := range r.Diff(o) {
 		says = append(says, c.What)
@@ -48,6 +51,7 @@ func TestManifestCopies(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
+
 	copies := []string{"a.json", "kube-scheduler.yaml.bak", "kube-scheduler.yaml~"}
 	if !slices.Equal(says, copies) {
 		t.Errorf("got %q", says)
@@ -55,6 +59,7 @@ func TestManifestCopies(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, r); err != nil {
 		t.Fatal(err)
 	}
+
 	if o, err := r.Observe(t.Context(), env); err != nil || len(r.Diff(o)) > 0 {
 		t.Errorf("afterwards the diff is %v, %v", r.Diff(o), err)
 	}
@@ -64,6 +69,7 @@ func TestManifestCopies(t *testing.T) {
 	if err != nil || !slices.Equal(left, want) {
 		t.Errorf("got entries %q, %v", left, err)
 	}
+
 	beside, err := env.Files.List("/etc/kubernetes")
 	if err != nil || len(beside) != 2 || !strings.HasPrefix(beside[1], "manifests.aside-") {
 		t.Fatalf("got entries %q, %v", beside, err)

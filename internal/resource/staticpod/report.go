@@ -49,6 +49,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if _, err := env.CRI.Version(ctx, resource.RuntimeInUse); err != nil {
 		return nil, err // the Pods' state is unknown without the runtime
 	}
+
 	found := []Found{}
 	for _, name := range names {
 		p := Found{Name: strings.TrimSuffix(name, ".yaml"), File: name}
@@ -59,6 +60,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 			found = append(found, p)
 			continue
 		}
+
 		p.Name = pod.Name
 		p.Image = pod.Spec.Containers[0].Image
 		own := pod.Name + ".yaml"
@@ -67,6 +69,7 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 			p.Copy = first != nil && first.Name == pod.Name && first.Namespace == pod.Namespace
 			p.Ours = p.Copy && first.Annotations[resource.ManifestAnnotation] != ""
 		}
+
 		if !p.Copy {
 			p.Unhealthy, err = Runs{Name: pod.Name,
 				Digest: pod.Annotations[resource.ManifestAnnotation]}.Check(ctx, env)

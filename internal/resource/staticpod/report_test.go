@@ -23,14 +23,17 @@ func TestStaticPodsReport(t *testing.T) {
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-scheduler-old.json",
 		`{apiVersion: v1, kind: Pod, metadata: {name: kube-scheduler, namespace: kube-system},
 		spec: {containers: [{image: old}]}}`)
+
 	for _, name := range []string{"proxy.yaml", "proxy.yaml.bak"} { // the user's own static Pod
 		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/"+name,
 			`{apiVersion: v1, kind: Pod, metadata: {name: proxy, namespace: web}, spec: {containers: [{image: p}]}}`)
 	}
+
 	report := staticpod.Report{}
 	if _, err := report.Look(t.Context(), env); err == nil {
 		t.Error("Look succeeded without a container runtime")
 	}
+
 	m.SetRuntime(&hosttest.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p", State: cri.PodSandboxState_SANDBOX_READY,
 			Metadata:    &cri.PodSandboxMetadata{Name: "kube-scheduler-m"},
@@ -39,6 +42,7 @@ func TestStaticPodsReport(t *testing.T) {
 		Containers: []*cri.Container{{Id: "c", PodSandboxId: "p", State: cri.ContainerState_CONTAINER_RUNNING,
 			Metadata: &cri.ContainerMetadata{Name: "kube-scheduler"}}},
 	})
+
 	got, err := report.Look(t.Context(), env)
 	want := []staticpod.Found{
 		{Name: "broken", Unhealthy: condition.New(condition.NotStarted, "broken", "broken.yaml is not a Pod manifest"),

@@ -55,6 +55,7 @@ func (p Runs) Follows() resource.ID { return resource.ID{Kind: "file", Name: p.M
 func (p Runs) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	why, err := p.check(limited, env)
 	switch {
 	case ctx.Err() != nil:
@@ -74,6 +75,7 @@ func (p Runs) check(ctx context.Context, env *resource.Env) (condition.Condition
 	if err != nil {
 		return condition.Condition{}, err
 	}
+
 	old := false
 	var now *cri.PodSandbox
 	for _, s := range pods {
@@ -85,6 +87,7 @@ func (p Runs) check(ctx context.Context, env *resource.Env) (condition.Condition
 			now = s
 		}
 	}
+
 	switch {
 	case now == nil && old:
 		return condition.New(condition.NotStarted, p.Name, p.Name+" is still running with an older manifest"), nil
@@ -107,16 +110,19 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 	if err != nil {
 		return condition.Condition{}, err
 	}
+
 	// Sort by name, with the newest attempt first.
 	slices.SortFunc(list, func(a, b *cri.Container) int {
 		x := a.GetMetadata()
 		y := b.GetMetadata()
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(y.GetAttempt(), x.GetAttempt()))
 	})
+
 	if len(list) == 0 {
 		return condition.Newf(condition.NoContainers, p.Name,
 			"no container of %s has started yet; its image may be missing; see \"journalctl -u kubelet\"", p.Name), nil
 	}
+
 	for i, c := range list {
 		name := c.GetMetadata().GetName()
 		if i > 0 && list[i-1].GetMetadata().GetName() == name {
@@ -126,6 +132,7 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 		if i+1 < len(list) && list[i+1].GetMetadata().GetName() == name {
 			before = list[i+1]
 		}
+
 		age := env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt()))
 		running := c.GetState() == cri.ContainerState_CONTAINER_RUNNING
 		switch {
@@ -159,6 +166,7 @@ func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Contai
 	if attempt := c.GetMetadata().GetAttempt(); attempt > 0 {
 		why += fmt.Sprintf(" on attempt %d", attempt+1)
 	}
+
 	why += since
 	if path := status.GetLogPath(); path != "" {
 		if said := container.ExitLogLines(env, path); len(said) > 0 {

@@ -25,10 +25,12 @@ func TestStaticPodRuns(t *testing.T) {
 			Annotations: map[string]string{"kubernetes.io/config.source": "file", "kubewright.dev/manifest": digest},
 		}
 	}
+
 	changed := func(p *cri.PodSandbox, change func(p *cri.PodSandbox)) *cri.PodSandbox {
 		change(p)
 		return p
 	}
+
 	aContainer := func(id string, state cri.ContainerState, attempt uint32) *cri.Container {
 		return &cri.Container{Id: id, PodSandboxId: "p1", State: state, Metadata: &cri.ContainerMetadata{Name: "etcd",
 			Attempt: attempt}}
@@ -37,6 +39,7 @@ func TestStaticPodRuns(t *testing.T) {
 		c.CreatedAt = time.Now().Add(-ago).UnixNano()
 		return c
 	}
+
 	healthy := []*cri.Container{aContainer("c1", exited, 0), aContainer("c2", running, 1)}
 	const notStarted = `the kubelet has not started etcd; see "journalctl -u kubelet"`
 	for _, c := range []struct {
@@ -97,6 +100,7 @@ func TestStaticPodRuns(t *testing.T) {
 				strings.NewReader(log)); err != nil {
 				t.Fatal(err)
 			}
+
 			m.SetRuntime(&hosttest.Runtime{Pods: c.pods, Containers: c.containers,
 				Ended: map[string]*cri.ContainerStatus{
 					"c2": {ExitCode: 2, Reason: "Error", LogPath: "/var/log/pods/etcd/1.log"},

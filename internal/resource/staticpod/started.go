@@ -50,6 +50,7 @@ func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, now bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	all, err := resource.StaticPods(limited, env, p.Name)
 	for _, s := range all {
 		switch {
@@ -76,6 +77,7 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
+
 	env.ReportProgress("stopping containers of older manifests and restarting the kubelet")
 	if err := resource.StopContainers(ctx, env, old, resource.StopTime); err != nil {
 		return err
@@ -83,6 +85,7 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting %s: %w", systemd.KubeletUnit, err)
 	}
+
 	why, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
 		if _, now, err := p.pods(ctx, env); err == nil && now {
 			return "", nil

@@ -22,6 +22,7 @@ func TestStaticPodStarted(t *testing.T) {
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 			Annotations: map[string]string{"kubernetes.io/config.source": "file", resource.ManifestAnnotation: digest}}
 	}
+
 	const ready, notReady = cri.PodSandboxState_SANDBOX_READY, cri.PodSandboxState_SANDBOX_NOTREADY
 	aContainer := &cri.Container{Id: "c1", PodSandboxId: "before", State: cri.ContainerState_CONTAINER_RUNNING,
 		Metadata: &cri.ContainerMetadata{Name: "etcd"}}
@@ -68,6 +69,7 @@ func TestStaticPodStarted(t *testing.T) {
 				if !c.differs {
 					return
 				}
+
 				var did []string
 				m.Before = func(op string) error {
 					if strings.HasPrefix(op, "stop container ") || strings.HasPrefix(op, "restart ") {
@@ -78,6 +80,7 @@ func TestStaticPodStarted(t *testing.T) {
 					}
 					return nil
 				}
+
 				err := p.Apply(t.Context(), env, resource.Observed{})
 				if !slices.Equal(did, c.did) {
 					t.Errorf("got operations %q", did)

@@ -55,6 +55,7 @@ func (p Stopped) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return resource.Observed{}, err
 		}
+
 		ready, err := p.ready(ctx, env, name)
 		if err != nil {
 			return resource.Observed{}, err
@@ -108,6 +109,7 @@ func (p Stopped) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 			return err
 		}
 	}
+
 	why, err := resource.Poll(ctx, env, pollInterval, stopTimeout, func(ctx context.Context) (string, error) {
 		left, err := p.remaining(ctx, env)
 		if err != nil {
@@ -124,6 +126,7 @@ func (p Stopped) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil || why == "" {
 		return err
 	}
+
 	// Ask again, because the timeout may have cut the last query short.
 	running, err := p.remaining(ctx, env)
 	if err != nil {

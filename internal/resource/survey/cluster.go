@@ -49,6 +49,7 @@ func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if err != nil {
 		return nil, err
 	}
+
 	c := Cluster{Objects: map[string]map[string]any{}}
 	if err := client.EachNode(ctx, "", c.addNode); err != nil {
 		return nil, fmt.Errorf("listing Nodes: %w", err)
@@ -56,6 +57,7 @@ func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if err := client.EachPod(ctx, "", c.addPod); err != nil {
 		return nil, fmt.Errorf("listing Pods: %w", err)
 	}
+
 	for _, ref := range r.Objects {
 		live, err := client.Get(ctx, ref)
 		if kube.IsNotFound(err) {

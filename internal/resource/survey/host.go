@@ -39,6 +39,7 @@ func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, name := range names {
 			if i, err := env.Files.Stat(name); err == nil && i.Type&^fs.ModeSymlink != 0 {
 				continue // opening a named pipe would block
@@ -49,6 +50,7 @@ func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
 			} else if err != nil {
 				return nil, err
 			}
+
 			contents[name] = string(content)
 			total += len(content)
 			if len(contents) > maxFiles || total > maxBytes {
@@ -73,6 +75,7 @@ func expand(env *resource.Env, pattern string) (paths []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, dir := range dirs {
 		names, err := env.Files.List(dir)
 		if err != nil && !isAbsent(err) {
@@ -120,6 +123,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if d.Installer != "" {
 		return d, nil
 	}
+
 	swaps, err := env.Kernel.Swaps()
 	if err != nil {
 		return nil, err
@@ -129,6 +133,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		_, err := env.Files.List(name)
 		return err == nil
 	})
+
 	if r.Encryption != "" {
 		content, err := resource.ReadFile(env, r.Encryption)
 		if err != nil {
@@ -136,6 +141,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		}
 		d.KMS = regexp.MustCompile(`(?m)^[^#\n]*\bkms["']?\s*:`).Match(content)
 	}
+
 	if r.Containerd != "" {
 		d.ContainerdDefaults, err = env.Output(ctx, r.Containerd, "config", "default")
 	}
@@ -148,6 +154,7 @@ func installer(env *resource.Env) string {
 		_, err := env.Files.Stat(name)
 		return err == nil
 	}
+
 	hosts, _ := resource.ReadFile(env, "/etc/hosts") // without it, KubeKey's settings are still obstacles
 	// On a node that kubeadm has joined, Rancher's directories are leftovers.
 	switch joined := exists("/etc/kubernetes/kubelet.conf"); {

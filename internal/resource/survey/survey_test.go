@@ -22,6 +22,7 @@ func TestFilesAreMatchedAndLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	report := FilesReport{[]string{"/etc/d/*/x.toml", "/etc/d", "/missing", "/missing/*", "/["}}
 	got, err := report.Look(t.Context(), env)
 	if err != nil || !maps.Equal(got.(map[string]string), map[string]string{"/etc/d/a/x.toml": "a"}) {
@@ -41,12 +42,14 @@ func TestClusterReportTellsMissingObjectsFromUnreadableOnes(t *testing.T) {
 		server.Put(fmt.Sprintf(`{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "default", "name": "p%d"},
 			"spec": {"hostNetwork": %t}, "status": {"podIP": %q}}`, i, i == 0, address))
 	}
+
 	server.Put(`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "default", "name": "present"}}`)
 	report := ClusterReport{API: api}
 	for _, name := range []string{"present", "missing"} {
 		report.Objects = append(report.Objects,
 			kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "default", Name: name})
 	}
+
 	result, err := report.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
@@ -56,6 +59,7 @@ func TestClusterReportTellsMissingObjectsFromUnreadableOnes(t *testing.T) {
 	if got := fmt.Sprint(c.Nodes[0].Addresses, c.FirstPod, c.LastPod, len(c.Objects)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+
 	server.SetFailure(func(r *http.Request) *kubetest.Failure {
 		if strings.HasSuffix(r.URL.Path, "/present") {
 			return &kubetest.Failure{Code: http.StatusForbidden}

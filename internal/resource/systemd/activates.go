@@ -39,12 +39,14 @@ func (p Activates) Check(ctx context.Context, env *resource.Env) (condition.Cond
 		return condition.New(condition.Inactive, p.Name,
 			p.Name+" is not enabled and will not start after a reboot"), nil
 	}
+
 	if u, err = env.Systemd.Unit(ctx, p.service()); err != nil {
 		return condition.Condition{}, fmt.Errorf("querying systemd for %s: %w", p.service(), err)
 	}
 	if u.Active != "failed" {
 		return condition.Condition{}, nil
 	}
+
 	why := "the last run of " + p.service() + " failed"
 	if said := FailureLog(ctx, env.Systemd, p.service()); len(said) > 0 {
 		why += ": " + said[len(said)-1]

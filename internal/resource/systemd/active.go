@@ -54,6 +54,7 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	case u.Load == "not-found":
 		return condition.Condition{}, fmt.Errorf("systemd unit %s not found", p.Name)
 	}
+
 	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
 	var s resource.ServiceState
 	if strings.HasSuffix(p.Name, ".service") {
@@ -62,10 +63,12 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	if active && suspended(env, u, s) {
 		return resource.Suspension(p.Name), nil
 	}
+
 	// A negative age only means that the clock was set back.
 	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
 		return condition.Condition{}, nil
 	}
+
 	why := p.Name + " is " + u.Active
 	switch {
 	case active && s.Restarts == 0:
@@ -75,6 +78,7 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	case s.Code != 0:
 		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
 	}
+
 	reason := condition.Inactive
 	if active || u.Active == "activating" {
 		reason = condition.Crashed

@@ -31,6 +31,7 @@ func (p Answers) Check(ctx context.Context, env *resource.Env) (condition.Condit
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	o, err := env.Exec.Run(limited, resource.Command{Name: p.Command[0], Args: p.Command[1:]})
 	switch {
 	case ctx.Err() != nil:

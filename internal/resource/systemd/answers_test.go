@@ -36,6 +36,7 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("%s: %q, %v", c.name, why, err)
 		}
 	}
+
 	if why, err := (systemd.Answers{Name: "it", Command: []string{"ask"}}).Check(t.Context(),
 		hosttest.New("m", nil).Env(nil)); err == nil {
 		t.Errorf("for a missing program: got %q and no error", why)
@@ -49,6 +50,7 @@ func TestAnswersInTime(t *testing.T) {
 			<-ctx.Done()
 			return resource.Output{}, ctx.Err()
 		})
+
 		p := systemd.Answers{Name: "it", Command: []string{"ask"}}
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why.Message != "it did not respond within 5s" {
 			t.Errorf("got %q, %v", why, err)

@@ -18,6 +18,7 @@ func ReadsAtStart(unit, file string) bool {
 		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
+
 	own := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn
 	return !own && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
 		matches, _ := path.Match(pattern, file) // the patterns are valid

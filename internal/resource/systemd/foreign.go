@@ -34,6 +34,7 @@ func foreignFiles(env *resource.Env, unit string) []foreignFile {
 			}
 		}
 	}
+
 	var list []foreignFile
 	for i, units := 0, len(paths); i < len(paths); i++ {
 		content, _ := resource.ReadFile(env, paths[i])
@@ -86,6 +87,7 @@ func blame(files []foreignFile, log []string) (c condition.Condition, certain bo
 			}
 		}
 	}
+
 	paths := lists.Map(files, func(f foreignFile) string { return f.path })
 	if len(paths) > 0 {
 		c.Message = "it also reads settings from " + words.Join(paths, 5)

@@ -63,6 +63,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 	}
 	limited, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
+
 	r, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
 	if err != nil {
 		return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)
@@ -81,6 +82,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 		return condition.Newf(condition.ConnectionFailed, p.Name, "%s: %v", p.Name, err), nil
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode == http.StatusOK {
 		return condition.Condition{}, nil
 	}
@@ -94,6 +96,7 @@ func (p HTTPAnswers) TLS(env *resource.Env) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: p.ServerName, MinVersion: tls.VersionTLS12}
 	if !c.RootCAs.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s contains no certificate", p.CA)
@@ -101,10 +104,12 @@ func (p HTTPAnswers) TLS(env *resource.Env) (*tls.Config, error) {
 	if p.Certificate == "" {
 		return c, nil
 	}
+
 	certificate, err := resource.ReadFile(env, p.Certificate+".crt")
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := resource.ReadFile(env, p.Certificate+".key")
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ func TestHTTPAnswers(t *testing.T) {
 		_, _ = io.WriteString(w, said)
 	}))
 	defer s.Close()
+
 	env := hosttest.New("m", nil).Env(nil)
 	put := func(path, content string) {
 		t.Helper()
@@ -28,6 +29,7 @@ func TestHTTPAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	p := systemd.HTTPAnswers{Name: "etcd", URL: s.URL + "/readyz", CA: "/pki/ca.crt"}
 	check := func(want string) {
 		t.Helper()
@@ -36,6 +38,7 @@ func TestHTTPAnswers(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", why, err, want)
 		}
 	}
+
 	check("cannot check etcd yet: ")
 	put("/pki/ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 	check("")
@@ -44,6 +47,7 @@ func TestHTTPAnswers(t *testing.T) {
 	check("etcd: serializable_read failed: no leader")
 	said = ""
 	check("etcd: 503 Service Unavailable")
+
 	status = 200
 	p.ServerName = "example.com" // a name in httptest's certificate
 	check("")
@@ -54,6 +58,7 @@ func TestHTTPAnswers(t *testing.T) {
 	check("cannot check etcd yet: ")
 	put("/pki/client.crt", "x")
 	put("/pki/client.key", "tiger")
+
 	if why, err := p.Check(t.Context(), env); err == nil || strings.Contains(err.Error(), "tiger") {
 		t.Errorf("with an invalid key pair: got %q, %v", why, err)
 	}

@@ -28,6 +28,7 @@ func TestKubeletReconnected(t *testing.T) {
 			if d := r.Diff(o); err != nil || len(d) != 1 || d[0].Disturbs {
 				t.Errorf("%s: the plan for a fresh host has %v, %v", name, d, err)
 			}
+
 			m.DeclareUnit(systemd.KubeletUnit, true, true)
 			time.Sleep(c.lead)
 			resourcetest.WriteFile(t, env, r.Manifest, "kind: Pod")

@@ -40,10 +40,12 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 	if l.conn != nil && !l.conn.Connected() {
 		l.disconnect()
 	}
+
 	if l.conn == nil {
 		// The connection outlives the call that opened it, but that call's cancellation must still abort the dial.
 		lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer context.AfterFunc(ctx, cancel)()
+
 		conn, err := dbus.NewSystemdConnectionContext(lasting)
 		if err != nil {
 			var busErr error
@@ -68,6 +70,7 @@ func (l *Local) release() {
 	if l.users > 0 {
 		return
 	}
+
 	if l.idle != nil {
 		l.idle.Stop()
 	}
@@ -106,6 +109,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 		return resource.UnitState{}, err
 	}
 	defer done()
+
 	properties, err := conn.GetUnitPropertiesContext(ctx, name)
 	if err != nil {
 		return resource.UnitState{}, fmt.Errorf("querying systemd for %s: %w", name, err)
@@ -114,6 +118,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 		s, _ := properties[property].(string)
 		return s
 	}
+
 	u := resource.UnitState{Name: text("Id"), Load: text("LoadState"), Active: text("ActiveState"),
 		File: text("UnitFileState"), Frozen: text("FreezerState") == "frozen"}
 	u.Reload, _ = properties["NeedDaemonReload"].(bool)
@@ -135,6 +140,7 @@ func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState
 		return resource.ServiceState{}, err
 	}
 	defer done()
+
 	properties, err := conn.GetUnitTypePropertiesContext(ctx, name, "Service")
 	if err != nil {
 		return resource.ServiceState{}, fmt.Errorf("querying systemd for %s: %w", name, err)
@@ -170,6 +176,7 @@ func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitStat
 		return nil, err
 	}
 	defer done()
+
 	found, err := conn.ListUnitsByNamesContext(ctx, names)
 	if err != nil {
 		return nil, fmt.Errorf("listing systemd units: %w", err)
@@ -189,6 +196,7 @@ func (l *Local) About(ctx context.Context) (resource.SystemdInfo, error) {
 		return resource.SystemdInfo{}, err
 	}
 	defer done()
+
 	var about resource.SystemdInfo
 	for name, value := range map[string]*string{"Version": &about.Version, "Virtualization": &about.Virtualization} {
 		quoted, err := conn.GetManagerProperty(name)
@@ -253,12 +261,14 @@ func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) err
 		return err
 	}
 	defer done()
+
 	// Reset the unit's failure count. This fails only for a unit that is not loaded, which has no count.
 	_ = conn.ResetFailedUnitContext(ctx, name)
 	results := make(chan string, 1) // buffered, so that the sender never blocks
 	if _, err := begin(conn, ctx, name, "replace", results); err != nil {
 		return fmt.Errorf("%s %s: %w", doing, name, err)
 	}
+
 	select {
 	case result := <-results:
 		if result == "done" || result == "skipped" {

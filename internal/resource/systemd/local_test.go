@@ -50,6 +50,7 @@ func refusedClient(t *testing.T, errorName string) *Local {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	client := &Local{conn: conn}
 	t.Cleanup(func() {
 		client.Close()

@@ -33,6 +33,7 @@ func TestRestartOfHungUnits(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/sys/fs/cgroup/a/cgroup.procs", "7\n8\n")
 		resourcetest.WriteFile(t, env, "/proc/7/stat", "7 (a) T (b) S 1")
 		resourcetest.WriteFile(t, env, "/proc/8/stat", "8 (a) "+c.child+" 7")
+
 		p := systemd.UnitActive{Name: unit}
 		why, err := p.Check(t.Context(), env)
 		if err != nil || why.Failed() != c.fails || (c.fails && p.Escalation(why).Fix == nil) {
@@ -66,6 +67,7 @@ func TestForeignFilesAreNamed(t *testing.T) {
 		m.SetUnit(unit, "activating", failed+c.log)
 		resourcetest.WriteFile(t, env, systemd.KubeadmDropIn, "[Service]\nEnvironmentFile=-/etc/default/kubelet\n")
 		resourcetest.WriteFile(t, env, "/etc/default/kubelet", c.flags)
+
 		p := systemd.UnitActive{Name: unit}
 		why, err := p.Check(t.Context(), env)
 		if (err != nil) != c.certain || !strings.HasSuffix(why.Message, c.reason) ||
@@ -89,6 +91,7 @@ func TestInputsRestartOnce(t *testing.T) {
 		resourcetest.WriteFile(t, env, file, "a=1")
 		m.SetClock(time.Minute)
 		m.DeclareUnit(unit, true, true)
+
 		for i, want := range []int{0, 1, 1} {
 			if m.SetClock(time.Duration(i+2) * time.Minute); i == 1 {
 				resourcetest.WriteFile(t, env, file, "a=2")

@@ -24,17 +24,20 @@ func TestUnitStopped(t *testing.T) {
 	if c := changes(); len(c) > 0 {
 		t.Errorf("for a missing unit, the diff is %v", c)
 	}
+
 	resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
 	if err := (systemd.Unit{Name: u.Name, Active: true, Enabled: true}).Apply(t.Context(), env,
 		resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	if c := changes(); len(c) != 2 || !c[0].Disturbs || c[0].New != "inactive" || c[1].New != "disabled" {
 		t.Errorf("for a running unit, the diff is %v", c)
 	}
 	if err := u.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	if c := changes(); len(c) > 0 {
 		t.Errorf("afterwards the diff is %v", c)
 	}

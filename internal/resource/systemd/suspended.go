@@ -21,6 +21,7 @@ func suspended(env *resource.Env, u resource.UnitState, s resource.ServiceState)
 	if s.Cgroup == "" || s.LeavesChildren {
 		return false
 	}
+
 	for _, hierarchy := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/systemd"} { // cgroup v2 and v1
 		list, _ := resource.ReadFile(env, hierarchy+s.Cgroup+"/cgroup.procs")
 		for field := range strings.FieldsSeq(string(list)) {
@@ -42,6 +43,7 @@ func (l *Local) ForceRestart(ctx context.Context, name string) error {
 		return err
 	}
 	defer done()
+
 	u, err := l.Unit(ctx, name)
 	if err != nil {
 		return err
@@ -50,11 +52,13 @@ func (l *Local) ForceRestart(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if u.Frozen {
 		if err := conn.ThawUnit(ctx, name); err != nil {
 			return fmt.Errorf("thawing %s: %w", name, err)
 		}
 	}
+
 	target := dbus.All
 	if s.LeavesChildren { // the other processes of a container runtime keep the containers running
 		target = dbus.Main
@@ -66,6 +70,7 @@ func (l *Local) ForceRestart(ctx context.Context, name string) error {
 		return err
 	case <-time.After(killAfter):
 	}
+
 	if u, err := l.Unit(ctx, name); err == nil && u.Active == "deactivating" {
 		_ = conn.KillUnitWithTarget(ctx, name, target, int32(syscall.SIGKILL)) // the process may have just exited
 	}

@@ -83,6 +83,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes,
 			resource.Change{What: "masked", Old: resource.YesNo(!u.Masked), New: resource.YesNo(u.Masked)})
 	}
+
 	switch {
 	case u.Active && active != "active" && active != "reloading" && active != "refreshing":
 		changes = append(changes,
@@ -92,6 +93,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive", Action: resource.Stop,
 			Disturbs: active != "deactivating"})
 	}
+
 	if (enabled == "masked" && !on) || u.Masked {
 		return changes
 	}
@@ -135,6 +137,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 			changes = append(changes, id.Name)
 		}
 	}
+
 	var why []string
 	switch len(changes) {
 	case 0:
@@ -143,6 +146,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	default:
 		why = append(why, "because "+strings.Join(changes, ", ")+" change")
 	}
+
 	if len(changed) > 0 {
 		was := "restarted"
 		if !u.needsRestart(by) {
@@ -153,6 +157,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	if !u.needsRestart(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
+
 	pods := lists.Map(u.EndFirst, func(p resource.StaticPod) string { return p.Name })
 	if u.Pauses != "" {
 		pods = append(pods, u.Pauses)
@@ -194,10 +199,12 @@ func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 				sd.Start(anyway, u.Name))
 		}
 	}
+
 	if len(u.EndFirst) == 0 {
 		return env.Systemd.Restart(ctx, u.Name)
 	}
 	err := env.Systemd.Stop(ctx, u.Name)
+
 	for _, p := range u.EndFirst {
 		if err == nil {
 			env.ReportProgress("stopping " + p.Name)
@@ -232,6 +239,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 	if err != nil {
 		return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 	}
+
 	on := u.Active || u.Enabled
 	unmasked := false
 	if s.Masked() && on {
@@ -240,6 +248,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 		}
 		unmasked = true
 	}
+
 	if s.Reload || unmasked || (on && s.Load == "not-found") {
 		if err := sd.DaemonReload(ctx); err != nil {
 			return err
@@ -248,9 +257,11 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 		}
 	}
+
 	if on && s.Load == "not-found" {
 		return fmt.Errorf("systemd unit %s not found; is the package that provides it installed?", u.Name)
 	}
+
 	// Enable or disable first, so that a reboot completes the change if this is interrupted.
 	if s.Load != "not-found" && !s.Masked() && !enabledMatches(s.File, u.Enabled) {
 		set := sd.Disable
@@ -261,6 +272,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			return err
 		}
 	}
+
 	switch {
 	case u.Active && s.Active != "active" && s.Active != "reloading" && s.Active != "refreshing":
 		start := sd.Start
@@ -282,6 +294,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			return err
 		}
 	}
+
 	if u.Masked && !s.Masked() {
 		return sd.Mask(ctx, u.Name)
 	}
@@ -301,6 +314,7 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 			return err
 		}
 	}
+
 	if unmask || (s.Reload && running(previous)) {
 		if err := env.Systemd.DaemonReload(ctx); err != nil {
 			return err
@@ -309,12 +323,14 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 		}
 	}
+
 	if s.Active == "failed" && previous.Value("active") != "failed" {
 		// Nothing is running, but Stop clears the unit's failed state.
 		if err := env.Systemd.Stop(ctx, u.Name); err != nil {
 			return err
 		}
 	}
+
 	if s.Load == "not-found" { // the unit file is gone, perhaps with its package, so there is no state to restore
 		if s.Runs() {
 			// some versions fail without a file; the leftover symlink is harmless
@@ -325,6 +341,7 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 		}
 		return u.cleanUpTimer(ctx, env, previous)
 	}
+
 	was := Unit{Name: u.Name, Active: previous.State == resource.Present && running(previous),
 		Masked: enabled == "masked"}
 	was.Enabled = previous.State == resource.Present && strings.HasPrefix(enabled, "enabled")
@@ -345,6 +362,7 @@ func (u Unit) cleanUpTimer(ctx context.Context, env *resource.Env, previous reso
 	if !is || running(previous) {
 		return nil
 	}
+
 	for range 2 { // stopping a running service marks it failed; the second pass clears that
 		s, err := env.Systemd.Unit(ctx, name+".service")
 		if err != nil {

@@ -58,6 +58,7 @@ func TestUnitReloads(t *testing.T) {
 		t.Errorf("TriggeredBy returned %v", by)
 	}
 	resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
+
 	for i, c := range []struct {
 		before                    func()
 		by                        []resource.ID
@@ -82,6 +83,7 @@ func TestUnitReloads(t *testing.T) {
 				c.starts, c.restarts, c.reloads)
 		}
 	}
+
 	running := resource.Observed{State: resource.Present, Values: map[string]string{"active": "active"},
 		Pending: []resource.ID{config}}
 	if c := u.Trigger(running, []resource.ID{config}); c.What != "reload" || c.Disturbs ||
@@ -122,6 +124,7 @@ func TestUnitTrigger(t *testing.T) {
 			t.Errorf("%v, %v: %+v", c.o, c.by, got)
 		}
 	}
+
 	u.Active = false
 	if by := u.TriggeredBy(); len(by) > 0 {
 		t.Errorf("a unit that should not run is triggered by %v", by)
@@ -165,6 +168,7 @@ func TestUnitActive(t *testing.T) {
 		t.Errorf("for a missing unit: got %q and no error", why)
 	}
 	m.DeclareUnit("a.service", true, true)
+
 	for _, c := range []struct {
 		active string
 		log    []string
@@ -195,6 +199,7 @@ func TestUnitThatCrashes(t *testing.T) {
 				t.Errorf("%s: %q, %v; want %q", when, why, err, want)
 			}
 		}
+
 		check("when it was started", "")
 		m.SetUnit("a.service", "activating", "Error: unknown flag: --no-such-flag")
 		m.SetCrashes("a.service", 2, 1)
@@ -219,6 +224,7 @@ func TestUnitWhyNot(t *testing.T) {
 		strings.Contains(why, "Started") {
 		t.Errorf("for a unit that exited: got %q", why)
 	}
+
 	m.SetUnit("kubelet.service", "active", "Error: an older one")
 	if why := u.WhyNot(t.Context(), env); why != "" {
 		t.Errorf("for a running unit: got %q", why)
@@ -236,6 +242,7 @@ func TestReboot(t *testing.T) {
 		"# mine\nmod\n"), resourcetest.Write("/etc/sysctl.d/k.conf", "a.b = 1\n"), resourcetest.Write("/etc/hostname",
 		"new\n"))(t, m, env)
 	m.Reboot()
+
 	state := m.State()
 	for key, want := range map[string]string{"hostname": "new", "module mod": "loaded", "sysctl a.b": "1",
 		"unit on.service": "loaded active enabled", "unit off.service": "loaded inactive disabled", "path /run/x": ""} {
@@ -243,6 +250,7 @@ func TestReboot(t *testing.T) {
 			t.Errorf("%s is %q, want %q", key, state[key], want)
 		}
 	}
+
 	if names, err := env.Systemd.Loaded(t.Context(), "o?.service", "off.*"); err != nil ||
 		!slices.Equal(names, []string{"off.service", "on.service"}) {
 		t.Errorf("Loaded returned %q, %v", names, err)
@@ -260,12 +268,14 @@ func TestUndoOfTimerResetsItsServiceAndTimestamp(t *testing.T) {
 	if err := u.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
+
 	resourcetest.Write(stamp, "")(t, m, env)
 	m.SetUnit("a.service", "failed")
 	if err := u.Undo(t.Context(), env, resource.Observed{State: resource.Present,
 		Values: map[string]string{"active": "inactive", "enabled": "disabled"}}); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := env.Files.Stat(stamp); err == nil {
 		t.Error("the timestamp file still exists")
 	}
@@ -293,11 +303,13 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 			runtime.Containers = append(runtime.Containers,
 				&cri.Container{Id: name, PodSandboxId: name, State: cri.ContainerState_CONTAINER_RUNNING})
 		}
+
 		m.SetRuntime(runtime)
 		resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
 		if err := resource.Ensure(t.Context(), env, u); err != nil {
 			t.Fatal(err)
 		}
+
 		var did []string
 		m.Before = func(op string) error {
 			if strings.HasPrefix(op, "stop ") || strings.HasPrefix(op, "start ") {
@@ -308,6 +320,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 			}
 			return nil
 		}
+
 		err := u.Fire(t.Context(), env, u.RestartOn)
 		if got := strings.Join(did, ", "); got != want || (err == nil) != (fails == "") {
 			t.Errorf("when %q fails: got operations %q and error %v", fails, got, err)
@@ -325,6 +338,7 @@ func TestUnitPausesAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	var did []string
 	m.Before = func(op string) error {
 		if strings.HasPrefix(op, "stop ") || strings.HasPrefix(op, "start ") {
@@ -335,6 +349,7 @@ func TestUnitPausesAnother(t *testing.T) {
 		}
 		return nil
 	}
+
 	err := u.Fire(t.Context(), env, []resource.ID{{Kind: "file", Name: "/a"}})
 	const want = "stop b.service, stop a.service, start b.service, start a.service"
 	if got := strings.Join(did, ", "); got != want || err == nil {
@@ -352,6 +367,7 @@ func TestUndoWithoutAFile(t *testing.T) {
 	if err := resource.Ensure(t.Context(), env, u); err != nil {
 		t.Fatal(err)
 	}
+
 	ran, err := u.Observe(t.Context(), env)
 	if err := errors.Join(err, env.Files.Remove(file), u.Undo(t.Context(), env, ran)); err != nil {
 		t.Fatal(err)

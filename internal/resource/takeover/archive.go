@@ -64,6 +64,7 @@ func (Archive) Apply(_ context.Context, env *resource.Env, _ resource.Observed) 
 			queue = append(queue, path.Join(name, child))
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		return err
 	}
@@ -76,6 +77,7 @@ func addEntry(env *resource.Env, w *tar.Writer, name string) (children []string,
 	if err != nil {
 		return nil, err
 	}
+
 	h := &tar.Header{Name: name[1:], Mode: int64(i.Mode.Perm()), Uname: i.Owner, Gname: i.Group, ModTime: i.ModTime}
 	var content []byte
 	switch {

@@ -57,6 +57,7 @@ func (t ContainerdTrial) hostDropIns(env *resource.Env) (map[string]string, erro
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	contents := map[string]string{}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return path.Ext(name) != ".toml" }) {
 		content, err := resource.ReadFile(env, path.Join(t.DropInDir, name))
@@ -96,6 +97,7 @@ func (t ContainerdTrial) Apply(ctx context.Context, env *resource.Env, _ resourc
 	if err := t.Program.Apply(ctx, env, absent); err != nil {
 		return err
 	}
+
 	if err := t.try(ctx, env, dropIns); errors.Is(err, fs.ErrPermission) { // noexec, until the host is prepared
 		env.ReportWarning("containerd's configuration was not tested: " + err.Error())
 	} else if err != nil {
@@ -120,6 +122,7 @@ func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns
 	if config, err = t.isolate(out.Stdout); err != nil {
 		return err
 	}
+
 	out, err = t.run(ctx, env, config)
 	if err != nil || strings.Contains(out.Stderr, "["+absentPlugin+"]") {
 		return err
@@ -142,6 +145,7 @@ func (t ContainerdTrial) stage(env *resource.Env, hostDropIns map[string]string)
 		}
 		imports = append(imports, file)
 	}
+
 	config := map[string]any{}
 	err := toml.Unmarshal([]byte(t.Config), &config)
 	config["imports"] = imports
@@ -160,6 +164,7 @@ func (t ContainerdTrial) isolate(dump string) (map[string]any, error) {
 	if err := toml.Unmarshal([]byte(dump), &merged); err != nil {
 		return nil, err
 	}
+
 	images := merged.Plugins[criImages]
 	if images == nil || slices.Contains(merged.Disabled, criServer) {
 		return nil, errors.New("disabled_plugins turns off CRI")

@@ -47,6 +47,7 @@ func (s SavedObjects) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
+
 	content, err := json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": items}, "", "  ")
 	if err != nil {
 		return err
@@ -109,6 +110,7 @@ func visit(ctx context.Context, env *resource.Env, api kubeapi.API, refs []kube.
 	if err != nil {
 		return err
 	}
+
 	for _, ref := range refs {
 		live, err := c.Get(ctx, ref)
 		if err == nil {

@@ -30,6 +30,7 @@ func (p PackagesHeld) Observe(ctx context.Context, env *resource.Env) (resource.
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("running dpkg-query: %w", err)
 	}
+
 	var names []string
 	for line := range strings.Lines(out.Stdout) {
 		if name, found := strings.CutSuffix(strings.TrimSpace(line), " install ok installed"); found {

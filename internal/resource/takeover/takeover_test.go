@@ -54,12 +54,14 @@ func TestArchiveKeepsTheFirstStateUntilTheEnd(t *testing.T) {
 		resourcetest.WriteFile(t, env, manifest, text)
 		ensure(t, env, takeover.Record{Stage: facts.AdoptionClaimed}, takeover.Archive{})
 	}
+
 	got := map[string]string{}
 	r := tar.NewReader(strings.NewReader(resourcetest.Content(t, env, takeover.ArchiveFile)))
 	for h, err := r.Next(); err == nil; h, err = r.Next() {
 		text, _ := io.ReadAll(r)
 		got["/"+h.Name] = string(text)
 	}
+
 	if i, _ := env.Files.Stat(takeover.ArchiveFile); got[manifest] != "kubeadm's" || i.Mode != 0o600 || i.Size > 1<<20 {
 		t.Errorf("the archive is %+v, with the manifest %q", i, got[manifest])
 	}
@@ -78,10 +80,12 @@ func TestOnlyInstalledPackagesAreHeld(t *testing.T) {
 		return resource.Output{Code: 1, Stdout: "containerd install ok installed\nkubeadm hold ok installed\n" +
 			"containerd.io unknown ok not-installed\nkubelet install ok installed\n"}, nil
 	})
+
 	m.SetProgram("apt-mark", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		got = strings.Join(c.Args, " ")
 		return resource.Output{}, nil
 	})
+
 	held := takeover.PackagesHeld{Runtime: []string{"containerd"}}
 	if ensure(t, m.Env(nil), held); got != "hold containerd kubelet" {
 		t.Errorf("ran apt-mark %s", got)
@@ -110,11 +114,13 @@ func TestObjectsAreSavedAndOnlyKubeadmsFieldsMove(t *testing.T) {
 	for _, name := range []string{"missing", "kubeadm", "kubectl-edit"} {
 		refs = append(refs, kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "kube-system", Name: name})
 	}
+
 	for _, ref := range refs[1:] {
 		server.Put(fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, data: {a: saved}, metadata: {name: %s,
   namespace: kube-system, managedFields: [{manager: %[1]s, operation: Update, apiVersion: v1, fieldsType: FieldsV1,
   fieldsV1: {"f:data": {"f:a": {}}}}]}}`, ref.Name))
 	}
+
 	ensure(t, env, takeover.SavedObjects{API: api, Refs: refs})
 	if got := resourcetest.Content(t, env, takeover.ObjectsFile); strings.Count(got, `"saved"`) != 2 {
 		t.Errorf("the saved objects are %s", got)

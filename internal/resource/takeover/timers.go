@@ -27,6 +27,7 @@ func (TimersStopped) Observe(ctx context.Context, env *resource.Env) (resource.O
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	var names []string
 	for _, name := range timers {
 		if !renews(env, "/etc/systemd/system/"+strings.TrimSuffix(name, ".timer")+".service") {

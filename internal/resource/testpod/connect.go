@@ -54,6 +54,7 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pod := netip.AddrPortFrom(c.Server.Address, port)
 	service := netip.AddrPortFrom(c.Server.Service, port)
 	listener, err := env.Measure.ListenTCP(server, pod)
@@ -61,6 +62,7 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 	defer func() { _ = listener.Close() }()
+
 	var result Connected
 	// An attempt uses the outer context, so that the time limit does not discard its result.
 	why, err := resource.Poll(ctx, env, pollEvery, connectTime, func(context.Context) (string, error) {
@@ -72,6 +74,7 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if c.Resolve {
 			result.Lookup = lookupFailure(reached[1:])
 		}
+
 		result.NodePort = ""
 		if result.Service == "" {
 			result.NodePort, err = c.nodePortFailure(ctx, env, client, listener)
@@ -81,6 +84,7 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if why == "" {
 		return result, err
 	}
+
 	reached, err := env.Measure.Reach(ctx, client, []measure.Target{{At: pod}})
 	if err == nil {
 		result.Direct = connectionFailure(reached[0], listener)

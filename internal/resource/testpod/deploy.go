@@ -75,10 +75,12 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if int64(pods) >= d.MaxPods { // the scheduler might preempt a Pod
 		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
 	}
+
 	proxy, err := d.create(ctx, c)
 	if err != nil {
 		return rejected("a new Deployment or Service", err)
 	}
+
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
 	subject := deploymentRef(d.Name)
 	_, err = resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
@@ -153,6 +155,7 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 	labels := fields{Label: "true", instanceLabel: d.Name}
 	delete(spec, "nodeName")
 	delete(spec, "restartPolicy")
+
 	onNode := fields{"matchFields": []any{fields{"key": "metadata.name", "operator": "In", "values": []any{d.Node}}}}
 	spec["affinity"] = fields{"nodeAffinity": fields{
 		"requiredDuringSchedulingIgnoredDuringExecution": fields{"nodeSelectorTerms": []any{onNode}}}}
@@ -173,11 +176,13 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject
 		s.Failure, err = d.creationFailure(ctx, c)
 		return s, deploymentRef(d.Name), err
 	}
+
 	pod := pods[0]
 	s.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
 	if s.Failure.Failed() {
 		return s, podRef(pod.Name), nil
 	}
+
 	service, err := kube.Read[corev1.Service](ctx, c, serviceRef(d.Name))
 	if err != nil {
 		return s, subject, err
@@ -186,12 +191,14 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject
 	for _, p := range service.Spec.Ports {
 		s.NodePort.Port = uint16(p.NodePort)
 	}
+
 	s.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
 	for _, ip := range pod.Status.PodIPs {
 		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == s.Service.Is6() {
 			s.Address = a
 		}
 	}
+
 	if !s.Address.IsValid() {
 		s.Failure = condition.New(condition.Starting, "", "its Pod has no address in the Service's IP family")
 	}
@@ -208,6 +215,7 @@ func (d Deploy) creationFailure(ctx context.Context, c *kube.Client) (condition.
 	if err != nil {
 		return condition.Condition{}, err
 	}
+
 	for _, s := range deployment.Status.Conditions {
 		if s.Reason == "FailedCreate" || s.Reason == "ReplicaSetCreateError" {
 			return condition.New(condition.Denied, "", kube.OneLine(s.Message)), nil
@@ -241,11 +249,13 @@ func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, ref := range []kube.Ref{deploymentRef(u.Name), serviceRef(u.Name), ownerRef(u.Name)} {
 		if err := c.Delete(ctx, ref); err != nil {
 			return nil, err
 		}
 	}
+
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+u.Name, kube.Current)
 		if len(pods) == 0 {

@@ -31,6 +31,7 @@ func TestDeploymentNamesTheStageThatFails(t *testing.T) {
 		if c.pod != "" {
 			a.Put("{apiVersion: v1, kind: Pod, " + metadata + c.pod + "}")
 		}
+
 		client, err := api.Open(t.Context(), env)
 		if err != nil {
 			t.Fatal(err)
@@ -48,6 +49,7 @@ func TestConnectionMustArriveAtThePod(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
+
 	if connectionFailure(measure.Reached{}, l) == "" {
 		t.Error("a connection that went elsewhere passes")
 	}

@@ -27,12 +27,14 @@ func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	newest := ""
 	for _, name := range names {
 		if tag, is := strings.CutPrefix(name, pause); is && semver.Compare("v"+tag, "v"+newest) >= 0 {
 			newest = tag
 		}
 	}
+
 	if newest == "" {
 		return nil, errors.New("the container runtime has no pause image")
 	}

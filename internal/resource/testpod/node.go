@@ -143,10 +143,12 @@ func nodeState(node *corev1.Node) NodeState {
 	for _, a := range node.Status.Addresses {
 		s.Addresses = append(s.Addresses, a.Address)
 	}
+
 	if !kube.IsNodeReady(node) {
 		s.NotReady = condition.New(condition.NotReady, "",
 			"the node is not Ready: "+kube.OneLine(kube.NodeCondition(node, corev1.NodeReady).Message))
 	}
+
 	reasons := map[corev1.NodeConditionType]condition.Reason{corev1.NodeDiskPressure: condition.DiskPressure,
 		corev1.NodeMemoryPressure: condition.MemoryPressure, corev1.NodePIDPressure: condition.NodeFull}
 	for _, c := range node.Status.Conditions {

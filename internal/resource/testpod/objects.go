@@ -52,6 +52,7 @@ func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*u
 	if err != nil {
 		return err
 	}
+
 	for _, o := range objects {
 		o.SetOwnerReferences([]metav1.OwnerReference{
 			{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})

@@ -29,6 +29,7 @@ func (Pullable) ID() resource.ID { return resource.ID{Kind: "test-pullable", Nam
 func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
+
 	images, err := env.CRI.ImageDigests(ctx)
 	pullable := map[string]string{}
 	var mu sync.Mutex
@@ -45,6 +46,7 @@ func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
 			}
 		})
 	}
+
 	pulls.Wait()
 	return pullable, err
 }

@@ -53,11 +53,13 @@ func findSandbox(ctx context.Context, env *resource.Env, uid string) (string, re
 	if err != nil {
 		return "", 0, err
 	}
+
 	for _, pod := range pods { // a sandbox that failed at first stays in the list
 		containers, err := env.CRI.Containers(ctx, pod.GetId())
 		if err != nil {
 			return "", 0, err
 		}
+
 		for _, c := range containers {
 			if process, running := resource.ContainerProcess(env, c.GetId()); running {
 				network, err := env.CRI.Network(ctx, pod.GetId())

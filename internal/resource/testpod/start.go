@@ -62,6 +62,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err := s.create(ctx, c); err != nil {
 		return rejected("a new Pod", err)
 	}
+
 	pod, failure, err := s.await(ctx, env, c)
 	if err != nil || failure.Failed() {
 		return Started{Failure: failure}, err
@@ -95,6 +96,7 @@ func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*c
 	if err != nil || pod == nil {
 		return nil, condition.New(condition.NotChecked, "", "the API did not return the test Pod in time"), err
 	}
+
 	state := s.stateOf(pod)
 	if state.Failed() {
 		state = condition.New(state.Reason, "",
@@ -122,6 +124,7 @@ func stateOf(pod *corev1.Pod) condition.Condition {
 			return condition.New(condition.Crashed, "", kube.OneLine(resource.WithReason(t.Reason, t.Message)))
 		}
 	}
+
 	message := kube.OneLine(resource.WithReason(pod.Status.Reason, pod.Status.Message))
 	switch waiting := kube.FirstWaiting(pod); {
 	case strings.HasPrefix(pod.Status.Reason, "OutOf"):
@@ -157,6 +160,7 @@ func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil || !d.Wait {
 		return true, err
 	}
+
 	var remaining *corev1.Pod
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
 		pod, err := kube.Read[corev1.Pod](ctx, c, podRef(d.Name))

@@ -62,6 +62,7 @@ func TestOnlyASuccessorInheritsAWatch(t *testing.T) {
 		return parsePod(t, fmt.Sprintf(
 			"{metadata: {uid: %s, ownerReferences: [{uid: web, controller: true}]}, status: {phase: %s}}", uid, phase))
 	}
+
 	broken := pod("a", "Running")
 	other := pod("b", "Running")
 	evicted := pod("c", "Failed")

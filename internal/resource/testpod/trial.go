@@ -29,6 +29,7 @@ func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructure
 	if err != nil {
 		return nil, err
 	}
+
 	data := map[string]string{}
 	maps.Copy(data, live.Data)
 	maps.Copy(data, s.Trial.Data)
@@ -52,6 +53,7 @@ func (s Start) trialSpec() *corev1.PodSpec {
 	spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	spec.RestartPolicy = corev1.RestartPolicyNever
 	spec.TerminationGracePeriodSeconds = new(int64(1))
+
 	for i := range spec.Containers {
 		c := &spec.Containers[i]
 		c.Resources = corev1.ResourceRequirements{}
@@ -60,6 +62,7 @@ func (s Start) trialSpec() *corev1.PodSpec {
 			c.Name = containerName
 		}
 	}
+
 	for _, v := range spec.Volumes {
 		if v.ConfigMap != nil && v.ConfigMap.Name == s.Trial.ConfigMap {
 			v.ConfigMap.Name = s.Name

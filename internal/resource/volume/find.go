@@ -46,6 +46,7 @@ func Find(ctx context.Context, c *kube.Client, deleted []kube.Ref) (Claims, erro
 	for _, r := range deleted {
 		s.deleted[unversioned(r)] = true
 	}
+
 	var claims Claims
 	for _, namespace := range affectedNamespaces(deleted) {
 		found, err := s.claimsIn(ctx, namespace)
@@ -54,11 +55,13 @@ func Find(ctx context.Context, c *kube.Client, deleted []kube.Ref) (Claims, erro
 		}
 		claims = append(claims, found...)
 	}
+
 	for _, r := range deleted {
 		if r == volumeRef(r.Name) && !slices.ContainsFunc(claims, func(c Claim) bool { return c.Volume == r.Name }) {
 			claims = append(claims, Claim{Volume: r.Name})
 		}
 	}
+
 	for i := range claims {
 		claims[i].volumeDeleted = s.deleted[unversioned(volumeRef(claims[i].Volume))]
 		if err := claims[i].readVolume(ctx, c); err != nil {
@@ -101,10 +104,12 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
+
 	sets, err := setsThatDeleteClaims(ctx, s.client, namespace)
 	if err != nil {
 		return nil, err
 	}
+
 	var claims Claims
 	for _, c := range all {
 		// The StatefulSet controller may not have added its owner reference yet.
@@ -113,6 +118,7 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 				c.OwnerReferences = append(c.OwnerReferences, set.asOwner())
 			}
 		}
+
 		deleted, err := s.takesAlong(ctx, c.ObjectMeta)
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable || ctx.Err() != nil {
 			return nil, errors.Join(err, ctx.Err())
@@ -131,6 +137,7 @@ func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, 
 	if s.deleted[unversioned(claimRef(claim.Namespace, claim.Name))] {
 		return true, nil
 	}
+
 	queue := append([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: claim.Namespace}},
 		claim.OwnerReferences...)
 	visited := map[kube.Ref]bool{}
@@ -145,6 +152,7 @@ func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, 
 		if err != nil {
 			return false, err
 		}
+
 		owner := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Name: queue[i].Name}
 		if kind.Namespaced {
 			owner.Namespace = claim.Namespace
@@ -155,6 +163,7 @@ func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, 
 		if visited[owner] {
 			continue
 		}
+
 		visited[owner] = true
 		more, err := s.ownersOf(ctx, owner)
 		if err != nil {

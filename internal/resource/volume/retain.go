@@ -45,6 +45,7 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	if !validName(name) {
 		return nil
 	}
+
 	v, err := kube.Read[corev1.PersistentVolume](ctx, client, volumeRef(name))
 	if kube.IsNotFound(err) {
 		return nil
@@ -52,6 +53,7 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", volumeRef(name), err)
 	}
+
 	if to := v.Spec.ClaimRef; c.volumeDeleted || (to != nil && claimRef(to.Namespace, to.Name) == c.Ref()) {
 		c.Volume = name
 		c.provisioned = v.Annotations["pv.kubernetes.io/provisioned-by"] != ""
@@ -123,6 +125,7 @@ func Retain(ctx context.Context, env *resource.Env, c *kube.Client, deleted []ku
 	if err != nil {
 		return err
 	}
+
 	for _, claim := range claims {
 		if claim.Volume == "" {
 			continue

@@ -113,6 +113,7 @@ func ScaledDown(ctx context.Context, c *kube.Client, applied *unstructured.Unstr
 	if !ok {
 		return nil, nil
 	}
+
 	live, err := kube.Read[statefulSet](ctx, c, kube.RefOf(applied))
 	switch {
 	case kube.IsNotFound(err):
@@ -122,6 +123,7 @@ func ScaledDown(ctx context.Context, c *kube.Client, applied *unstructured.Unstr
 	case cmp.Or(want.Spec.Retention.WhenScaled, live.Spec.Retention.WhenScaled) != "Delete":
 		return nil, nil
 	}
+
 	// Omitted replicas are reset to one, unless an autoscaler or "kubectl scale" has set them.
 	if slices.ContainsFunc(live.Metadata.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource == "scale"

@@ -38,6 +38,7 @@ func start(t *testing.T) (*kubetest.API, *resource.Env, *kube.Client) {
  metadata: {name: %s, annotations: {pv.kubernetes.io/provisioned-by: a}},
  spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: %s, name: %[1]s}}}`, c[1], c[0]))
 	}
+
 	for _, object := range []string{
 		set("cache", "replicas: 2, persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete, whenScaled: Delete}"),
 		set("safe", "replicas: 1"),
@@ -51,6 +52,7 @@ func start(t *testing.T) (*kubetest.API, *resource.Env, *kube.Client) {
 	} {
 		a.Put(object)
 	}
+
 	c, err := api.Open(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +66,7 @@ func retained(t *testing.T, c *kube.Client) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var names []string
 	for _, v := range volumes {
 		policy, _, _ := unstructured.NestedString(v.Object, "spec", "persistentVolumeReclaimPolicy")

@@ -63,6 +63,7 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 	if err != nil {
 		return Readiness{}, err
 	}
+
 	var silent []*unstructured.Unstructured
 	for _, u := range live {
 		if u == nil || u.GetAnnotations()[waitAnnotation] == "false" {
@@ -76,6 +77,7 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 			silent = append(silent, u)
 		}
 	}
+
 	if len(silent) == 0 {
 		return Readiness{}, nil
 	}
@@ -166,6 +168,7 @@ func declaresConditions(ctx context.Context, c *kube.Client, u *unstructured.Uns
 	if err != nil {
 		return false, err
 	}
+
 	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
 	for _, item := range versions {
 		if version, _ := item.(map[string]any); version["name"] == u.GroupVersionKind().Version {

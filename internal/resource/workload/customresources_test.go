@@ -40,6 +40,7 @@ func TestCustomResourcesAreAwaitedByTheirStatus(t *testing.T) {
 		a.Put(fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: a, name: operator},
 			spec: {replicas: 1}, status: {replicas: 1, updatedReplicas: 1, availableReplicas: 1,
 			conditions: [{type: Available, status: 'True', lastTransitionTime: %q}]}}`, since[c.operatorIsNew]))
+
 		client, err := api.Open(t.Context(), env)
 		if err != nil {
 			t.Fatal(err)

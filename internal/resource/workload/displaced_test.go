@@ -34,6 +34,7 @@ spec: {selector: {matchLabels: {app: b}}}, status: {observedGeneration: 1, repli
 			a.Put("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: " + name + ", labels: {app: b}}, " +
 				"status: {" + status + "}}")
 		}
+
 		why, err := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b",
 			DuringDrains: c.duringDrains}.Check(t.Context(), env)
 		if err != nil || !strings.Contains(why.Message, c.want) || (c.want == "" && why.Failed()) {

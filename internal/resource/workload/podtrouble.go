@@ -69,6 +69,7 @@ func restartedPod(pods []*corev1.Pod, now time.Time) (trouble condition.Conditio
 			if !recent || !crashed || p.DeletionTimestamp != nil {
 				continue
 			}
+
 			why, said := lastTermination(c)
 			if !said {
 				of = crash{p.Name, c.Name, true}
@@ -94,6 +95,7 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
 	if c := kube.PodCondition(p, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
 		return resource.WithReason(c.Reason, c.Message), rankStuck, ""
 	}
+
 	var waiting string
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		why, rank, silent := containerTrouble(c)
@@ -107,6 +109,7 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
 			waiting = c.Name + ": " + why
 		}
 	}
+
 	if p.Status.Phase == corev1.PodFailed {
 		return resource.WithReason(p.Status.Reason, p.Status.Message), rankStuck, ""
 	}
@@ -132,6 +135,7 @@ func containerTrouble(c corev1.ContainerStatus) (why string, rank int, silent bo
 		why, said := lastTermination(c)
 		return w.Message + why, rankStuck, !said
 	}
+
 	if t := c.State.Terminated; t != nil && t.ExitCode != 0 {
 		why := resource.WithReason(t.Reason, fmt.Sprintf("exited with code %d", t.ExitCode))
 		if said := terminationSummary(t.Message); said != "" {

@@ -52,12 +52,14 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 	if err != nil {
 		return why, err
 	}
+
 	var agents []kube.Ref
 	if p.Plugin {
 		if agents, err = pluginDaemonSets(ctx, c); err != nil {
 			return why, err
 		}
 	}
+
 	switch missing := p.MissingOn(nodes); {
 	case missing.Plugin:
 		const message = "no node has a network plugin"

@@ -54,12 +54,14 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 			workloads = append(workloads, r)
 		}
 	}
+
 	// Definitions can be megabytes long, so they are not read while the caller polls for workloads.
 	for _, refs := range [][]kube.Ref{workloads, definitions} {
 		pending, err := readPending(ctx, c, refs)
 		if err != nil {
 			return Readiness{}, err
 		}
+
 		for _, p := range pending {
 			why, err := p.explain(ctx, env, c)
 			if why.Failed() || err != nil {
@@ -104,9 +106,11 @@ func readPending(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]pendin
 			return nil
 		})
 	}
+
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
+
 	var failed, others []pendingObject
 	for _, p := range results {
 		switch {
@@ -157,11 +161,13 @@ func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.C
 		}
 		return rollout.status(ctx, env, c, kube.Current)
 	}
+
 	why := p.ref.String() + " is not complete"
 	subjects := []kube.Ref{p.ref}
 	if p.failed {
 		why = p.ref.String() + " has failed"
 	}
+
 	pods, _ := workloadPods(ctx, c, kube.Cached, p.live) // the Pods only add detail
 	trouble, crashed := podTrouble(pods)
 	if trouble.Failed() {

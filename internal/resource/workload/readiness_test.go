@@ -43,6 +43,7 @@ func TestCheckReady(t *testing.T) {
 			a.Put("{apiVersion: " + r.APIVersion + ", kind: " + r.Kind + ", metadata: {name: b, namespace: '" +
 				r.Namespace + "'}, " + c.fields + "}")
 		}
+
 		client, err := api.Open(t.Context(), env)
 		if err != nil {
 			t.Fatal(err)

@@ -22,6 +22,7 @@ func correctReadyCounts(ctx context.Context, c *kube.Client, u *unstructured.Uns
 	if claimed == 0 || claimed > maxCountedPods {
 		return nil
 	}
+
 	pods, err := workloadPods(ctx, c, kube.Current, u)
 	if err != nil {
 		return fmt.Errorf("listing the Pods of %s %s: %w", u.GetKind(), kube.NameOf(u), err)

@@ -28,6 +28,7 @@ func TestOutdatedCounts(t *testing.T) {
 			status = "desiredNumberScheduled: %[2]d, updatedNumberScheduled: %[2]d, numberReady: %[2]d, " +
 				"numberAvailable: %[2]d"
 		}
+
 		for _, c := range []struct {
 			name    string
 			claimed int

@@ -64,6 +64,7 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (condition.Condit
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	c, err := p.API.Open(limited, env)
 	if err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -93,11 +94,13 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	if err != nil {
 		return condition.Condition{}, err
 	}
+
 	if read == kube.Current {
 		if err := correctReadyCounts(ctx, c, u); err != nil {
 			return condition.Condition{}, err
 		}
 	}
+
 	why := rolloutProgress(u, 0)
 	if why == "" {
 		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
@@ -105,11 +108,13 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 		}
 		return p.recentCrash(ctx, env, c, read, u)
 	}
+
 	nodes, err := c.Nodes(ctx, read)
 	if err != nil {
 		return condition.Condition{}, err
 	}
 	nodes = asUnreachable(nodes, env.Skipped)
+
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
 	if err == nil && (p.After.HoldBack(nodes, pods) || (p.DuringDrains && awaitUncordon(nodes, pods))) {
@@ -121,6 +126,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 			nodes = nodesOf(u, nodes)
 			counted = withoutAbsentees(u, nodes, pods)
 		}
+
 		missing := toleratedMissing(p.Kind, nodes, pods)
 		if p.Spread {
 			missing += awaitingNodes(nodes, pods)
@@ -132,6 +138,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 			why += "; its Pods on skipped nodes count against its own maxUnavailable"
 		}
 	}
+
 	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now())
 	fault.Progress = int(updatedPods(u) + availablePods(u))
 	return fault, nil
@@ -164,6 +171,7 @@ func (p Rollout) recentCrash(
 	if p.Kind != "DaemonSet" || available >= ready {
 		return condition.Condition{}, nil
 	}
+
 	pods, err := workloadPods(ctx, c, read, u)
 	if err != nil {
 		return condition.Condition{}, err
@@ -201,6 +209,7 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	if number("status", "observedGeneration") < u.GetGeneration() {
 		return "its controller has not observed the latest change yet"
 	}
+
 	want := int64(1)
 	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
 		want = n
@@ -210,6 +219,7 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	if u.GetKind() == "DaemonSet" {
 		want = number("status", "desiredNumberScheduled")
 	}
+
 	held := heldBack(u, want)
 	switch {
 	case updated < want-missing-held:
@@ -230,6 +240,7 @@ func workloadPods(
 	if err != nil {
 		return nil, err
 	}
+
 	var s metav1.LabelSelector
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(m, &s); err != nil {
 		return nil, err

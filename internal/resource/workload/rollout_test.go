@@ -22,6 +22,7 @@ func TestCrashedPod(t *testing.T) {
 			name: x, state: {running: {startedAt: %q}}, lastState: {terminated: {exitCode: 1, reason: %s}}}]}}`,
 			time.Now().Add(-ago).UTC().Format(time.RFC3339), reason)
 	}
+
 	for _, c := range []struct{ name, status, pod, why string }{
 		{"restarted just now", all + ", numberAvailable: 2", crashed(time.Second, "Error"),
 			"DaemonSet a/b: Pod p1 on m1: x was restarted just now; exited with code 1: unknown flag: --no-such-flag"},
@@ -61,6 +62,7 @@ func TestRollout(t *testing.T) {
 		gone = "{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p2, labels: {app: b}}, spec: " +
 			"{nodeName: m2}}"
 	)
+
 	for _, c := range []struct {
 		name, kind string
 		objects    []string
@@ -154,6 +156,7 @@ func TestRollout(t *testing.T) {
 			}
 		})
 	}
+
 	a, env, api := kubeapitest.Start(t)
 	a.Put(deployment + "{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}")
 	a.Put(readyPod("p1"))
@@ -162,6 +165,7 @@ func TestRollout(t *testing.T) {
 		env); err != nil {
 		t.Error(err)
 	}
+
 	// The API server's cache may predate the last apply.
 	requests := a.Requests()
 	for _, path := range []string{"/deployments/b", "/pods"} {
@@ -170,6 +174,7 @@ func TestRollout(t *testing.T) {
 			t.Errorf("the probe succeeded without an uncached read of %s: %q", path, requests)
 		}
 	}
+
 	if why, err := (workload.Rollout{API: api, Kind: "Job", Namespace: "a", Name: "b"}).Check(t.Context(),
 		env); err == nil {
 		t.Errorf("unsupported kind: got %q, want an error", why)

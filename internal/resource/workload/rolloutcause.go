@@ -57,12 +57,14 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 			peers = []string{r.Name}
 		}
 	}
+
 	var objects []kube.Ref
 	trouble, crashed := podTrouble(pods)
 	if trouble.Failed() {
 		why += "; " + trouble.Message + p.crashLog(ctx, c, crashed)
 		objects = append(objects, kube.PodRef(p.Namespace, crashed.pod))
 	}
+
 	if trouble.Is(condition.HostPortsTaken) {
 		reason = cmp.Or(reason, condition.HostPortsTaken)
 		limited, cancel := context.WithTimeout(ctx, causeTime)
@@ -71,6 +73,7 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 			why += "; " + words.Join(slices.Sorted(maps.Values(holders)), kubeapi.MaxNames)
 		}
 	}
+
 	overdue := func(pod *corev1.Pod) bool {
 		return pod.DeletionTimestamp != nil && now.After(pod.DeletionTimestamp.Time)
 	}
@@ -79,6 +82,7 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 		objects = append(objects, kube.PodRef(p.Namespace, pods[i].Name))
 		peers = append(peers, pods[i].Spec.NodeName)
 	}
+
 	quotes := c.Quotes(ctx, now, append(objects, p.ref())...)
 	if quotes.Has(failedCreate) {
 		reason = cmp.Or(reason, condition.PodCreationFailed)

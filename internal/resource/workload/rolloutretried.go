@@ -66,6 +66,7 @@ func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the ReplicaSets of %s: %w", r.Of.ref(), err))
 	}
+
 	for _, owner := range owners {
 		for _, value := range []string{`"now"`, "null"} {
 			patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, retryAnnotation, value)
@@ -74,6 +75,7 @@ func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource
 			}
 		}
 	}
+
 	_, err = resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
 		if _, u := r.backingOff(ctx, env); u != nil {
 			return "waiting for the controller to create the Pods", nil

@@ -52,6 +52,7 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 					return "", err
 				}
 			}
+
 			for _, pod := range due {
 				if err := c.DeleteGracefully(ctx, pod); err != nil {
 					return "", kubeapi.MarkTransient(err)
@@ -97,6 +98,7 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	if err != nil {
 		return nil, nil, false
 	}
+
 	nodes, errNodes := c.Nodes(ctx, kube.Cached)
 	pods, err := workloadPods(ctx, c, kube.Current, set)
 	if err != nil || errNodes != nil {
@@ -118,9 +120,11 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 			alive[node.Name] = true
 		}
 	}
+
 	if len(nodes)-len(alive) < atOnce {
 		return nil, false
 	}
+
 	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
 	served := 0
 	for _, pod := range pods {

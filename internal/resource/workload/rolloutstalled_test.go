@@ -30,6 +30,7 @@ func TestRolloutNotStalled(t *testing.T) {
 				"ownerReferences: [{uid: x, controller: true}], "+
 				"labels: {app: x, pod-template-generation: %q}}, "+ready, i, i, on[2], on[1]))
 		}
+
 		a.Put("{apiVersion: v1, kind: Pod, spec: {nodeName: n0}, metadata: {namespace: x, name: copy, " +
 			"labels: {app: x}}}")
 		cure := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.
@@ -40,6 +41,7 @@ func TestRolloutNotStalled(t *testing.T) {
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {
 			t.Fatal(c.name, err)
 		}
+
 		for name, want := range map[string]bool{"p0": false, "p1": c.replaces, "p2": false, "copy": false} {
 			pod := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "x", Name: name})
 			if gone := pod == nil || pod.GetDeletionTimestamp() != nil; gone != want {

@@ -57,18 +57,21 @@ func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil {
 		return kubeapi.MarkTransient(err)
 	}
+
 	patch := func(of kube.Ref, status string) error {
 		if _, err := c.Patch(ctx, of, types.MergePatchType, []byte(`{"status":`+status+`}`), "status"); err != nil {
 			return kubeapi.MarkTransient(fmt.Errorf("%s: %w", of, err))
 		}
 		return nil
 	}
+
 	if r.Of.Kind == "Deployment" {
 		set := kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}
 		sets, err := c.ListMetadata(ctx, set, kube.Query{})
 		if err != nil {
 			return kubeapi.MarkTransient(err)
 		}
+
 		for _, s := range sets {
 			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == u.GetUID() {
 				set.Name = s.Name

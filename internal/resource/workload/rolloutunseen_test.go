@@ -21,14 +21,17 @@ func TestRolloutUnseen(t *testing.T) {
 		`{apiVersion: apps/v1, kind: ReplicaSet, metadata: {namespace: shop, name: web-1, ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, uid: u1}]}, status: {replicas: 2, availableReplicas: 2}}`)
 	a.Put(
 		`{apiVersion: apps/v1, kind: ReplicaSet, metadata: {namespace: shop, name: other}, status: {replicas: 1, availableReplicas: 1}}`)
+
 	for _, name := range []string{"web-1-a", "web-1-b"} {
 		a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: ` + name + `},
 			status: {conditions: [{type: Ready, status: "True"}]}}`)
 	}
+
 	r := workload.RolloutUnseen{Of: workload.Rollout{API: api, Kind: "Deployment", Namespace: "shop", Name: "web"}}
 	if why, err := r.Of.Check(t.Context(), env); err != nil || why.Failed() {
 		t.Fatalf("the restored status is unhealthy: %s, %v", why, err)
 	}
+
 	for _, want := range []string{"status: from the backup → unknown", ""} {
 		o, err := r.Observe(t.Context(), env)
 		if got := resourcetest.FormatChanges(r.Diff(o)); err != nil || got != want {
@@ -38,6 +41,7 @@ func TestRolloutUnseen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if why, err := r.Of.Check(t.Context(), env); err != nil || !why.Failed() {
 		t.Errorf("the rollout still counts as healthy: %v", err)
 	}

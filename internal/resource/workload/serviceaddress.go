@@ -15,6 +15,7 @@ func (p Rollout) checkService(ctx context.Context, c *kube.Client, now time.Time
 	if p.Service == "" {
 		return condition.Condition{}, nil
 	}
+
 	r := kube.Ref{APIVersion: "v1", Kind: "Service", Namespace: p.Namespace, Name: p.Service}
 	service, err := kube.Read[corev1.Service](ctx, c, r)
 	switch {

@@ -33,6 +33,7 @@ func nodesOf(set *unstructured.Unstructured, nodes []*corev1.Node) []*corev1.Nod
 		return nodes
 	}
 	pod := &corev1.Pod{Spec: d.Spec.Template.Spec}
+
 	// The controller adds these, in AddOrUpdateDaemonPodTolerations.
 	tolerate := func(effect corev1.TaintEffect, keys ...string) {
 		for _, key := range keys {
@@ -40,12 +41,14 @@ func nodesOf(set *unstructured.Unstructured, nodes []*corev1.Node) []*corev1.Nod
 				corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: effect})
 		}
 	}
+
 	tolerate(corev1.TaintEffectNoExecute, corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable)
 	tolerate(corev1.TaintEffectNoSchedule, corev1.TaintNodeDiskPressure, corev1.TaintNodeMemoryPressure,
 		corev1.TaintNodePIDPressure, corev1.TaintNodeUnschedulable)
 	if pod.Spec.HostNetwork {
 		tolerate(corev1.TaintEffectNoSchedule, corev1.TaintNodeNetworkUnavailable)
 	}
+
 	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
 	return lists.Filter(nodes, func(n *corev1.Node) bool {
 		selected, _ := affinity.Match(n) // the API has validated the affinity
@@ -61,6 +64,7 @@ func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods
 	for _, n := range nodes {
 		absent[n.Name] = !kube.IsNodeReady(n)
 	}
+
 	set = set.DeepCopy()
 	discount := func(counted bool, fields ...string) {
 		for _, field := range fields {
@@ -69,6 +73,7 @@ func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods
 			}
 		}
 	}
+
 	for _, pod := range pods {
 		if absent[pod.Spec.NodeName] && metav1.IsControlledBy(pod, set) {
 			absent[pod.Spec.NodeName] = false // the status counts one Pod for each node

@@ -17,6 +17,7 @@ func TestRolloutIgnoresSkippedNodes(t *testing.T) {
 			spec: {selector: {matchLabels: {app: b}}},
 			status: {observedGeneration: 1, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberReady: 2}}`)
 		a.Put(`{apiVersion: v1, kind: Node, metadata: {name: tainted}, spec: {taints: [{key: a, effect: NoSchedule}]}}`)
+
 		for node, ready := range map[string]string{"m1": "True", "m2": "False", "m3": "True"} {
 			a.Put(`{apiVersion: v1, kind: Node, metadata: {name: ` + node + `},
 				status: {conditions: [{type: Ready, status: "True"}]}}`)
@@ -24,6 +25,7 @@ func TestRolloutIgnoresSkippedNodes(t *testing.T) {
 				ownerReferences: [{uid: b, controller: true}]}, spec: {nodeName: %[1]s},
 				status: {conditions: [{type: Ready, status: %q}]}}`, node, ready))
 		}
+
 		why, err := workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "a", Name: "b"}.Check(t.Context(), env)
 		if err != nil || why.Failed() == passes || (!passes && why.Progress != 5) {
 			t.Errorf("without %s: got %#v, %v", skipped, why, err)

@@ -36,10 +36,12 @@ func TestSpreadRolloutWithService(t *testing.T) {
 		a.Put("{apiVersion: v1, kind: Node, metadata: {name: m2}, " + c.node + "}")
 		a.Put("{apiVersion: v1, kind: Service, metadata: {namespace: a, name: b}, status: {loadBalancer: {ingress: [" +
 			c.ingress + "]}}}")
+
 		for i, condition := range []string{c.first, c.second} {
 			a.Put(fmt.Sprintf("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p%d, labels: {app: b}}, "+
 				"status: {conditions: [%s]}}", i, condition))
 		}
+
 		why, err := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b", Spread: true,
 			Service: "b"}.Check(t.Context(), env)
 		if err != nil || !why.Failed() != (c.why == "") || !strings.Contains(why.Message, c.why) {

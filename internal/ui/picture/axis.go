@@ -31,6 +31,7 @@ func ticks(total time.Duration) []tick {
 			break
 		}
 	}
+
 	if total/step > maxTicks {
 		step = total / maxTicks
 	}
@@ -88,9 +89,11 @@ func marks(t *journal.Timeline, total time.Duration) []mark {
 		}
 		all = append(all, m)
 	}
+
 	for i, at := range t.Rounds {
 		add(at, "round", fmt.Sprintf("round %d", i+1))
 	}
+
 	for _, at := range t.Interrupts {
 		add(at, "interrupt", "interrupted")
 	}

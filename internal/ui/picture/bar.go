@@ -54,6 +54,7 @@ func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 	case s.Host == "", s.Step == connecting:
 		b.Class = "phase"
 	}
+
 	switch s.State {
 	case journal.Failed:
 		b.Class += " failed"
@@ -65,10 +66,12 @@ func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 		b.Class += " unfinished"
 		text += " (not finished)"
 	}
+
 	for _, w := range s.Waits {
 		b.Waits = append(b.Waits, segment{X: percent(share(w.Begin-s.Begin, s.Elapsed)),
 			Width: percent(share(w.Elapsed, s.Elapsed))})
 	}
+
 	for _, m := range s.Retries {
 		b.Retries = append(b.Retries, sign{X: percent(share(m.At-s.Begin, s.Elapsed)),
 			Tell: fmt.Sprintf("retried at %s: %s", ui.Seconds(m.At), m.Text)})
@@ -88,6 +91,7 @@ func pack(spans []*journal.Span) [][]*journal.Span {
 		}
 		return cmp.Or(cmp.Compare(a.Begin/alike, b.Begin/alike), cmp.Compare(b.Elapsed, a.Elapsed))
 	})
+
 	// Give a bar of zero duration a minimal length, so that it still occupies space.
 	end := func(s *journal.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) }
 	var lanes [][]*journal.Span

@@ -65,6 +65,7 @@ func draw(t *journal.Timeline) chart {
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
 	full, rest := fold(t)
+
 	// middle holds the vertical center of each bar on the critical path, for the line that connects those bars.
 	middle := map[*journal.Span]int{}
 	y := rowGap
@@ -74,11 +75,13 @@ func draw(t *journal.Timeline) chart {
 		c.Rows = append(c.Rows, r)
 		y += height + rowGap
 	}
+
 	add(drawRow(row{Y: y, Name: "the run", Tell: "phases that belong to no host"},
 		slices.Concat(t.Phases, locks(t)), nil, total, middle))
 	for _, h := range full {
 		add(drawHost(h, total, y, middle))
 	}
+
 	if len(rest) > 0 {
 		c.Thin, y = drawThin(rest, total, y, middle)
 	}
@@ -106,6 +109,7 @@ func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Durat
 					taken = textWidth(waitedFor(n))
 				}
 			}
+
 			b := drawBar(s, total, next, taken)
 			b.Y = r.Y + i*laneHeight
 			r.Bars = append(r.Bars, b)
@@ -123,6 +127,7 @@ func drawHost(h *journal.HostTimeline, total time.Duration, y int, middle map[*j
 	if failed(h) > 0 {
 		r.Class = "failed"
 	}
+
 	for _, n := range h.Idle {
 		why := waitedFor(n)
 		r.Idle = append(r.Idle, idle{
@@ -132,6 +137,7 @@ func drawHost(h *journal.HostTimeline, total time.Duration, y int, middle map[*j
 			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(n.Elapsed, total)))},
 		})
 	}
+
 	for _, at := range h.Lost {
 		r.Lost = append(r.Lost, sign{X: percent(share(at, total)), Y: y,
 			Tell: fmt.Sprintf("%s: the connection was lost at %s", h.Name, ui.Seconds(at))})
@@ -148,6 +154,7 @@ func links(critical []*journal.Span, total time.Duration, middle map[*journal.Sp
 		if !drawn {
 			continue
 		}
+
 		if last != nil {
 			from := percent(share(last.End(), total))
 			to := percent(share(s.Begin, total))

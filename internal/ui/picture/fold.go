@@ -24,10 +24,12 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 	if len(hosts) <= maxFull {
 		return hosts, nil
 	}
+
 	critical := map[string]time.Duration{}
 	for _, s := range t.Critical {
 		critical[s.Host] += s.Elapsed
 	}
+
 	wait := func(h *journal.HostTimeline) int64 { return int64(critical[h.Name]) }
 	wrong := func(h *journal.HostTimeline) int64 { return int64(failed(h)) }
 	late := func(h *journal.HostTimeline) int64 { return int64(ended(h)) }
@@ -39,6 +41,7 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 			}
 		}
 	}
+
 	choose(maxFull/3, wait, 1)
 	choose(2*maxFull/3, wrong, 1)
 	choose(maxFull, late, 0)

@@ -116,6 +116,7 @@ func describe(id string, t *journal.Timeline) pageData {
 	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
 		hosts += fmt.Sprintf(", %d of them never reached", unmet)
 	}
+
 	d := pageData{
 		ID: id, What: cmp.Or(r.What, "a run"), Outcome: r.Outcome, Elapsed: "after " + ui.Seconds(r.Elapsed),
 		Began:  r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
@@ -124,6 +125,7 @@ func describe(id string, t *journal.Timeline) pageData {
 			r.Skipped, words.Count(r.Rounds, "round")),
 		Chart: draw(t), Compared: compare(t), NotBegun: words.Count(r.Skipped, "step"),
 	}
+
 	if r.Outcome == "done" {
 		d.Elapsed = "in " + ui.Seconds(r.Elapsed)
 	}
@@ -132,6 +134,7 @@ func describe(id string, t *journal.Timeline) pageData {
 		d.Failures = d.Failures[:maxFailures]
 		d.MoreFailures = more
 	}
+
 	d.Skipped = skipped(t)
 	d.Critical, d.Longest = path(t)
 	for _, s := range r.Slowest {
@@ -148,6 +151,7 @@ func path(t *journal.Timeline) ([]critical, string) {
 	for _, s := range longestFirst[:min(len(longestFirst), maxLongest)] {
 		longest = append(longest, name(s)+" ("+ui.Seconds(s.Elapsed)+")")
 	}
+
 	var all []critical
 	for i, s := range t.Critical {
 		c := critical{
@@ -195,6 +199,7 @@ func failures(r journal.Report) []failure {
 		}
 		hosts[a] = append(hosts[a], v.Host)
 	}
+
 	var all []failure
 	for _, a := range order {
 		slices.SortFunc(hosts[a], ui.CompareNames)
@@ -224,6 +229,7 @@ func note(s *journal.Span) string {
 	if w := waited(s); w > 0 {
 		notes = append(notes, "time spent waiting: "+ui.Seconds(w))
 	}
+
 	if len(s.Retries) > 0 {
 		notes = append(notes, "retried "+times(len(s.Retries)))
 	}
@@ -250,6 +256,7 @@ func parts(s *journal.Span) []journal.Spent {
 			longest = journal.Spent{Resource: "waiting: " + cut(w.Why, maxWhy), Elapsed: w.Elapsed}
 		}
 	}
+
 	slices.SortStableFunc(all, byElapsed)
 	all = all[:min(len(all), maxParts)]
 	if longest.Resource != "" {
@@ -272,6 +279,7 @@ func compare(t *journal.Timeline) []compared {
 			}
 		}
 	}
+
 	shortest := func(a, b *journal.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
 	last := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
 	var names []string
@@ -281,6 +289,7 @@ func compare(t *journal.Timeline) []compared {
 			names = append(names, name)
 		}
 	}
+
 	slices.SortStableFunc(names, func(a, b string) int { return shortest(last(b), last(a)) })
 	var all []compared
 	for _, name := range names[:min(len(names), maxCompared)] {

@@ -104,6 +104,7 @@ func TestPicture(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
+
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
 			strings.Join(resource.DiffLines(string(want), got), "\n"))
@@ -130,12 +131,14 @@ func TestHostile(t *testing.T) {
 			}
 			events[i] = v
 		}
+
 		got := drawn(t, events)
 		elements, text := parse(t, got)
 		want, _ := parse(t, drawn(t, eventful))
 		if !maps.Equal(kinds(elements), kinds(want)) {
 			t.Errorf("with %q, the page has the elements %v, want %v", hostile, kinds(elements), kinds(want))
 		}
+
 		for _, part := range []string{"apply prod", "no space left on device",
 			"runtime-answers containerd: connection refused", "program containerd"} {
 			if said := part + shown(hostile); !strings.Contains(text, said) {
@@ -179,6 +182,7 @@ func parse(t *testing.T, page string) (elements map[string]int, text string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		switch token := token.(type) {
 		case xml.StartElement:
 			open = append(open, token.Name.Local)
@@ -195,6 +199,7 @@ func parse(t *testing.T, page string) (elements map[string]int, text string) {
 			all.Write(token)
 		}
 	}
+
 	if len(open) > 0 {
 		t.Errorf("unclosed elements %v", open)
 	}
@@ -210,6 +215,7 @@ func fleet(hosts int) []event.Event {
 	for i := range hosts {
 		add(2, event.Event{Kind: event.HostConnected, Host: fmt.Sprintf("worker%d", i), Elapsed: time.Second})
 	}
+
 	add(3, event.Event{Kind: event.RoundStarted, Total: 10 * hosts})
 	for i := range hosts {
 		host := fmt.Sprintf("worker%d", i)
@@ -223,17 +229,20 @@ func fleet(hosts int) []event.Event {
 			if n == 9 {
 				begin = max(begin, 25+float64(i/20)*3)
 			}
+
 			v := event.Event{Host: host, Step: step}
 			if n > 0 {
 				v.After = fmt.Sprintf("%s step %d", host, n-1)
 			}
 			v.Kind = event.StepStarted
 			add(begin, v)
+
 			for r := range 5 {
 				v := event.Event{Kind: event.ResourceDone, Host: host, Step: step,
 					Resource: fmt.Sprintf("file /etc/containerd/%d.toml", r), Elapsed: 100 * time.Millisecond}
 				add(begin+took*float64(r+1)/6, v)
 			}
+
 			begin += took
 			if i%100 == 99 && n == 5 {
 				add(begin, event.Event{Kind: event.StepFailed, Host: host, Step: step,
@@ -243,6 +252,7 @@ func fleet(hosts int) []event.Event {
 			add(begin, event.Event{Kind: event.StepDone, Host: host, Step: step})
 		}
 	}
+
 	slices.SortStableFunc(events, func(a, b event.Event) int { return a.Time.Compare(b.Time) })
 	return append(events, event.Event{Time: events[len(events)-1].Time.Add(time.Second), Kind: event.RunDone,
 		Error: "the run did not complete"})
@@ -259,11 +269,13 @@ func TestManyHosts(t *testing.T) {
 		"worker99, worker199, worker299, worker399, worker499: step 5") {
 		t.Error("the page does not group hosts with the same failure")
 	}
+
 	c := draw(journal.MakeTimeline(events))
 	if len(c.Rows) != 1+maxFull || len(c.Thin.Rows) != 500-maxFull ||
 		c.Thin.Name+": "+c.Thin.Tell != "476 more: one line per host, slowest first; half of them finished by 1m2s" {
 		t.Fatalf("%d full rows and %d thin rows, titled %s: %s", len(c.Rows), len(c.Thin.Rows), c.Thin.Name, c.Thin.Tell)
 	}
+
 	below := 0
 	for _, r := range c.Rows {
 		for _, b := range r.Bars {
@@ -275,12 +287,14 @@ func TestManyHosts(t *testing.T) {
 			below = max(below, b.Y+barHeight)
 		}
 	}
+
 	for _, r := range c.Thin.Rows {
 		if r.Y < below || len(r.Segments) == 0 {
 			t.Errorf("a thin line at %d with %d segments is empty or overlaps the one above", r.Y, len(r.Segments))
 		}
 		below = r.Y + thinHeight
 	}
+
 	if below > c.Height {
 		t.Errorf("the lines end at %d, below the chart's height of %d", below, c.Height)
 	}
@@ -290,9 +304,11 @@ func TestManyHosts(t *testing.T) {
 			Connecting: []*journal.Span{{Spent: journal.Spent{Elapsed: time.Duration(i) * time.Millisecond}}}}
 		many.Hosts = append(many.Hosts, h)
 	}
+
 	for _, h := range many.Hosts[100:200] {
 		h.Connecting[0].State = journal.Failed
 	}
+
 	if c := draw(many); len(c.Thin.Rows) != maxThin ||
 		!strings.HasPrefix(c.Thin.Tell,
 			"one line per host, failed hosts first, then the slowest; half of them finished by 1.0s") ||
@@ -308,6 +324,7 @@ func TestFold(t *testing.T) {
 	for _, h := range full {
 		names = append(names, h.Name)
 	}
+
 	if !slices.IsSortedFunc(names, ui.CompareNames) {
 		t.Errorf("the full rows are not sorted: %q", names)
 	}
@@ -315,6 +332,7 @@ func TestFold(t *testing.T) {
 	for _, s := range timeline.Critical {
 		path[s.Host] = true
 	}
+
 	if on := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !path[name] }); len(
 		on) < maxFull/3 || !slices.Contains(on, "worker250") {
 		t.Errorf("%d hosts are on the critical path, but only %q are drawn in full", len(path), on)
@@ -324,6 +342,7 @@ func TestFold(t *testing.T) {
 			t.Errorf("%s failed, and is not among %q", name, names)
 		}
 	}
+
 	if !slices.IsSortedFunc(thin, func(a, b *journal.HostTimeline) int { return int(ended(b) - ended(a)) }) {
 		t.Error("the thin rows are not sorted by end time")
 	}
@@ -341,10 +360,12 @@ func TestLanes(t *testing.T) {
 		spans = append(spans, &journal.Span{Spent: journal.Spent{Begin: time.Duration(i*37%20) * time.Second,
 			Elapsed: time.Duration(i%4) * time.Second}})
 	}
+
 	for i := range 5 {
 		spans = append(spans, &journal.Span{Spent: journal.Spent{Begin: time.Duration(4*i) * time.Second,
 			Elapsed: 4 * time.Second}, Critical: i + 1})
 	}
+
 	placed := 0
 	for i, lane := range pack(spans) {
 		for j, s := range lane {
@@ -357,6 +378,7 @@ func TestLanes(t *testing.T) {
 			}
 		}
 	}
+
 	if placed != len(spans) {
 		t.Errorf("%d of %d are drawn", placed, len(spans))
 	}
@@ -378,6 +400,7 @@ func TestPlace(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}
+
 	for _, w := range labelWidths {
 		if rule := fmt.Sprintf("@container (min-width: %dpx) { .plot text.w%d { display: inline } }", w,
 			w); !strings.Contains(page, rule) {
@@ -442,6 +465,7 @@ func TestNames(t *testing.T) {
 			}
 		}
 	}
+
 	for name, want := range map[string]string{
 		"worker007": "worker007", "prod-eu-west-worker-0123": "prod-eu…ker-0123",
 		"éééééééééééééééééé": "ééééééé…éééééééé"} {
@@ -449,6 +473,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%s is shortened to %s, want %s", name, got, want)
 		}
 	}
+
 	for text, want := range map[string]string{"short": "short", "no route to host": "no route…", "two\nlines": "two…"} {
 		if got := cut(text, 9); got != want {
 			t.Errorf("%q is cut to %q, want %q", text, got, want)
@@ -464,6 +489,7 @@ func TestDamaged(t *testing.T) {
 	for i := range noTime {
 		noTime[i].Time = began
 	}
+
 	for name, events := range map[string][]event.Event{
 		"none": nil, "one": eventful[:1], "killed": eventful[:26], "backwards": backwards, "no time": noTime,
 		"no beginning": eventful[20:],

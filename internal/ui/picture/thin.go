@@ -45,12 +45,14 @@ func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, middle 
 			order = "failed hosts first, then the slowest"
 		}
 	}
+
 	slices.Sort(ends)
 	t.Tell = fmt.Sprintf("one line per host, %s; half of them finished by %s", order, ui.Seconds(ends[len(ends)/2]))
 	if more := len(hosts) - maxThin; more > 0 {
 		hosts = hosts[:maxThin]
 		t.Tell += fmt.Sprintf("; the %d that finished first are omitted", more)
 	}
+
 	y += thinHead
 	for _, h := range hosts {
 		t.Rows = append(t.Rows, thinRow{Y: y, Tell: hostTooltip(h), Segments: segments(h, total)})
@@ -81,6 +83,7 @@ func segments(h *journal.HostTimeline, total time.Duration) []segment {
 			bad = append(bad, whole)
 		}
 	}
+
 	for _, s := range h.Steps {
 		at := s.Begin
 		for _, w := range slices.Concat(s.Waits, []journal.Pause{{Begin: s.End()}}) {
@@ -90,6 +93,7 @@ func segments(h *journal.HostTimeline, total time.Duration) []segment {
 			at = w.Begin + w.Elapsed
 		}
 	}
+
 	var all []segment
 	for _, layer := range []struct {
 		class string

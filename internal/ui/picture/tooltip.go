@@ -25,6 +25,7 @@ func tooltip(s *journal.Span) string {
 		say("%s: %s", s.Host, stepname.Display(s.Step))
 	}
 	say("%s", span(s.Begin, s.Elapsed))
+
 	if s.Critical > 0 {
 		say("on the critical path, position %d", s.Critical)
 	}
@@ -34,15 +35,18 @@ func tooltip(s *journal.Span) string {
 	if s.SlotWait > 0 {
 		say("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
 	}
+
 	switch s.State {
 	case journal.Failed:
 		say("FAILED: %s", s.Error)
 	case journal.Unfinished:
 		say("its end was not recorded")
 	}
+
 	for _, m := range lastOf(s.Retries) {
 		say("retried at %s: %s", ui.Seconds(m.At), m.Text)
 	}
+
 	slowest := slices.SortedStableFunc(slices.Values(s.Resources), byElapsed)
 	for i, r := range slowest {
 		if i == maxResources {
@@ -55,12 +59,14 @@ func tooltip(s *journal.Span) string {
 		}
 		say("%s  %s", ui.Seconds(r.Elapsed), r.Resource)
 	}
+
 	if w := waited(s); w > 0 {
 		say("%s  waiting:", ui.Seconds(w))
 	}
 	for _, w := range lastOf(s.Waits) {
 		say("  at %s, %s: %s", ui.Seconds(w.Begin), ui.Seconds(w.Elapsed), w.Why)
 	}
+
 	for _, m := range lastOf(s.Said) {
 		say("at %s: %s", ui.Seconds(m.At), m.Text)
 	}
@@ -76,6 +82,7 @@ func hostTooltip(h *journal.HostTimeline) string {
 			slowest = s
 		}
 	}
+
 	if slowest != nil {
 		lines = append(lines, fmt.Sprintf("%s, the last ended at %s", words.Count(len(h.Steps), "step"),
 			ui.Seconds(ended(h))))
@@ -85,6 +92,7 @@ func hostTooltip(h *journal.HostTimeline) string {
 	if len(h.Skipped) > 0 {
 		lines = append(lines, words.Count(len(h.Skipped), "step")+" skipped")
 	}
+
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		if s.State == journal.Failed {
 			lines = append(lines, stepname.Display(s.Step)+": FAILED: "+s.Error)

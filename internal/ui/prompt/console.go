@@ -50,6 +50,7 @@ func (c Console) Ask(ctx context.Context, question string, declined error, conse
 	if !ok {
 		return ErrNonInteractive
 	}
+
 	fmt.Fprint(c.Err, question)
 	answers := make(chan string, 1)
 	go func() { // This goroutine may run until the program exits, because a terminal read cannot be canceled.
@@ -59,6 +60,7 @@ func (c Console) Ask(ctx context.Context, question string, declined error, conse
 		}
 		answers <- answer
 	}()
+
 	select {
 	case <-ctx.Done():
 		fmt.Fprintln(c.Err)

@@ -30,6 +30,7 @@ func (p *Prompter) Passwords(command string) ssh.Passwords {
 	if p.console.Interactive() && command == "" {
 		return (&typedPasswords{ask: p.secret, worked: map[ssh.Account][]byte{}}).login
 	}
+
 	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {
 		if command == "" {
 			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", of.User, of.Host, ErrNonInteractive)
@@ -60,6 +61,7 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 	if !of.Bastion { // a bastion's password is not shared with other hosts
 		shared.Host = ""
 	}
+
 	var err error
 	p.mu.Lock()
 	if known := p.worked[shared]; known != nil {
@@ -71,6 +73,7 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 		p.mu.Lock()
 	}
 	defer p.mu.Unlock()
+
 	for range 3 {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -79,6 +82,7 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 		if err != nil {
 			prompt = "Refused. " + prompt
 		}
+
 		var password []byte
 		if password, err = p.ask(ctx, prompt); err != nil {
 			return err
@@ -86,6 +90,7 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 		if len(password) == 0 {
 			return fmt.Errorf("no password was given for %s@%s", of.User, of.Host)
 		}
+
 		if err = try(password); err == nil {
 			p.worked[shared] = password
 		}

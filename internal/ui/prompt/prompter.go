@@ -49,6 +49,7 @@ func (p *Prompter) firstContact(ctx context.Context,
 	if !p.console.Interactive() {
 		return nil
 	}
+
 	return func(_ context.Context, f ssh.FirstContact) (bool, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -83,21 +84,25 @@ func (p *Prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
 func (p *Prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
 	p.view.Pause()
 	defer p.view.Resume()
+
 	fd := int(in.Fd())
 	before, err := term.GetState(fd)
 	if err != nil {
 		return nil, err
 	}
+
 	fmt.Fprint(p.console.Err, prompt)
 	type answer struct {
 		line []byte
 		err  error
 	}
+
 	answers := make(chan answer, 1)
 	go func() { // This goroutine may run until the program exits, because a terminal read cannot be canceled.
 		line, err := term.ReadPassword(fd)
 		answers <- answer{line, err}
 	}()
+
 	select {
 	case r := <-answers:
 		fmt.Fprintln(p.console.Err)

@@ -22,6 +22,7 @@ func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) (
 			return password, err
 		}
 	}
+
 	return func(ctx context.Context, _ string) ([]byte, error) {
 		in, ok := p.console.terminal()
 		if !ok {
@@ -29,6 +30,7 @@ func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) (
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
+
 		if p.password == nil {
 			var err error
 			if p.password, err = p.read(ctx, in, "Password for sudo on the hosts: "); err != nil {

@@ -61,6 +61,7 @@ func Backup(out io.Writer, k operation.KeptBackup) error {
 	line("File", "%s, %s", ui.Bytes(k.Size), k.Digest)
 	line("Signature", "%s", strings.TrimSpace(string(k.Verdict)+" "+string(k.Signer)))
 	line("At", "%s", k.Where())
+
 	switch {
 	case k.Test == nil:
 		line("Tested", "no; run \"kubewright backup test %s\"", k.Name)
@@ -69,6 +70,7 @@ func Backup(out io.Writer, k operation.KeptBackup) error {
 	default:
 		line("Tested", "%s on %s: %d objects", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Objects)
 	}
+
 	for i, r := range k.Recipients {
 		whose := ""
 		if i == 0 {

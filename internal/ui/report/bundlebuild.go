@@ -28,6 +28,7 @@ func Built(w io.Writer, r *build.Result, elapsed time.Duration, storeFlag string
 			return err
 		}
 	}
+
 	showUntested(w, r.Bundle)
 	showMissingRepository(w, r.Bundle)
 	_, err := fmt.Fprintf(w, "Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+

@@ -49,15 +49,19 @@ func Unneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 		_, err := fmt.Fprintln(w, "Nothing to remove.")
 		return err
 	}
+
 	for _, b := range u.Bundles {
 		fmt.Fprintf(w, "bundle %s\n", b)
 	}
+
 	for _, c := range u.Collections {
 		fmt.Fprintln(w, c)
 	}
+
 	for _, n := range u.Notes {
 		fmt.Fprintf(w, "unused build output: %s\n", n)
 	}
+
 	if u.Left > 0 {
 		fmt.Fprintf(w, "left by interrupted commands: %s\n", words.Count(u.Left, "file"))
 	}
@@ -91,6 +95,7 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 		for _, blob := range p.Blobs {
 			bytes += blob.Size
 		}
+
 		switch p.Kind {
 		case bundle.Image:
 			name := p.Name
@@ -114,6 +119,7 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 			}
 		}
 	}
+
 	if err := table(w, "IMAGE VERSION SIZE LICENCE SOURCE", images); err != nil {
 		return err
 	}
@@ -123,6 +129,7 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	if err := table(w, "REPOSITORY PACKAGES SIZE SOURCE VERSIONS", repositories); err != nil {
 		return err
 	}
+
 	showVerified(w, b)
 	_, err := fmt.Fprintln(w,
 		"\nParts share content, so their sizes add up to more than the bundle's size. Use --packages to list "+

@@ -27,6 +27,7 @@ func keyTable(list status.CertificateList) string {
 	if list.NoKeys != "" {
 		return paragraph("Cannot read the key status: " + list.NoKeys)
 	}
+
 	const row = "%-16s  %-10v  %s\n"
 	text := fmt.Sprintf(row, "KEY", "GENERATION", "STAGE")
 	for _, k := range list.Keys {
@@ -63,6 +64,7 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 			key[2] = "ca"
 			key[4] = c.Name + c.KeyID
 		}
+
 		row, known := rows[key]
 		if !known {
 			row.hosts = map[string]bool{}
@@ -73,6 +75,7 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 		row.hosts[c.Host] = true
 		rows[key] = row
 	}
+
 	var list []certificateRow
 	for _, key := range slices.SortedFunc(maps.Keys(rows),
 		func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }) {
@@ -102,6 +105,7 @@ func certificateTable(list status.CertificateList) string {
 			last = signer
 		}
 		name := certificateName(r.Path)
+
 		// Add the key ID to an intermediate CA, which also appears in the table as an issuer.
 		if r.CA && r.KeyID != r.IssuerKeyID {
 			name += keyHint(r.KeyID)
@@ -138,10 +142,12 @@ func certificateProblems(list status.CertificateList) string {
 		}
 		on[problem] = append(on[problem], c.Host)
 	}
+
 	text := ""
 	for _, problem := range slices.Sorted(maps.Keys(on)) {
 		text += paragraph(problem + ", on " + words.List(slices.Compact(on[problem]), maxHosts))
 	}
+
 	// Limit the number of unreachable hosts whose error is shown. The errors contain addresses, so they cannot be
 	// merged.
 	const reasons = 5
@@ -149,6 +155,7 @@ func certificateProblems(list status.CertificateList) string {
 	for _, host := range unknown[:min(reasons, len(unknown))] {
 		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])
 	}
+
 	if len(unknown) > reasons {
 		text += paragraph("Error: also cannot read the certificates of " + words.List(unknown[reasons:], maxHosts))
 	}

@@ -30,6 +30,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 			list.Unknown[host] = "the host is unreachable: no route to " + host
 			continue
 		}
+
 		add := func(file, signer, user, renewer string, days int) *status.ListedCertificate {
 			c := status.ListedCertificate{UsedBy: user, RenewedBy: renewer}
 			c.Host = host
@@ -39,6 +40,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 			list.Certificates = append(list.Certificates, c)
 			return &list.Certificates[len(list.Certificates)-1]
 		}
+
 		signers := []string{"0a1b2c3d4e", "f9e8d7c6b5"}
 		add("/etc/kubernetes/pki/ca.crt", signers[0], "all", "rotation", 1000)
 		add("/etc/kubernetes/pki/ca.crt", signers[1], "all", "rotation", 3000)
@@ -50,6 +52,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 			c.Problem = []string{"", "it holds no certificate"}[i]
 		}
 	}
+
 	text := keyTable(list) + certificateTable(list) + certificateProblems(list)
 	compareGolden(t, "certificates.golden", text)
 	for line := range strings.SplitSeq(text, "\n") {

@@ -32,6 +32,7 @@ func Checks(out io.Writer, s doctor.Checks) error {
 		}
 		byName[c.Name] = append(byName[c.Name], c)
 	}
+
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "CHECK\tOUTCOME\tHOSTS\tFOUND")
 	for _, name := range names {
@@ -41,6 +42,7 @@ func Checks(out io.Writer, s doctor.Checks) error {
 		for _, c := range list {
 			n[c.Outcome]++
 		}
+
 		for _, c := range list {
 			// Show only the values from hosts that have the check's worst outcome.
 			if c.Value != "" && c.Outcome == worstOutcome(n) {
@@ -49,9 +51,11 @@ func Checks(out io.Writer, s doctor.Checks) error {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", titleOf(name), worstOutcome(n), hostsColumn(list), measuredValue(values))
 	}
+
 	if err := t.Flush(); err != nil {
 		return err
 	}
+
 	bad := 0
 	for _, group := range []struct {
 		outcome doctor.Outcome
@@ -69,6 +73,7 @@ func Checks(out io.Writer, s doctor.Checks) error {
 			}
 		}
 	}
+
 	var err error
 	switch {
 	case bad == 0:
@@ -96,6 +101,7 @@ func hostsColumn(list []doctor.Check) string {
 			hosts[c.Host] = true
 		}
 	}
+
 	switch len(hosts) {
 	case 0:
 		return "-"
@@ -139,6 +145,7 @@ func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 		}
 		byKind[k] = append(byKind[k], c)
 	}
+
 	var list []plan.Finding
 	for _, k := range order {
 		checks := byKind[k]
@@ -146,6 +153,7 @@ func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 			list = append(list, plan.Finding{Host: checkedHostNames(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}
+
 		// Report the host with the worst measured value in full, and list the other hosts by name only.
 		worst := doctor.Worst(checks)
 		for _, c := range checks {
@@ -153,6 +161,7 @@ func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 				list = append(list, c.Finding)
 			}
 		}
+
 		if others := slices.DeleteFunc(slices.Clone(checks), func(c doctor.Check) bool {
 			return c.Host == worst.Host
 		}); len(others) > 0 {

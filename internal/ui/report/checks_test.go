@@ -50,6 +50,7 @@ func TestWorstIsTold(t *testing.T) {
 		room("a", "little is free in /var", 0.91), room("b", "nothing is free in /", 1),
 		room("b", "little is free in /var/log", 0.95),
 	}
+
 	got := groupChecks(rooms, doctor.Fail)
 	if len(got) != 2 || got[0].Host != "b" || got[0].Message != "nothing is free in /" ||
 		got[1].Message != "little is free in /var/log. Also affected, less severely: a" {

@@ -16,6 +16,7 @@ func Collected(w io.Writer, c *bundle.Collection) error {
 	for _, chart := range c.Charts {
 		fmt.Fprintf(w, "chart %s %s\n", chart.Source, chart.Version)
 	}
+
 	for _, image := range c.Images {
 		if image.InBundle {
 			fmt.Fprintf(w, "image %s is in the bundle\n", image.Name)
@@ -23,6 +24,7 @@ func Collected(w io.Writer, c *bundle.Collection) error {
 			fmt.Fprintf(w, "image %s for %s\n", image.Name, strings.Join(image.Platforms(), ", "))
 		}
 	}
+
 	_, err := fmt.Fprintf(w, "Collected %s and %s for cluster %s: %s, %s\n", words.Count(len(c.Charts), "chart"),
 		words.Count(len(c.Downloaded()), "image"), c.Cluster, ui.Bytes(c.Size), c.Digest)
 	return err

@@ -28,6 +28,7 @@ func (t statusTable) shortened() (rows []statusRow, omitted string) {
 	if len(t.rows) <= maxTableRows {
 		return t.rows, ""
 	}
+
 	var unhealthy, notable, healthy []statusRow
 	for _, r := range t.rows {
 		switch {
@@ -39,6 +40,7 @@ func (t statusTable) shortened() (rows []statusRow, omitted string) {
 			healthy = append(healthy, r)
 		}
 	}
+
 	rows = slices.Concat(unhealthy, notable, healthy[:min(len(healthy), similarExamples)])
 	rows = rows[:min(len(rows), maxTableRows)]
 	more := len(t.rows) - len(rows)
@@ -84,6 +86,7 @@ func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 			hosts[keys[i]] = append(hosts[keys[i]], f.Host)
 		}
 	}
+
 	seen := map[string]int{}
 	for i, f := range findings {
 		seen[keys[i]]++

@@ -25,6 +25,7 @@ func thousandNodes(unhealthy int) status.Status {
 		s.Nodes = append(s.Nodes, n)
 		warnings = append(warnings, plan.Finding{Severity: plan.SeverityWarning, Host: n.Name, Message: "unknown node"})
 	}
+
 	s.Findings = append(s.Findings, plan.Finding{Severity: plan.SeverityError, Host: "n7", Message: "a rare fault"})
 	s.Findings = append(s.Findings, warnings...)
 	return s
@@ -46,6 +47,7 @@ func TestLargeDiagnosis(t *testing.T) {
 		d.Unexplained = append(d.Unexplained,
 			plan.Finding{Severity: plan.SeverityError, Message: fmt.Sprintf("fault %d", i)})
 	}
+
 	d.Unexplained = append(d.Unexplained, thousandNodes(400).Findings...)
 	var out strings.Builder
 	if err := Diagnosis(&out, d); err != nil {

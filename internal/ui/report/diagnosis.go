@@ -30,10 +30,12 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 	default:
 		t.line(0, d.Cluster+" is unhealthy. Causes, most fundamental first:")
 	}
+
 	for i, c := range d.Causes {
 		t.line(0, "")
 		t.cause(fmt.Sprintf("%d. ", i+1), c)
 	}
+
 	t.findings("Problems, cause unknown:", plan.SeverityError, d.Unexplained)
 	t.findings("Warnings:", plan.SeverityWarning, d.Unexplained)
 	if len(d.Observations) > 0 {
@@ -42,6 +44,7 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 	for _, c := range d.Observations {
 		t.cause(" - ", c)
 	}
+
 	if len(d.Unknown) > 0 {
 		t.heading("Could not be checked:")
 	}

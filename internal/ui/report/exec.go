@@ -19,6 +19,7 @@ func Exec(out io.Writer, r remote.Result) error {
 			fmt.Fprintln(w, prefix+strings.TrimRight(line, "\r\n"))
 		}
 	}
+
 	total := 0
 	succeeded := 0
 	for _, g := range r.Groups {
@@ -30,6 +31,7 @@ func Exec(out io.Writer, r remote.Result) error {
 		case remote.Failed:
 			status = fmt.Sprintf("failed with exit code %d", g.ExitCode)
 		}
+
 		fmt.Fprintf(w, "%s (%s): %s\n", strings.Join(g.Hosts, ", "), words.Count(len(g.Hosts), "host"), status)
 		if g.OmittedBytes > 0 {
 			fmt.Fprintf(w, "  … %d earlier bytes omitted\n", g.OmittedBytes)

@@ -18,6 +18,7 @@ func Field(w io.Writer, f explain.Field, file string) error {
 	for _, line := range append(wrapWords(f.What, 78), wrapWords(f.EffectText(), 78)...) {
 		b.WriteString("  " + line + "\n")
 	}
+
 	if len(f.Fields) > 0 {
 		b.WriteString("\n")
 	}
@@ -40,6 +41,7 @@ func fieldSummary(f explain.Field, file string) string {
 	if len(f.Values) > 0 {
 		text += " (" + strings.Join(f.Values, ", ") + ")"
 	}
+
 	if f.Default != nil {
 		text += "; default: " + draft.InLine(f.Default)
 	}
@@ -60,6 +62,7 @@ func wrapWords(text string, width int) []string {
 		}
 		line = strings.TrimPrefix(line+" "+word, " ")
 	}
+
 	if line != "" {
 		lines = append(lines, line)
 	}

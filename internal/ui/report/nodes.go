@@ -25,6 +25,7 @@ func Drain(out io.Writer, node string, p *plan.Plan) error {
 			}
 		}
 	}
+
 	text := node + "\n"
 	for _, line := range lines {
 		text += "  " + line + "\n"

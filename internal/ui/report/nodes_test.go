@@ -17,6 +17,7 @@ func TestNodesTable(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	want := `NAME       ROLES           READY   CORDONED   VERSION   ADDRESS
 cp1        control-plane   yes     no         v1.37.1   10.0.0.11
 worker07   -               no      yes        -         -
@@ -38,6 +39,7 @@ func TestShowDrain(t *testing.T) {
 	if err := Drain(&out, "worker07", p); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := out.String(),
 		"worker07\n  cordoned: no → yes\n  Pods: 1 (default/a [2J) → moved to other nodes\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -23,6 +23,7 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 		}
 		hosts[f] = append(hosts[f], host)
 	}
+
 	var b strings.Builder
 	section := func(noun string, blocks bool) {
 		list := lists.Filter(distinct, func(f plan.Finding) bool { return f.Blocks == blocks })
@@ -36,6 +37,7 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 		}
 		b.WriteString("\n")
 	}
+
 	section("warning", false)
 	section("obstacle", true)
 	_, err := io.WriteString(out, b.String())

@@ -23,6 +23,7 @@ func PlanJSON(p *plan.Plan) any {
 	for _, f := range p.Problems {
 		problems = append(problems, problem{f.Classified(), f.Blocks})
 	}
+
 	return struct {
 		*plan.Plan
 		Problems []problem   `json:"problems,omitempty"`
@@ -39,6 +40,7 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 		o.Lines = 0
 		o.Notes = true
 	}
+
 	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		o.Color = os.Getenv("NO_COLOR") == ""
 		// A serial console reports no size.

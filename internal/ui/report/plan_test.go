@@ -38,10 +38,12 @@ func TestPlanJSON(t *testing.T) {
 		},
 		Missing: map[string]string{"m2": "no route to host"}, Hosts: []string{"m1", "m2"},
 	}
+
 	got, err := json.MarshalIndent(PlanJSON(p), "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	golden := filepath.Join("testdata", "plan.json")
 	if plantest.Updating() {
 		if err := os.WriteFile(golden, append(got, '\n'), 0o644); err != nil {
@@ -52,6 +54,7 @@ func TestPlanJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var is, want any // compare decoded values, to ignore field order
 	if json.Unmarshal(got, &is) != nil || json.Unmarshal(released, &want) != nil || !reflect.DeepEqual(is, want) {
 		t.Errorf("%s differs from what is printed now:\n%s", golden, got)

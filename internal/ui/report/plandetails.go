@@ -29,6 +29,7 @@ func (t *planWriter) visible(p *plan.Plan) (steps []*plan.StepChange, hidden int
 			steps = append(steps, s)
 		}
 	}
+
 	if len(steps) == 0 {
 		return records, 0
 	}
@@ -64,6 +65,7 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 				all = append(all, &entry{key, host, write})
 			}
 		}
+
 		for _, r := range s.Changes {
 			if s.Application != "" && r.Action != plan.Remove {
 				add(func(w *planWriter) { w.applicationChange(r) })
@@ -73,11 +75,13 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 		}
 		add(func(w *planWriter) { w.obstacles(s) })
 	}
+
 	single := lists.Filter(groupEntries(all), func(same []*entry) bool { return len(same) == 1 })
 	mask := func(one []*entry) entryText {
 		e := one[0]
 		return entryText{e.step, hostrange.Message{Host: e.host, Text: e.text}.Masked(), e.application, true}
 	}
+
 	for _, similar := range lists.Group(single, mask) {
 		for _, one := range similar {
 			if len(similar) > 2 {
@@ -101,6 +105,7 @@ func (t *planWriter) steps(p *plan.Plan) {
 		}
 		return hosts
 	}
+
 	for _, section := range lists.Group(groupEntries(t.entries(p)), title) {
 		t.printf(bold, "\n%s\n", title(section[0]))
 		for i, same := range section {

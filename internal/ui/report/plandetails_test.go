@@ -31,6 +31,7 @@ func TestPlanOfAFleetListsEachChangeOnce(t *testing.T) {
 			changeOf(plan.Step{StepID: id(host, "kubelet")}, "file", "/etc/a",
 				resource.Change{What: "mode", Old: mode, New: "0644"}))
 	}
+
 	compareGolden(t, "plan-fleet.golden", planText(t, p, planOptions{}))
 }
 

@@ -39,11 +39,13 @@ func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bo
 	for _, w := range warnings {
 		s.Warnings += plan.Finding{Host: w.Host, Message: w.Message}.String() + "\n"
 	}
+
 	var out strings.Builder
 	fmt.Fprintf(&out, "### Kubewright plan for `%s`\n\n%s", cluster, s.Totals)
 	if p.Blocked() {
 		out.WriteString("\n**Problems block this plan.**\n")
 	}
+
 	for _, section := range []struct{ title, text string }{
 		{"Problems and notes", s.Problems},
 		{"Removals", strings.Join(words.Strings(p.Removals()), "\n")},
@@ -53,6 +55,7 @@ func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bo
 			fmt.Fprintf(&out, "\n#### %s\n\n```text\n%s```\n", section.title, codeLines(section.text))
 		}
 	}
+
 	const notice = "\nOmitted to fit a comment: %s of the summary and details. Run `kubewright plan` to see all.\n"
 	omitted := 0
 	for _, section := range []struct{ before, text, after string }{
@@ -68,6 +71,7 @@ func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bo
 		}
 		omitted += strings.Count(text[end:], "\n")
 	}
+
 	if omitted > 0 {
 		fmt.Fprintf(&out, notice, words.Count(omitted, "line"))
 	}

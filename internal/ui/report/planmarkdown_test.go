@@ -29,6 +29,7 @@ func markdownOf(t *testing.T, p *plan.Plan, warnings ...plan.Warning) (text, mar
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inCode := false
 	for line := range strings.Lines(strings.ReplaceAll(text, "\r", "\n")) {
 		if trimmed := strings.TrimLeft(line, " "); strings.HasPrefix(trimmed, "```") && len(line)-len(trimmed) < 4 {
@@ -37,6 +38,7 @@ func markdownOf(t *testing.T, p *plan.Plan, warnings ...plan.Warning) (text, mar
 			markup += line
 		}
 	}
+
 	if inCode {
 		t.Fatalf("a code block is not closed:\n%s", text)
 	}
@@ -47,6 +49,7 @@ func FuzzMarkdownKeepsUserTextInCodeBlocks(f *testing.F) {
 	for _, seed := range []string{"\n```\n@team", "\r```\r</details>", "\n   ````\n# title", "\n\x1b```\n<img>"} {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		markupWith := func(text string) string {
 			p := planWithDiffs(1, text)
@@ -75,6 +78,7 @@ func TestMarkdownCutsDetailsButNoWarnings(t *testing.T) {
 			p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: message})
 			want = append(want, message)
 		}
+
 		text, _ := markdownOf(t, p, plan.Warning{Message: "from the file"})
 		if (len(text) <= MaxComment) != fits || strings.Contains(text, "</details>") != fits {
 			t.Errorf("with %d warnings, the comment has %d bytes", warnings, len(text))

@@ -31,6 +31,7 @@ func (t *planWriter) stepRows(p *plan.Plan) {
 		names = max(names, utf8.RuneCountInString(r.name))
 		hosts = max(hosts, utf8.RuneCountInString(r.hostsText(p)))
 	}
+
 	for _, r := range rows {
 		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.hostsText(p), r.changesText())
 	}
@@ -58,6 +59,7 @@ func (t *planWriter) warnings(p *plan.Plan, all bool) {
 		return
 	}
 	t.printf(bold, "\nWarnings\n")
+
 	for i, d := range risks {
 		if more := len(risks) - i; !all && i >= maxWarnings && more > 1 {
 			where := "--full shows all"
@@ -97,6 +99,7 @@ func byStep(steps []*plan.StepChange) []*stepRow {
 			rows[s.Key()] = r
 			order = append(order, r)
 		}
+
 		r.hosts = append(r.hosts, cmp.Or(s.Subject(), wholeCluster))
 		create, update, remove := s.Tally()
 		r.create += create
@@ -134,6 +137,7 @@ func (r *stepRow) changesText() string {
 			all = append(all, fmt.Sprintf("%d %s", n.n, n.what))
 		}
 	}
+
 	if r.rolls() {
 		all = append(all, "rolling")
 	}

@@ -33,6 +33,7 @@ func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
 		}
 		return strings.TrimLeft(text.String(), "\n")
 	}
+
 	s = planSections{
 		Totals:   render(p, t.summary),
 		Problems: render(p, t.firstMissingHosts) + render(withBlockedResources(p), t.problems),

@@ -63,6 +63,7 @@ func (t *planWriter) printf(color, format string, args ...any) {
 	if t.err != nil {
 		return
 	}
+
 	s := hostrange.Message{Host: t.masked, Text: fmt.Sprintf(format, args...)}.Masked()
 	if t.o.Rows > 0 {
 		for line := range strings.Lines(s) {
@@ -117,6 +118,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 		}
 		hosts[q] = append(hosts[q], host)
 	}
+
 	for _, q := range order {
 		color := yellow
 		word := "Note"
@@ -137,6 +139,7 @@ func (t *planWriter) obstacles(s *plan.StepChange) {
 	for _, r := range s.Blocked {
 		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
 	}
+
 	for i, r := range s.Unknown {
 		// When the API server is unreachable, all of its objects are unknown for the same reason.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
@@ -146,6 +149,7 @@ func (t *planWriter) obstacles(s *plan.StepChange) {
 		}
 		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
 	}
+
 	t.health(s)
 }
 
@@ -171,6 +175,7 @@ func (t *planWriter) change(r plan.ResourceChange) {
 	default:
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
+
 	for _, c := range r.Changes {
 		// The "+" prefix already shows that a resource is new, so omit details that say only that.
 		if r.Action != plan.Create || (c.What != resource.WhatPresent && len(c.Lines) == 0) || c.Why != "" {
@@ -191,6 +196,7 @@ func (t *planWriter) lines(c resource.Change) {
 		more = len(lines) - t.o.Lines
 		lines = lines[:t.o.Lines]
 	}
+
 	for _, l := range lines {
 		color := ""
 		switch {
@@ -201,6 +207,7 @@ func (t *planWriter) lines(c resource.Change) {
 		}
 		t.printf(color, "        %s\n", l)
 	}
+
 	if more > 0 {
 		t.printf("", "        … %s more; --full shows all\n", words.Count(more, "line"))
 	}
@@ -211,6 +218,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 	if !t.o.Notes {
 		return
 	}
+
 	hosts := map[plan.Remark][]string{}
 	var order []plan.Remark
 	for i := range p.Steps {
@@ -221,6 +229,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 			hosts[n] = append(hosts[n], p.Steps[i].Host)
 		}
 	}
+
 	if len(order) == 0 {
 		return
 	}
@@ -243,6 +252,7 @@ func (t *planWriter) summary(p *plan.Plan) {
 		t.printf(green, "%s: nothing to do%s.\n", words.Count(len(p.Hosts), "host"), suffix)
 		return
 	}
+
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
 		words.Count(n.Hosts, "host"))
 	if _, hidden := t.visible(p); hidden > 0 {
@@ -255,6 +265,7 @@ func (t *planWriter) summary(p *plan.Plan) {
 	if n.Unhealthy > 0 {
 		t.printf(yellow, " %s up to date but unhealthy.", words.Quantity(n.Unhealthy, "step is", "steps are"))
 	}
+
 	if n.Unknown > 0 {
 		t.printf(red, " %d could not be observed.", n.Unknown)
 	}
@@ -282,6 +293,7 @@ func (t *planWriter) health(s *plan.StepChange) {
 		}
 		return
 	}
+
 	for _, e := range s.Escalations {
 		if e.Disturbs {
 			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe, e)
@@ -301,6 +313,7 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 	} else {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
+
 	shown := 0
 	hidden := 0
 	for _, c := range r.Changes {
@@ -316,11 +329,13 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 		default:
 			shown++
 		}
+
 		t.printf(color, "        %s\n", c)
 		if r.Action != plan.Create || t.o.Lines == 0 {
 			t.lines(c)
 		}
 	}
+
 	if hidden > 0 {
 		t.printf("", "        … %s; --full shows all\n", words.Count(hidden, "more change"))
 	}

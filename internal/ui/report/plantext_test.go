@@ -53,6 +53,7 @@ func TestWarningsDescribeADrain(t *testing.T) {
 		Pods:    []drain.PodToEvict{{Name: "default/a", EmptyDir: true}, {Name: "default/b", Unmanaged: true}},
 		Budgets: map[string]string{"default/web": "needs 2 healthy Pods and has 2"},
 	})
+
 	observed := resource.Observation{Resources: map[string]resource.Observed{"drain m3": drain}}
 	p, err := plan.Make(plan.Input{Steps: []plan.Step{s}, Hosts: []string{"m1"}, Found: plantest.Compare([]plan.Step{s},
 		map[string]resource.Observation{"m1": observed})})
@@ -62,6 +63,7 @@ func TestWarningsDescribeADrain(t *testing.T) {
 	if got := p.Warnings()[0]; got != (plan.Warning{Message: "drain m3: Pods: 1 (default/a) → moved to other nodes"}) {
 		t.Errorf("the warning in JSON output has changed: %+v", got)
 	}
+
 	want := `
 Warnings
   m3: the drain moves default/a to other nodes
@@ -85,6 +87,7 @@ func TestWarningsInColor(t *testing.T) {
 		return plan.ResourceChange{Resource: resource.ID{Kind: kind, Name: name}, Action: action,
 			Changes: []resource.Change{c}}
 	}
+
 	gone := resource.Change{What: "present", Old: "present", New: "as it was before"}
 	var steps []plan.StepChange
 	for _, host := range []string{"c1", "c2"} {
@@ -99,6 +102,7 @@ func TestWarningsInColor(t *testing.T) {
 			change("unit", "kubelet.service", plan.Update, resource.Change{What: "restart", Disturbs: true}),
 		}})
 	}
+
 	evict := drain.Drain{Node: "w1"}
 	steps = append(steps,
 		plan.StepChange{Step: plan.Step{StepID: id("w1", "no longer wanted")}, Changes: []plan.ResourceChange{
@@ -121,6 +125,7 @@ func TestWarningsInColor(t *testing.T) {
 				Disturbs: true}),
 		}},
 	)
+
 	for _, name := range []string{"DaemonSet kube-system/kube-proxy", "Deployment kube-system/coredns"} {
 		kind, in, _ := strings.Cut(name, " ")
 		namespace, called, _ := strings.Cut(in, "/")
@@ -135,6 +140,7 @@ func TestWarningsInColor(t *testing.T) {
 				Disturbs: true}, {What: "spec.template.spec.image", Disturbs: true}},
 		}}})
 	}
+
 	p := &plan.Plan{Hosts: []string{"c1", "c2", "w1"}, Steps: steps,
 		Groups: []plan.Group{{Name: "control planes", Members: []string{"c1", "c2"}, AtOnce: 1}}}
 	const red, yellow, plain = "\x1b[31m", "\x1b[33m", "\x1b[0m"
@@ -176,9 +182,11 @@ func TestWarningsAtTheEnd(t *testing.T) {
 			t.Errorf("%s: the warnings appear %d times, want %d:\n%s", c.name, n, c.want, got)
 		}
 	}
+
 	for i := range 20 {
 		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Warning: true})
 	}
+
 	got := planText(t, p, planOptions{Notes: true, Columns: 80, Rows: 24})
 	if strings.Count(got, "loss 19\n") != 1 ||
 		!strings.Contains(got, "loss 11\n  11 more; see the full list above\n\nPlan: ") {
@@ -258,6 +266,7 @@ func TestEscalationForAnotherStepsService(t *testing.T) {
 		{StepID: id("m1", "kubelet"), Resources: []resource.Resource{unit}},
 		{StepID: id("m1", "connection"), Health: plan.Health{Ensures: []resource.Probe{probe}}},
 	}
+
 	for name, c := range map[string]struct {
 		unit     resource.Observed
 		restarts bool
@@ -296,6 +305,7 @@ func TestRemovalsRollUnlessTheyAreBookkeeping(t *testing.T) {
 		}
 		return p
 	}
+
 	const says = "2 to remove, rolling\n  Rolling changes reach one host first, then 1 of the workers at a time.\n"
 	for orphan, rolls := range map[resource.ID]bool{
 		files.File{Path: "/etc/ssh/sshd_config.d/a.conf"}.ID(): true,
@@ -319,6 +329,7 @@ func TestManyObjectsAreSummarized(t *testing.T) {
 		r.Changes = append(r.Changes,
 			resource.Change{What: fmt.Sprint("ConfigMap c", i), Old: "absent", New: "present", Action: resource.Create})
 	}
+
 	r.Changes = append(r.Changes, resource.Change{What: "Service old", Old: "present", New: "absent",
 		Action: resource.Delete})
 	step := plan.Step{StepID: plan.StepID{Host: "m1", Name: "manifest web"}, Application: "web"}
@@ -332,6 +343,7 @@ func TestManyObjectsAreSummarized(t *testing.T) {
 		if strings.Count(text, "ConfigMap c") != objects || strings.Contains(text, "190 more changes") != (lines > 0) {
 			t.Errorf("want %d objects in:\n%s", objects, text)
 		}
+
 		for _, want := range []string{"Service old: present → absent", "manifest web: deletes Service old",
 			"200 to create, 0 to change, 1 to remove"} {
 			if !strings.Contains(text, want) {

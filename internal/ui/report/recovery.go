@@ -30,6 +30,7 @@ func RecoveryPreview(out io.Writer, r operation.EtcdRecovery) error {
 		fmt.Fprintf(&b,
 			"etcd will be rebuilt from the data on %s. Writes that reached only other members will be lost.\n", r.Host)
 	}
+
 	if len(r.Ends) > 0 {
 		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n",
 			strings.Join(r.Ends, ", "))
@@ -38,6 +39,7 @@ func RecoveryPreview(out io.Writer, r operation.EtcdRecovery) error {
 		fmt.Fprintf(&b, "The control plane components, the kubelet and kube-proxy will restart on %s.\n",
 			strings.Join(r.Restarts, ", "))
 	}
+
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,
 			"Unreachable: %s. These hosts must not come back with their old data, because they could form a second "+

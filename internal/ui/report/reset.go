@@ -21,6 +21,7 @@ func ResetPreview(p operation.ResetPreview) string {
 			lines = append(lines, fmt.Sprintf(format, words.Join(hosts, 20)))
 		}
 	}
+
 	add("  - Kubernetes and its containers, images, Pod logs and emptyDir volumes on %s", p.Hosts)
 	add("  - the etcd data, which holds all Kubernetes objects, on %s", p.Etcd)
 	add("  - the cluster's keys, and the backups in "+v1alpha1.DefaultBackups+", on %s", p.ControlPlanes)

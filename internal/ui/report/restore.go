@@ -36,6 +36,7 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 	if r.Instead != "" {
 		fmt.Fprintf(&b, "An interrupted restore from %s will be abandoned.\n", r.Instead)
 	}
+
 	if d := r.Difference; d != nil {
 		showObjects(&b, "Objects that will be lost (created after the backup)", d.Lost)
 		showObjects(&b, "Objects that will reappear (deleted after the backup)", d.Back)
@@ -51,6 +52,7 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 	} else if r.Unknown != "" {
 		fmt.Fprintf(&b, "Cannot list the affected objects: %s\n", r.Unknown)
 	}
+
 	if len(r.Ends) > 0 {
 		fmt.Fprintf(&b, "On %s, the control plane will be stopped and etcd's data moved aside, not deleted.\n",
 			strings.Join(r.Ends, ", "))
@@ -60,6 +62,7 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 			"%s (%s) was a control plane or etcd host when the backup was taken, but is not in the cluster file. "+
 				"Shut it down or reset it.\n", h.Name, h.Address)
 	}
+
 	for _, p := range r.Warnings {
 		fmt.Fprintf(&b, "After the restore: %s\n", p)
 	}

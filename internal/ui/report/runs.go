@@ -23,6 +23,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 	for _, v := range r.Failures {
 		fmt.Fprintln(w, ui.Line(v))
 	}
+
 	if r.Error != "" {
 		fmt.Fprintln(w, r.Error)
 	}
@@ -36,6 +37,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 			}
 		}
 	}
+
 	if len(r.Slowest) > 0 {
 		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Slowest {

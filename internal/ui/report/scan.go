@@ -38,9 +38,11 @@ func Vulnerabilities(w io.Writer, s Scan) error {
 	} else if err := s.printCounts(w); err != nil {
 		return err
 	}
+
 	for _, c := range s.Components {
 		s.printComponent(w, c)
 	}
+
 	fmt.Fprintln(w, "\nA matching version does not prove that the vulnerable code is used or can be reached.")
 	fmt.Fprintln(w, "Not covered: operating system packages, C code, your charts and images, and advisories that the "+
 		"database lacks.")
@@ -67,6 +69,7 @@ func (s Scan) printCounts(w io.Writer) error {
 		title = "Matching advisories:"
 	}
 	fmt.Fprintln(w, title)
+
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "COMPONENT\tVERSION\tOWN CODE\tDEPENDENCIES\tGO LIBRARY")
 	for _, c := range s.Components {
@@ -88,6 +91,7 @@ func (s Scan) printComponent(w io.Writer, c *scan.Component) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(c.Name+" "+c.Version))
+
 	for _, f := range listed {
 		ids := append([]string{f.ID},
 			lists.Filter(f.Aliases, func(id string) bool { return strings.HasPrefix(id, "CVE-") })...)
@@ -99,6 +103,7 @@ func (s Scan) printComponent(w io.Writer, c *scan.Component) {
 			}
 		}
 	}
+
 	if len(c.Unchecked) > 0 {
 		fmt.Fprintf(w, "  Not checked, because module versions are unknown: %s\n", words.Join(c.Unchecked, 10))
 	}
@@ -124,6 +129,7 @@ func (s Scan) printFixes(w io.Writer) {
 	if f.KubernetesVersion != "" {
 		fmt.Fprintf(w, "\nTo patch Kubernetes, upgrade to kubernetesVersion: %s.\n", f.KubernetesVersion)
 	}
+
 	if names := slices.Sorted(maps.Keys(f.Versions)); len(names) > 0 {
 		fmt.Fprintf(w, "\nTo patch %s, merge this into the cluster file:\n\nversions:\n", strings.Join(names, ", "))
 		for _, name := range names {

@@ -23,6 +23,7 @@ func Sizing(w io.Writer, s sizing.Size, pods int, left map[string]string, name, 
 		line("  etcd             %d more hosts, each with %d CPUs and %d GB of memory", s.EtcdHosts, s.Etcd.CPUs,
 			s.Etcd.Memory)
 	}
+
 	line("  etcd disks       %d GB of SSD, %d concurrent write IOPS, %d MB/s", s.Etcd.Size, s.Etcd.IOPS,
 		s.Etcd.Bandwidth)
 	line("  Pod CIDR         %s, enough for twice as many nodes", s.PodRange)
@@ -33,6 +34,7 @@ func Sizing(w io.Writer, s sizing.Size, pods int, left map[string]string, name, 
 	for _, l := range strings.Split("The values are from "+sizing.Sources+".", "\n") {
 		line("%s", l)
 	}
+
 	line("Save this output as %s, and replace the example names and", name)
 	line("addresses with those of your hosts.")
 	_, err := io.WriteString(w, b.String()+"\n"+file)

@@ -28,9 +28,11 @@ func Status(out io.Writer, s status.Status) error {
 		}
 		fmt.Fprintln(out)
 	}
+
 	for _, line := range statusSummary(s) {
 		fmt.Fprintln(out, line)
 	}
+
 	if s.Capacity != nil && len(s.Capacity.Hints) > 0 {
 		fmt.Fprint(out, "\nHints:\n")
 		for _, hint := range mergeIdleHints(s.Capacity.Hints) {
@@ -60,6 +62,7 @@ func statusSummary(s status.Status) []string {
 	if s.EtcdEvents != nil {
 		list = append(list, fmt.Sprintf("Etcd for events: %s.", s.EtcdEvents.Text()))
 	}
+
 	list = append(list, fmt.Sprintf("Endpoint: %s.", endpointText(s.Endpoint)),
 		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
@@ -73,6 +76,7 @@ func statusSummary(s status.Status) []string {
 	if s.Backups != nil {
 		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
 	}
+
 	// Show the capacity line only if it has something to report, to save a row in --watch.
 	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") {
 		list = append(list, fmt.Sprintf("Capacity: %s.", c.Text()))
@@ -86,6 +90,7 @@ func showFindings(out io.Writer, s status.Status) error {
 		_, err := fmt.Fprintf(out, "\n%s is healthy.\n", s.Cluster)
 		return err
 	}
+
 	titles := map[plan.Severity]string{plan.SeverityError: "Problems:", plan.SeverityWarning: "Warnings:"}
 	var last plan.Severity
 	for _, f := range condense(s.Findings) {
@@ -122,6 +127,7 @@ func endpointText(e status.EndpointStatus) string {
 	if len(e.Holders) > 0 {
 		text += ", held by " + strings.Join(e.Holders, " and ")
 	}
+
 	for _, part := range []struct {
 		list      []status.BalancerStatus
 		how, what string
@@ -129,6 +135,7 @@ func endpointText(e status.EndpointStatus) string {
 		if len(part.list) == 0 {
 			continue
 		}
+
 		healthy := 0
 		unknown := 0
 		for _, b := range part.list {
@@ -139,6 +146,7 @@ func endpointText(e status.EndpointStatus) string {
 				unknown++
 			}
 		}
+
 		text += fmt.Sprintf("; an API server %s %d of %s", part.how, healthy, words.Count(len(part.list), part.what))
 		if unknown > 0 {
 			text += fmt.Sprintf(", %d unknown", unknown)
@@ -171,6 +179,7 @@ func versionsText(list []status.VersionStatus) string {
 	case 1:
 		return "Kubernetes " + list[0].Version
 	}
+
 	var all []string
 	for _, v := range list {
 		of := v.Of

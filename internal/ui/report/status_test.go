@@ -21,6 +21,7 @@ func TestShowStatus(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no status files found: %v", err)
 	}
+
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		t.Run(name, func(t *testing.T) {
@@ -32,6 +33,7 @@ func TestShowStatus(t *testing.T) {
 			if err := json.Unmarshal(content, &s); err != nil {
 				t.Fatal(err)
 			}
+
 			var out bytes.Buffer
 			if err := Status(&out, s); err != nil {
 				t.Fatal(err)
@@ -54,6 +56,7 @@ func compareGolden(t *testing.T, name, got string) {
 	if err != nil {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
+
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
 			strings.Join(resource.DiffLines(string(want), got), "\n"))

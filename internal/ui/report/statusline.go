@@ -37,6 +37,7 @@ func NewStatusLine(w io.Writer) *StatusLine {
 			s.width = width
 		}
 	}
+
 	s.stopped.Go(func() {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()

@@ -59,11 +59,13 @@ func statusTables(s status.Status) []statusTable {
 			orDash(strings.Replace(n.Runtime, "://", " ", 1)), orDash(n.Address))
 		nodes.rows[len(nodes.rows)-1].cordoned = n.Cordoned
 	}
+
 	planes := statusTable{head: "CONTROL PLANE\tAPI SERVER\tCONTROLLER MANAGER\tSCHEDULER"}
 	for _, p := range s.ControlPlanes {
 		planes.add([]status.Health{p.APIServer.State, p.ControllerManager.State, p.Scheduler.State}, "%s\t%s\t%s\t%s",
 			p.Host, programState(p.APIServer), programState(p.ControllerManager), programState(p.Scheduler))
 	}
+
 	members := "ETCD MEMBER"
 	if s.Etcd.External {
 		members = "EXTERNAL ETCD"
@@ -72,6 +74,7 @@ func statusTables(s status.Status) []statusTable {
 	if s.EtcdEvents != nil {
 		tables = append(tables, memberTable("EVENTS MEMBER", *s.EtcdEvents))
 	}
+
 	if len(s.Addons) > 0 {
 		inside := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
@@ -79,6 +82,7 @@ func statusTables(s status.Status) []statusTable {
 		}
 		tables = append(tables, inside)
 	}
+
 	if len(s.Applications) > 0 {
 		entries := statusTable{head: "MANIFEST OR CHART\tSTATE"}
 		for _, a := range s.Applications {

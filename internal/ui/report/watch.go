@@ -21,6 +21,7 @@ func PrintStatuses(out io.Writer, output string) func(status.Status) error {
 		e := json.NewEncoder(out)
 		return func(s status.Status) error { return e.Encode(s) }
 	}
+
 	between := ""
 	return func(s status.Status) error {
 		var b bytes.Buffer // write each update at once, so readers never see part of one
@@ -43,6 +44,7 @@ func DrawStatuses(live ui.Live, every time.Duration) (begin func(), show func(st
 			live.Show(v.rows)
 		}
 	}
+
 	show = func(s status.Status) error {
 		v.status = s
 		v.updatedAt = time.Now()
@@ -73,11 +75,13 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	} else {
 		head += fmt.Sprintf("refreshing for %s", ui.Elapsed(now.Sub(v.refreshingSince)))
 	}
+
 	rows := []ui.Row{{Text: head}}
 	if room > 2 {
 		rows = append([]ui.Row{{}}, rows...) // Leave the first row empty for the cursor.
 	}
 	sums := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
+
 	// Drop the summary if that makes all problems fit. If they would not all fit anyway, keep the summary as long as
 	// this many rows remain for problems.
 	const few = 6
@@ -89,6 +93,7 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 		}
 		rows = append(rows, ui.Row{})
 	}
+
 	rows = append(rows, findingRows(v.status, width, max(1, room-len(rows)))...)
 	rows = append(rows, tableRows(statusTables(v.status), room-len(rows))...)
 	rows = rows[:min(len(rows), room)]
@@ -111,12 +116,14 @@ func nodesText(s status.Status) string {
 			cordoned++
 		}
 	}
+
 	for _, p := range s.ControlPlanes {
 		if p.APIServer.State == status.Healthy && p.ControllerManager.State == status.Healthy &&
 			p.Scheduler.State == status.Healthy {
 			planes++
 		}
 	}
+
 	text := fmt.Sprintf("Nodes: %d of %d are healthy", nodes, len(s.Nodes))
 	if cordoned > 0 {
 		text += fmt.Sprintf(", %d cordoned", cordoned)
@@ -130,6 +137,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 	if len(s.Findings) == 0 {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
 	}
+
 	var withFixes, whole, short []ui.Row
 	for _, f := range s.Findings {
 		text := findingLine(s.Cluster, f)
@@ -138,6 +146,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 			text = "Warning: " + text
 		}
 		short = append(short, ui.Row{Text: text, Red: red})
+
 		for i, line := range ui.Fold(text, width-2, 4) {
 			if i > 0 {
 				line = "  " + line
@@ -145,6 +154,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 			whole = append(whole, ui.Row{Text: line, Red: red})
 			withFixes = append(withFixes, ui.Row{Text: line, Red: red})
 		}
+
 		fix, _, commands := strings.Cut(f.Remedy, "\n")
 		// Omit the commands of a suggested fix: they take too many rows, and are hard to copy from a changing screen.
 		if commands {
@@ -154,6 +164,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 			withFixes = append(withFixes, ui.Row{Text: "    " + line})
 		}
 	}
+
 	elsewhere := ui.Row{Text: "Run \"kubewright status\" for suggested fixes."}
 	switch {
 	case len(withFixes) <= room:
@@ -181,6 +192,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		}
 		return 3 + shown // A truncated table also needs an "and N more" row.
 	}
+
 	shown := make([][]statusRow, len(tables))
 	unhealthy := make([]int, len(tables))
 	for i, t := range tables {
@@ -189,6 +201,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		shown[i] = bad[:min(len(bad), max(0, room-3))]
 		room -= taken(len(shown[i]), len(t.rows))
 	}
+
 	for i, t := range tables {
 		if left := room + taken(len(shown[i]), len(t.rows)) - taken(len(t.rows), len(t.rows)); left >= 0 {
 			shown[i] = t.rows
@@ -196,6 +209,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 			room = left
 		}
 	}
+
 	var rows []ui.Row
 	for i, t := range tables {
 		if len(shown[i]) == 0 {
@@ -208,6 +222,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 			red := k > 0 && shown[i][k-1].state == status.Unhealthy
 			rows = append(rows, ui.Row{Text: strings.TrimRight(line, " \n"), Red: red})
 		}
+
 		switch more := len(t.rows) - len(shown[i]); {
 		case more > 0 && unhealthy[i] > len(shown[i]):
 			rows = append(rows, ui.Row{Text: fmt.Sprintf("and %d more", more)})

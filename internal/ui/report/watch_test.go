@@ -37,6 +37,7 @@ func largeStatus(t *testing.T, down int) status.Status {
 			Version: "v1.37.1",
 		})
 	}
+
 	for i := 100; i < 100+down; i++ {
 		n := &s.Nodes[i]
 		n.State = status.Unhealthy
@@ -71,6 +72,7 @@ func TestWatchRows(t *testing.T) {
 				}
 				b.WriteString("\n")
 			}
+
 			golden := filepath.Join("testdata", fmt.Sprintf("watch-%s-%dx%d.golden", name, size[0], size[1]))
 			if plantest.Updating() {
 				if err := os.WriteFile(golden, []byte(b.String()), 0o644); err != nil {
@@ -106,6 +108,7 @@ func TestWatchRowsFit(t *testing.T) {
 					}
 					all += r.Text + "\n"
 				}
+
 				if height >= 12 && width >= 80 {
 					for _, f := range v.status.Findings {
 						if !strings.Contains(strings.Join(strings.Fields(all), " "),
@@ -114,6 +117,7 @@ func TestWatchRowsFit(t *testing.T) {
 						}
 					}
 				}
+
 				if height >= 3 && width >= 60 &&
 					!strings.Contains(all, "prod at 12:00:00, updated 30s ago, refreshing for 25s") {
 					t.Errorf("%s: the age of the status is missing:\n%s", name, all)
@@ -131,12 +135,14 @@ func TestPrintedWatch(t *testing.T) {
 	if err := Status(&one, s); err != nil {
 		t.Fatal(err)
 	}
+
 	show := PrintStatuses(&out, "text")
 	for range 2 {
 		if err := show(s); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	at := s.Time.Local().Format("2006-01-02 15:04:05") + "\n"
 	if want := at + one.String() + "\n" + at + one.String(); out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
@@ -148,6 +154,7 @@ func TestPrintedWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	var last status.Status
 	if len(lines) != 2 || json.Unmarshal([]byte(lines[1]), &last) != nil || last.Cluster != "prod" {

@@ -43,6 +43,7 @@ func FirstFailure(output []byte) string {
 			}
 			continue
 		}
+
 		if strings.HasPrefix(line, indent+"    ") || strings.HasPrefix(line, "\t") {
 			failure = append(failure, line)
 			continue
@@ -52,6 +53,7 @@ func FirstFailure(output []byte) string {
 		}
 		failure = nil // The message was the reason for skipping a test.
 	}
+
 	if omitted := len(failure) - headLines - tailLines; omitted > 1 {
 		failure[headLines] = fmt.Sprintf("%s    (%d lines omitted)", indent, omitted)
 		failure = append(failure[:headLines+1], failure[headLines+omitted:]...)

@@ -34,6 +34,7 @@ func TestEndToEndTestsLogThroughThisPackage(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found %d test files: %v", len(files), err)
 	}
+
 	logCall := regexp.MustCompile(`\b[tb]\.Logf?\(`)
 	for _, file := range files {
 		source, err := os.ReadFile(file)

@@ -36,6 +36,7 @@ func Handler(t testing.TB) http.Handler {
 	if err := errors.Join(cacheErr, err); err != nil {
 		t.Fatal(err)
 	}
+
 	cache = filepath.Join(cache, "kubewright", "debiantest")
 	temp := t.TempDir()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,6 +45,7 @@ func Handler(t testing.TB) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
+
 		file := filepath.Join(temp, r.URL.Path)
 		if immutable := strings.HasSuffix(m[2], ".deb") || strings.Contains(m[2], "/by-hash/"); immutable {
 			file = filepath.Join(cache, r.URL.Path)
@@ -68,6 +70,7 @@ func aptSources(ctx context.Context) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("this test needs Debian's apt: %w", err)
 	}
+
 	sources := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		suite, uri, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -77,6 +80,7 @@ func aptSources(ctx context.Context) (map[string]string, error) {
 			}
 		}
 	}
+
 	if len(sources) != 2 {
 		return nil, errors.New("this test needs apt sources for Debian's -updates and -security suites")
 	}
@@ -91,11 +95,13 @@ func download(ctx context.Context, uri, file string) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp(filepath.Dir(file), "partial-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	partial := filepath.Join(dir, "file")
 	// apt's unprivileged download user cannot write to the cache directory.
 	out, err := exec.CommandContext(ctx, "/usr/lib/apt/apt-helper", "-o", "APT::Sandbox::User=root", "download-file",

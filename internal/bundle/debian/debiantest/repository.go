@@ -33,6 +33,7 @@ func (p Package) Deb(arch string) []byte {
 	for name, content := range p.Files {
 		files[name] = strings.ReplaceAll(content, "${arch}", arch)
 	}
+
 	out := []byte("!<arch>\n")
 	add := func(name string, content []byte) {
 		out = fmt.Appendf(out, "%-16s%-12d%-6d%-6d%-8s%-10d`\n%s%s", name, 0, 0, 0, "100644", len(content), content,
@@ -131,6 +132,7 @@ func (r Repository) Files() map[string][]byte {
 			files[fmt.Sprintf("%s%s/by-hash/SHA256/%x", dist, dir, sum)] = index
 			release += fmt.Sprintf(" %x %d %s/Packages.gz\n", sum, len(index), dir)
 		}
+
 		if r.Release != nil {
 			release = r.Release(release)
 		}

@@ -67,12 +67,14 @@ func Store(t *testing.T, images ...Image) (*bundle.Store, *bundle.Bundle) {
 	release, err := store.Add(t.Context())
 	check(t, err)
 	defer release()
+
 	put := func(content []byte, err error) v1.Descriptor {
 		check(t, err)
 		digest, size, err := store.Put(bytes.NewReader(content))
 		check(t, err)
 		return v1.Descriptor{Digest: digest, Size: size}
 	}
+
 	index := v1.IndexManifest{Annotations: map[string]string{bundle.VersionAnnotation: "v1.37.3",
 		bundle.PlatformAnnotation: "linux/amd64", bundle.ToolchainAnnotation: "go1.26.8"}}
 	for _, i := range images {
@@ -85,6 +87,7 @@ func Store(t *testing.T, images ...Image) (*bundle.Store, *bundle.Bundle) {
 			bundle.ComponentAnnotation: i.Component, bundle.VersionAnnotation: i.Version}
 		index.Manifests = append(index.Manifests, part)
 	}
+
 	published, err := store.Publish(t.Context(), put(json.Marshal(index)))
 	check(t, err)
 	return store, published[0]
@@ -96,6 +99,7 @@ func (i Image) layer(t *testing.T) []byte {
 	for name, content := range i.Files {
 		files[name] = &fstest.MapFile{Data: []byte(content)}
 	}
+
 	var layer bytes.Buffer
 	var compressor io.WriteCloser = gzip.NewWriter(&layer)
 	if i.MediaType == "" {

@@ -36,6 +36,7 @@ func Executable(arch, version, script string) []byte {
 			0xb8, 59, 0, 0, 0, // mov eax, 59
 			0x0f, 0x05, // syscall
 		))
+
 	case "arm64":
 		machine = elf.EM_AARCH64
 		adr := func(register, distance uint32) uint32 { return 0x10000000 | distance/4<<5 | register }
@@ -48,6 +49,7 @@ func Executable(arch, version, script string) []byte {
 			0xd2801ba8, // mov x8, #221
 			0xd4000001, // svc #0
 		})
+
 	default:
 		panic("unsupported architecture " + arch)
 	}

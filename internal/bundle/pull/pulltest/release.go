@@ -155,6 +155,7 @@ func (u *Upstream) addImages(r Release) {
 			}
 		}
 	}
+
 	if r.Versions["local-storage"] != "" {
 		u.addImage(r, repository{u.content, "docker.io/library/busybox"}, "1.37.0-glibc")
 	}
@@ -189,12 +190,14 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 	if origin == "ghcr.io" {
 		t = []types.MediaType{types.OCILayer, types.OCIConfigJSON, types.OCIManifestSchema1, types.OCIImageIndex}
 	}
+
 	config, archives := release.Image(r.name)
 	var layers, ids []any
 	for _, a := range archives {
 		layers = append(layers, r.put("blobs", t[0], gzipped(a)))
 		ids = append(ids, "sha256:"+hexSum(a))
 	}
+
 	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], canonicalJSON(object{"os": "linux",
 		"architecture": release.Arch, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
 	ours["platform"] = object{"os": "linux", "architecture": release.Arch}
@@ -202,6 +205,7 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		return object{"mediaType": t[2], "digest": "sha256:" + hexSum([]byte(os)), "size": 1,
 			"platform": object{"os": os, "architecture": arch}}
 	}
+
 	index := object{"manifests": []object{other("windows", release.Arch), other("linux", "s390x"), ours,
 		other("unknown", "unknown")}}
 	subject := r.manifest(t[3], index, tag)
@@ -216,6 +220,7 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		}
 		r.manifest(types.OCIManifestSchema1, object{"config": empty, "layers": signatures}, "sha256-"+sum+".sig")
 	}
+
 	switch origin {
 	case "ghcr.io":
 		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,

@@ -53,6 +53,7 @@ func New(t testing.TB, releases ...Release) *Upstream {
 		check(os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		return filepath.Join(dir, name)
 	}
+
 	start := func(h http.HandlerFunc) string {
 		s := httptest.NewUnstartedServer(h)
 		s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}
@@ -61,6 +62,7 @@ func New(t testing.TB, releases ...Release) *Upstream {
 		t.Cleanup(s.Close)
 		return s.URL
 	}
+
 	u := &Upstream{Sigstore: NewSigstore(), content: map[string][]byte{}, CAFile: write("ca.pem", inPEM(cert))}
 	u.TrustedRoot, u.Keyring = write("root.json", u.Root()), write("keyring", u.addReleases(releases))
 	u.objects = start(func(w http.ResponseWriter, r *http.Request) {
@@ -119,6 +121,7 @@ func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", m.MediaType)
 		w.Header().Set("Docker-Content-Digest", "sha256:"+hexSum(content))
 	}
+
 	if change != nil {
 		content = change(w, r, content)
 	}
@@ -137,6 +140,7 @@ func (u *Upstream) Proxy(t testing.TB) string {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
+
 		to := must(net.Dial("tcp", strings.TrimPrefix(u.URL, "https://")))
 		from, _, err := http.NewResponseController(w).Hijack()
 		check(err)

@@ -16,9 +16,11 @@ func Stub(r build.Release, arch string, outdated ...string) Release {
 	for name, o := range r.Optional {
 		versions[name] = o.Version.Version
 	}
+
 	for name, v := range r.Components {
 		versions[name] = v.Version
 	}
+
 	binary := func(name string) []byte {
 		version := versions["kubernetes"]
 		if strings.HasPrefix(name, "etcd") {
@@ -33,6 +35,7 @@ func Stub(r build.Release, arch string, outdated ...string) Release {
 		return Executable(arch, version,
 			fmt.Sprintf("echo %s \"$@\" %s\necho '      --of-%[1]s string   A flag.'\n", name, version))
 	}
+
 	image := func(name string) (any, [][]byte) {
 		const bin = "usr/local/bin/"
 		base := []string{bin + "sh"}

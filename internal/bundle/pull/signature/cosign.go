@@ -34,6 +34,7 @@ func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Sig
 	if err != nil {
 		return err
 	}
+
 	cert, err := x509.ParseCertificate(decoded(encodedCertificate))
 	if err != nil {
 		return badFormat.because(err)
@@ -41,6 +42,7 @@ func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Sig
 	if _, err := verify.VerifyLeafCertificate(cert.NotBefore, cert, r.trusted); err != nil {
 		return badCertificate.because(err)
 	}
+
 	summary, err := certificate.SummarizeCertificate(cert)
 	if err != nil {
 		return badFormat.because(err)
@@ -48,6 +50,7 @@ func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Sig
 	if err := identity.Verify(summary); err != nil {
 		return badSigner.because(err)
 	}
+
 	err = verify.VerifySignatureWithArtifactDigests(bundle.NewMessageSignature(sum, digest.Algorithm,
 		decoded(signature)), bundle.NewCertificate(cert), r.trusted,
 		[]verify.ArtifactDigest{{Algorithm: digest.Algorithm, Digest: sum}})
@@ -67,12 +70,14 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 	if _, err := r.verifyLogged(b, v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}, by); err != nil {
 		return err
 	}
+
 	var claim struct {
 		Critical struct{ Identity, Image map[string]string }
 	}
 	if err := json.Unmarshal(payload, &claim); err != nil {
 		return fmt.Errorf("invalid signature payload: %w", err)
 	}
+
 	// Kubernetes has signed images under their names in regional registries, so compare only the last path element.
 	of := claim.Critical.Identity["docker-reference"]
 	at := claim.Critical.Image["docker-manifest-digest"]
@@ -101,12 +106,14 @@ func layerAsBundle(sum []byte, annotations map[string]string) (*bundle.Bundle, e
 	if err != nil {
 		return nil, badFormat.because(err)
 	}
+
 	entry := &protorekor.TransparencyLogEntry{
 		LogId: &protocommon.LogId{KeyId: logID}, LogIndex: log.Payload.LogIndex,
 		IntegratedTime: log.Payload.IntegratedTime, CanonicalizedBody: log.Payload.Body,
 		KindVersion:      &protorekor.KindVersion{Kind: "hashedrekord", Version: "0.0.1"},
 		InclusionPromise: &protorekor.InclusionPromise{SignedEntryTimestamp: log.SignedEntryTimestamp},
 	}
+
 	cert := &protocommon.X509Certificate{RawBytes: decoded([]byte(annotations["dev.sigstore.cosign/certificate"]))}
 	b, err := bundle.NewBundle(&protobundle.Bundle{
 		MediaType: "application/vnd.dev.sigstore.bundle+json;version=0.1",

@@ -62,6 +62,7 @@ func (r *Root) verifyLogged(b *bundle.Bundle, digest v1.Hash, by Signer) (*verif
 	if err != nil {
 		return nil, err
 	}
+
 	verifier, err := verify.NewVerifier(r.trusted, verify.WithTransparencyLog(1), verify.WithObserverTimestamps(1),
 		verify.WithoutStatementPredicate())
 	if err != nil {

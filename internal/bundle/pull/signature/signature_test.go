@@ -40,6 +40,7 @@ func TestRealAttestation(t *testing.T) {
 	for field, want := range map[string]string{`"logIndex":"`: "log entry", `"payloadType":"`: "does not match"} {
 		checkError(t, root.Provenance(digest, bytes.ReplaceAll(b, []byte(field), []byte(field+"1")), by), want)
 	}
+
 	checkError(t, root.Provenance(digest, b, Signer{by.Identity + "x", by.Issuer}), "signed by someone else")
 	checkError(t, root.Provenance(digest, b, Signer{by.Identity, pulltest.Google}), "signed by someone else")
 	checkError(t, root.Provenance(digest, b, Signer{}), "must be subject alternative name")
@@ -49,6 +50,7 @@ func TestRealAttestation(t *testing.T) {
 	for _, log := range root.trusted.RekorLogs() {
 		log.ValidityPeriodEnd = time.Unix(1, 0)
 	}
+
 	checkError(t, root.Provenance(digest, b, by), "log entry")
 }
 
@@ -77,6 +79,7 @@ func TestProvenance(t *testing.T) {
 				t.Helper()
 				checkError(t, root.Provenance(digest, attestation, by), want)
 			}
+
 			good := s.Provenance(by.Identity, content)
 			check(good, "")
 			check(s.Provenance(by.Identity, []byte("b")), "different content")
@@ -88,6 +91,7 @@ func TestProvenance(t *testing.T) {
 			late.Delay = time.Hour
 			otherLog.Log = pulltest.NewSigstore().Log
 			check(otherLog.Provenance(by.Identity, content), "its transparency log entry")
+
 			if v2 {
 				check(late.Provenance(by.Identity, content), "its certificate")
 				check(without(t, good, "timestampVerificationData"), "its timestamp")
@@ -105,6 +109,7 @@ func FuzzProvenance(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(s.Provenance(pulltest.Promoter, nil))
 	f.Add([]byte(`{"mediaType":"\u001b[2J"}`))
 	f.Fuzz(func(t *testing.T, attestation []byte) {

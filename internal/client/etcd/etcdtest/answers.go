@@ -37,12 +37,14 @@ func serve[A any](a handler, q request, say func() (*A, error)) (*A, error) {
 	if a.m.down {
 		return nil, status.Error(codes.Unavailable, "connection refused")
 	}
+
 	a.c.note(a.m, q)
 	if a.c.fail != nil {
 		if message := a.c.fail(a.m.name, q.kind); message != "" {
 			return nil, status.Error(codes.Unavailable, message)
 		}
 	}
+
 	switch {
 	case a.m.learner && !q.learner:
 		return nil, rpctypes.ErrGRPCNotSupportedForLearner
@@ -195,6 +197,7 @@ func (c *Cluster) remove(m *member) error {
 	if m == nil {
 		return rpctypes.ErrGRPCMemberNotFound
 	}
+
 	if !m.learner {
 		voters, up := c.voters()
 		left := len(voters) - 1
@@ -204,6 +207,7 @@ func (c *Cluster) remove(m *member) error {
 				started++
 			}
 		}
+
 		switch {
 		case started < quorum(left):
 			return rpctypes.ErrGRPCMemberNotEnoughStarted
@@ -211,6 +215,7 @@ func (c *Cluster) remove(m *member) error {
 			return rpctypes.ErrGRPCUnhealthy
 		}
 	}
+
 	m.down = true // a removed member stops after it has responded
 	c.members = slices.DeleteFunc(c.members, func(other *member) bool { return other == m })
 	c.gone = append(c.gone, m)

@@ -76,12 +76,14 @@ func (c *Cluster) credentials() {
 	if err != nil {
 		panic(err) // unreachable, here and below: the inputs are constants
 	}
+
 	sign := func(r pki.Request) (certificate, key []byte) {
 		r.Algorithm = pki.ECDSAP256
 		r.Validity = time.Hour
 		if key, err = pki.NewKey(r.Algorithm); err != nil {
 			panic(err)
 		}
+
 		request, err := pki.NewRequest(key)
 		if err == nil {
 			certificate, err = pki.Sign(ca, r, request, time.Now())
@@ -91,6 +93,7 @@ func (c *Cluster) credentials() {
 		}
 		return certificate, key
 	}
+
 	c.CA = ca.Certificate
 	c.Certificate, c.Key = sign(pki.Request{CommonName: "kube-etcd-healthcheck-client", Client: true})
 	pair, err := tls.X509KeyPair(sign(pki.Request{CommonName: "member",
@@ -153,6 +156,7 @@ func (c *Cluster) start(m *member, name string) {
 	if err != nil {
 		panic(err)
 	}
+
 	m.server = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server)))
 	m.url = "https://" + listener.Addr().String()
 	a := handler{c: c, m: m}

@@ -23,6 +23,7 @@ func Segment(member, cluster string, indexes ...uint64) string {
 		}
 		return n
 	}
+
 	var segment []byte
 	var sum uint32
 	write := func(kind uint64, data []byte) {
@@ -37,6 +38,7 @@ func Segment(member, cluster string, indexes ...uint64) string {
 		segment = append(binary.LittleEndian.AppendUint64(segment, frame), record...)
 		segment = append(segment, make([]byte, padding)...)
 	}
+
 	write(4, nil)
 	write(1, number(number(nil, 1, id(member)), 2, id(cluster)))
 	for _, index := range indexes {

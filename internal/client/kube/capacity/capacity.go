@@ -61,6 +61,7 @@ func NewPod(pod *corev1.Pod) Pod {
 			return v.PersistentVolumeClaim != nil || v.HostPath != nil
 		}),
 	}
+
 	p.requests[corev1.ResourcePods] = 1
 	_, p.static = pod.Annotations[corev1.MirrorPodAnnotationKey]
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
@@ -80,16 +81,19 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 			p.within = append(p.within, key)
 		}
 	}
+
 	for _, c := range spec.Containers {
 		for _, port := range c.Ports {
 			p.apart = p.apart || port.HostPort > 0
 		}
 	}
+
 	for _, c := range spec.TopologySpreadConstraints {
 		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
 			spreads(c.TopologyKey)
 		}
 	}
+
 	if a := spec.Affinity; a != nil && a.PodAntiAffinity != nil {
 		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
 			spreads(term.TopologyKey)

@@ -75,6 +75,7 @@ func TestPlace(t *testing.T) {
 		}
 		return pods
 	}
+
 	workers := []Worker{worker(t, "w1", 4, "", "", some(3, "cpu: 1", "")...), worker(t, "big", 16, "disk: ssd", gpu)}
 	for _, c := range []struct {
 		name string
@@ -109,6 +110,7 @@ func TestFindIdle(t *testing.T) {
 		return []Worker{busy("w1", "3"), busy("w2", "3"),
 			worker(t, "w3", 4, "zone: b", "", pod(t, name, kind, requests, more))}
 	}
+
 	plane := worker(t, "cp", 4, "", "")
 	plane.Removable = false
 	small := func(name string) Worker { return worker(t, name, 4, "", "", pod(t, name, "Job", "cpu: 400m", "")) }
@@ -153,6 +155,7 @@ func TestSample(t *testing.T) {
 		nodes = append(nodes, worker(t, fmt.Sprint("w", i), 4, "", "").Node)
 		used[fmt.Sprint("w", i)] = int64(i)
 	}
+
 	for want, got := range map[string][]*corev1.Node{
 		"50 w150 w199": Sample(nodes, nil, false), "50 w0 w49": Sample(nodes, used, false),
 		"51 gpu w49": Sample(nodes, used, true), "3 gpu w1": Sample(nodes[:3], nil, false),
@@ -174,10 +177,12 @@ func BenchmarkLargest(b *testing.B) {
 		n.Labels["rack"] = fmt.Sprint(i)
 		nodes = append(nodes, n)
 	}
+
 	starved := make([]Pod, 10000)
 	for i := range starved {
 		starved[i] = p
 	}
+
 	for b.Loop() {
 		var workers []Worker
 		for _, n := range Sample(nodes, nil, true) {

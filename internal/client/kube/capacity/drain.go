@@ -86,15 +86,18 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 			p.volumes = append(p.volumes, c.volumes[pod.Namespace+"/"+claim.ClaimName])
 		}
 	}
+
 	h.put(p.Pod)
 	h.pods = append(h.pods, p)
 	c.pods.Add(p.namespace, p.labels, p)
 	for _, t := range p.avoids {
 		c.repelling.Add(t.namespaces, t.pods, antiAffinity{t, p})
 	}
+
 	for _, port := range p.hostPorts {
 		c.listening[port] = append(c.listening[port], p)
 	}
+
 	c.replicas[p.workload]++
 	if kube.IsPodReady(pod) {
 		c.ready[p.workload]++
@@ -144,6 +147,7 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 	for _, name := range unreachable {
 		s.excluded[c.byName[name]] = isUnreachable
 	}
+
 	outages := map[string][]Outage{}
 	down := map[string]int{}
 	for _, p := range s.evict(nodes) {
@@ -151,6 +155,7 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 		if why == "" {
 			continue
 		}
+
 		down[p.workload]++
 		list := outages[p.on.node.Name]
 		i := slices.IndexFunc(list, func(o Outage) bool { return o.Workload == p.workload })
@@ -161,6 +166,7 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 		list[i].Pods = append(list[i].Pods, p.name)
 		outages[p.on.node.Name] = list
 	}
+
 	for _, list := range outages {
 		for i, o := range list {
 			list[i].Partial = down[o.Workload] < c.replicas[o.Workload]
@@ -202,6 +208,7 @@ func (s simulation) evict(nodes []string) (replaced []*resident) {
 			continue
 		}
 		s.excluded[h] = isDrained
+
 		for _, p := range h.pods {
 			if p.evicted {
 				s.moved[p] = nil
@@ -211,6 +218,7 @@ func (s simulation) evict(nodes []string) (replaced []*resident) {
 			}
 		}
 	}
+
 	slices.SortFunc(replaced, func(a, b *resident) int { // a Pod with an affinity follows the Pods that it seeks
 		return cmp.Or(len(a.seeks)-len(b.seeks), largestFirst(a.Pod, b.Pod))
 	})
@@ -229,6 +237,7 @@ func (s simulation) place(p *resident) string {
 		if !filled {
 			room = h.bin
 		}
+
 		switch why := cmp.Or(s.excluded[h], p.obstacleOn(room)); {
 		case why != "":
 			counts[why]++
@@ -243,6 +252,7 @@ func (s simulation) place(p *resident) string {
 			return ""
 		}
 	}
+
 	var reasons []string
 	for _, why := range slices.Sorted(maps.Keys(counts)) {
 		reasons = append(reasons, fmt.Sprintf("%d %s", counts[why], why))

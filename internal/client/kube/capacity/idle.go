@@ -33,6 +33,7 @@ func FindIdle(workers []Worker) []Idle {
 	for _, w := range slices.Backward(workers) {
 		staying = append(staying, newBin(w.Node, w.Pods))
 	}
+
 	var idle []Idle
 	received := map[string]bool{}
 	for _, w := range workers {
@@ -45,6 +46,7 @@ func FindIdle(workers []Worker) []Idle {
 				others = append(others, b.clone())
 			}
 		}
+
 		to, fit := w.move(others)
 		if !fit {
 			continue

@@ -40,6 +40,7 @@ func neighborRulesOf(pod *corev1.Pod) neighborRules {
 	if a := pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
 		r.avoids = r.terms(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
 	}
+
 	for _, c := range pod.Spec.Containers {
 		for _, port := range c.Ports {
 			if port.HostPort > 0 {
@@ -111,21 +112,25 @@ func (s simulation) neighborFilter(p *resident) filter {
 		first := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
 		all = append(all, func(h *host) bool { return counts[t.domain(h)] > 0 || (first && t.domain(h) != "") })
 	}
+
 	for _, t := range p.avoids {
 		counts := s.count(t)
 		all = append(all, func(h *host) bool { return counts[t.domain(h)] == 0 })
 	}
+
 	for _, t := range s.repelling.Candidates(p.namespace, p.labels) {
 		if t.matches(p) {
 			taken := t.domain(s.hostOf(t.owner))
 			all = append(all, func(h *host) bool { return taken == "" || t.domain(h) != taken })
 		}
 	}
+
 	for _, c := range p.spreads {
 		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
 			all = append(all, s.spreadFilter(p, c))
 		}
 	}
+
 	for _, port := range p.hostPorts {
 		taken := map[*host]bool{}
 		for _, other := range s.listening[port] {
@@ -150,6 +155,7 @@ func (s simulation) spreadFilter(p *resident, c corev1.TopologySpreadConstraint)
 			eligible[domain] = counts[domain]
 		}
 	}
+
 	limit := int(c.MaxSkew)
 	if len(eligible) >= max(1, int(ptr.Deref(c.MinDomains, 1))) {
 		limit += slices.Min(slices.Collect(maps.Values(eligible)))

@@ -74,11 +74,13 @@ func Place(starved []Pod, workers []Worker) Pending {
 				taken[p.name] = true
 			}
 		}
+
 		if len(taken) > len(best) {
 			best = taken
 			result.Like = w.Node.Name
 		}
 	}
+
 	for _, p := range starved {
 		switch {
 		case best[p.name]:

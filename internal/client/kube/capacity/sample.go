@@ -33,6 +33,7 @@ func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.N
 	for _, n := range by[:min(MaxSample, len(by))] {
 		chosen[n.Name] = true
 	}
+
 	if kinds {
 		slices.SortStableFunc(by, func(a, b *corev1.Node) int {
 			return cmp.Or(b.Status.Allocatable.Cpu().Cmp(*a.Status.Allocatable.Cpu()),

@@ -28,6 +28,7 @@ func (a *API) kinds() []kube.Kind {
 		if r.Kind != "CustomResourceDefinition" {
 			continue
 		}
+
 		field := values{Object: crd}.Get
 		versions, _, _ := unstructured.NestedFieldNoCopy(crd, "spec", "versions")
 		list, _ := versions.([]any)
@@ -55,6 +56,7 @@ func (a *API) discovery(path string) map[string]any {
 			versions = append(versions, map[string]any{"groupVersion": k.APIVersion})
 		}
 	}
+
 	if len(resources)+len(versions) == 0 {
 		return nil
 	}

@@ -22,6 +22,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
 	}
+
 	var options metav1.DeleteOptions
 	if e.DeleteOptions != nil {
 		options = *e.DeleteOptions
@@ -31,6 +32,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 	if phase == "Pending" || phase == "Succeeded" || phase == "Failed" || u.GetDeletionTimestamp() != nil {
 		return a.remove(ref, pod, options)
 	}
+
 	budgets := a.budgets(u)
 	switch {
 	case len(budgets) > 1: // the real API reports this failure with a successful HTTP status
@@ -40,6 +42,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 			"message": "This pod has more than one PodDisruptionBudget, which the eviction subresource does not " +
 				"support.",
 		}, nil
+
 	case len(budgets) == 1:
 		b := budgets[0]
 		if b.Status.DisruptionsAllowed == 0 {
@@ -53,6 +56,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 				}}},
 			}
 		}
+
 		of := kube.Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget", Namespace: b.Namespace, Name: b.Name}
 		object := (&unstructured.Unstructured{Object: a.objects[of]}).DeepCopy().Object
 		merge(object, map[string]any{
@@ -61,6 +65,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 			a.store(of, object)
 		}
 	}
+
 	if _, failure := a.remove(ref, pod, options); failure != nil {
 		return nil, failure
 	}
@@ -98,6 +103,7 @@ func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOp
 	if len(options.DryRun) > 0 {
 		return there, nil
 	}
+
 	grace, takes, _ := unstructured.NestedInt64(u.Object, "spec", "terminationGracePeriodSeconds")
 	if options.GracePeriodSeconds != nil {
 		grace = *options.GracePeriodSeconds
@@ -107,6 +113,7 @@ func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOp
 		delete(a.objects, ref)
 		return there, nil
 	}
+
 	if was := u.GetDeletionGracePeriodSeconds(); u.GetDeletionTimestamp() == nil || (was != nil && *was > grace) {
 		at := metav1.NewTime(time.Now().Add(time.Duration(grace) * time.Second))
 		u.SetDeletionTimestamp(&at)

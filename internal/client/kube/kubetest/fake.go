@@ -109,6 +109,7 @@ func (a *API) Put(object string) {
 	if err != nil {
 		panic(fmt.Sprintf("invalid test object: %v", err))
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.store(kube.RefOf(&unstructured.Unstructured{Object: o}), o)
@@ -181,11 +182,13 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
+
 	a.requests = append(a.requests, r.Method+" "+r.URL.RequestURI())
 	if text, ok := a.logs[r.URL.Path]; ok && (path.Base(r.URL.Path) == "log" || r.URL.Path == "/metrics") {
 		_, _ = io.WriteString(w, text)
 		return
 	}
+
 	o, failure := a.answer(r)
 	w.Header().Set("Content-Type", "application/json")
 	if failure != nil {
@@ -207,6 +210,7 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 		return nil, &Failure{Code: http.StatusUnauthorized, Reason: metav1.StatusReasonUnauthorized,
 			Message: "Unauthorized"}
 	}
+
 	if a.fail != nil {
 		if f := a.fail(r); f != nil {
 			return nil, f
@@ -215,11 +219,13 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 	if document := a.discovery(r.URL.Path); document != nil {
 		return document, nil
 	}
+
 	ref, ok := a.parsePath(r.URL.Path)
 	if !ok || path.Base(r.URL.Path) == "log" {
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound,
 			Message: "the server could not find the requested resource"}
 	}
+
 	there := a.objects[ref]
 	switch {
 	case r.Method == http.MethodGet && ref.Name == "":
@@ -249,6 +255,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	if err == nil {
 		f, err = fields.ParseSelector(query.Get("fieldSelector"))
 	}
+
 	// A real server would send all objects at once: it ignores the limit with resourceVersion=0.
 	if query.Get("limit") == "" || query.Get("resourceVersion") == "0" {
 		err = errors.New("the list is not paged; use kube.Visit")
@@ -256,6 +263,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	if err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
 	}
+
 	items := []any{}
 	for _, r := range slices.SortedFunc(maps.Keys(a.objects),
 		func(a, b kube.Ref) int { return strings.Compare(a.String(), b.String()) }) {
@@ -265,6 +273,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 			items = append(items, u.Object)
 		}
 	}
+
 	// The continue token is the index of the next item. Missing parameters count as 0.
 	from, _ := strconv.Atoi(query.Get("continue"))
 	limit, _ := strconv.Atoi(query.Get("limit"))
@@ -300,11 +309,13 @@ func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[st
 	if err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
 	}
+
 	is := unstructured.Unstructured{Object: there}
 	if v := u.GetResourceVersion(); v != "" && v != is.GetResourceVersion() {
 		return nil, &Failure{Code: http.StatusConflict, Reason: metav1.StatusReasonConflict,
 			Message: "the object has been modified"}
 	}
+
 	var o map[string]any
 	if there != nil {
 		o = is.DeepCopy().Object
@@ -314,6 +325,7 @@ func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[st
 	if r.Header.Get("Content-Type") == applyPatch {
 		setOwner(o, u.Object, r.URL.Query().Get("fieldManager"))
 	}
+
 	merge(o, u.Object)
 	if r.URL.Query().Get("dryRun") == "" {
 		a.store(ref, o)
@@ -333,9 +345,11 @@ func setOwner(o, applied map[string]any, manager string) {
 		{"metadata", "uid"}, {"metadata", "resourceVersion"}} {
 		unstructured.RemoveNestedField(named, path...)
 	}
+
 	if m, _ := named["metadata"].(map[string]any); len(m) == 0 {
 		delete(named, "metadata")
 	}
+
 	fields := fieldsOf(named)
 	entries, _, _ := unstructured.NestedSlice(o, "metadata", "managedFields")
 	kept := []any{}
@@ -348,6 +362,7 @@ func setOwner(o, applied map[string]any, manager string) {
 		were, _ := e["fieldsV1"].(map[string]any)
 		removeUnowned(o, were, fields)
 	}
+
 	if len(fields) > 0 {
 		kept = append(kept, map[string]any{
 			"manager": manager, "operation": "Apply", "apiVersion": applied["apiVersion"], "fieldsType": "FieldsV1",
@@ -415,11 +430,13 @@ func (a *API) parsePath(path string) (kube.Ref, bool) {
 		version = p[1] + "/" + p[2]
 		p = p[3:]
 	}
+
 	namespace := ""
 	if len(p) > 2 && p[0] == "namespaces" {
 		namespace = p[1]
 		p = p[2:]
 	}
+
 	for _, k := range a.kinds() {
 		if k.APIVersion == version && k.Plural == p[0] {
 			r := kube.Ref{APIVersion: version, Kind: k.Kind, Namespace: namespace}

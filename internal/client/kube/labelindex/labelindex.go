@@ -61,6 +61,7 @@ func rarestKeys[T any](index map[key][]T, namespaces []string, s labels.Selector
 			fewest = items
 		}
 	}
+
 	requirements, _ := s.Requirements()
 	for _, r := range requirements {
 		if r.Operator() == selection.Equals || r.Operator() == selection.In {

@@ -18,11 +18,13 @@ func TestCandidatesIncludeEachMatchOnce(t *testing.T) {
 	for i, set := range sets {
 		objects.Add("x", set, i)
 	}
+
 	for _, text := range []string{"", "a", "!a", "a=", "a=1", "a!=1", "a in (1,2)", "a notin (1)", "a=1,b=2", "a,b=1"} {
 		s, err := labels.Parse(text)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, namespaces := range [][]string{nil, {"x"}, {"y", "x", "x"}} {
 			name := fmt.Sprint(text, namespaces)
 			selectors.Add(namespaces, s, name)
@@ -49,6 +51,7 @@ func TestCandidatesAreFew(t *testing.T) {
 			objects.Add(namespace, set, i)
 			selectors.Add([]string{namespace}, set.AsSelector(), i)
 		}
+
 		namespace, set := workload("500")
 		for _, got := range [][]int{objects.Candidates([]string{namespace}, set.AsSelector()),
 			selectors.Candidates(namespace, set)} {

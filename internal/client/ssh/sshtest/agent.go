@@ -28,6 +28,7 @@ func StartAgent(t testing.TB) *Agent {
 	a := &Agent{Socket: filepath.Join(dir, "socket"), askpass: filepath.Join(dir, "askpass")}
 	a.process = exec.Command("ssh-agent", "-D", "-a", a.Socket)
 	a.process.Env = append(os.Environ(), "SSH_ASKPASS="+a.askpass, "SSH_ASKPASS_REQUIRE=force")
+
 	out, err := a.process.StdoutPipe()
 	if err == nil {
 		err = a.process.Start()

@@ -14,6 +14,7 @@ func corefile(in component.Context) (string, []plan.Finding) {
 	if len(in.Cluster.Corefile) > 0 {
 		return string(in.Cluster.Corefile), nil
 	}
+
 	servers, problems := upstream(in)
 	problems = append(problems, checkUpstreamFamily(in, servers)...)
 	forward := ""
@@ -25,6 +26,7 @@ func corefile(in component.Context) (string, []plan.Finding) {
 `
 		loop = "    loop\n" // detects forwarding loops
 	}
+
 	domain := in.Cluster.Network.DNSDomain
 	settings := in.Cluster.Addons.CoreDNS
 	// Extra lines precede forward, because the first forward plugin that matches a name wins.

@@ -19,6 +19,7 @@ func TestExtraLinesAndZonesExtendTheCorefileAndRestartPods(t *testing.T) {
 			t.Errorf("the Corefile lacks %q:\n%s", want, got)
 		}
 	}
+
 	if f := checkPlugins(in); len(f) != 1 || !strings.Contains(f[0].Message, "zones[0].extraLines, line 1") {
 		t.Errorf("findings for a plugin that the bundle lacks: %v", f)
 	}

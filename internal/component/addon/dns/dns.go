@@ -35,6 +35,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
+
 	image, found := in.Bundle.Image("coredns")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
@@ -42,12 +43,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	corefile, problems := corefile(in)
 	problems = append(problems, checkPlugins(in)...)
 	values := map[string]any{
 		"image": image.Name, "corefile": corefile, "annotations": annotations(in),
 		"replicas": replicas(in.Cluster.Addons.CoreDNS, len(in.Cluster.Nodes())),
 	}
+
 	addService(values, in.Cluster.DNSServiceAddresses())
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
@@ -59,6 +62,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		r.DuringDrains = drains
 		step.Ensures = append(step.Ensures, r)
 	}
+
 	if component.Provided(in.Cluster).Any() { // the provider's own Pods may need DNS to become ready
 		return in.CheckAfterProviders(step, Step+" rollout", in.Running), problems
 	}
@@ -91,6 +95,7 @@ func addService(values map[string]any, addresses []netip.Addr) {
 	if len(addresses) < 2 {
 		return
 	}
+
 	var families []string
 	for _, a := range addresses {
 		if a.Is4() {
@@ -99,6 +104,7 @@ func addService(values map[string]any, addresses []netip.Addr) {
 			families = append(families, "IPv6")
 		}
 	}
+
 	values["addresses"] = addresses
 	values["families"] = families
 	values["policy"] = "RequireDualStack"
@@ -111,6 +117,7 @@ func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
 	if dns := c.Addons.CoreDNS; dns.Disabled || (dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0) {
 		return nil
 	}
+
 	for _, want := range c.DNSServiceAddresses() {
 		if has := cluster.AddressInFamily(current, want); has.IsValid() && has != want {
 			return []plan.Finding{{Blocks: true,

@@ -34,12 +34,14 @@ func input(t *testing.T, more string, servers map[string][]string) component.Con
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	in := component.Context{
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp1",
 		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/coredns/coredns:v1.14.6"}}}),
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
+
 	for name, list := range servers {
 		in.Hosts[name] = facts.Host{NameServers: list, DNS: facts.DNS{Servers: list}}
 	}
@@ -166,6 +168,7 @@ func TestTheServiceKeepsItsAddress(t *testing.T) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
+
 	in := input(t, dual+second, nil)
 	steps, _ := Steps(in)
 	if !strings.Contains(fmt.Sprintf("%s", steps[0].Resources), `"clusterIPs":["10.96.0.2","fd01::a"]`) {

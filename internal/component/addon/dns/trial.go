@@ -19,6 +19,7 @@ func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 		Data map[string]string                         // of the ConfigMap
 		Spec struct{ Template corev1.PodTemplateSpec } // of the Deployment
 	}
+
 	for _, r := range s.Resources {
 		o, isObject := r.(kubeapi.Object)
 		updated := slices.ContainsFunc(s.Changes,
@@ -28,6 +29,7 @@ func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 			return nil, 0 // the API rejects such a patch
 		}
 	}
+
 	spec := fields.Spec.Template.Spec
 	for _, c := range spec.Containers {
 		for _, p := range c.Ports {

@@ -29,6 +29,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	if servers := in.Cluster.Addons.CoreDNS.Upstream; len(servers) > 0 {
 		return strings.Join(servers, " "), nil
 	}
+
 	inherits := true
 	resolves := false
 	type class struct{ fit, trusted bool }
@@ -41,6 +42,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		}
 		inherits = inherits && fit
 		resolves = resolves || f.DNS.Loops()
+
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
 			k := class{fit, in.Cluster.RunsStaticPods(h)}
 			if nodes[k] == nil {
@@ -49,6 +51,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 			nodes[k][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
 		}
 	}
+
 	if inherits {
 		return inherited, nil
 	}
@@ -59,6 +62,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 			break
 		}
 	}
+
 	if len(known) == 0 {
 		none := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
 			"that Pods can reach, and addons.coreDNS.upstream is not set"}
@@ -75,6 +79,7 @@ func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 	if in.Cluster.PodsUseIPv4() {
 		return nil
 	}
+
 	servers := strings.Fields(upstream)
 	if upstream == inherited {
 		servers = nil
@@ -85,6 +90,7 @@ func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 			servers = append(servers, in.Hosts[h.Name].DNS.Reachable()...)
 		}
 	}
+
 	mayBeIPv6 := func(server string) bool {
 		a, err := netip.ParseAddr(server)
 		return err != nil || a.Is6()

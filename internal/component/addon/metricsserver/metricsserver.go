@@ -31,6 +31,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		step.Resources = in.OnlyObjects(owner, nil)
 		return []plan.Step{step}, nil
 	}
+
 	image, found := in.Bundle.Image("metrics-server")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
@@ -38,6 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	replicas := in.Cluster.Addons.MetricsServer.Replicas
 	values := map[string]any{
 		"image":       image.Name,
@@ -49,6 +51,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"port":        10250,
 		"securePort":  "--secure-port=10250",
 	}
+
 	if in.Cluster.ControlPlane.Standalone {
 		maps.Copy(values, hostNetworkValues(replicas, len(in.Cluster.Nodes())))
 	}
@@ -58,6 +61,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
+
 	if component.Provided(in.Cluster).Any() {
 		step.Needs = append(step.Needs, component.ProvidersReady)
 	}

@@ -53,6 +53,7 @@ func addressService(a netip.Addr) string {
 	if a.Is6() {
 		unpicked = "nodad preferred_lft 0"
 	}
+
 	return header + fmt.Sprintf(`[Unit]
 Description=Address of the DNS cache
 After=%[3]s
@@ -108,6 +109,7 @@ func rules(addresses []netip.Addr, nftVersion string) string {
 		}
 		return strings.Join(list, "\n        ")
 	}
+
 	const query = "daddr ADDRESS meta l4proto { tcp, udp } th dport 53 "
 	port := strconv.Itoa(v1alpha1.DNSCachePort)
 	return header + `table ` + table + `

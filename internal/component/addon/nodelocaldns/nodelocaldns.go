@@ -26,6 +26,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
 	}
+
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		addresses := inUse(f)
@@ -41,6 +42,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		if len(addresses) == 0 {
 			continue
 		}
+
 		slices.SortFunc(addresses, netip.Addr.Compare)
 		first.Resources = addressResources(in, h, addresses)
 		steps = append(steps, first)
@@ -51,6 +53,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 				Order:      plan.Order{Requires: []plan.Prerequisite{plan.After(first.StepID)}},
 				Resources:  cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
 		}
+
 		for _, note := range notes(address, f) {
 			if !slices.Contains(findings, note) {
 				findings = append(findings, note)
@@ -78,6 +81,7 @@ func notes(address netip.Addr, f facts.Host) (list []plan.Finding) {
 			"new Pods will use the DNS cache at %s; existing Pods switch to it when they are re-created", address),
 			Remedy: "If NetworkPolicies restrict egress, first allow traffic to port 53 of that address"})
 	}
+
 	for _, a := range inUse(f) {
 		if a != address {
 			list = append(list, plan.Finding{Message: fmt.Sprintf("nodes keep the previous DNS cache address %s for "+

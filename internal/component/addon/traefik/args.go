@@ -32,6 +32,7 @@ func args(c *cluster.Cluster, service string) []string {
 		"providers.kubernetesgateway.statusaddress.service.namespace":  namespace,
 		"providers.kubernetesgateway.statusaddress.service.name":       service,
 	}
+
 	if c.Addons.LoadBalancer.Enabled() {
 		// MetalLB moves the address only after a terminating Pod has failed its readiness probe, which takes 6 seconds.
 		for _, entryPoint := range []string{"web", "websecure"} {
@@ -41,6 +42,7 @@ func args(c *cluster.Cluster, service string) []string {
 	for name := range c.Addons.Ingress.ExtraArgs {
 		delete(flags, strings.ToLower(name)) // Traefik ignores the case of flags
 	}
+
 	maps.Copy(flags, c.Addons.Ingress.ExtraArgs)
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(flags)) {

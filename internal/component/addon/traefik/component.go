@@ -44,6 +44,7 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if !c.Addons.Ingress.Enabled {
 		return nil
 	}
+
 	r := workload.Rollout{API: api, Namespace: addons.Traefik().Namespace, Name: "traefik",
 		After: component.Prerequisites(c)}
 	if c.Addons.LoadBalancer.Enabled() {

@@ -119,6 +119,7 @@ func useHostPorts(content *addons.Content, in component.Context) {
 	values["podSecurity"] = "privileged"
 	values["httpHostPort"] = 80
 	values["httpsHostPort"] = 443
+
 	published := addon.ServiceAddresses{API: in.API, Namespace: addons.Traefik().Namespace, Name: hostsService}
 	for _, h := range addons.Nodes(in.Cluster) {
 		for _, a := range in.Cluster.PodFamilyAddresses(h) { // those of an unreachable host may be unknown

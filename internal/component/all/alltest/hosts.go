@@ -37,6 +37,7 @@ func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string
 		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
 			PeerURLs: []string{"https://" + addresses[name] + ":2380"}})
 	}
+
 	for name := range addresses {
 		k := is[name]
 		k.Formed = true
@@ -58,12 +59,14 @@ func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
 			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
 	}
+
 	for name, k := range is {
 		k.Manifests = maps.Clone(k.Manifests)
 		k.Settings = maps.Clone(k.Settings)
 		if k.API {
 			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
 		}
+
 		if _, carries := addresses[name]; carries {
 			k.EventsFormed = true
 			k.Events = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-" + name, Quorum: true,

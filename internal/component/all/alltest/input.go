@@ -28,6 +28,7 @@ func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), le
 		is(h.Name, &f)
 		w.Hosts[h.Name] = f
 	}
+
 	w.External = etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
 	w.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
@@ -47,6 +48,7 @@ func ExternalEtcdFile(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	key, err := pki.NewKey(pki.ECDSAP256)
 	if err != nil {
 		t.Fatal(err)
@@ -60,12 +62,14 @@ func ExternalEtcdFile(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range map[string][]byte{"ca.crt": ca.Certificate, "client.crt": certificate,
 		"client.key": key} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	return "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
 		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" + clustertest.WorkerFile +
 		strings.ReplaceAll(

@@ -56,18 +56,21 @@ func Topologies(t *testing.T) map[string]Recorded {
 	serves := plane
 	serves.Etcd = facts.Etcd{}
 	serves.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+
 	// running returns the hosts of a running cluster whose etcd members have the given addresses.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
 		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
 		WithEtcdMembers(is, members)
 		return is
 	}
+
 	beside := map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"}
 	apart := map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"}
 	leaver := func(name, role string, k facts.Kubernetes) facts.Leaver {
 		return facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{role}},
 			Host: &facts.Host{Kubernetes: k}}
 	}
+
 	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	events := running(plane, beside)
@@ -79,6 +82,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		k.Manifests["kube-apiserver.yaml"] = "registry.k8s.io/kube-apiserver:" + v
 		return k
 	}
+
 	older := version(plane, "v1.37.0")
 	olderServes := version(serves, "v1.37.0")
 	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
@@ -95,6 +99,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		}
 		return is
 	}
+
 	oldKubelets := running(serves, apart)
 	oldMembers := running(plane, beside)
 	for name, k := range oldKubelets {
@@ -102,9 +107,11 @@ func Topologies(t *testing.T) map[string]Recorded {
 		k.Kubelet = len(k.Manifests) > 0
 		oldKubelets[name] = k
 	}
+
 	for name := range beside {
 		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
 	}
+
 	onDocker := running(plane, beside)
 	for name, k := range onDocker {
 		k.Runtime = v1alpha1.Docker
@@ -112,6 +119,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		k.KubeletVersion = "v1.37.1"
 		onDocker[name] = k
 	}
+
 	halfChanged := maps.Clone(onDocker)
 	changed := onDocker["cp1"]
 	changed.Runtime = v1alpha1.Containerd
@@ -127,6 +135,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		}
 		unpinned[name] = k
 	}
+
 	full := running(plane, beside)
 	for name := range beside {
 		k := full[name]
@@ -134,6 +143,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		k.Etcd.Leader = "id-cp1"
 		full[name] = k
 	}
+
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]Recorded{
 		"one host": {

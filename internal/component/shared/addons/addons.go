@@ -100,16 +100,19 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 			removed.Addons = append(removed.Addons, set)
 		}
 	}
+
 	if len(in.Cluster.RuntimeHandlers()) == 0 {
 		set := in.ObjectSet(RuntimeClasses, nil)
 		set.Warning = "RuntimeClasses will be removed because runtime.handlers is empty: new Pods that use them " +
 			"are rejected"
 		removed.Addons = append(removed.Addons, set)
 	}
+
 	// A restore shows no plan that could announce the deletions.
 	if len(removed.Addons) == 0 || in.Restore != nil || in.Restored != nil {
 		return nil, nil
 	}
+
 	// Applications wait for the removal, because one of them may replace an add-on.
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: RemovalStep},
 		Order:     plan.Order{Needs: []plan.Goal{component.Access}, Provides: []plan.Goal{component.AddonsReady}},

@@ -47,6 +47,7 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 	if findings := a.lacking(in.Cluster, in.Bundle); len(findings) > 0 {
 		return nil, findings
 	}
+
 	c := content(in)
 	resources, err := a.resources(in, c)
 	if err != nil {
@@ -69,6 +70,7 @@ func (a Addon) resources(in component.Context, c Content) ([]resource.Resource, 
 	if err != nil {
 		return nil, err
 	}
+
 	var namespaces, others []resource.Resource
 	var refs []kube.Ref
 	objects := slices.Concat(upstream, own)
@@ -94,6 +96,7 @@ func (a Addon) resources(in component.Context, c Content) ([]resource.Resource, 
 		}
 		refs = append(refs, r)
 	}
+
 	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
 		Image: path.Base(a.Images[0]), Objects: refs, Conflicts: c.Conflicts, Controllers: c.Controllers}
 	set := in.ObjectSet(a.Component, objects).Around(api, slices.Concat(namespaces, others, c.After)...)
@@ -114,6 +117,7 @@ func (a Addon) upstreamObjects(api kubeapi.API, text string) ([]kubeapi.Object, 
 		if !ok { // the licence comment
 			continue
 		}
+
 		owner := a.Component
 		if object["kind"] == definitionKind {
 			owner = objectset.DefinitionsComponent(owner)

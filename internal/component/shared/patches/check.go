@@ -21,6 +21,7 @@ func checkResult(kind string, original, result []byte) error {
 	if err := checkReserved(before, after); err != nil {
 		return err
 	}
+
 	if typed := newTyped(kind); typed != nil {
 		unknown, err := json.UnmarshalStrict(result, typed)
 		if err = errors.Join(append(unknown, err)...); err != nil {
@@ -30,6 +31,7 @@ func checkResult(kind string, original, result []byte) error {
 	if valueAt(before, "spec.replicas") != nil && valueAt(after, "spec.replicas") == nil {
 		return errors.New("removing spec.replicas would scale it to 1; for an autoscaler, use ignore: [/spec/replicas]")
 	}
+
 	for _, list := range []string{"initContainers", "containers"} {
 		containers, _ := valueAt(after, "spec.template.spec."+list).([]any)
 		for _, item := range containers {
@@ -72,6 +74,7 @@ func reservedFields(object map[string]any) map[string]any {
 	for _, path := range strings.Fields("apiVersion kind status spec.selector spec.clusterIP spec.clusterIPs") {
 		reserved[path] = valueAt(object, path)
 	}
+
 	reserve := func(path string, matches func(key string) bool) {
 		fields, _ := valueAt(object, path).(map[string]any)
 		for key, value := range fields {
@@ -80,6 +83,7 @@ func reservedFields(object map[string]any) map[string]any {
 			}
 		}
 	}
+
 	reserve("metadata", func(key string) bool { return key != "labels" && key != "annotations" })
 	for _, path := range []string{"metadata.labels", "metadata.annotations", "spec.template.metadata.annotations"} {
 		reserve(path, func(key string) bool {
@@ -87,6 +91,7 @@ func reservedFields(object map[string]any) map[string]any {
 				strings.HasSuffix(key, "/is-default-class")
 		})
 	}
+
 	selected, _ := valueAt(object, "spec.selector.matchLabels").(map[string]any)
 	reserve("spec.template.metadata.labels", func(key string) bool { return selected[key] != nil })
 	return reserved

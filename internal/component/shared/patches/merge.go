@@ -38,14 +38,17 @@ func patched(kind string, original []byte, p v1alpha1.Patch) (object []byte, err
 	if object, err = merge(kind, original, p.Patch); err != nil {
 		return nil, err
 	}
+
 	for i, operation := range p.JSONPatch {
 		if object, err = applyOperation(object, operation); err != nil {
 			return nil, fmt.Errorf("jsonPatch[%d]: %w", i, err)
 		}
 	}
+
 	if err := checkResult(kind, original, object); err != nil {
 		return nil, err
 	}
+
 	for _, pointer := range p.Ignore {
 		if err := checkIgnored(object, pointer); err != nil {
 			return nil, fmt.Errorf("cannot ignore %s: %w", pointer, err)

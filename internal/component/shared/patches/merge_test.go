@@ -16,6 +16,7 @@ func FuzzPatchKeepsIdentity(f *testing.F) {
 		`{"spec": {"template": {"spec": {"containers": [{"name": {}}, {"name": {}}]}}}}`} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		result, err := patched("Deployment", original.Object, v1alpha1.Patch{Patch: decode(text)})
 		if o := (kubeapi.Object{Object: result}); err == nil && (o.Ref() != original.Ref() || o.Component() != "dns") {

@@ -37,6 +37,7 @@ func Apply(c *cluster.Cluster, steps []plan.Step, findings []plan.Finding) (fail
 	if len(c.Patches) == 0 {
 		return nil
 	}
+
 	// A component that blocks the cluster may have omitted its objects.
 	incomplete := slices.ContainsFunc(findings, func(f plan.Finding) bool {
 		return f.Blocks && f.Host == "" && f.Loss == "" && f.Application == ""
@@ -54,6 +55,7 @@ func Apply(c *cluster.Cluster, steps []plan.Step, findings []plan.Finding) (fail
 				Message: c.PatchName(i) + ": " + kube.OneLine(err.Error()), Remedy: "Correct or remove the patch"})
 		}
 	}
+
 	markConfiguration(targets)
 	for _, t := range targets {
 		t.store()
@@ -98,6 +100,7 @@ func find(targets []*target, want v1alpha1.PatchTarget) (*target, error) {
 	case len(matches) > 1:
 		return nil, fmt.Errorf("%s exists in %d namespaces; set target.namespace", ref, len(matches))
 	}
+
 	choices := lists.Map(ofKind, func(t *target) string { return strings.TrimPrefix(t.ref.String(), want.Kind+" ") })
 	if len(choices) == 0 {
 		choices = lists.Map(targets, func(t *target) string { return t.ref.Kind })
@@ -136,6 +139,7 @@ func markConfiguration(targets []*target) {
 			configuration[t.Component()] = fmt.Appendf(configuration[t.Component()], "%q", after)
 		}
 	}
+
 	for _, t := range targets {
 		if data := configuration[t.Component()]; data != nil {
 			t.Object, _ = t.WithPodAnnotation(configurationAnnotation, resource.DigestOf(data))

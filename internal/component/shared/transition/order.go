@@ -66,6 +66,7 @@ func Settled(c component.Context, h v1alpha1.Host) []plan.Goal {
 		}
 		carriers = slices.Concat(carriers, e.Hosts)
 	}
+
 	order := []string{cluster.ControlPlanes, cluster.EtcdHosts, cluster.Balancers, cluster.Workers}
 	earlier := order[:slices.Index(order, cluster.RoleGroupOf(h))]
 	for _, m := range carriers {

@@ -39,6 +39,7 @@ func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f fac
 	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || (!e.Events() && c.Cluster.Etcd.External.Wanted()) {
 		return nil
 	}
+
 	member := f.Kubernetes.EtcdOf(e.Name)
 	r := etcdmember.Retired{DataDir: cmp.Or(member.DataDir, e.DataDir), Name: host, PeerURL: member.PeerURL,
 		MemberID: member.ID}

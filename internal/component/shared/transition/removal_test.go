@@ -17,6 +17,7 @@ func TestStopsAPIServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	plane := facts.Host{Kubernetes: facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "x",
 		"etcd.yaml": "x"}}}
 	leaver := func(name string, f *facts.Host) facts.Leaver {
@@ -26,6 +27,7 @@ func TestStopsAPIServer(t *testing.T) {
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{"cp1": plane, "w1": plane},
 		Leaving: []facts.Leaver{leaver("cp8", &plane), leaver("cp9", nil), leaver("w9", &facts.Host{})},
 	}
+
 	for host, want := range map[string]bool{"cp1": false, "w1": true, "cp8": true, "cp9": false, "w9": false,
 		"nobody": false} {
 		if got := StopsAPIServer(c, host); got != want {

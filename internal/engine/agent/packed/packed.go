@@ -71,11 +71,13 @@ func Unpack(r io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	decoder, err := zstd.NewReader(buffered)
 	if err != nil {
 		return nil, err
 	}
 	defer decoder.Close()
+
 	executable := make([]byte, h.Size)
 	if _, err := io.ReadFull(decoder, executable); err != nil {
 		return nil, fmt.Errorf("decompressing: %w", err)

@@ -12,6 +12,7 @@ func TestPack(t *testing.T) {
 	if err != nil || len(data) > len(executable)/10 {
 		t.Fatalf("Pack returned %d bytes, %v", len(data), err)
 	}
+
 	want := Describe("linux/arm64", executable)
 	if got, err := ReadHeader(bytes.NewReader(data)); err != nil || got != want {
 		t.Errorf("ReadHeader = %v, %v; want %v", got, err, want)
@@ -19,6 +20,7 @@ func TestPack(t *testing.T) {
 	if got, err := Unpack(bytes.NewReader(data)); err != nil || !bytes.Equal(got, executable) {
 		t.Errorf("Unpack returned %d bytes, %v", len(got), err)
 	}
+
 	for name, damaged := range map[string]string{
 		"empty":         "",
 		"truncated":     string(data[:len(data)-10]),

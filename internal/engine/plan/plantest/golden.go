@@ -44,6 +44,7 @@ func GoldenText(t *testing.T, name, got string) {
 	if err != nil {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
+
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
 			strings.Join(resource.DiffLines(string(want), got), "\n"))
@@ -58,6 +59,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	for _, p := range problems {
 		fmt.Fprintf(&text, "problem (blocks: %t): %s\n", p.Blocks, p)
 	}
+
 	for _, s := range steps {
 		fmt.Fprintf(&text, "\nstep %s\n", s.StepID)
 		if s.Group != "" {
@@ -66,15 +68,19 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 		for _, o := range s.AllOutages() {
 			fmt.Fprintf(&text, "  interrupts %s\n", o.Service)
 		}
+
 		for _, c := range s.Requires {
 			fmt.Fprintf(&text, "  requires %d of %v: %s\n", c.Needed(), c.Of, c.Name)
 		}
+
 		for _, g := range s.Needs {
 			fmt.Fprintf(&text, "  needs %s\n", g)
 		}
+
 		for _, g := range s.Provides {
 			fmt.Fprintf(&text, "  provides %s\n", g)
 		}
+
 		for _, r := range s.Resources {
 			e, err := resource.Encode(r)
 			if err != nil {
@@ -83,6 +89,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 			if _, err := kinds.Decode(e); err != nil {
 				t.Errorf("the agent cannot decode %s: %v", r.ID(), err)
 			}
+
 			fmt.Fprintf(&text, "  %s %s\n", e.Kind, spec(t, e))
 			if o, ok := r.(kubeapi.Object); ok {
 				checkObject(t, o)
@@ -92,6 +99,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 				}
 				text.WriteString(indent(string(b)))
 			}
+
 			if f, ok := r.(files.File); ok {
 				if f.Digest != resource.DigestOf(f.Content) {
 					t.Errorf("the content of %s does not match its digest", f.Path)
@@ -99,6 +107,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 				text.WriteString(indent(string(f.Content)))
 			}
 		}
+
 		for _, p := range s.Ensures {
 			e, err := resource.Encode(p)
 			if err != nil {
@@ -121,6 +130,7 @@ func spec(t *testing.T, e resource.Encoded) string {
 	if shown == "" {
 		return string(e.Spec)
 	}
+
 	var fields map[string]any
 	if err := json.Unmarshal(e.Spec, &fields); err != nil {
 		t.Fatal(err)

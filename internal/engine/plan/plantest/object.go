@@ -66,11 +66,13 @@ func checkObject(t *testing.T, o kubeapi.Object) {
 		t.Errorf("%s has a kind that is missing from objectKinds: %v", o.ID(), meta)
 		return
 	}
+
 	d := json.NewDecoder(bytes.NewReader(o.Object))
 	d.DisallowUnknownFields()
 	if err := d.Decode(make()); err != nil {
 		t.Errorf("%s does not match its API type: %v", o.ID(), err)
 	}
+
 	var fields map[string]any
 	if err := json.Unmarshal(o.Object, &fields); err != nil {
 		t.Fatal(err)

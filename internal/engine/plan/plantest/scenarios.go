@@ -136,6 +136,7 @@ func Scenarios() map[string]Scenario {
 	unhealthy := UpToDate()
 	unhealthy.Unhealthy = condition.Set{"unit-active a.service": {Reason: condition.Crashed,
 		Message: "a.service is activating: cannot bind"}}
+
 	pending := RunningUnit()
 	pending.Pending = []resource.ID{Config.ID()}
 	otherToken := Present("type", "file", "mode", "0644", "owner", "root:root", "digest",
@@ -170,6 +171,7 @@ func WithFailingProbe(t *testing.T, unit resource.Observed, why condition.Reason
 	steps := []plan.Step{{StepID: id("m1", "kubelet"),
 		Health:    plan.Health{Ensures: []resource.Probe{systemd.UnitActive{Name: name}}},
 		Resources: []resource.Resource{systemd.Unit{Name: name, Active: true, Enabled: true}}}}
+
 	o := resource.Observation{Resources: map[string]resource.Observed{"unit " + name: unit}}
 	if why != "" {
 		o.Unhealthy = condition.Set{"unit-active " + name: condition.New(why, name, "it fails")}

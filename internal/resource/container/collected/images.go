@@ -64,6 +64,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if len(i.Names) == 0 { // only earlier images are left to unpin
 		o.State = resource.Present
 	}
+
 	if recorded := Recorded(env); err == nil && !slices.Equal(recorded, i.Names) {
 		if o.Values == nil {
 			o.Values = map[string]string{}
@@ -96,6 +97,7 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err := record.Write(env, both); err != nil {
 		return err
 	}
+
 	if len(r.Diff(before)) > 0 {
 		if err := r.Apply(ctx, env, before); err != nil {
 			return err

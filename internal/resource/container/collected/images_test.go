@@ -19,6 +19,7 @@ func TestRecordFollowsTheCollection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	loaded := Images{Names: []string{"r/a:1"},
 		CRIO: &crio.Images{Root: "/r", Images: []containerd.Image{{Name: "r/a:1", Manifest: "m"}}}}
 	for _, c := range []struct {

@@ -47,10 +47,12 @@ func (i Images) rewriteBlobs(ctx context.Context, env *resource.Env, all []resou
 				return fmt.Errorf("repairing %s: %w", m.Name, checkStopped(err))
 			}
 		}
+
 		if !intact {
 			repaired = append(repaired, m)
 		}
 	}
+
 	if len(repaired) == 0 {
 		return nil
 	}

@@ -37,6 +37,7 @@ func (i Images) Unpin(ctx context.Context, env *resource.Env) error {
 	if err != nil && !errors.Is(err, errNoContainerd) {
 		return err
 	}
+
 	for _, name := range slices.Concat(r.Brought, r.Pinned) {
 		if stored[name].pinned && i.needless(name) {
 			if err := i.label(ctx, env, name, ""); err != nil {
@@ -71,6 +72,7 @@ func (v verifiedLayer) Read(p []byte) (int, error) {
 	if !errors.Is(err, io.EOF) {
 		return n, err
 	}
+
 	chain := v.sum.Digest().String()
 	if v.layer.Parent != "" {
 		chain = resource.DigestOf([]byte(v.layer.Parent + " " + chain))

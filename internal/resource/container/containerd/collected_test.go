@@ -19,6 +19,7 @@ func TestCollectedImagesBesideTheBundle(t *testing.T) {
 	shared := imageWith(t, m, "r/shared:1", "b")
 	web := imageWith(t, m, "r/web:1", "a", "c")
 	m.Apply(t, Images{Images: []Image{own, shared}})
+
 	// The bundle's set hands an image over to the applications.
 	ours := Images{Images: []Image{own}, Spared: []string{shared.Name, web.Name}}
 	theirs := Images{Images: []Image{shared, web}, Collected: true, Spared: []string{own.Name}}
@@ -26,6 +27,7 @@ func TestCollectedImagesBesideTheBundle(t *testing.T) {
 	if got := slices.Concat(m.Differs(t, ours), m.Differs(t, theirs)); len(got) > 0 {
 		t.Errorf("the sets interfere: %q", got)
 	}
+
 	if got := m.Differs(t, Images{Images: []Image{own, shared}}); len(got) > 0 {
 		t.Errorf("without the collection, the bundle's set changes: %q", got)
 	}
@@ -47,6 +49,7 @@ func TestCollectedLayerMustMatchItsConfiguration(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	claimed.Layers = actual.Layers
 	manifest, err := json.Marshal(claimed)
 	if err != nil {

@@ -88,6 +88,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil && !stopped {
 		return resource.Observed{}, err
 	}
+
 	r, err := i.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
@@ -95,6 +96,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if stopped {
 		return i.lastKnown(env, r), nil
 	}
+
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, want := range i.Images {
 		if is, ok := there[want.Name]; ok {
@@ -106,6 +108,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			}
 		}
 	}
+
 	for _, name := range slices.Concat(r.Brought, r.Pinned) {
 		if there[name].pinned && i.needless(name) {
 			o.Values[name+" needless"] = pinned
@@ -120,6 +123,7 @@ func (i Images) lastKnown(env *resource.Env, r imageChanges) resource.Observed {
 	if _, err := env.Files.Stat(i.root()); err != nil || len(r.Loaded) == 0 {
 		return resource.Observed{State: resource.Absent}
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{},
 		Note: "containerd is not running, so its images are assumed to be unchanged; they are checked once it runs"}
 	for _, want := range i.Images {
@@ -159,6 +163,7 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]storedI
 	}
 	limited, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
+
 	there, err := i.query(limited, env)
 	switch {
 	case ctx.Err() != nil:
@@ -181,6 +186,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	if err != nil {
 		return nil, err
 	}
+
 	there := map[string]storedImage{}
 	chains := map[string][]string{} // chain IDs of the layers of complete images, by image name
 	for _, image := range images {
@@ -192,6 +198,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 		}
 		there[image.Name] = h
 	}
+
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(chains))...))))
 	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), all)
 	if err != nil {
@@ -201,6 +208,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	if err != nil {
 		return nil, err
 	}
+
 	for name, layers := range chains {
 		h := there[name]
 		for _, chain := range layers {
@@ -224,6 +232,7 @@ func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (
 	if err != nil || b == nil {
 		return "unavailable", nil, err
 	}
+
 	var m imagespec.Manifest
 	if err := json.Unmarshal(b, &m); err != nil || m.Config.Digest == "" {
 		return "unavailable", nil, nil
@@ -232,6 +241,7 @@ func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (
 	if err != nil || b == nil {
 		return "incomplete", nil, err
 	}
+
 	var config imagespec.Image
 	if err := json.Unmarshal(b, &config); err != nil {
 		return "incomplete", nil, nil
@@ -283,6 +293,7 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 			changes = append(changes, resource.Change{What: want.Name, Old: "not pinned", New: pinned})
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutSuffix(name, " needless"); ok {
 			changes = append(changes, resource.Change{What: name, Old: pinned, New: "not pinned",
@@ -310,6 +321,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
+
 	var missing []Image
 	var unpinned []string
 	for _, want := range i.Images {
@@ -320,6 +332,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 		} else if !is.pinned && !known {
 			r.Pinned = append(r.Pinned, want.Name)
 		}
+
 		switch {
 		case is.digest != want.Manifest || is.state != imageComplete:
 			missing = append(missing, want)
@@ -327,6 +340,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			unpinned = append(unpinned, want.Name)
 		}
 	}
+
 	if err := i.record().Write(env, r); err != nil {
 		return err
 	}
@@ -335,11 +349,13 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			return err
 		}
 	}
+
 	for _, name := range unpinned {
 		if err := i.label(ctx, env, name, pinned); err != nil {
 			return err
 		}
 	}
+
 	for _, name := range slices.Concat(r.Brought, r.Pinned) {
 		if there[name].pinned && i.needless(name) {
 			if err := i.label(ctx, env, name, ""); err != nil {
@@ -347,6 +363,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			}
 		}
 	}
+
 	o, err := i.Observe(ctx, env)
 	if err != nil {
 		return err
@@ -354,6 +371,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	if left := i.Diff(o); len(left) > 0 {
 		return fmt.Errorf("containerd loaded the images, but they still differ from the bundle: %s", left[0])
 	}
+
 	r.Loaded = map[string]string{}
 	for _, want := range i.Images {
 		r.Loaded[want.Name] = want.Manifest
@@ -389,10 +407,12 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			chains = append(chains, l.Chain)
 		}
 	}
+
 	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), chains)
 	if err != nil {
 		return checkStopped(err)
 	}
+
 	from := layerSource{env: env, installed: files.InstalledPrograms(env),
 		progress: resource.Counted{What: "images", Env: env}}
 	var room int64
@@ -407,9 +427,11 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 			}
 		}
 	}
+
 	if err := resource.RequireDiskSpace(env, i.root(), room, "loading images"); err != nil {
 		return err
 	}
+
 	layers := resource.LayerSource(from.open)
 	if i.Collected {
 		layers = verifiedLayers(layers)
@@ -432,16 +454,19 @@ func readManifest(ctx context.Context, env *resource.Env, image Image) (resource
 	if m.Content, err = readBlob(ctx, env.Blob, image.Manifest, maxManifest); err != nil {
 		return m, fmt.Errorf("fetching the manifest: %w", err)
 	}
+
 	var manifest imagespec.Manifest
 	if err := json.Unmarshal(m.Content, &manifest); err != nil || manifest.Config.Digest == "" {
 		return m, fmt.Errorf("blob %s is not an image manifest", image.Manifest)
 	}
+
 	// An OCI manifest may omit its media type.
 	m.MediaType = cmp.Or(manifest.MediaType, imagespec.MediaTypeImageManifest)
 	m.Config = manifest.Config
 	if m.Configuration, err = readBlob(ctx, env.Blob, m.Config.Digest.String(), maxManifest); err != nil {
 		return m, fmt.Errorf("fetching the image configuration: %w", err)
 	}
+
 	var config imagespec.Image
 	if err := json.Unmarshal(m.Configuration, &config); err != nil {
 		return m, fmt.Errorf("parsing the image configuration: %w", err)
@@ -450,6 +475,7 @@ func readManifest(ctx context.Context, env *resource.Env, image Image) (resource
 	if len(layers) != len(manifest.Layers) {
 		return m, fmt.Errorf("the image configuration lists %d layers, but the manifest lists %d", len(layers), len(manifest.Layers))
 	}
+
 	for n, l := range manifest.Layers {
 		m.Layers = append(m.Layers, resource.ImageLayer{Digest: l.Digest.String(), MediaType: l.MediaType, Size: l.Size,
 			Parent: chainID(layers[:n]), Chain: chainID(layers[:n+1])})
@@ -482,6 +508,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil {
 		return err
 	}
+
 	there, err := i.list(ctx, env)
 	if errors.Is(err, errNoContainerd) {
 		return env.Files.Remove(i.record().Path)
@@ -489,11 +516,13 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil {
 		return err
 	}
+
 	if gone := removable(there, r.Brought); len(gone) > 0 {
 		if err := checkStopped(env.Containerd.Remove(ctx, i.socket(), gone)); err != nil {
 			return err
 		}
 	}
+
 	for _, name := range r.Pinned {
 		if there[name].pinned {
 			if err := i.label(ctx, env, name, ""); err != nil {
@@ -515,11 +544,13 @@ func removable(there map[string]storedImage, brought []string) []string {
 			digests[is.digest] = true
 		}
 	}
+
 	for name, is := range there {
 		if !slices.Contains(brought, name) && !strings.HasPrefix(name, "sha256:") {
 			delete(digests, is.digest)
 		}
 	}
+
 	for name, is := range there {
 		if strings.HasPrefix(name, "sha256:") && digests[is.digest] {
 			gone = append(gone, name)

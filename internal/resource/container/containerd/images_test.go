@@ -56,6 +56,7 @@ func (c *testContainerd) Remove(_ context.Context, _ string, images []string) er
 	for _, name := range images {
 		delete(c.images, name)
 	}
+
 	content := c.content
 	layers := c.layers
 	c.content = map[string]bool{}
@@ -102,6 +103,7 @@ func (c *testContainerd) Images(ctx context.Context, socket string) ([]resource.
 	case !c.runs:
 		return nil, fs.ErrNotExist
 	}
+
 	var all []resource.ContainerdImage
 	for _, name := range slices.Sorted(maps.Keys(c.images)) {
 		i := resource.ContainerdImage{Name: name, Digest: c.images[name].digest,
@@ -146,10 +148,12 @@ func (c *testContainerd) Load(ctx context.Context, _ string, all []resource.Imag
 		if resource.DigestOf(i.Content) != i.Digest || resource.DigestOf(i.Configuration) != i.Config.Digest.String() {
 			return fmt.Errorf("the manifest or configuration of %s does not match its digest", i.Name)
 		}
+
 		for _, l := range i.Layers {
 			if _, there := got[l.Chain]; there {
 				continue
 			}
+
 			r, err := layer(ctx, l)
 			if err != nil {
 				return err
@@ -162,6 +166,7 @@ func (c *testContainerd) Load(ctx context.Context, _ string, all []resource.Imag
 			c.sent = append(c.sent, l.Digest)
 		}
 	}
+
 	c.layers = got
 	for _, i := range all {
 		c.storeMetadata(i.Digest)
@@ -200,6 +205,7 @@ func buildImage(t *testing.T, m *resourcetest.RootMachine, name, mediaType strin
 		return imagespec.Descriptor{MediaType: mediaType, Digest: digest.Digest(m.Blobs.Add(content)),
 			Size: int64(len(content))}
 	}
+
 	encode := func(v any) []byte {
 		b, err := json.Marshal(v)
 		if err != nil {
@@ -207,6 +213,7 @@ func buildImage(t *testing.T, m *resourcetest.RootMachine, name, mediaType strin
 		}
 		return b
 	}
+
 	manifest := imagespec.Manifest{MediaType: imagespec.MediaTypeImageManifest}
 	config := imagespec.Image{Author: name}
 	for _, l := range layers {
@@ -227,6 +234,7 @@ func TestImagesComeAndGo(t *testing.T) {
 	if got := m.Differs(t, i); !slices.Equal(got, []string{"r/a:1: absent → present", "r/b:1: absent → present"}) {
 		t.Fatalf("the diff is %q", got)
 	}
+
 	before := m.Apply(t, i)
 	if len(c.sent) != 3 {
 		t.Errorf("%d layers were transferred: %q", len(c.sent), c.sent)
@@ -236,11 +244,13 @@ func TestImagesComeAndGo(t *testing.T) {
 	if len(c.sent) != sent {
 		t.Error("a second Apply transferred layers")
 	}
+
 	for range 2 {
 		if err := i.Undo(t.Context(), m.Env, before); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if names := slices.Collect(maps.Keys(c.images)); !slices.Equal(names, []string{"r/theirs:1"}) ||
 		len(c.content) != 2 || len(c.layers) != 1 {
 		t.Errorf("Undo left %q with %d blobs and %d layers", names, len(c.content), len(c.layers))
@@ -282,11 +292,13 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 			if got := m.Differs(t, i); !slices.Equal(got, []string{c.want}) {
 				t.Errorf("the diff is %q, want %q", got, c.want)
 			}
+
 			m.Apply(t, i)
 			var want []string
 			for _, content := range c.sent {
 				want = append(want, resource.DigestOf([]byte(content)))
 			}
+
 			if !slices.Equal(d.sent, want) {
 				t.Errorf("the repair transferred %q, want %q", d.sent, want)
 			}
@@ -300,6 +312,7 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 		blob := resourcetest.ArchiveOf(t, [2]string{"usr/local/bin/many", content})
 		return files.Program{Name: "many", Path: "/usr/local/bin/many", Blob: m.Blobs.Add(blob), Size: int64(len(blob))}
 	}
+
 	for name, c := range map[string]struct {
 		happen  func(m *resourcetest.RootMachine, p files.Program) error
 		travels bool
@@ -324,11 +337,13 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 			if err := c.happen(m, p); err != nil {
 				t.Fatal(err)
 			}
+
 			m.Blobs.Asked = nil
 			m.Apply(t, i)
 			if got := slices.Contains(m.Blobs.Asked, p.Blob); got != c.travels {
 				t.Errorf("layer transferred: %t; want %t", got, c.travels)
 			}
+
 			for _, content := range d.layers {
 				a := tar.NewReader(strings.NewReader(content))
 				h, err := a.Next()
@@ -357,6 +372,7 @@ func TestImagesThatAreNotNeededAnyMoreAreUnpinned(t *testing.T) {
 		t.Errorf("the diff is %q", got)
 	}
 	m.Apply(t, next)
+
 	if c.images["r/a:1"] == nil || c.images["r/a:1"].labels != nil {
 		t.Error("the unneeded image should be kept but unpinned")
 	}
@@ -372,6 +388,7 @@ func TestImagesThatWereThereStay(t *testing.T) {
 	c.preload(a)
 	i := Images{Images: []Image{a}}
 	before := m.Apply(t, i)
+
 	if len(c.sent) != 0 {
 		t.Errorf("existing layers were transferred: %q", c.sent)
 	}
@@ -415,6 +432,7 @@ func TestImagesWithoutContainerd(t *testing.T) {
 			if err != nil || o.State != resource.Absent || (o.Note != "") != c.note || len(i.Diff(o)) != 1 {
 				t.Errorf("Observe returned %+v, %v", o, err)
 			}
+
 			var transient resource.TransientError
 			if !errors.As(applied, &transient) {
 				t.Errorf("Apply returned %v", applied)
@@ -445,6 +463,7 @@ func TestImagesOfAStoppedContainerd(t *testing.T) {
 	if err := m.Files.Mkdir("/var/lib/containerd", resource.Attributes{Mode: 0o700}); err != nil {
 		t.Fatal(err)
 	}
+
 	i := Images{Images: []Image{imageWith(t, m, "r/a:1", "one")}}
 	m.Apply(t, i)
 	c.runs = false
@@ -452,6 +471,7 @@ func TestImagesOfAStoppedContainerd(t *testing.T) {
 	if err != nil || o.Note == "" || len(i.Diff(o)) != 0 {
 		t.Errorf("with containerd stopped: %+v, %v", o, err)
 	}
+
 	more := Images{Images: append(i.Images, imageWith(t, m, "r/b:1", "two"))}
 	if o, err := more.Observe(t.Context(), m.Env); err != nil || len(more.Diff(o)) != 1 {
 		t.Errorf("with an additional image: %+v, %v", o, err)

@@ -25,6 +25,7 @@ func (s *layerSource) open(ctx context.Context, l resource.ImageLayer) (io.ReadC
 	if p, ok := s.installed[l.Digest]; ok {
 		return p.Archive(ctx, s.env)
 	}
+
 	blob, err := s.env.Blob(ctx, l.Digest)
 	if err != nil {
 		return nil, fmt.Errorf("fetching blob %s: %w", l.Digest, err)

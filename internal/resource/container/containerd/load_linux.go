@@ -73,11 +73,13 @@ func (l Local) Load(ctx context.Context, socket string, all []resource.ImageMani
 	if err != nil {
 		return checkStopped(err)
 	}
+
 	// The lease protects new content from garbage collection until an image references it.
 	lease, err := leaseOfBoot(ctx, leasesapi.NewLeasesClient(c))
 	if err != nil {
 		return checkStopped(containerdError(socket, err))
 	}
+
 	in := loader{
 		content: contentproxy.NewContentStore(c), layer: layer,
 		snapshots:   snapshotsproxy.NewSnapshotter(snapshotsapi.NewSnapshotsClient(c), snapshotter),
@@ -89,6 +91,7 @@ func (l Local) Load(ctx context.Context, socket string, all []resource.ImageMani
 	in.syncing.SetLimit(1)
 	leased := metadata.AppendToOutgoingContext(ctx, leaseHeader, lease)
 	defer func() { _ = in.syncing.Wait() }() // also wait on an early error return
+
 	for _, image := range all {
 		err := in.load(leased, image)
 		if errdefs.IsUnavailable(err) {
@@ -98,6 +101,7 @@ func (l Local) Load(ctx context.Context, socket string, all []resource.ImageMani
 			return fmt.Errorf("%s: %w", image.Name, err)
 		}
 	}
+
 	// containerd's metadata survives a power failure, so the unpacked files must be on disk too.
 	if err := in.syncing.Wait(); err != nil {
 		return err
@@ -107,11 +111,13 @@ func (l Local) Load(ctx context.Context, socket string, all []resource.ImageMani
 			return err
 		}
 	}
+
 	for _, image := range all {
 		if err := tagImage(leased, images.NewImagesClient(c), image); err != nil {
 			return checkStopped(containerdError(socket, err))
 		}
 	}
+
 	if _, err := leasesapi.NewLeasesClient(c).Delete(ctx, &leasesapi.DeleteRequest{ID: lease}); err != nil {
 		return checkStopped(containerdError(socket, err))
 	}
@@ -132,6 +138,7 @@ func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err 
 	if err != nil {
 		return "", err
 	}
+
 	for _, l := range all.GetLeases() {
 		if strings.HasPrefix(l.GetID(), prefix) && l.GetID() != id {
 			if _, err := c.Delete(ctx, &leasesapi.DeleteRequest{ID: l.GetID(), Sync: true}); err != nil &&
@@ -140,6 +147,7 @@ func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err 
 			}
 		}
 	}
+
 	_, err = c.Create(ctx, &leasesapi.CreateRequest{ID: id,
 		Labels: map[string]string{leaseExpires: time.Now().Add(leaseTime).Format(time.RFC3339)}})
 	if status.Code(err) == codes.AlreadyExists {
@@ -156,14 +164,17 @@ func tagImage(ctx context.Context, c images.ImagesClient, i resource.ImageManife
 	if status.Code(err) != codes.AlreadyExists {
 		return err
 	}
+
 	paths := []string{"target"}
 	for label := range i.Labels {
 		paths = append(paths, "labels."+label)
 	}
+
 	if _, err = c.Update(ctx, &images.UpdateImageRequest{Image: image,
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}}); err != nil {
 		return err
 	}
+
 	// containerd's CRI plugin keeps a second image record, named after the configuration digest (UpdateImage in
 	// internal/cri/server/images). That record keeps pointing at its original manifest, and so retains the manifest and
 	// everything it references. Update it, because the new manifest can have the same configuration (the same binaries,
@@ -187,6 +198,7 @@ func (in *loader) load(ctx context.Context, image resource.ImageManifest) error 
 		}
 		chain = l.Chain
 	}
+
 	if err := in.storeBlob(ctx, image.Config, image.Configuration, map[string]string{referenceLabel + "snapshot." +
 		in.snapshotter: chain}); err != nil {
 		return err
@@ -230,11 +242,13 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 			_ = in.snapshots.Remove(context.WithoutCancel(ctx), key) // on failure, containerd garbage-collects it
 		}
 	}()
+
 	from, err := in.layer(ctx, l)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = from.Close() }()
+
 	if err := in.unpackTo(ctx, mounts, from); err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
@@ -255,6 +269,7 @@ func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.R
 		_, err := io.Copy(io.Discard, layer)
 		return err
 	}
+
 	// Sync in the background while the next layer is transferred.
 	directly := func(dir string, options ...archive.ApplyOpt) error {
 		in.unpacked = dir
@@ -262,6 +277,7 @@ func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.R
 		in.syncing.TryGo(func() error { return syncFileSystem(dir) })
 		return err
 	}
+
 	if len(mounts) == 1 && mounts[0].Type == "bind" {
 		return directly(mounts[0].Source)
 	}

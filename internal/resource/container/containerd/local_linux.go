@@ -64,6 +64,7 @@ func (l Local) Images(ctx context.Context, socket string) ([]resource.Containerd
 	if err != nil {
 		return nil, containerdError(socket, err)
 	}
+
 	var all []resource.ContainerdImage
 	for _, i := range list.GetImages() {
 		all = append(all,
@@ -80,10 +81,12 @@ func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // abandons the rest of an oversized blob
+
 	r, err := content.NewContentClient(c).Read(ctx, &content.ReadContentRequest{Digest: digest})
 	if err != nil {
 		return nil, containerdError(socket, err)
 	}
+
 	b := []byte{}
 	for {
 		some, err := r.Recv()
@@ -111,6 +114,7 @@ func (l Local) Unpacked(ctx context.Context, socket string, chains []string) (ma
 	if err != nil {
 		return nil, err
 	}
+
 	there := map[string]bool{}
 	for _, chain := range chains {
 		_, err := snapshots.NewSnapshotsClient(c).Stat(ctx, &snapshots.StatSnapshotRequest{Snapshotter: snapshotter,
@@ -133,6 +137,7 @@ func (l Local) PluginErrors(ctx context.Context, socket string) ([]string, error
 	if err != nil {
 		return nil, containerdError(socket, err)
 	}
+
 	var failures []string
 	for _, p := range list.GetPlugins() {
 		if why := p.GetInitErr().GetMessage(); why != "" {
@@ -148,6 +153,7 @@ func (l Local) Label(ctx context.Context, socket, image, label, value string) er
 	if err != nil {
 		return err
 	}
+
 	_, err = images.NewImagesClient(c).Update(ctx, &images.UpdateImageRequest{
 		// The target is not updated, but containerd 2.4 crashes if it is nil (DescriptorFromProto in pkg/oci).
 		Image:      &images.Image{Name: image, Labels: map[string]string{label: value}, Target: &types.Descriptor{}},

@@ -38,6 +38,7 @@ func sampleLabels(root string, mounts []mount.Mount) map[string]string {
 	if len(mounts) != 1 || root == "" {
 		return nil
 	}
+
 	dir, _ := overlayDirs(mounts[0])
 	if mounts[0].Type == "bind" {
 		dir = mounts[0].Source
@@ -46,6 +47,7 @@ func sampleLabels(root string, mounts []mount.Mount) map[string]string {
 	if !below {
 		return nil
 	}
+
 	s := layerSample{Dir: relative}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
@@ -103,6 +105,7 @@ func (l Local) Damaged(ctx context.Context, socket string, chains []string) (map
 	if err != nil {
 		return nil, containerdError(socket, err)
 	}
+
 	damaged := map[string]bool{}
 	for _, chain := range chains {
 		s, err := snapshots.NewSnapshotsClient(c).Stat(ctx, &snapshots.StatSnapshotRequest{Snapshotter: snapshotter,
@@ -132,17 +135,20 @@ func (in *loader) repair(ctx context.Context, l resource.ImageLayer) error {
 	if dir == "" {
 		return nil
 	}
+
 	from, err := in.layer(ctx, l)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = from.Close() }()
+
 	fresh := dir + ".new"
 	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(dir), 0o700), os.Mkdir(fresh, 0o755),
 		os.Chmod(fresh, 0o755)) // regardless of the umask
 	if err != nil {
 		return err
 	}
+
 	overlay := []mount.Mount{{Type: "overlay", Options: []string{"upperdir=" + fresh}}}
 	if err := errors.Join(in.unpackTo(ctx, overlay, from), in.syncing.Wait(), syncFileSystem(fresh)); err != nil {
 		return fmt.Errorf("unpacking: %w", err)

@@ -17,6 +17,7 @@ func TestSampleDetectsDamage(t *testing.T) {
 		os.WriteFile(filepath.Join(dir, "small"), []byte("s"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
+
 	labels := sampleLabels(root, []mount.Mount{{Type: "overlay", Options: []string{"upperdir=" + dir}}})
 	if got := damagedDir(root, labels); got != "" {
 		t.Errorf("intact layer: got %q", got)

@@ -48,6 +48,7 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	stored, failure := i.list(limited, env)
 	var s facts.RuntimeStore
 	s.Damage = i.reportedDamage(limited, env, failure)
@@ -60,12 +61,14 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	if _, err := env.Files.Stat(path.Join(root, rebuildMarker)); err == nil && s.Damage == "" {
 		s.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
 	}
+
 	if s.Damage != "" {
 		s.Aside = nextAside(env, root)
 		s.OnlyBundle = i.holdsOnlyOwn(env)
 		s.Sharing = otherNamespaces(env)
 		return s
 	}
+
 	for _, image := range i.Images {
 		if is := stored[image.Name]; is.digest == image.Manifest && is.state != imageComplete {
 			s.CorruptImages = append(s.CorruptImages, image.Name)
@@ -84,6 +87,7 @@ func (i Images) reportedDamage(ctx context.Context, env *resource.Env, failure e
 	}
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+
 	plugins, _ := env.Containerd.PluginErrors(ctx, i.socket()) // without an answer, there is no evidence
 	for _, p := range plugins {
 		if strings.HasPrefix(p, container.MetadataPlugin+":") && container.IsCorruption(p) {
@@ -122,6 +126,7 @@ func (i Images) holdsOnlyOwn(env *resource.Env) bool {
 		own[image.Manifest] = true
 		own[m.Config.Digest.String()] = true
 	}
+
 	dir := path.Join(i.root(), contentPlugin, "blobs")
 	algorithms, err := env.Files.List(dir)
 	if err != nil || !slices.Equal(algorithms, []string{"sha256"}) {

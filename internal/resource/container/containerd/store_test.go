@@ -41,6 +41,7 @@ func newStoreFixture(t *testing.T) storeFixture {
 	for _, unit := range []string{"kubelet.service", "containerd.service", "kubepods.slice"} {
 		host.DeclareUnit(unit, true, true)
 	}
+
 	f := storeFixture{m, host, newContainerd(t, m), StoreRebuilt{
 		Images: Images{Images: []Image{imageWith(t, m, "r/a:1", "one")}},
 		Pods: container.Pods{Kubelet: "kubelet.service", Runtime: "containerd.service", Slice: "kubepods.slice",
@@ -149,9 +150,11 @@ func TestRebuildResumes(t *testing.T) {
 		}
 		return nil
 	}
+
 	if err := resource.Ensure(t.Context(), f.Env, f.rebuilt); err == nil {
 		t.Fatal("the first attempt succeeded")
 	}
+
 	var ops []string
 	var fresh *testContainerd
 	f.host.Before = func(op string) error {
@@ -164,6 +167,7 @@ func TestRebuildResumes(t *testing.T) {
 		}
 		return nil
 	}
+
 	f.Apply(t, f.rebuilt)
 	want := []string{"stop kubelet.service", "remove control group kubepods.slice",
 		"run systemctl kill --signal=SIGKILL containerd.service", "stop containerd.service",
@@ -182,17 +186,20 @@ func TestRebuildFreesOnlyTheLeasesOfStoppedPods(t *testing.T) {
 		f.Write(t, "/var/lib/cni/results/cbr0-"+sandbox+"-eth0",
 			fmt.Sprintf(`{"containerId":%q,"networkName":"cbr0","netns":%q}`, sandbox, namespace), 0o600)
 	}
+
 	dir := container.LeaseDir("cbr0")
 	for name, text := range map[string]string{"10.244.1.2": "pod\r\neth0", "fd00::2": "pod\r\neth0",
 		"10.244.1.3": "nerdctl\r\neth0", "10.244.1.4": "unknown\r\neth0", "lock": ""} {
 		f.Write(t, dir+"/"+name, text, 0o600)
 	}
+
 	f.host.Before = func(op string) error {
 		if op == "start containerd.service" {
 			newContainerd(t, f.RootMachine)
 		}
 		return nil
 	}
+
 	f.Apply(t, f.rebuilt)
 	left, err := f.Files.List(dir)
 	slices.Sort(left)

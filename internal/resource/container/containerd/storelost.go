@@ -41,10 +41,12 @@ func (i Images) forgottenPods(ctx context.Context, env *resource.Env, stored map
 	if err != nil || unit.Active != "active" {
 		return ""
 	}
+
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return ""
 	}
+
 	tasks, _ := env.Files.List(path.Join(tasksDir, criNamespace)) // missing if no Pod has run since the boot
 	tasks = slices.DeleteFunc(tasks, func(id string) bool { return !sandboxRunsSince(env, id, unit.Since) })
 	remembered := func(pod *cri.PodSandbox) bool {

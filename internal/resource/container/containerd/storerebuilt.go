@@ -63,6 +63,7 @@ func (r StoreRebuilt) Apply(ctx context.Context, env *resource.Env, o resource.O
 	if err := env.Files.Write(marker, resource.Attributes{Mode: 0o600}, strings.NewReader("")); err != nil {
 		return err
 	}
+
 	return r.Pods.WithPodsKilled(ctx, env, func() error {
 		aside := resource.DetailsOf[facts.RuntimeStore](o).Aside
 		if err := r.move(env, aside); err != nil {
@@ -72,6 +73,7 @@ func (r StoreRebuilt) Apply(ctx context.Context, env *resource.Env, o resource.O
 		if err := env.Systemd.Start(ctx, r.Pods.Runtime); err != nil {
 			return err
 		}
+
 		answers := container.RuntimeAnswers{Name: "containerd", Socket: "unix://" + r.Images.socket()}
 		why, err := resource.Await(ctx, env, 200*time.Millisecond, startTime, answers)
 		if err != nil {
@@ -117,6 +119,7 @@ func (r StoreRebuilt) move(env *resource.Env, aside string) error {
 	}
 	last := []string{contentPlugin, container.MetadataPlugin, rebuildMarker}
 	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
+
 	for _, name := range names {
 		if !strings.HasPrefix(name, "io.containerd.") && name != rebuildMarker {
 			continue

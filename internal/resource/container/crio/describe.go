@@ -24,6 +24,7 @@ func Describe(ctx context.Context, cri resource.CRI, r facts.ContainerRuntime) (
 	if err != nil {
 		return facts.CRIO{}, err
 	}
+
 	var config struct {
 		Crio struct {
 			Root, RunRoot, ImageStore string
@@ -49,6 +50,7 @@ func queryConfig(ctx context.Context, socket string, config any) error {
 	if err != nil {
 		return err
 	}
+
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}
@@ -57,6 +59,7 @@ func queryConfig(ctx context.Context, socket string, config any) error {
 		return err
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode != http.StatusOK {
 		return fmt.Errorf("HTTP status %s", answer.Status)
 	}

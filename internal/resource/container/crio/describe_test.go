@@ -22,6 +22,7 @@ func TestDescribeReadsTheEffectiveConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /config", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `[crio]
@@ -37,9 +38,11 @@ func TestDescribeReadsTheEffectiveConfiguration(t *testing.T) {
     pause_image = "pause:1"
 `)
 	})
+
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
 	server.Start()
 	defer server.Close()
+
 	got, err := Describe(t.Context(), versionOnly{}, facts.ContainerRuntime{Socket: "crio.sock"})
 	if err != nil || got != (facts.CRIO{Minor: "1.34", Root: "/data", RunRoot: "/run/data", ImageStore: "/images",
 		StorageDriver: "overlay", CgroupDriver: "systemd", PauseImage: "pause:1"}) {

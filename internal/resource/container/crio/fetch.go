@@ -34,14 +34,17 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 			sizes[b.Digest] = b.Size
 		}
 	}
+
 	progress := resource.Counted{What: "images", Env: env}
 	for _, size := range sizes {
 		progress.Total += size
 	}
+
 	if err := resource.RequireDiskSpace(env, dir, progress.Total*(1+containerd.UnpackedFactor),
 		"loading images"); err != nil {
 		return nil, err
 	}
+
 	for d := range sizes {
 		blob, err := env.Blob(ctx, d.String())
 		if err == nil {
@@ -82,6 +85,7 @@ func readManifest(ctx context.Context, env *resource.Env, manifest string) ([]by
 		return nil, nil, err
 	}
 	defer func() { _ = r.Close() }()
+
 	content, err := io.ReadAll(io.LimitReader(r, maxManifest))
 	if err != nil {
 		return nil, nil, err

@@ -55,11 +55,13 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		}
 		return o, nil
 	}
+
 	file := path.Join(i.Root, "overlay-images/images.json")
 	b, err := resource.ReadUpTo(env, file, maxImageList)
 	if errors.Is(err, fs.ErrNotExist) {
 		return o, nil
 	}
+
 	var held []struct {
 		Names []string          `json:"names"`
 		Data  map[string]string `json:"big-data-digests"`
@@ -70,6 +72,7 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading CRI-O's image list %s: %w", file, err)
 	}
+
 	for _, want := range i.Images {
 		for _, is := range held {
 			if slices.Contains(is.Names, want.Name) {
@@ -107,10 +110,12 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	dir := path.Join(i.Root, "kubewright-import")
 	missing := i.missing(before)
 	defer func() { err = errors.Join(err, env.Files.RemoveAll(dir)) }()
+
 	manifests, err := fetch(ctx, env, dir, missing)
 	if err != nil {
 		return err
 	}
+
 	for _, image := range missing {
 		env.ReportProgress("unpacking " + image.Name)
 		if err := writeManifests(ctx, env, dir, image, manifests[image.Name]); err != nil {

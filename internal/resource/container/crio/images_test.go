@@ -28,6 +28,7 @@ func TestImagesDiffer(t *testing.T) {
 			strings.NewReader(list)); err != nil {
 			t.Fatal(err)
 		}
+
 		o, err := images.Observe(t.Context(), env)
 		old := ""
 		for _, change := range images.Diff(o) {
@@ -49,6 +50,7 @@ func TestImageNamedByItsIndex(t *testing.T) {
 	if err := writeManifests(t.Context(), env, "/d", image, []byte("manifest")); err != nil {
 		t.Fatal(err)
 	}
+
 	for file, want := range map[string]string{"/d/manifest.json": "index", "/d/12.manifest.json": "manifest"} {
 		if got, err := resource.ReadUpTo(env, file, 100); string(got) != want {
 			t.Errorf("%s holds %q, %v", file, got, err)

@@ -43,6 +43,7 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 	if err != nil {
 		return err
 	}
+
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", string(a))
 	}
@@ -51,6 +52,7 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 		return fmt.Errorf("calling Docker at %s: %w", a, err)
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		r := statusError{status: answer.StatusCode}
 		_ = json.NewDecoder(answer.Body).Decode(&r) // the status alone is enough if this fails
@@ -74,11 +76,13 @@ func (a API) Describe(ctx context.Context) facts.Docker {
 			Config []struct{ Subnet netip.Prefix }
 		}
 	}
+
 	for path, answer := range map[string]any{"/version": &about, "/info": &about, "/networks": &networks} {
 		if err := a.query(ctx, http.MethodGet, path, answer); err != nil {
 			return facts.Docker{External: true, Unreachable: err.Error()}
 		}
 	}
+
 	d := facts.Docker{External: true, Root: about.DockerRootDir, API: about.APIVersion, OldestAPI: about.MinAPIVersion,
 		CgroupDriver: about.CgroupDriver, LogDriver: about.LoggingDriver}
 	for _, n := range networks {

@@ -36,6 +36,7 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 		return err
 	}
 	defer func() { _ = blob.Close() }()
+
 	content, err := io.ReadAll(io.LimitReader(blob, maxManifest))
 	if err != nil {
 		return err
@@ -44,6 +45,7 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 	if err := json.Unmarshal(content, &m); err != nil {
 		return fmt.Errorf("blob %s is not an image manifest: %w", image.Manifest, err)
 	}
+
 	var names []string
 	for _, b := range slices.Insert(m.Layers, 0, m.Config) {
 		if err := b.Digest.Validate(); err != nil {
@@ -68,6 +70,7 @@ func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) err
 		if err := t.WriteHeader(&tar.Header{Name: b.Digest.Encoded(), Mode: 0o600, Size: b.Size}); err != nil {
 			return err
 		}
+
 		blob, err := env.Blob(ctx, b.Digest.String())
 		if err != nil {
 			return fmt.Errorf("fetching blob %s: %w", b.Digest, err)
@@ -79,6 +82,7 @@ func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) err
 			return err
 		}
 	}
+
 	list, err := json.Marshal(a.images)
 	if err != nil {
 		return err

@@ -58,6 +58,7 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 	if unit.Active != "active" { // a request could start Docker through docker.socket
 		return nil, errStopped
 	}
+
 	ids := map[string]string{}
 	for _, name := range names {
 		ids[name], err = i.API.imageID(ctx, name)
@@ -79,12 +80,14 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return o, err
 	}
+
 	names := lists.Map(i.Images, func(want containerd.Image) string { return want.Name })
 	ids, err := i.ids(ctx, env, names)
 	stopped := errors.Is(err, errStopped)
 	if err != nil && !stopped {
 		return o, err
 	}
+
 	for n, name := range names {
 		was, ours := brought[name]
 		switch id := ids[name]; {
@@ -104,6 +107,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		default:
 			o.Values[name] = id
 		}
+
 		o.State = resource.Present
 	}
 	return o, nil
@@ -137,17 +141,20 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if brought == nil {
 		brought = map[string]loadedImage{}
 	}
+
 	missing := slices.DeleteFunc(slices.Clone(i.Images),
 		func(want containerd.Image) bool { return before.Value(want.Name) == want.Manifest })
 	for _, image := range missing {
 		brought[image.Name] = loadedImage{}
 	}
+
 	if err := imagesRecord.Write(env, brought); err != nil {
 		return err
 	}
 	if err := i.load(ctx, env, missing); err != nil {
 		return fmt.Errorf("loading images into Docker: %w", err)
 	}
+
 	for _, image := range missing {
 		id, err := i.API.imageID(ctx, image.Name)
 		if err != nil {
@@ -165,10 +172,12 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 			return fmt.Errorf("%s: %w", image.Name, err)
 		}
 	}
+
 	// Docker keeps the archive until it has unpacked all of it.
 	if err := resource.RequireDiskSpace(env, i.Root, a.size*(containerd.UnpackedFactor+1), "the import"); err != nil {
 		return err
 	}
+
 	r, w := io.Pipe()
 	var writer sync.WaitGroup
 	writer.Go(func() { w.CloseWithError(a.write(ctx, env, w)) })
@@ -191,6 +200,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err != nil && !errors.Is(err, errStopped) {
 		return err
 	}
+
 	for name, id := range ids {
 		if was := brought[name].ID; was == id || was == "" {
 			if err := i.API.remove(ctx, name); err != nil {

@@ -59,6 +59,7 @@ func New(t testing.TB) Server {
 		API: kubeapi.API{Kubeconfig: "/conf", Servers: []string{address}}}
 	s.Env.Kube = &kube.Pool{}
 	t.Cleanup(s.Env.Kube.Close)
+
 	crt, key := resourcetest.Pair(ca, pki.Request{CommonName: "admin", Organizations: []string{"system:masters"},
 		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Server: true, Client: true,
 		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
@@ -103,6 +104,7 @@ func (s Server) StartAPIServer(t testing.TB, flags string) (stop func()) {
 		--tls-cert-file=a.crt --tls-private-key-file=a.key --client-ca-file=ca.crt
 		--service-account-key-file=a.key --service-account-signing-key-file=a.key --service-account-issuer=a %s`,
 		netip.MustParseAddrPort(s.API.Servers[0]).Port(), flags))
+
 	// The API server creates the system namespaces in the background.
 	for _, path := range []string{"/readyz", "/api/v1/namespaces/kube-public", "/api/v1/namespaces/default"} {
 		why, err := resource.Poll(t.Context(), s.Env, 500*time.Millisecond, 2*time.Minute,
@@ -128,6 +130,7 @@ func (s Server) StartProgram(t testing.TB, line string) (stop func()) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	stop = sync.OnceFunc(func() {
 		// The exit status of a killed program has no meaning.
 		_ = c.Process.Kill()

@@ -28,6 +28,7 @@ func StartJoined(t *testing.T, restarted func(*kubetest.API)) (
 		}
 		return nil
 	}
+
 	env := m.Env(nil)
 	env.Kube = &kube.Pool{}
 	t.Cleanup(env.Kube.Close)

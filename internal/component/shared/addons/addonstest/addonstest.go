@@ -34,6 +34,7 @@ func Input(t *testing.T, file string) component.Context {
 	for i, h := range spec.Hosts {
 		spec.Hosts[i].InternalAddresses = []string{h.Address}
 	}
+
 	b := &bundle.Bundle{Kubernetes: "v1.37.1", Optional: []string{"local-storage", "metallb", "traefik"}}
 	for _, name := range []string{"docker.io/rancher/local-path-provisioner:v0.0.37",
 		"docker.io/library/busybox:1.37.0", "quay.io/metallb/controller:v0.16.1", "quay.io/metallb/speaker:v0.16.1",
