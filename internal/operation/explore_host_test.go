@@ -453,7 +453,7 @@ func (a *action) applyToEtcd(r resource.Resource) error {
 	case etcdmember.Defragmented:
 		a.stop(facts.MainEtcd)
 		a.m.defragmented = true
-	case etcdmember.Disarmed:
+	case etcdmember.NoSpaceAlarmCleared:
 		a.full = false
 	case etcdmember.BackupBefore:
 		a.backup = true

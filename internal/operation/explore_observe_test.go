@@ -152,7 +152,7 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return absent, m.data[etcdOfClient(r.Client)] && !m.released[etcdOfClient(r.Client)]
 	case etcdmember.Defragmented:
 		return present("full", "8 GiB"), !m.defragmented
-	case etcdmember.Disarmed:
+	case etcdmember.NoSpaceAlarmCleared:
 		return present("raised", "yes"), w.full
 	case etcdmember.BackupTaken:
 		return absent, true

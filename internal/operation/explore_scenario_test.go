@@ -207,7 +207,7 @@ func modelledResources(step plan.Step) []resource.Resource {
 				kept = append(kept, r)
 			}
 		case etcdmember.Member, etcdmember.Vote, etcdmember.Absent, etcdmember.Retired, etcdmember.Defragmented,
-			etcdmember.Disarmed, etcdmember.BackupBefore, drain.Drain, kubenode.Node, drain.NodeAbsent,
+			etcdmember.NoSpaceAlarmCleared, etcdmember.BackupBefore, drain.Drain, kubenode.Node, drain.NodeAbsent,
 			staticpod.Stopped, container.RuntimeSwitch, checkpoint.Valid, credential.NoCAKey,
 			files.Identity, etcdmember.BackupFetched, etcdmember.Restored, systemd.KubeletReconnected,
 			takeover.Record, takeover.Closed, takeover.Owned, container.Replaced:

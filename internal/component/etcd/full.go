@@ -77,7 +77,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	on := *in.Cluster.Host(in.Members.changeHost)
 	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"},
 		Order:     plan.Order{Requires: last},
-		Resources: []resource.Resource{etcdmember.Disarmed{Report: Report(in.Etcd, on)}}}
+		Resources: []resource.Resource{etcdmember.NoSpaceAlarmCleared{Report: Report(in.Etcd, on)}}}
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}
 	}

@@ -27,7 +27,7 @@ func TestFullEtcdIsFreed(t *testing.T) {
 	member := func(i int) etcdmember.Defragmented {
 		return etcdmember.Defragmented{Report: etcdmember.Report{URL: servers[i]}}
 	}
-	alarm := etcdmember.Disarmed{Report: member(0).Report}
+	alarm := etcdmember.NoSpaceAlarmCleared{Report: member(0).Report}
 	if got := pendingChanges(t, member(0), env) + pendingChanges(t, alarm, env); got != "" {
 		t.Errorf("changes without an alarm: %s", got)
 	}
@@ -87,7 +87,7 @@ func TestFullEtcdStaysFull(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("%s: the error is %v; want %q", c.name, err, c.says)
 		}
-		if resource.Ensure(t.Context(), env, etcdmember.Disarmed{Report: at}) == nil {
+		if resource.Ensure(t.Context(), env, etcdmember.NoSpaceAlarmCleared{Report: at}) == nil {
 			t.Errorf("%s: the alarm is disarmed", c.name)
 		}
 		if got := strings.Join(cluster.Changes(), ","); got != c.does {

@@ -134,7 +134,7 @@ var resourceKinds, resourceTraits = register(
 			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
 			kubenode.Node{}, drain.Cordon{}, drain.Drain{}, drain.BackInService{},
 			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
-			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Disarmed{},
+			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.NoSpaceAlarmCleared{},
 			takeover.Fields{}, takeover.MarkerDeleted{},
 		},
 	},

@@ -11,29 +11,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Disarmed disarms the NOSPACE alarm in the etcd cluster of the host's member. It never disarms any other alarm.
-type Disarmed struct{ Report }
+// NoSpaceAlarmCleared disarms the NOSPACE alarm in the etcd cluster of the host's member. It never disarms any other
+// alarm.
+type NoSpaceAlarmCleared struct{ Report }
 
 // ID is named after the alarm.
-func (d Disarmed) ID() resource.ID {
+func (d NoSpaceAlarmCleared) ID() resource.ID {
 	return resource.ID{Kind: "etcd-alarm", Name: etcdName(d.Client, etcd.NoSpace)}
 }
 
 // Observe records whether the alarm is "raised" (yes or no).
-func (d Disarmed) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+func (d NoSpaceAlarmCleared) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := Defragmented{Report: d.Report}.status(ctx, env)
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"raised": resource.YesNo(slices.Contains(s.Alarms, etcd.NoSpace))}}, err
 }
 
 // Diff reports that the alarm is disarmed.
-func (Disarmed) Diff(o resource.Observed) []resource.Change {
+func (NoSpaceAlarmCleared) Diff(o resource.Observed) []resource.Change {
 	return resource.ChangeIf(o.Value("raised") == "yes", resource.Change{What: "alarm", Old: "raised", New: "disarmed",
 		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)})
 }
 
 // Apply checks every member first, because a member that is still full would raise the alarm again on the next write.
-func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+func (d NoSpaceAlarmCleared) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	members, err := etcdServers{d.URL}.allHealthy(ctx, env, d.Client)
 	if err != nil {
 		return fmt.Errorf("cannot disarm the alarm: %w", err)
