@@ -99,7 +99,7 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 	manifestOf := func(hosts string, f facts.Host) files.File {
 		s, problems := steps(t, load(t, hosts, ""), map[string]facts.Host{"cp1": f})
 		if len(problems) > 0 {
-			t.Fatal(problems)
+			t.Fatalf("planning the steps for the hosts %q found problems %v; want none", hosts, problems)
 		}
 		for _, r := range s[0].Resources {
 			if f, ok := r.(files.File); ok {
@@ -165,10 +165,14 @@ func TestOnlyTheLeadersStepIsMarked(t *testing.T) {
 
 func TestMetricsAddress(t *testing.T) {
 	c := load(t, three, "etcd: {metricsAddress: '::', events: {hosts: [cp1]}}")
+	if n := len(c.EtcdClusters()); n != 2 {
+		t.Fatalf("the cluster has %d etcd clusters; want the main one and that for events", n)
+	}
+
 	for _, e := range c.EtcdClusters() {
 		got, err := flags(c, e, c.Hosts[0], facts.Etcd{}, "")
 		if err != nil || got["listen-metrics-urls"] != fmt.Sprint("http://[::]:", e.MetricsPort) {
-			t.Errorf("got %v, %v", got, err)
+			t.Errorf("flags(%s) = %v, %v; want listen-metrics-urls=http://[::]:%d", e.Name, got, err, e.MetricsPort)
 		}
 		if !slices.Contains(ports(component.Context{Cluster: c}, c.Hosts[0]), component.TCP(e.MetricsPort, "etcd")) {
 			t.Errorf("port %d is closed", e.MetricsPort)

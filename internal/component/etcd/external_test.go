@@ -47,15 +47,18 @@ func TestExternalSteps(t *testing.T) {
 			Found: map[string]ExternalFound{"cp1": {File: []etcd.Server{{URL: urlA}, {URL: urlB}}}}},
 	} {
 		var got []string
+		hasKey := false
 		steps, _ := x.Steps(component.Context{})
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				got = append(got, fmt.Sprintf("%s %s: %s", s.Host, s.Name, r.ID()))
-				f, is := r.(files.File)
-				if is && string(f.Content) == secretKey && (f.Mode != 0o600 || !f.Secret) {
+				f, isFile := r.(files.File)
+				isKey := isFile && string(f.Content) == secretKey
+				hasKey = hasKey || isKey
+				if isKey && (f.Mode != 0o600 || !f.Secret) {
 					t.Errorf("%s: the key has mode %o, secret: %v", name, f.Mode, f.Secret)
 				}
-				if is && f.Path == facts.ExternalFile && !strings.HasSuffix(string(f.Content), "\ncluster: 1\n") {
+				if isFile && f.Path == facts.ExternalFile && !strings.HasSuffix(string(f.Content), "\ncluster: 1\n") {
 					t.Errorf("%s: unexpected cluster ID record %q", name, f.Content)
 				}
 			}
@@ -63,6 +66,10 @@ func TestExternalSteps(t *testing.T) {
 			if want := name == "lives" && s.Name == Step; (s.Group != "") != want {
 				t.Errorf("%s: %s is in the group %q", name, s.StepID, s.Group)
 			}
+		}
+
+		if !hasKey {
+			t.Errorf("%s: no step writes the client key", name)
 		}
 
 		var want []string
@@ -204,7 +211,7 @@ func TestExternalProblems(t *testing.T) {
 			}
 			got = append(got, text)
 			if p.Remedy == "" || p.Blocks == p.Warning {
-				t.Errorf("%s: %+v", name, p)
+				t.Errorf("%s: got the finding %+v; want a remedy, and either Blocks or Warning", name, p)
 			}
 		}
 

@@ -250,7 +250,8 @@ func TestGuardNamesRecovery(t *testing.T) {
 		for _, p := range problems {
 			if !strings.HasSuffix(p.Remedy, c.want) &&
 				!(c.want == "rejoins" && p.Remedy == "Restore the quorum of the other members first") {
-				t.Errorf("%s: %s", c.name, p)
+				t.Errorf("%s: Guard() has the remedy %q for %q; want it to end with %q",
+					c.name, p.Remedy, p.Message, c.want)
 			}
 		}
 	}

@@ -66,6 +66,9 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 					seen[r.ID()] = true
 				}
 			}
+			if len(seen) == 0 {
+				t.Error("Steps() has no resources on cp3; want those of its member")
+			}
 		})
 	}
 }

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,7 +102,8 @@ func TestRecovery(t *testing.T) {
 
 	steps, err := Recovery(in)
 	if err != nil || plan.Check(steps, nil) != nil || len(steps) != 3 {
-		t.Fatalf("%v, %v", steps, err)
+		t.Fatalf("Recovery(from cp1) = %v, %v, and plan.Check() = %v; want 3 valid steps",
+			steps, err, plan.Check(steps, nil))
 	}
 
 	for i, host := range in.Others {
@@ -110,7 +112,7 @@ func TestRecovery(t *testing.T) {
 		aside, kept := s.Resources[1].(files.SetAside)
 		if s.Host != host || !ends || gone.Names[0] != "etcd" || len(gone.Names) != 1 || !kept ||
 			aside.Path != "/var/lib/etcd/member" || aside.Unless != "" {
-			t.Errorf("%+v", s)
+			t.Errorf("step %d = %+v; want it to stop etcd on %s, and to set /var/lib/etcd/member aside", i, s, host)
 		}
 	}
 
@@ -141,10 +143,12 @@ func TestRecovery(t *testing.T) {
 	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts,
 		Bundle: bundle.NewSet(testBundle())},
 		Etcd: c.MainEtcd()})
-	for _, s := range all {
-		if s.Host == "cp1" && s.Name == Step && manifestOf(t, s) != usual {
-			t.Errorf("apply would write\n%s\nafter\n%s", manifestOf(t, s), usual)
-		}
+	i := slices.IndexFunc(all, func(s plan.Step) bool { return s.Host == "cp1" && s.Name == Step })
+	if i < 0 {
+		t.Fatalf("a later apply has the steps %v; want the step %q on cp1", all, Step)
+	}
+	if got := manifestOf(t, all[i]); got != usual {
+		t.Errorf("apply would write\n%s\nafter\n%s", got, usual)
 	}
 
 	in.BundleOf(v1alpha1.Host{}).Parts = nil
@@ -160,7 +164,7 @@ func manifestOf(t *testing.T, s plan.Step) string {
 			return string(f.Content)
 		}
 	}
-	t.Fatalf("%+v", s)
+	t.Fatalf("step %s has the resources %+v; want an etcd manifest among them", s.StepID, s.Resources)
 	return ""
 }
 

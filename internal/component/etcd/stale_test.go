@@ -136,6 +136,10 @@ func TestStaleMembers(t *testing.T) {
 // The data is set aside before the manifest is written, and the manifest joins the existing cluster.
 func TestStaleMemberStep(t *testing.T) {
 	cl := threePlanes(t, "etcd: {events: {hosts: [cp1, cp2, cp3]}}\n")
+	if n := len(cl.EtcdClusters()); n != 2 {
+		t.Fatalf("the cluster has %d etcd clusters; want the main one and that for events", n)
+	}
+
 	for _, e := range cl.EtcdClusters() {
 		hosts := identified().rolledBack("cp3").facts()
 		for name, f := range hosts {
@@ -160,7 +164,7 @@ func TestStaleMemberStep(t *testing.T) {
 		r := step.Resources[at].(etcdmember.StaleData)
 		if r.Pod != e.Name || r.DataDir != e.DataDir || r.Client != client(e) || r.MemberID != "id-cp3" ||
 			!slices.Equal(r.Servers, []string{e.ClientURL(e.Hosts[0]), e.ClientURL(e.Hosts[1])}) {
-			t.Errorf("%s: got %+v", e.Name, r)
+			t.Errorf("%s: StaleData = %+v; want member id-cp3 of this etcd, with cp1 and cp2 as servers", e.Name, r)
 		}
 		if !slices.ContainsFunc(step.Resources[at:], func(r resource.Resource) bool {
 			f, ok := r.(files.File)
@@ -176,6 +180,6 @@ func TestStaleDataDoesNotBlockRestore(t *testing.T) {
 	c := component.Context{Cluster: cl, Hosts: identified().downWith("cp3", "id-cp2", "c").facts(),
 		Restore: &component.Restore{}}
 	if problems := MembersOf(c, cl.MainEtcd()).Problems; len(problems) > 0 {
-		t.Errorf("got %v", problems)
+		t.Errorf("MembersOf(stale data on cp3, during a restore) has the problems %v; want none", problems)
 	}
 }

@@ -497,7 +497,7 @@ func TestStartCommand(t *testing.T) {
 			t.Errorf("wrong use of sudo for user ID %d: %s", p.uid, command)
 		}
 		if out, err := exec.Command("/bin/sh", "-n", "-c", inner).CombinedOutput(); err != nil {
-			t.Errorf("%s: %v: %s", inner, err, out)
+			t.Errorf("sh -n -c %q failed: %v: %s; want valid syntax", inner, err, out)
 		}
 	}
 }

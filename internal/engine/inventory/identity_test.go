@@ -55,11 +55,12 @@ func TestIdentify(t *testing.T) {
 		}
 		switch {
 		case (c.problem == "" && len(problems) > 0) || (c.problem != "" && len(problems) != 1):
-			t.Errorf("%s: %v", c.name, problems)
+			t.Errorf("%s: Identify() found the problems %v; want only %q", c.name, problems, c.problem)
 		case c.problem != "":
 			if p := problems[0]; !strings.HasPrefix(p.String(), c.problem) || !p.Blocks || p.Host != c.blocks ||
 				p.Remedy == "" {
-				t.Errorf("%s: %+v", c.name, p)
+				t.Errorf("%s: Identify() found %+v; want %q with a remedy, blocking host %q",
+					c.name, p, c.problem, c.blocks)
 			}
 		}
 	}
@@ -83,6 +84,6 @@ func TestIdentityComesFirstWhereItIsLearnt(t *testing.T) {
 
 	if len(got) != 3 || got["c1"] != "" || got["c2"] != "" ||
 		got["w1"] != "2 of [c1 identity c2 identity c3 identity]" {
-		t.Errorf("%q", got)
+		t.Errorf("IdentitySteps(c1, c2, w1) wait for %q; want only w1 to wait, for 2 of c1, c2 and c3", got)
 	}
 }

@@ -33,21 +33,22 @@ func TestInventory(t *testing.T) {
 	want := []string{"c1/machine of c1", "c2/machine of c2", "c3/m3", "old1/mo1", "w1/machine of w1", "w2/"}
 	if !slices.Equal(names(all), want) || all.Hosts[2].Address != "10.0.0.3" ||
 		!slices.Equal(all.Hosts[2].Roles, []string{"control-plane"}) {
-		t.Errorf("%q: %+v", names(all), all.Hosts)
+		t.Errorf("Desired() = %q: %+v; want %q, with c3 a control plane at 10.0.0.3", names(all), all.Hosts, want)
 	}
 	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].String(),
 		`old1 is no longer in the cluster file`) {
-		t.Errorf("%v", problems)
+		t.Errorf("Desired() found the problems %v; want one that does not block, about the removal of old1", problems)
 	}
 
 	steps, err := Steps(clustertest.Model(t), hosts, nil, all, nil)
 	if err != nil || len(steps) != 2 || steps[0].Host != "c1" || steps[1].Host != "c2" {
-		t.Fatalf("%v, %v", steps, err)
+		t.Fatalf("Steps() = %v, %v; want one step on c1 and one on c2", steps, err)
 	}
 	f := steps[0].Resources[0].(files.File)
 	var read facts.Inventory
 	if err := json.Unmarshal(f.Content, &read); err != nil || !slices.Equal(names(read), want) || f.Mode != 0o600 {
-		t.Errorf("%v, %q, %v", err, names(read), f.Mode)
+		t.Errorf("the inventory file has the hosts %q and mode %o (error: %v); want %q and mode 600",
+			names(read), f.Mode, err, want)
 	}
 
 	// The inventory is stable, so nothing changes from run to run.
@@ -70,6 +71,7 @@ func TestRenamedHostHasNotLeft(t *testing.T) {
 	want := []string{"c1/machine of c1", "c2/", "c3/", "unseen/", "w1/machine of w1", "w2/machine of w2"}
 	if !slices.Equal(names(all), want) || len(problems) != 1 ||
 		!strings.Contains(problems[0].Remedy, "reset --forget unseen") {
-		t.Errorf("%q, %v", names(all), problems)
+		t.Errorf("Desired() = %q, %v; want %q, and one problem that suggests forgetting unseen",
+			names(all), problems, want)
 	}
 }

@@ -120,7 +120,8 @@ func TestMassRemovalIsReported(t *testing.T) {
 				!strings.Contains(problems[0].Message,
 					"this cluster file removes "+c.message) || problems[0].Loss == "" ||
 				(c.loss != "" && problems[0].Loss != c.loss) {
-				t.Errorf("got %+v", problems)
+				t.Errorf("GuardMassRemoval() = %+v; want one finding that blocks the cluster, with a remedy, the "+
+					"message %q and a loss (%q, if not empty)", problems, c.message, c.loss)
 			}
 
 			// Hosts that no step removes do not count toward the limit on removed hosts.

@@ -77,7 +77,7 @@ func TestRenamed(t *testing.T) {
 			}
 
 			if (c.refused == "") != (said == "") || !strings.Contains(said, c.refused) {
-				t.Errorf("got %q", said)
+				t.Errorf("WithoutRenamed() reported %q; want %q", said, c.refused)
 			}
 			if len(rest.Hosts) != len(file.Hosts)-len(got) {
 				t.Errorf("the remaining hosts are %+v", rest.Hosts)

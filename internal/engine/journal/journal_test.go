@@ -125,7 +125,8 @@ func TestReport(t *testing.T) {
 	r := journal.MakeReport(sampleRun)
 	if r.What != "apply prod" || r.Outcome != "failed" || r.Elapsed != 9500*time.Millisecond || r.Rounds != 1 ||
 		r.Hosts != 2 || r.Done != 2 || r.Failed != 1 || r.Skipped != 1 {
-		t.Errorf("%+v", r)
+		t.Errorf("MakeReport(sampleRun) = %+v; want \"apply prod\" failed after 9.5s, with 1 round, 2 hosts, and 2 "+
+			"done, 1 failed and 1 skipped steps", r)
 	}
 	var path []string
 	for _, s := range r.Critical {
@@ -189,11 +190,11 @@ func TestOutcomes(t *testing.T) {
 			at(2, event.Event{Kind: event.RunDone, Error: "interrupted"})},
 	} {
 		if r := journal.MakeReport(events); r.Outcome != want {
-			t.Errorf("%s, want %s", r.Outcome, want)
+			t.Errorf("MakeReport(%+v) has the outcome %s; want %s", events, r.Outcome, want)
 		}
 	}
 
 	if r := journal.MakeReport(nil); r.Outcome != "unfinished" {
-		t.Errorf("%+v", r)
+		t.Errorf("MakeReport(nil) = %+v; want the outcome unfinished", r)
 	}
 }

@@ -47,7 +47,7 @@ func TestAnnouncement(t *testing.T) {
 			plan.Plan{Graph: []plan.Step{{StepID: id("m1", "incomplete"), Action: plan.Incomplete{}}}}, cleanup, false},
 	} {
 		if got := c.first.Announcement().Exceeded(&plan.Plan{Steps: c.later}); (len(got) == 0) != c.announced {
-			t.Errorf("%s: got %v", c.name, got)
+			t.Errorf("%s: Exceeded() = %v; want findings: %t", c.name, got, !c.announced)
 		}
 	}
 }

@@ -66,8 +66,9 @@ func TestLimitDoesNotSplitAJointChange(t *testing.T) {
 
 func TestLimitedPlanAnnouncesNoRevert(t *testing.T) {
 	p := &plan.Plan{Problems: []plan.Finding{{Host: "m1", Reason: condition.ManualChange}}}
-	if p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}}); len(p.Problems) > 0 {
-		t.Errorf("got %v", p.Problems)
+	p.Restrict(plan.Limit{Hosts: map[string]bool{"m1": true}})
+	if len(p.Problems) > 0 {
+		t.Errorf("Restrict() kept the problems %v; want none, because no step reverts the manual change", p.Problems)
 	}
 }
 

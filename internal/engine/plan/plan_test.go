@@ -27,7 +27,12 @@ func TestCounts(t *testing.T) {
 		"secret":     {Update: 2, Disturb: 1, Hosts: 1},
 	}
 
-	for name, w := range plantest.Scenarios() {
+	scenarios := plantest.Scenarios()
+	if len(scenarios) != len(want) {
+		t.Errorf("plantest has %d scenarios; want %d", len(scenarios), len(want))
+	}
+
+	for name, w := range scenarios {
 		p := w.Plan(t)
 		if got := p.Counts(); got != want[name] {
 			t.Errorf("%s: Counts = %+v, want %+v", name, got, want[name])
@@ -226,12 +231,14 @@ func TestOverride(t *testing.T) {
 			"m3": plantest.UpToDate()}, Problems: problems}.Plan(t)
 	}
 	if p := of(careful, plantest.Refusal); !p.Blocked() || len(p.Overridden()) > 0 || p.BlockedHosts()[""] == "" {
-		t.Errorf("%+v", p.Problems)
+		t.Errorf("a plan with a refusal has the problems %+v; want the cluster blocked, and nothing overridden",
+			p.Problems)
 	}
 
 	if p := of(careful, want); p.Blocked() || len(p.Overridden()) != 1 || p.Overridden()[0] != want ||
 		len(p.BlockedHosts()) > 0 {
-		t.Errorf("%+v", p.Problems)
+		t.Errorf("a plan with an overridden refusal has the problems %+v; want nothing blocked, and only %+v "+
+			"overridden", p.Problems, want)
 	}
 	if p := of(hard, want); !p.Blocked() {
 		t.Error("a finding that cannot be overridden no longer blocks")

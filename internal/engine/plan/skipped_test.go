@@ -25,7 +25,8 @@ func TestJointChangeSkipsOnlyWorkersThatAreDown(t *testing.T) {
 	} {
 		p.Skipped = facts.Skipped{{Host: "m2", Reason: c.reason}}
 		if found := p.strandsSkipped(c.notReady); (found != nil) != c.blocked {
-			t.Errorf("%+v: got %v", c, found)
+			t.Errorf("strandsSkipped(%v) with the skip reason %v = %v; want blocked: %t",
+				c.notReady, c.reason, found, c.blocked)
 		}
 	}
 }
@@ -37,7 +38,7 @@ func TestSkippedWorkerIsNotDisconnected(t *testing.T) {
 			Step:    Step{Disruption: Disruption{Disconnects: address}},
 			Changes: []ResourceChange{{Resource: address, Action: action}}}}}
 		if found := p.strandsSkipped(nil); (found != nil) != blocked {
-			t.Errorf("%s: got %v", action, found)
+			t.Errorf("strandsSkipped() with the action %s = %v; want blocked: %t", action, found, blocked)
 		}
 		p.Graph = []Step{{StepID: StepID{Host: "m3"}, Disruption: Disruption{Disconnects: address}}}
 		if found := p.strandsSkipped(nil); found != nil {

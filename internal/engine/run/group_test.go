@@ -97,7 +97,8 @@ func TestGroups(t *testing.T) {
 
 				r, err := l.run(t, t.Context())
 				if err != nil || r.Done != c.done || len(r.Failed) != c.failed || len(r.Skipped) != c.skipped {
-					t.Errorf("%+v, %v", r, err)
+					t.Errorf("Run() = %+v, %v; want %d done, %d failed and %d skipped",
+						r, err, c.done, c.failed, c.skipped)
 				}
 				if seconds := int(time.Since(l.start).Seconds()); seconds != c.seconds || l.most != c.most {
 					t.Errorf("it took %d s with %d at once, want %d s with %d: %q", seconds, l.most, c.seconds, c.most,
@@ -130,7 +131,7 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 4 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 4 steps done", r, err)
 		}
 		for what, want := range map[string]int{"begin m1 etcd": 0, "begin m1 kubelet": 1, "begin m2 etcd": 14,
 			"begin m2 kubelet": 15} {
@@ -388,7 +389,7 @@ func TestMemberWithTwoSteps(t *testing.T) {
 		}
 
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 4 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 4 steps done", r, err)
 		}
 		if got := l.at("begin m2 long"); got != 7 {
 			t.Errorf("m2 was disrupted after %d s, want 7 s: %q", got, l.log)
@@ -420,7 +421,8 @@ func TestLostMemberIsNotCountedOn(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 2 || len(r.Failed) != 1 || len(r.Skipped) != 3 || l.at("begin m1 restart") >= 0 {
-			t.Errorf("%+v, %v: %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want 2 done, 1 failed, 3 skipped, and no restart of m1",
+				r, err, l.log)
 		}
 	})
 }

@@ -67,7 +67,8 @@ func TestLeaderHoldsUpNothing(t *testing.T) {
 			l.step(plan.Step{StepID: id("cp2", "etcd"), Disruption: plan.Disruption{Group: "planes"},
 				Order: plan.Order{Requires: c.other}}, disrupts)
 			if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 || l.order("etcd") != "cp1 cp2" {
-				t.Errorf("%s: %q, %v, %v", name, l.order("etcd"), r, err)
+				t.Errorf("%s: Run() = %+v, %v, in the order %q; want 2 steps done, in the order \"cp1 cp2\"",
+					name, r, err, l.order("etcd"))
 			}
 		})
 	}

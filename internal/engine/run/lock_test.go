@@ -102,7 +102,7 @@ func TestLock(t *testing.T) {
 					busy, ok := errors.AsType[*run.BusyError](err)
 					if !ok || !errors.Is(err, context.DeadlineExceeded) || busy.Host != "c" ||
 						busy.Holder.Run != "other" {
-						t.Errorf("%v", err)
+						t.Errorf("Lock() = %v; want a timeout, with a BusyError for the run \"other\" on host c", err)
 					}
 					if len(waits) != 1 || !strings.Contains(waits[0], "another run holds the lock on c: anna on desk") {
 						t.Errorf("wait messages = %q, want one that names the holder", waits)
@@ -112,7 +112,7 @@ func TestLock(t *testing.T) {
 					}
 					asked = asked[:min(len(asked), 5)] // each retry repeats these five calls
 				} else if (err == nil) != (c.want == "") || (err != nil && err.Error() != c.want) {
-					t.Errorf("%v, want %q", err, c.want)
+					t.Errorf("Lock() = %v; want %q", err, c.want)
 				}
 
 				if got := strings.Join(asked, " "); got != c.asked {

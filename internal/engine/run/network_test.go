@@ -49,7 +49,7 @@ func TestHealthWaitStartsAgainAfterAPause(t *testing.T) {
 			check: func(plan.StepID) (map[string]string, error) { return nil, n.cut() }}
 		l.step(plan.Step{StepID: id("m1", "a"), Health: plan.Health{Ensures: []resource.Probe{reboot.Booted{}}}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 {
-			t.Errorf("%v, %q", err, failures(r.Failed))
+			t.Errorf("Run() = %+v, %v; want 1 step done", r, err)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestJoinTokenIsRenewedForALateKubelet(t *testing.T) {
 		l.step(plan.Step{StepID: kubelet, Resources: []resource.Resource{credential.KubeletBootstrap{}},
 			Order: plan.Order{Requires: after(token, images)}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 3 {
-			t.Errorf("%v, %q", err, failures(r.Failed))
+			t.Errorf("Run() = %+v, %v; want 3 steps done", r, err)
 		}
 	})
 }

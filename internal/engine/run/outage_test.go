@@ -107,7 +107,7 @@ func TestOutageIsRefused(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || l.at("begin m1 etcd") >= 0 || len(r.Broken) > 0 {
-			t.Errorf("%+v, %v: %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want no start of etcd on m1, and no broken host", r, err, l.log)
 		}
 		checkLines(t, "failed", failures(r.Failed), "m1 etcd: nothing was changed: stopping it on m1 requires etcd to be healthy on 2 "+
 			"other hosts, but it is healthy on 1 (m3: connection refused). Repair the unhealthy hosts (\"kubewright doctor\" shows "+
@@ -123,7 +123,7 @@ func TestUnknownHealthIsNotDown(t *testing.T) {
 		}}
 		l.replicas(3, disrupts)
 		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed) != 3 || l.most > 0 {
-			t.Errorf("%+v, %v: %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want 3 failed steps, none of them applied", r, err, l.log)
 		}
 	})
 }

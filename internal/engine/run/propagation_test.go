@@ -54,7 +54,7 @@ func TestFailurePropagates(t *testing.T) {
 
 				r, err := l.run(t, t.Context())
 				if err != nil || l.at("end m2 harmless") < 0 {
-					t.Errorf("%+v, %v: %q", r, err, l.log)
+					t.Errorf("Run() = %+v, %v, with the log %q; want the harmless step on m2 to end", r, err, l.log)
 				}
 				if c.runs {
 					checkLines(t, "skipped", failures(r.Skipped))
@@ -102,7 +102,7 @@ func TestCycleAfterAFailure(t *testing.T) {
 				Requires: []plan.Prerequisite{{Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}}}, adds)
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Interrupted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want a run that is not interrupted", r, err)
 		}
 		checkLines(t, "skipped", failures(r.Skipped), `m2 a: step "a" failed on m1`, `m3 b: step "a" failed on m1`)
 	})
@@ -120,7 +120,8 @@ func TestStallKeepsOrder(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "first"), Order: plan.Order{Requires: after(id("m2", "no-op"))}}, adds)
 		l.step(plan.Step{StepID: id("m2", "second"), Order: plan.Order{Requires: after(id("m2", "later no-op"))}}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 || l.at("begin m2 second") != 1 {
-			t.Errorf("%+v, %v: %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want 2 steps done, and \"m2 second\" to begin after 1s",
+				r, err, l.log)
 		}
 	})
 }
@@ -137,7 +138,7 @@ func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 		}
 
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 6 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 6 steps done", r, err)
 		}
 		if l.at("begin m2 restart") < l.at("end m1 restart") || l.at("begin m3 restart") < l.at("end m2 restart") {
 			t.Errorf("the hosts do not take turns: %q", l.log)
@@ -153,7 +154,7 @@ func TestUnavailableStepFails(t *testing.T) {
 		l.step(plan.Step{StepID: id("m2", "drain"), Order: plan.Order{Requires: after(id("m1", "images"))}}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "other")}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || l.at("end m2 drain") >= 0 || l.at("end m3 other") < 0 {
-			t.Errorf("%+v, %v: %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want \"m3 other\" to run, but not \"m2 drain\"", r, err, l.log)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 5 || len(r.Failed)+len(r.Skipped) > 0 || r.Interrupted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 5 steps done, and none failed, skipped or interrupted", r, err)
 		}
 		for what, want := range map[string]int{"begin m3 any": 2, "begin m4 all": 5, "begin m5 b": 0} {
 			if got := l.at(what); got != want {
@@ -74,7 +74,7 @@ func TestOrderHoldsByWhatIsThere(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 3 || len(r.Failed) != 1 || len(r.Skipped) > 0 || r.Interrupted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 3 steps done, 1 failed, and none skipped or interrupted", r, err)
 		}
 		for _, host := range []string{"m1", "m2"} {
 			if got := l.at("begin " + host + " last"); got != 2 {
@@ -113,7 +113,7 @@ func TestSkipped(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 2 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 2 steps done", r, err)
 		}
 		checkLines(t, "failed", failures(r.Failed), "m1 broken: the disk is full")
 		checkLines(t, "skipped", failures(r.Skipped),
@@ -148,7 +148,7 @@ func TestNotBegun(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 1 step done", r, err)
 		}
 		checkLines(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
@@ -195,7 +195,7 @@ func TestHostGivenUp(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 || r.Interrupted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 1 step done, and no interrupt", r, err)
 		}
 		if seconds := int(time.Since(l.start).Seconds()); seconds != 10 {
 			t.Errorf("it took %d s, want 10 s: %q", seconds, l.log)
@@ -279,7 +279,7 @@ func TestHeldBack(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 1 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 1 step done", r, err)
 		}
 		const why = "m1 failed, so no more hosts are disrupted"
 		checkLines(t, "skipped", failures(r.Skipped), "m2 next: "+why, "m2 restart: "+why)
@@ -292,7 +292,7 @@ func TestNothingIsDoneWhereTheClusterIsBlocked(t *testing.T) {
 		l.blocked = []plan.Finding{{Message: "two clusters", Blocks: true}}
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 0 || len(l.log) > 0 {
-			t.Errorf("%+v, %v, %q", r, err, l.log)
+			t.Errorf("Run() = %+v, %v, with the log %q; want no step done, and an empty log", r, err, l.log)
 		}
 	})
 }
@@ -323,7 +323,7 @@ func TestInterrupt(t *testing.T) {
 		time.AfterFunc(5500*time.Millisecond, func() { close(interrupt) })
 		r, err := l.run(t, t.Context())
 		if err != nil || !r.Interrupted || len(r.Failed)+len(r.Skipped) > 0 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want an interrupted run without failed or skipped steps", r, err)
 		}
 		if l.at("end m1 a") != 10 || l.at("begin m1 b") >= 0 || int(time.Since(l.start).Seconds()) != 10 {
 			t.Errorf("after %v: %q", time.Since(l.start), l.log)
@@ -367,7 +367,7 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 		time.AfterFunc(5*time.Second, func() { close(interrupt) })
 		r, err := l.run(t, t.Context())
 		if err != nil || !r.Interrupted || len(r.Failed)+len(r.Skipped) > 0 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want an interrupted run without failed or skipped steps", r, err)
 		}
 		// Host m4 is not told to finish, because its step has already ended.
 		if !maps.Equal(told, map[string]int{"m1": 5, "m2": 5, "m3": 5}) || int(time.Since(l.start).Seconds()) != 25 {
@@ -436,7 +436,7 @@ func TestCutOff(t *testing.T) {
 		}
 		r, err := l.run(t, ctx)
 		if !errors.Is(err, context.DeadlineExceeded) || !r.Interrupted || len(r.Failed) > 0 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want an interrupted run without failed steps, and DeadlineExceeded", r, err)
 		}
 	})
 }
@@ -461,7 +461,7 @@ func TestRemovals(t *testing.T) {
 			{Resource: resource.ID{Kind: "file", Name: "/b"}, Action: plan.Remove},
 			{Resource: resource.ID{Kind: "file", Name: "/a"}, Action: plan.Remove}}})
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || fmt.Sprint(l.removed) != "[file /b file /a]" {
-			t.Errorf("%+v, %v: %v", r, err, l.removed)
+			t.Errorf("Run() = %+v, %v, and removed %v; want 1 step done that removes /b, then /a", r, err, l.removed)
 		}
 	})
 }

@@ -146,7 +146,8 @@ func TestEnsures(t *testing.T) {
 
 				r, err := l.run(t, t.Context())
 				if err != nil || l.at("begin m1 a") >= 0 {
-					t.Errorf("%v, %q", err, l.log)
+					t.Errorf("Run() = %+v, %v, with the log %q; want no error, and nothing applied for \"m1 a\"",
+						r, err, l.log)
 				}
 				if c.want == "" {
 					checkLines(t, "failed", failures(r.Failed))
@@ -188,7 +189,7 @@ func TestHealthyForAWhile(t *testing.T) {
 		})
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 3 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 3 steps done", r, err)
 		}
 
 		if first, second, repaired := l.at("begin m1 restart"), l.at("begin m2 restart"),
@@ -212,7 +213,7 @@ func TestHealthyForAWhile(t *testing.T) {
 
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 0 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want no step done", r, err)
 		}
 		checkLines(t, "failed", failures(r.Failed),
 			"m1 restart: the configuration is applied, but still unhealthy after 3m0s: scheduler: unknown flag: --no-such-flag")

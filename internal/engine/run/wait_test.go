@@ -48,7 +48,7 @@ func TestWaits(t *testing.T) {
 		}
 
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 7 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 7 steps done", r, err)
 		}
 		checkLines(t, "told", told,
 			// Step a has started on hosts m1 and m4, because steps that disrupt nothing go first.
@@ -85,7 +85,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 
 		time.AfterFunc(time.Second, func() { close(interrupt) })
 		if r, err := l.run(t, context.Background()); err != nil || r.Done != 0 || !r.Interrupted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want an interrupted run with no step done", r, err)
 		}
 		checkLines(t, "told", told, "2: m1 a for a slot: the run was interrupted")
 	})
@@ -107,7 +107,7 @@ func TestWaitsAreToldNowAndThen(t *testing.T) {
 		}
 
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1000 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Run() = %+v, %v; want 1000 steps done", r, err)
 		}
 		if times < 4 || times > 6 {
 			t.Errorf("Waits was called %d times in a second, want 4 to 6", times)
