@@ -115,7 +115,9 @@ func (e *execution) addSteps(p *plan.Plan) {
 		why, missing := unobserved[s.Host]
 		switch {
 		case p.Failed[s.StepID] != nil:
-			n.state, n.reportedByPlan, n.err = failed, true, p.Failed[s.StepID]
+			n.state = failed
+			n.reportedByPlan = true
+			n.err = p.Failed[s.StepID]
 		case missing:
 			n.state = failed
 			n.reportedByPlan = true
@@ -173,21 +175,44 @@ func (e *execution) addGroups(p *plan.Plan) {
 	for host := range p.Unobserved() {
 		e.markUnreachable(host)
 	}
+	e.recordPlannedHealth()
+	e.forgetRecoveredHosts()
+}
 
-	left := map[string]bool{} // by host: whether a step in a disruption group has work left
+// recordPlannedHealth records in each step's group whether the plan found the step's host unhealthy.
+func (e *execution) recordPlannedHealth() {
 	for _, n := range e.order {
 		g := e.groups[n.Group]
-		left[n.TargetHost()] = left[n.TargetHost()] || (g != nil && n.state == waiting)
-		if g != nil && (n.state == failed || (n.change != nil && len(n.change.Unhealthy) > 0)) {
+		if g == nil {
+			continue
+		}
+
+		hasFailingProbes := n.change != nil && len(n.change.Unhealthy) > 0
+		if n.state == failed || hasFailingProbes {
 			g.markUnhealthy(n.TargetHost(), n.Key())
 		}
-		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
-			trials.recordFailure(n.Key(), n.TargetHost(), g)
+
+		// A step that has work but no changes only waits for a failing probe. The host already has everything that the
+		// step applies, so the step is presumed to have broken it.
+		appliedButUnhealthy := n.state == waiting && len(n.change.Changes) == 0
+		if appliedButUnhealthy {
+			g.trials.recordFailure(n.Key(), n.TargetHost(), g)
+		}
+	}
+}
+
+// forgetRecoveredHosts clears the failures that earlier runs recorded for hosts that are now healthy, and have no work
+// left in any disruption group.
+func (e *execution) forgetRecoveredHosts() {
+	hasWork := map[string]bool{}
+	for _, n := range e.order {
+		if e.groups[n.Group] != nil && n.state == waiting {
+			hasWork[n.TargetHost()] = true
 		}
 	}
 
 	for _, g := range e.groups {
-		g.forgetRecovered(func(host string) bool { return left[host] })
+		g.forgetRecovered(func(host string) bool { return hasWork[host] })
 	}
 }
 

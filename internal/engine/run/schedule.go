@@ -68,7 +68,54 @@ func (e *execution) markUnreachable(host string) {
 	}
 }
 
+// loopState is the state of the scheduler's main loop.
+type loopState struct {
+	// active counts the steps, checks, drain examinations and ends of turns that have yet to report their end. A parked
+	// drain does not count.
+	active int
+	// interrupt is Options.Interrupt until the loop has handled it, and nil afterwards.
+	interrupt <-chan struct{}
+	// waitsChanged reports whether anything changed since the last call of Options.Waits.
+	waitsChanged bool
+	// waitsTimer fires when the rate limit allows the next call of Options.Waits. It is nil if a call is allowed now.
+	waitsTimer <-chan time.Time
+}
+
+// run is the scheduler's main loop. It starts all work that the rules allow, handles one message from the running work,
+// and repeats. It returns when nothing runs and nothing can be unblocked.
 func (e *execution) run(ctx context.Context) error {
+	e.queueFirstSteps()
+
+	e.connected = map[string]Host{}
+	e.connecting, e.stopConnecting = context.WithCancel(ctx)
+	defer e.goroutines.Wait()
+	defer e.stopConnecting()
+
+	loop := &loopState{interrupt: e.o.Interrupt, waitsChanged: true}
+	for {
+		e.startWork(ctx, loop)
+		if loop.active == 0 {
+			if e.unblockWork(ctx, loop) {
+				continue
+			}
+			break
+		}
+		e.reportWaits(loop)
+		e.handleNextMessage(loop)
+	}
+
+	e.clearDrainQueue(ctx)
+	if e.o.Waits != nil {
+		e.o.Waits(nil)
+	}
+	if e.hasUnfinishedWork() {
+		e.result.Interrupted = true
+	}
+	return ctx.Err()
+}
+
+// queueFirstSteps reports the steps that cannot be attempted, and queues those whose prerequisites are already met.
+func (e *execution) queueFirstSteps() {
 	for _, n := range e.order {
 		if n.state == failed && !n.reportedByPlan {
 			e.fail(n, n.err)
@@ -78,101 +125,105 @@ func (e *execution) run(ctx context.Context) error {
 	for _, n := range e.order {
 		e.consider(n, nil)
 	}
+}
 
-	interrupt := e.o.Interrupt
-	active := 0
-	changed := true            // whether anything changed since the last call of Options.Waits
-	var again <-chan time.Time // fires when the rate limit allows the next call of Options.Waits
-	e.connected = map[string]Host{}
-	e.connecting, e.stopConnecting = context.WithCancel(ctx)
-	defer e.goroutines.Wait()
-	defer e.stopConnecting()
-
-	for {
-		if !e.stopping {
-			for active < e.o.Parallel {
-				n := e.next()
-				if n == nil {
-					break
-				}
-				if e.startGuard(n) || e.examineDrain(n) || e.start(ctx, n) {
-					active++
-				}
-			}
-			active += e.startChecks() + e.startTurnEnds()
-		}
-
-		if active == 0 {
-			if e.releasePostponed() {
-				continue
-			}
-			active = e.resumeParked()
-			if active > 0 {
-				continue
-			}
-			if e.stopping || ctx.Err() != nil || !e.resolveStall() {
-				break
-			}
-			continue
-		}
-
-		if e.o.Waits != nil && changed && again == nil {
-			e.o.Waits(e.waits(active))
-			changed = false
-			again = time.After(waitsEvery)
-		}
-
-		select {
-		case <-again:
-			again = nil
-		case <-interrupt:
-			interrupt = nil
-			e.interrupted()
-			changed = true
-		case end := <-e.checkEnds:
-			active--
-			e.endCheck(end)
-			changed = true
-		case end := <-e.drains.ends:
-			active--
-			e.endExamination(end)
-			changed = true
-		case p := <-e.drains.parks:
-			active--
-			e.park(p)
-		case end := <-e.turnEnds:
-			active--
-			e.endTurn(end)
-			changed = true
-		case end := <-e.updates:
-			if end.lost {
-				e.setHealthy(end.task, false)
-				e.markUnreachable(end.task.Host)
-				continue
-			}
-			if end.healthy || end.unhealthy {
-				e.setHealthy(end.task, end.healthy)
-				changed = true
-				continue
-			}
-
-			active--
-			if end.err != nil || !e.awaitWorkloads(end.task) {
-				e.complete(end)
-			}
-			changed = true
-		}
+// startWork starts the steps that the rules allow, then the checks and ends of turns that are due. It starts nothing
+// once the run is interrupted.
+func (e *execution) startWork(ctx context.Context, loop *loopState) {
+	if e.stopping {
+		return
 	}
 
-	e.clearDrainQueue(ctx)
-	if e.o.Waits != nil {
-		e.o.Waits(nil)
+	for loop.active < e.o.Parallel {
+		n := e.next()
+		if n == nil {
+			break
+		}
+		if e.startGuard(n) || e.examineDrain(n) || e.start(ctx, n) {
+			loop.active++
+		}
 	}
+	loop.active += e.startChecks()
+	loop.active += e.startTurnEnds()
+}
+
+// unblockWork tries each way to continue a run in which nothing is active. It reports whether one of them worked.
+func (e *execution) unblockWork(ctx context.Context, loop *loopState) bool {
+	if e.releasePostponed() {
+		return true
+	}
+
+	loop.active = e.resumeParked()
+	if loop.active > 0 {
+		return true
+	}
+
+	if e.stopping || ctx.Err() != nil {
+		return false
+	}
+	return e.resolveStall()
+}
+
+// reportWaits calls Options.Waits if anything has changed and the rate limit allows it.
+func (e *execution) reportWaits(loop *loopState) {
+	if e.o.Waits == nil || !loop.waitsChanged || loop.waitsTimer != nil {
+		return
+	}
+	e.o.Waits(e.waits(loop.active))
+	loop.waitsChanged = false
+	loop.waitsTimer = time.After(waitsEvery)
+}
+
+// handleNextMessage waits for one message from the active work, the interrupt or the timer, and handles it.
+func (e *execution) handleNextMessage(loop *loopState) {
+	select {
+	case <-loop.waitsTimer:
+		loop.waitsTimer = nil
+	case <-loop.interrupt:
+		loop.interrupt = nil
+		e.interrupted()
+		loop.waitsChanged = true
+	case end := <-e.checkEnds:
+		loop.active--
+		e.endCheck(end)
+		loop.waitsChanged = true
+	case end := <-e.drains.ends:
+		loop.active--
+		e.endExamination(end)
+		loop.waitsChanged = true
+	case drain := <-e.drains.parks:
+		loop.active--
+		e.park(drain)
+	case end := <-e.turnEnds:
+		loop.active--
+		e.endTurn(end)
+		loop.waitsChanged = true
+	case update := <-e.updates:
+		e.handleStepUpdate(loop, update)
+	}
+}
+
+func (e *execution) handleStepUpdate(loop *loopState, update stepUpdate) {
+	switch {
+	case update.lost:
+		e.setHealthy(update.task, false)
+		e.markUnreachable(update.task.Host)
+	case update.healthy || update.unhealthy:
+		e.setHealthy(update.task, update.healthy)
+		loop.waitsChanged = true
+	default: // the step has ended
+		loop.active--
+		if update.err != nil || !e.awaitWorkloads(update.task) {
+			e.complete(update)
+		}
+		loop.waitsChanged = true
+	}
+}
+
+// hasUnfinishedWork reports whether a step has not started, a check is due, or an interrupt has left a turn open.
+func (e *execution) hasUnfinishedWork() bool {
 	unstarted := func(n *task) bool { return n.state == waiting || n.state == ready }
-	if slices.ContainsFunc(e.order, unstarted) || e.checksDue() || (e.stopping && len(e.inTurn) > 0) {
-		e.result.Interrupted = true
-	}
-	return ctx.Err()
+	return slices.ContainsFunc(e.order, unstarted) || e.checksDue() || (e.stopping && len(e.inTurn) > 0)
 }
 
 // next takes a step that the rules allow from the ready list, or returns nil. It prefers drains left over from an

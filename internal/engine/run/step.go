@@ -19,6 +19,16 @@ const (
 	longestRetry  = 15 * time.Second
 )
 
+// retryState tracks the failed attempts at a step.
+type retryState struct {
+	// pause is the time to wait before the next attempt.
+	pause time.Duration
+	// lostConnections counts the attempts that lost the connection since the step last made progress.
+	lostConnections int
+	// transientSince is the time of the first of the current series of transient errors, or zero.
+	transientSince time.Time
+}
+
 // step runs a step, and retries it after a pause, a lost connection or a transient error.
 func (e *execution) step(ctx context.Context, n *task) error {
 	defer e.gate.leave(n)
@@ -26,62 +36,78 @@ func (e *execution) step(ctx context.Context, n *task) error {
 	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
 
 	start := time.Now()
-	pause := shortestRetry
-	lost := 0
-	var transient time.Time // time of the first of the current series of transient errors
-	for resumed := e.o.Network.WatchPauses(); ; {
+	retry := retryState{pause: shortestRetry}
+	resumed := e.o.Network.WatchPauses()
+	for {
 		err := e.attempt(ctx, n, resumed)
-		if err != nil && ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
+		if err == nil {
+			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
+			return nil
+		}
+
+		if ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
 			// Agents observe each resource before they apply it, so nothing is done twice.
-			pause = shortestRetry
-			lost = 0
-			transient = time.Time{}
+			retry = retryState{pause: shortestRetry}
 			e.updates <- stepUpdate{task: n, unhealthy: true}
 			continue
 		}
 
-		switch {
-		case err == nil:
-			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
-			return nil
-		case ctx.Err() != nil, errors.Is(err, errInterrupted), errors.Is(err, context.Canceled) &&
-			e.connecting.Err() != nil:
+		if e.causedByInterrupt(ctx, err) {
 			return errInterrupted
-		case errors.Is(err, context.Canceled):
+		}
+		if errors.Is(err, context.Canceled) {
 			// The run was not interrupted, so the agent canceled the call after missing heartbeats for too long.
 			err = &agent.LostError{Host: n.Host, Err: errors.New("the agent canceled the operation")}
 		}
-
-		if _, ok := errors.AsType[*agent.LostError](err); ok {
-			transient = time.Time{}
-			if n.progressed { // the step made progress, so the connection is flaky but the host is alive
-				n.progressed = false
-				lost = 0
-				pause = shortestRetry
-			}
-			lost++
-			if lost == e.o.Attempts {
-				return fmt.Errorf("%w (after %d attempts)", err, lost)
-			}
-			e.updates <- stepUpdate{task: n, lost: true}
-		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
-			if transient.IsZero() {
-				transient = time.Now()
-				pause = shortestRetry
-			}
-			if time.Since(transient) >= e.retryTime(n) {
-				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
-			}
-		} else {
-			return err
+		if finalErr := e.recordFailedAttempt(n, &retry, err); finalErr != nil {
+			return finalErr
 		}
 
 		e.event(event.Event{Kind: event.StepRetried, Host: n.Host, Step: n.Name, Message: err.Error()})
-		if !e.pause(ctx, pause) {
+		if !e.pause(ctx, retry.pause) {
 			return errInterrupted
 		}
-		pause = min(2*pause, longestRetry)
+		retry.pause = min(2*retry.pause, longestRetry)
 	}
+}
+
+// causedByInterrupt reports whether an attempt failed because the step or the run was interrupted.
+func (e *execution) causedByInterrupt(ctx context.Context, err error) bool {
+	if ctx.Err() != nil || errors.Is(err, errInterrupted) {
+		return true
+	}
+	return errors.Is(err, context.Canceled) && e.connecting.Err() != nil
+}
+
+// recordFailedAttempt counts an error against the step's retry limits. It returns nil if the step may be retried, and
+// otherwise the error with which the step fails.
+func (e *execution) recordFailedAttempt(n *task, retry *retryState, err error) error {
+	if _, ok := errors.AsType[*agent.LostError](err); ok {
+		retry.transientSince = time.Time{}
+		if n.progressed { // the step made progress, so the connection is flaky but the host is alive
+			n.progressed = false
+			retry.lostConnections = 0
+			retry.pause = shortestRetry
+		}
+		retry.lostConnections++
+		if retry.lostConnections == e.o.Attempts {
+			return fmt.Errorf("%w (after %d attempts)", err, retry.lostConnections)
+		}
+		e.updates <- stepUpdate{task: n, lost: true}
+		return nil
+	}
+
+	if _, ok := errors.AsType[resource.TransientError](err); ok {
+		if retry.transientSince.IsZero() {
+			retry.transientSince = time.Now()
+			retry.pause = shortestRetry
+		}
+		if time.Since(retry.transientSince) >= e.retryTime(n) {
+			return fmt.Errorf("%w (retried for %s)", err, time.Since(retry.transientSince).Round(time.Second))
+		}
+		return nil
+	}
+	return err
 }
 
 // retryTime returns how long a step is retried after transient errors. If it needs the API and an indirect prerequisite
