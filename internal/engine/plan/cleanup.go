@@ -111,9 +111,9 @@ func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced 
 	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
 	for _, c := range d.steps {
 		filesInUse = filesInUse || c.changes(c.Together)
-		if (c.Rolls() && c.Installs()) ||
-			c.dropsReferenceTo(d.removals) ||
-			(len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0) {
+		changesSettings := c.Rolls() && c.Installs()
+		mayChangeStaticPod := len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0
+		if changesSettings || c.dropsReferenceTo(d.removals) || mayChangeStaticPod {
 			first.Requires = append(first.Requires, After(c.StepID))
 		}
 	}

@@ -81,32 +81,37 @@ func (p *Plan) Announcement() Announcement {
 	}
 
 	for i := range p.Steps {
-		s := &p.Steps[i]
-		if s.Resets() && s.Leaves != "" { // the warning about a rename has no host, but the plan shows the reset
-			a.leaving[s.Leaves] = true
-		}
-		for _, r := range s.Changes {
-			if s.destroys(r.Resource) {
-				a.targets[s.target(r.Resource)] = true
-			}
-		}
-
-		for _, t := range s.deletions() {
-			a.targets[t] = true
-		}
-
-		for _, e := range s.restarts() {
-			a.targets[target{host: s.Host, id: e.Fix}] = true
-		}
-
-		for _, r := range s.Unknown {
-			a.unobserved[s.target(r.Resource)] = true
-			if t := s.target(r.Resource); warned[t.host] {
-				a.targets[t] = true
-			}
-		}
+		a.addStep(&p.Steps[i], warned)
 	}
 	return a
+}
+
+// addStep records the destructive changes that the plan shows for a step. The argument warned holds the hosts that have
+// a warning.
+func (a Announcement) addStep(s *StepChange, warned map[string]bool) {
+	if s.Resets() && s.Leaves != "" { // the warning about a rename has no host, but the plan shows the reset
+		a.leaving[s.Leaves] = true
+	}
+
+	for _, r := range s.Changes {
+		if s.destroys(r.Resource) {
+			a.targets[s.target(r.Resource)] = true
+		}
+	}
+	for _, t := range s.deletions() {
+		a.targets[t] = true
+	}
+	for _, e := range s.restarts() {
+		a.targets[target{host: s.Host, id: e.Fix}] = true
+	}
+
+	for _, r := range s.Unknown {
+		t := s.target(r.Resource)
+		a.unobserved[t] = true
+		if warned[t.host] {
+			a.targets[t] = true
+		}
+	}
 }
 
 // Exceeded returns a blocking finding for each destructive change in a later plan that the user did not see in the

@@ -37,11 +37,11 @@ type Inherited struct {
 // A goal that no step provides counts as reached, because nothing is left to do for it. If an unreachable host must
 // keep a goal from being reached, a placeholder step provides the goal.
 func Wire(steps []Step) []Step {
-	by := map[Goal][]StepID{}
+	providers := map[Goal][]StepID{}
 	index := map[StepID]int{}
 	for i, s := range steps {
 		for _, g := range s.Provides {
-			by[g] = append(by[g], s.StepID)
+			providers[g] = append(providers[g], s.StepID)
 		}
 		index[s.StepID] = i
 	}
@@ -50,20 +50,20 @@ func Wire(steps []Step) []Step {
 	for i, s := range steps {
 		s.Requires = slices.Clip(s.Requires)
 		for j, g := range slices.Concat(s.Needs, s.NeedsToInstall) {
-			if of := by[g]; len(of) > 0 {
+			if of := providers[g]; len(of) > 0 {
 				s.Requires = append(s.Requires, Prerequisite{Name: g.String(), Of: of, AtLeast: g.AtLeast,
 					Mostly: g.Mostly, ToInstall: j >= len(s.Needs)})
 			}
 		}
 
 		for _, g := range s.Stops {
-			for _, id := range by[g] {
+			for _, id := range providers[g] {
 				s.stop(steps[index[id]])
 			}
 		}
 
 		for _, g := range s.Restarts {
-			for _, id := range by[g] {
+			for _, id := range providers[g] {
 				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
 			}
 		}

@@ -28,49 +28,85 @@ func (s *StepChange) deletes() bool {
 // Restrict takes removals, cluster-wide steps and the steps of other hosts out of the plan, and lists them in Left. It
 // blocks the plan if a remaining step needs one of their changes.
 func (p *Plan) Restrict(l Limit) {
+	kept, withheld := l.selectSteps(p.Steps)
+	withheldChanges := createsOrUpdates(withheld)
+	blockers := slices.Concat(splitChange(p.Steps, withheldChanges), unmetPrerequisite(kept, withheldChanges))
+
 	p.Limited = true
 	p.selected = l.Hosts
-	p.Failed = map[StepID]error{}
-	withheld := map[StepID]bool{}
-	kept := []StepChange{}
-	for _, s := range p.Steps {
-		shared := slices.Contains(l.Shared, s.Key())
-		if (s.Phase == RecordPhase && !shared) || s.Phase == SuccessPhase { // they do not count as left
-			continue
-		}
-		if (shared || (l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope)) && !s.deletes() {
-			kept = append(kept, s)
-			continue
-		}
-
+	p.Steps = kept
+	for _, s := range withheld {
 		if s.HasWork() {
 			p.Left = append(p.Left, s.StepID)
 		}
-		withheld[s.StepID] = slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Action != Remove })
+	}
+	p.markUnhealthyOutsideLimit(withheld)
+	p.dropRemovals()
+	p.Problems = slices.Concat(l.relevantFindings(p.Problems, kept), blockers)
+}
 
-		// A broken host must still count against quorums. A service that is not installed yet is not broken.
-		isNew := s.Group == "" && len(s.Changes) > 0
-		if faults := slices.Concat(s.Unhealthy, s.Unknown, s.Blocked); len(faults) > 0 && !isNew {
+// selectSteps divides steps into those that run and those that are left for a later apply. Steps that only record the
+// run or its success are in neither list, unless they are shared records.
+func (l Limit) selectSteps(steps []StepChange) (kept, withheld []StepChange) {
+	kept = []StepChange{} // not null in JSON
+	for _, s := range steps {
+		shared := slices.Contains(l.Shared, s.Key())
+		if (s.Phase == RecordPhase && !shared) || s.Phase == SuccessPhase {
+			continue
+		}
+
+		onSelectedHost := l.Hosts[s.TargetHost()] && s.Scope() != ClusterScope
+		if (shared || onSelectedHost) && !s.deletes() {
+			kept = append(kept, s)
+		} else {
+			withheld = append(withheld, s)
+		}
+	}
+	return kept, withheld
+}
+
+// createsOrUpdates reports for each step whether it has a change other than a removal.
+func createsOrUpdates(steps []StepChange) map[StepID]bool {
+	byStep := map[StepID]bool{}
+	for _, s := range steps {
+		byStep[s.StepID] = slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Action != Remove })
+	}
+	return byStep
+}
+
+// markUnhealthyOutsideLimit sets Failed to the withheld steps whose hosts are broken, because a broken host must still
+// count against quorums.
+func (p *Plan) markUnhealthyOutsideLimit(withheld []StepChange) {
+	p.Failed = map[StepID]error{}
+	for _, s := range withheld {
+		faults := slices.Concat(s.Unhealthy, s.Unknown, s.Blocked)
+		isNew := s.Group == "" && len(s.Changes) > 0 // a service that is not installed yet is not broken
+		if len(faults) > 0 && !isNew {
 			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(), faults[0].Text)
 		}
 	}
+}
 
-	split := splitChange(p.Steps, withheld)
-	p.Steps = kept
+// dropRemovals turns the steps of the graph that remove or reset a host into ordinary steps, so that Removals does not
+// count the host.
+func (p *Plan) dropRemovals() {
 	for i := range p.Graph {
-		if s := &p.Graph[i]; s.Leaves != "" || s.Resets() { // Removals would count the host
+		if s := &p.Graph[i]; s.Leaves != "" || s.Resets() {
 			s.Leaves = ""
 			s.Action = nil
 		}
 	}
+}
 
-	p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool {
+// relevantFindings returns the findings without the warnings about other hosts, and without the manual changes that no
+// kept step reverts.
+func (l Limit) relevantFindings(findings []Finding, kept []StepChange) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
 		if f.Reason == condition.ManualChange {
 			return !slices.ContainsFunc(kept, func(s StepChange) bool { return s.reverts(f) })
 		}
 		return f.Warning && f.Host != "" && !l.Hosts[f.Host]
 	})
-	p.Problems = slices.Concat(p.Problems, split, unmetPrerequisite(kept, withheld))
 }
 
 // Covers reports whether the plan has observed a host, and may change it.
@@ -98,13 +134,13 @@ func (s *StepChange) switchesTogether() bool {
 	})
 }
 
-// splitChange returns a blocking finding if only some hosts would get such a change.
-func splitChange(steps []StepChange, withheld map[StepID]bool) []Finding {
+// splitChange returns a blocking finding if only some hosts would get a change that all must make together.
+func splitChange(steps []StepChange, withheldChanges map[StepID]bool) []Finding {
 	var kept, left []string
 	for _, s := range steps {
 		switch {
 		case !s.switchesTogether():
-		case withheld[s.StepID]:
+		case withheldChanges[s.StepID]:
 			left = append(left, s.Host)
 		default:
 			kept = append(kept, s.Display())
@@ -120,12 +156,12 @@ func splitChange(steps []StepChange, withheld map[StepID]bool) []Finding {
 
 // unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect
 // prerequisites do not count, because nearly every step has the preparation of a control plane among them.
-func unmetPrerequisite(steps []StepChange, withheld map[StepID]bool) []Finding {
+func unmetPrerequisite(steps []StepChange, withheldChanges map[StepID]bool) []Finding {
 	for _, s := range steps {
 		for _, c := range s.Requires {
 			var lacks []string
 			for _, id := range c.Of {
-				if withheld[id] {
+				if withheldChanges[id] {
 					lacks = append(lacks, id.Display())
 				}
 			}

@@ -171,46 +171,25 @@ func Make(in Input) (*Plan, error) {
 		Groups: in.Groups, Pacing: in.Pacing, Skipped: in.Skipped, Graph: slices.Clone(in.Steps)}
 	byHost := IndexByHost(in.Steps)
 	suspect := in.suspectHosts()
-	replaced := map[resource.ID][]StepID{}
-	for _, s := range in.Steps {
-		for _, id := range s.Replaces {
-			replaced[id] = append(replaced[id], s.StepID)
-		}
-	}
+	replaced := replacingSteps(in.Steps)
 
 	changed := 0
 	for _, d := range in.Found {
 		changed += len(d.steps)
 	}
-
 	p.Steps = slices.Grow(p.Steps, changed)
-	for _, h := range in.Hosts {
-		d, ok := in.Found[h]
-		if !ok {
+
+	for _, host := range in.Hosts {
+		d, observed := in.Found[host]
+		if !observed {
 			continue
 		}
 		p.Steps = append(p.Steps, d.steps...)
 		for _, w := range d.warnings {
-			w.Host = h
+			w.Host = host
 			p.Problems = append(p.Problems, w)
 		}
-
-		steps := byHost.Of(h)
-		if i := slices.IndexFunc(steps, Step.Resets); i >= 0 {
-			if len(d.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
-				p.Steps = append(p.Steps, reset(steps[i]))
-			}
-			continue
-		}
-
-		d.removals = p.removeDropIns(h, d)
-		if slices.ContainsFunc(steps, Step.preventsCleanup) {
-			continue
-		}
-		if suspect[h] {
-			d.removals = p.removeSettings(h, steps, d, replaced)
-		}
-		p.cleanUp(h, steps, d.removals, d.running, replaced)
+		p.addRemovalSteps(host, byHost.Of(host), d, suspect[host], replaced)
 	}
 
 	if !slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.addsImages() }) {
@@ -218,6 +197,39 @@ func Make(in Input) (*Plan, error) {
 	}
 	p.Problems = append(p.Problems, p.strandsSkipped(in.NotReady)...)
 	return p, nil
+}
+
+// replacingSteps returns, by resource, the steps that list it in Order.Replaces.
+func replacingSteps(steps []Step) map[resource.ID][]StepID {
+	byResource := map[resource.ID][]StepID{}
+	for _, s := range steps {
+		for _, id := range s.Replaces {
+			byResource[id] = append(byResource[id], s.StepID)
+		}
+	}
+	return byResource
+}
+
+// addRemovalSteps adds the reset of a host, or else the steps that remove its orphaned resources. The argument suspect
+// is true if an earlier change may have broken the host.
+func (p *Plan) addRemovalSteps(host string, steps []Step, d Difference, suspect bool,
+	replaced map[resource.ID][]StepID,
+) {
+	if i := slices.IndexFunc(steps, Step.Resets); i >= 0 {
+		if len(d.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
+			p.Steps = append(p.Steps, reset(steps[i]))
+		}
+		return
+	}
+
+	d.removals = p.removeDropIns(host, d)
+	if slices.ContainsFunc(steps, Step.preventsCleanup) {
+		return
+	}
+	if suspect {
+		d.removals = p.removeSettings(host, steps, d, replaced)
+	}
+	p.cleanUp(host, steps, d.removals, d.running, replaced)
 }
 
 // reset returns the change of a step that resets a host.
@@ -228,42 +240,27 @@ func reset(s Step) StepChange {
 				Disturbs: true}}}}}
 }
 
+// compare returns the changes and failing probes of a step, given the state observed on its host.
 func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 	c := StepChange{Step: s, ID: s.StepID}
 	changed := map[resource.ID]bool{}
 	for _, r := range s.Resources {
 		id := r.ID()
-		o, seen := all.Resources[id.String()]
-		if seen && o.Note != "" {
-			c.Notes = append(c.Notes, Remark{Resource: id, Text: o.Note})
-		}
-
-		switch {
-		case seen && o.State == resource.Unknown:
-			c.Unknown = append(c.Unknown, Remark{Resource: id, Text: o.Reason})
-			continue
-		case seen && o.Blocked != "":
-			c.BlockedForNow = c.BlockedForNow || (o.Temporary && len(c.Blocked) == 0)
-			c.Blocked = append(c.Blocked, Remark{Resource: id, Text: o.Blocked})
-			continue
-		}
-
+		o, observed := all.Resources[id.String()]
 		var changes []resource.Change
-		if seen {
+		if observed {
+			if applicable := c.addRemarks(id, o); !applicable {
+				continue
+			}
 			changes = pool.diff(r, o)
 		}
-		if t, ok := r.(resource.Triggered); ok {
-			if by := triggers(t, changed, o.Pending); len(by) > 0 {
-				// The change is empty if the service that reads the resource is not running.
-				if c := t.Trigger(o, by); c.What != "" {
-					changes = append(changes, c)
-				}
-			}
+		if triggered, ok := triggeredChange(r, o, changed); ok {
+			changes = append(changes, triggered)
 		}
-
 		if len(changes) == 0 {
 			continue
 		}
+
 		changed[id] = resource.Triggers(changes)
 		action := Update
 		if o.State == resource.Absent {
@@ -272,16 +269,57 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: action, Changes: changes})
 	}
 
-	for _, p := range s.Ensures {
+	c.Unhealthy = failingProbes(s.Ensures, all, changed)
+	c.Escalations = c.escalations()
+	return c
+}
+
+// addRemarks records a resource's note, and why it is unknown or blocked. It returns false in those two cases.
+func (s *StepChange) addRemarks(id resource.ID, o resource.Observed) (applicable bool) {
+	if o.Note != "" {
+		s.Notes = append(s.Notes, Remark{Resource: id, Text: o.Note})
+	}
+
+	switch {
+	case o.State == resource.Unknown:
+		s.Unknown = append(s.Unknown, Remark{Resource: id, Text: o.Reason})
+		return false
+	case o.Blocked != "":
+		s.BlockedForNow = s.BlockedForNow || (o.Temporary && len(s.Blocked) == 0)
+		s.Blocked = append(s.Blocked, Remark{Resource: id, Text: o.Blocked})
+		return false
+	}
+	return true
+}
+
+// triggeredChange returns the change, such as a restart, that a resource needs because other resources change.
+func triggeredChange(r resource.Resource, o resource.Observed, changed map[resource.ID]bool) (resource.Change, bool) {
+	t, ok := r.(resource.Triggered)
+	if !ok {
+		return resource.Change{}, false
+	}
+	causes := triggers(t, changed, o.Pending)
+	if len(causes) == 0 {
+		return resource.Change{}, false
+	}
+
+	// The change is empty if the service that reads the resource is not running.
+	change := t.Trigger(o, causes)
+	return change, change.What != ""
+}
+
+// failingProbes returns a remark for each probe that failed when the host was observed.
+func failingProbes(probes []resource.Probe, all resource.Observation, changed map[resource.ID]bool) []Remark {
+	var remarks []Remark
+	for _, p := range probes {
 		if f, ok := p.(resource.Follower); ok && changed[f.Follows()] {
 			continue // the probe tests the new state, so it says nothing about what runs now
 		}
-		if why, bad := all.Unhealthy[p.ID().String()]; bad {
-			c.Unhealthy = append(c.Unhealthy, Remark{p.ID(), why.Message, why.Reason, why})
+		if why, failing := all.Unhealthy[p.ID().String()]; failing {
+			remarks = append(remarks, Remark{p.ID(), why.Message, why.Reason, why})
 		}
 	}
-	c.Escalations = c.escalations()
-	return c
+	return remarks
 }
 
 // triggers returns the resources whose change requires resource t to be applied again, such as the configuration files
@@ -412,7 +450,9 @@ func displayed(changes []ResourceChange) []ResourceChange {
 	for i := range changes {
 		details := slices.Clone(changes[i].Changes)
 		for j := range details {
-			details[j].Action, details[j].Removes, details[j].Reverts = "", nil, nil
+			details[j].Action = ""
+			details[j].Removes = nil
+			details[j].Reverts = nil
 		}
 		changes[i].Changes = details
 	}

@@ -75,32 +75,34 @@ func (s *StepChange) disconnects() bool {
 // hosts. Unless the cluster file is proven, that excludes the steps that could harm them. Their other unhealthy steps
 // only start their units as they are configured now, and wait for health.
 func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
-	others := map[StepID]bool{}
+	excluded := map[StepID]bool{}
 	for i := range p.Steps {
 		if s := &p.Steps[i]; slices.Contains(hosts, s.TargetHost()) {
-			others[s.StepID] = !proven && len(s.Changes) > 0 && !s.onlyInstalls()
+			excluded[s.StepID] = !proven && len(s.Changes) > 0 && !s.onlyInstalls()
 		} else {
-			others[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
+			excluded[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 		}
 	}
 
-	own := p.Postpone(func(s Step) bool { return others[s.StepID] || s.Drains() }, func(string) bool { return false })
+	postponed := func(s Step) bool { return excluded[s.StepID] || s.Drains() }
+	repairs := p.Postpone(postponed, func(string) bool { return false })
 	reduced := map[StepID]Step{}
 	for _, s := range p.Steps {
-		if own.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) { // postponed, and unhealthy
+		if repairs.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) { // postponed, and unhealthy
 			s = s.onlyUnits()
-			own.Steps, reduced[s.StepID] = append(own.Steps, s), s.Step
-			delete(own.Failed, s.StepID)
+			repairs.Steps = append(repairs.Steps, s)
+			reduced[s.StepID] = s.Step
+			delete(repairs.Failed, s.StepID)
 		}
 	}
 
-	for i, s := range own.Graph {
-		if r, is := reduced[s.StepID]; is {
-			own.Graph[i] = r
+	for i, s := range repairs.Graph {
+		if r, ok := reduced[s.StepID]; ok {
+			repairs.Graph[i] = r
 		}
-		own.Graph[i].Until = StepID{} // or the node would count as drained by an earlier run
+		repairs.Graph[i].Until = StepID{} // or the node would count as drained by an earlier run
 	}
-	return own
+	return repairs
 }
 
 // onlyUnits returns a step that waits for no other, and only starts systemd units.

@@ -92,90 +92,114 @@ func (p *Plan) Risks(maxDeleted int) []*Risk { return p.risks(maxDeleted, true) 
 
 // risks implements Risks. Without sentences, the messages keep the form that JSON output was released with.
 func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
-	groups := map[string]Group{}
+	list := riskList{maxDeleted: maxDeleted, sentences: sentences, groups: map[string]Group{},
+		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}}
 	for _, g := range p.Groups {
-		groups[g.Name] = g
+		list.groups[g.Name] = g
 	}
 
-	known := map[string]*Risk{}
-	listed := map[Warning]bool{}
-	var all []*Risk
-	add := func(impact Impact, host, what string) {
-		risk := known[what]
-		if risk == nil {
-			risk = &Risk{Message: what, Impact: impact}
-			known[what] = risk
-			all = append(all, risk)
-		}
-		if w := (Warning{host, what}); host != "" && !listed[w] {
-			listed[w] = true
-			risk.Hosts = append(risk.Hosts, host)
+	for _, f := range p.Problems {
+		if f.Warning {
+			host := f.Host
+			f.Host = ""
+			list.add(Severe, host, f.String())
 		}
 	}
-
-	for _, q := range p.Problems {
-		if q.Warning {
-			host := q.Host
-			q.Host = ""
-			add(Severe, host, q.String())
-		}
-	}
-
 	for i := range p.Steps {
-		s := &p.Steps[i]
-		deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
-		if len(deleted) > 0 {
-			add(Severe, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), maxDeleted)))
-		}
-		for _, e := range s.restarts() {
-			add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
-		}
+		list.addStep(&p.Steps[i])
+	}
 
-		for _, r := range s.Changes {
-			impact := r.Impact()
-			switch {
-			case r.Resource.Kind == "host":
-				add(impact, s.Host, "all cluster data on the host is deleted")
-				continue
-			case r.Action == Remove:
-				what := fmt.Sprintf("%s is removed", r.Resource)
-				if len(r.Changes) > 0 && r.Changes[0].Why != "" {
-					what = what + " (" + r.Changes[0].Why + ")"
-					impact = Disruptive
-				}
-				add(impact, s.Host, what)
-				continue
-			}
+	slices.SortStableFunc(list.risks, func(a, b *Risk) int { return cmp.Compare(a.Impact, b.Impact) })
+	return list.risks
+}
 
-			host := s.Host
-			if ofCluster(r.Resource) {
-				host = "" // the host only applies the change and is not affected by it
-			}
-			at := ""
-			if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
-				at = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
-			}
+// riskList collects risks, and merges those with the same message.
+type riskList struct {
+	maxDeleted int  // see Plan.Risks
+	sentences  bool // see Plan.risks
+	groups     map[string]Group
 
-			for _, c := range r.Changes {
-				switch {
-				case !c.Disturbs || s.Application != "":
-				case sentences && c.Sentence != "":
-					add(impact, r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+at)
-					at = "" // once is enough for a node
-				default:
-					add(impact, host, describeDisruption(r.Resource, c)+at)
-				}
-			}
-		}
+	risks     []*Risk // in the order in which they were added
+	byMessage map[string]*Risk
+	listed    map[Warning]bool // the hosts that each risk already lists
+}
 
-		for _, o := range s.ExpectedOutages() {
-			if o.SideEffect != "" {
-				add(Disruptive, s.Host, o.SideEffect)
-			}
+// add records that a risk affects a host, or the whole cluster if host is empty. A message keeps its first impact.
+func (l *riskList) add(impact Impact, host, message string) {
+	risk := l.byMessage[message]
+	if risk == nil {
+		risk = &Risk{Message: message, Impact: impact}
+		l.byMessage[message] = risk
+		l.risks = append(l.risks, risk)
+	}
+	if w := (Warning{host, message}); host != "" && !l.listed[w] {
+		l.listed[w] = true
+		risk.Hosts = append(risk.Hosts, host)
+	}
+}
+
+// addStep adds a step's deletions, its restarts of failing services, its changes and the side effects of its outages.
+func (l *riskList) addStep(s *StepChange) {
+	deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
+	if len(deleted) > 0 {
+		l.add(Severe, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), l.maxDeleted)))
+	}
+
+	for _, e := range s.restarts() {
+		l.add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
+	}
+
+	for _, r := range s.Changes {
+		switch {
+		case r.Resource.Kind == "host":
+			l.add(r.Impact(), s.Host, "all cluster data on the host is deleted")
+		case r.Action == Remove:
+			l.addRemoval(s.Host, r)
+		case s.Application == "":
+			l.addDisruptions(s, r)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *Risk) int { return cmp.Compare(a.Impact, b.Impact) })
-	return all
+
+	for _, o := range s.ExpectedOutages() {
+		if o.SideEffect != "" {
+			l.add(Disruptive, s.Host, o.SideEffect)
+		}
+	}
+}
+
+// addRemoval adds the removal of a resource. A removal that causes a restart is disruptive.
+func (l *riskList) addRemoval(host string, r ResourceChange) {
+	impact := r.Impact()
+	message := fmt.Sprintf("%s is removed", r.Resource)
+	if len(r.Changes) > 0 && r.Changes[0].Why != "" {
+		message += " (" + r.Changes[0].Why + ")"
+		impact = Disruptive
+	}
+	l.add(impact, host, message)
+}
+
+// addDisruptions adds those changes of a resource that stop or restart something.
+func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
+	host := s.Host
+	if ofCluster(r.Resource) {
+		host = "" // the host only applies the change and is not affected by it
+	}
+	pace := ""
+	if g, ok := l.groups[s.Group]; ok && len(g.Members) > 1 {
+		pace = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
+	}
+
+	for _, c := range r.Changes {
+		if !c.Disturbs {
+			continue
+		}
+		if l.sentences && c.Sentence != "" {
+			l.add(r.Impact(), r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+pace)
+			pace = "" // once is enough for a node
+		} else {
+			l.add(r.Impact(), host, describeDisruption(r.Resource, c)+pace)
+		}
+	}
 }
 
 // Warning is a warning in JSON output. The host is empty if it concerns the whole cluster.

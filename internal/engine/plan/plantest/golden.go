@@ -61,65 +61,76 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	}
 
 	for _, s := range steps {
-		fmt.Fprintf(&text, "\nstep %s\n", s.StepID)
-		if s.Group != "" {
-			fmt.Fprintf(&text, "  group %s\n", s.Group)
-		}
-		for _, o := range s.AllOutages() {
-			fmt.Fprintf(&text, "  interrupts %s\n", o.Service)
-		}
-
-		for _, c := range s.Requires {
-			fmt.Fprintf(&text, "  requires %d of %v: %s\n", c.Needed(), c.Of, c.Name)
-		}
-
-		for _, g := range s.Needs {
-			fmt.Fprintf(&text, "  needs %s\n", g)
-		}
-
-		for _, g := range s.Provides {
-			fmt.Fprintf(&text, "  provides %s\n", g)
-		}
-
+		renderHeader(&text, s)
 		for _, r := range s.Resources {
-			e, err := resource.Encode(r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := kinds.Decode(e); err != nil {
-				t.Errorf("the agent cannot decode %s: %v", r.ID(), err)
-			}
-
-			fmt.Fprintf(&text, "  %s %s\n", e.Kind, spec(t, e))
-			if o, ok := r.(kubeapi.Object); ok {
-				checkObject(t, o)
-				b, err := yaml.JSONToYAML(o.Object)
-				if err != nil {
-					t.Fatal(err)
-				}
-				text.WriteString(indent(string(b)))
-			}
-
-			if f, ok := r.(files.File); ok {
-				if f.Digest != resource.DigestOf(f.Content) {
-					t.Errorf("the content of %s does not match its digest", f.Path)
-				}
-				text.WriteString(indent(string(f.Content)))
-			}
+			renderResource(t, &text, r)
 		}
-
 		for _, p := range s.Ensures {
-			e, err := resource.Encode(p)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := kinds.DecodeProbe(e); err != nil {
-				t.Errorf("the agent cannot decode %s: %v", p.ID(), err)
-			}
-			fmt.Fprintf(&text, "  ensures %s %s\n", e.Kind, spec(t, e))
+			renderProbe(t, &text, p)
 		}
 	}
 	return text.String()
+}
+
+// renderHeader writes a step's name, what it disrupts, and its dependencies.
+func renderHeader(text *strings.Builder, s plan.Step) {
+	fmt.Fprintf(text, "\nstep %s\n", s.StepID)
+	if s.Group != "" {
+		fmt.Fprintf(text, "  group %s\n", s.Group)
+	}
+	for _, o := range s.AllOutages() {
+		fmt.Fprintf(text, "  interrupts %s\n", o.Service)
+	}
+	for _, c := range s.Requires {
+		fmt.Fprintf(text, "  requires %d of %v: %s\n", c.Needed(), c.Of, c.Name)
+	}
+	for _, g := range s.Needs {
+		fmt.Fprintf(text, "  needs %s\n", g)
+	}
+	for _, g := range s.Provides {
+		fmt.Fprintf(text, "  provides %s\n", g)
+	}
+}
+
+// renderResource writes a resource, and checks that it is valid and that the agent can decode it.
+func renderResource(t *testing.T, text *strings.Builder, r resource.Resource) {
+	t.Helper()
+	e, err := resource.Encode(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := kinds.Decode(e); err != nil {
+		t.Errorf("the agent cannot decode %s: %v", r.ID(), err)
+	}
+	fmt.Fprintf(text, "  %s %s\n", e.Kind, spec(t, e))
+
+	switch r := r.(type) {
+	case kubeapi.Object:
+		checkObject(t, r)
+		b, err := yaml.JSONToYAML(r.Object)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text.WriteString(indent(string(b)))
+	case files.File:
+		if r.Digest != resource.DigestOf(r.Content) {
+			t.Errorf("the content of %s does not match its digest", r.Path)
+		}
+		text.WriteString(indent(string(r.Content)))
+	}
+}
+
+// renderProbe writes a probe, and checks that the agent can decode it.
+func renderProbe(t *testing.T, text *strings.Builder, p resource.Probe) {
+	t.Helper()
+	e, err := resource.Encode(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := kinds.DecodeProbe(e); err != nil {
+		t.Errorf("the agent cannot decode %s: %v", p.ID(), err)
+	}
+	fmt.Fprintf(text, "  ensures %s %s\n", e.Kind, spec(t, e))
 }
 
 // spec returns a resource's JSON without the fields that Render prints separately: a file's digest and an object's
