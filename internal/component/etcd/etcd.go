@@ -168,11 +168,11 @@ func (in Input) group() string {
 
 // member returns the step for one member.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
-	own, err := flags(in.Cluster, in.Etcd, h, in.dataAtStart(h.Name), in.Members.initial[h.Name])
+	etcdFlags, err := flags(in.Cluster, in.Etcd, h, in.dataAtStart(h.Name), in.Members.initial[h.Name])
 	if err != nil {
 		return plan.Step{}, err
 	}
-	spec := pod(in.Cluster, in.Etcd, h, own, image.Name)
+	spec := pod(in.Cluster, in.Etcd, h, etcdFlags, image.Name)
 	manifest, runs, err := manifest(in.Context, h, spec, image)
 	if err != nil {
 		return plan.Step{}, err
@@ -191,8 +191,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
-	} else if is := f.Kubernetes.Etcd; is.ID != "" {
-		s.Leads = is.ID == is.Leader
+	} else if status := f.Kubernetes.Etcd; status.ID != "" {
+		s.Leads = status.ID == status.Leader
 	}
 
 	// An API server uses only the member on its own host. If etcd is over its quota, no API server works properly until

@@ -259,50 +259,51 @@ func (p *externalProblems) apiServerConfigured() bool {
 // servers keep working with the endpoints that respond, but a new endpoint must respond before they are configured with
 // it.
 func (p *externalProblems) checkConnectivity() {
-	now := serversNow(p.Hosts)
-	tells := map[string]bool{}
+	inUse := serversNow(p.Hosts)
+	identified := map[string]bool{} // by URL: whether the endpoint has reported its cluster ID
 	for _, s := range p.servers() {
-		tells[s.URL] = s.Cluster != ""
+		identified[s.URL] = s.Cluster != ""
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(p.Found)) {
 		healthy := 0
-		var why, unknown []string
+		var failures, newFailures []string // of known endpoints, and of new, unidentified ones
 		for _, s := range p.Found[name].File {
 			switch {
 			case !slices.Contains(p.Cluster.Etcd.External.Endpoints, s.URL):
 			case s.Unhealthy == "":
 				healthy++
-			case !tells[s.URL] && !slices.Contains(now, s.URL):
-				unknown = append(unknown, s.URL+": "+s.Unhealthy)
+			case !identified[s.URL] && !slices.Contains(inUse, s.URL):
+				newFailures = append(newFailures, s.URL+": "+s.Unhealthy)
 			default:
-				why = append(why, s.URL+": "+s.Unhealthy)
+				failures = append(failures, s.URL+": "+s.Unhealthy)
 			}
 		}
 
-		otherwise := slices.ContainsFunc(p.Found[name].Machine, func(s etcd.Server) bool { return s.Unhealthy == "" })
+		connectsAsInstalled := slices.ContainsFunc(p.Found[name].Machine,
+			func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
-		case healthy == 0 && otherwise: // the new credentials would disconnect its API server
+		case healthy == 0 && connectsAsInstalled: // the new credentials would disconnect its API server
 			p.add(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
 				"external etcd: %s can connect with its installed credentials, but not with those in the cluster "+
 					"file: %s", name,
-				strings.Join(append(why, unknown...), "; "))
+				strings.Join(append(failures, newFailures...), "; "))
 		case healthy == 0: // its API server would not start
-			p.add(!p.bootstrapped() || len(unknown) > 0 || p.Hosts[name].Kubernetes.Adoption != "",
+			p.add(!p.bootstrapped() || len(newFailures) > 0 || p.Hosts[name].Kubernetes.Adoption != "",
 				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
 					"credentials in etcd.external are correct", "external etcd: no member is reachable from %s: %s",
 				name,
-				strings.Join(append(why, unknown...), "; "))
-		case len(unknown) > 0:
+				strings.Join(append(failures, newFailures...), "; "))
+		case len(newFailures) > 0:
 			p.add(true, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
 				"different etcd cluster",
 				"external etcd: a new endpoint must respond before API servers can use it; from %s: %s", name,
-				strings.Join(unknown, "; "))
+				strings.Join(newFailures, "; "))
 		}
 
-		if healthy > 0 && len(why) > 0 {
+		if healthy > 0 && len(failures) > 0 {
 			p.add(false, "Restore the unreachable members; until then, API servers use the others",
-				"external etcd: some members are unreachable from %s: %s", name, strings.Join(why, "; "))
+				"external etcd: some members are unreachable from %s: %s", name, strings.Join(failures, "; "))
 		}
 	}
 }

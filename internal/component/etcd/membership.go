@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/quorum"
-	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -87,7 +86,9 @@ func Members(in MembershipInput) Membership {
 		m.Problems = withClusterPrefix(m.Etcd, staleWarnings(in))
 		return m.Membership
 	}
-	m.alarms, m.voters = in.Hosts[m.changeHost].Kubernetes.EtcdOf(in.Etcd.Name).Alarms, m.votingHosts()
+
+	m.alarms = in.Hosts[m.changeHost].Kubernetes.EtcdOf(in.Etcd.Name).Alarms
+	m.voters = m.votingHosts()
 	m.plan()
 	m.Problems = withClusterPrefix(m.Etcd, m.Problems)
 	return m.Membership
@@ -122,8 +123,8 @@ type membership struct {
 func (m *membership) votingHosts() []string {
 	var hosts []string
 	of := func(host string) facts.Etcd { return m.Hosts[host].Kubernetes.EtcdOf(m.Etcd.Name) }
-	for _, is := range m.listed {
-		if name := m.nameOf(is); !is.Learner && of(name).ID == is.ID {
+	for _, member := range m.listed {
+		if name := m.nameOf(member); !member.Learner && of(name).ID == member.ID {
 			hosts = append(hosts, name)
 		}
 	}
@@ -135,124 +136,67 @@ func (m *membership) votingHosts() []string {
 // listedMember returns the member of h from the member list. It matches by peer URL or, failing that, by name, which a
 // member has only after its first start.
 func (m *membership) listedMember(h v1alpha1.Host) (facts.EtcdMember, bool) {
-	for _, is := range m.listed {
-		if slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
-			return is, true
+	for _, member := range m.listed {
+		if slices.Contains(member.PeerURLs, m.Etcd.PeerURL(h)) {
+			return member, true
 		}
 	}
-	return lists.Find(m.listed, func(is facts.EtcdMember) bool { return is.Name == h.Name })
+	return lists.Find(m.listed, func(member facts.EtcdMember) bool { return member.Name == h.Name })
 }
 
 // isHealthy reports whether a listed member responds and has quorum, according to its host's facts.
-func (m *membership) isHealthy(is facts.EtcdMember) bool {
+func (m *membership) isHealthy(member facts.EtcdMember) bool {
 	for _, f := range m.Hosts {
-		if e := f.Kubernetes.EtcdOf(m.Etcd.Name); e.ID == is.ID {
+		if e := f.Kubernetes.EtcdOf(m.Etcd.Name); e.ID == member.ID {
 			return e.Quorum
 		}
 	}
 	return false
 }
 
+// plan adds the steps of all membership changes, in the order that Membership describes.
 func (m *membership) plan() {
-	type change struct {
-		host   v1alpha1.Host
-		member facts.EtcdMember
-	}
-	var dead, live, moved, learners, fresh []change
-	staying := map[string]bool{} // IDs of the members that are kept
-	blocked := m.planStale()
-	for _, h := range m.Etcd.Hosts {
-		is, listed := m.listedMember(h)
-		f, answered := m.Hosts[h.Name]
-		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
-		_, stale := m.stale[h.Name]
-
-		// A learner that never started has acknowledged nothing, so it can start with an empty data directory.
-		unused := is.Name == "" && (!stale || (is.Learner && is.ID != data.DataMember))
-		switch {
-		case !answered || f.Mounts.Unmounted(m.Etcd.DataDir):
-			if listed {
-				staying[is.ID] = true // the state of its data is unknown
-			}
-		case listed && !unused && (!data.Log || stale):
-			// Its data is lost or stale. It no longer has the votes and entries that it acknowledged, so it needs a new
-			// member ID.
-			dead = append(dead, change{h, is})
-			fresh = append(fresh, change{host: h})
-			m.replaced[h.Name] = is.ID
-		case blocked[h.Name], !stale && data.Log && (!listed || (data.ID != "" && data.ID != is.ID)):
-			// Its data belongs to another member and is left untouched. planStale or Guard has reported why.
-			staying[is.ID] = true
-		case !listed:
-			fresh = append(fresh, change{host: h})
-		default:
-			staying[is.ID] = true
-			if is.Learner { // addMember also updates its peer URL
-				learners = append(learners, change{h, is})
-			} else if !slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
-				moved = append(moved, change{h, is})
-			}
-		}
-	}
-	for _, is := range m.listed {
-		if staying[is.ID] || slices.ContainsFunc(dead, func(c change) bool { return c.member.ID == is.ID }) {
-			continue
-		}
-
-		name := m.nameOf(is)
-		if name == "" {
-			m.Problems = append(m.Problems, plan.Finding{
-				Message: fmt.Sprintf("etcd has a member that Kubewright did not add: %s (%s, at %s)",
-					orUnnamed(is.Name), is.ID, strings.Join(is.PeerURLs, ", ")),
-				Remedy: "If it is not needed, remove it with \"etcdctl member remove " + is.ID + "\""})
-			continue
-		}
-
-		c := change{v1alpha1.Host{Name: name}, is}
-		if m.isHealthy(is) && !is.Learner {
-			live = append(live, c)
-		} else {
-			dead = append(dead, c)
-		}
-	}
-	// Remove the leader last, so that leadership changes only once.
-	leader := m.Hosts[m.changeHost].Kubernetes.EtcdOf(m.Etcd.Name).Leader
-	slices.SortStableFunc(live,
-		func(a, b change) int { return boolean(a.member.ID == leader) - boolean(b.member.ID == leader) })
-
+	changes := m.findChanges()
 	path := m.path()
-	for _, c := range dead {
-		m.removeMember(c.host.Name, c.member)
+
+	for _, c := range changes.unhealthyRemovals {
+		m.removeMember(c.host, c.member)
 		path.removeMember(c.member, false)
 	}
-	var later []change
-	for _, c := range moved {
+
+	addsMembers := len(changes.learners)+len(changes.additions) > 0
+	var postponedMoves []v1alpha1.Host
+	for _, h := range changes.moves {
 		// A peer URL update disconnects the member briefly. If that would break quorum and new members are being added,
 		// add them first.
-		if _, _, enough := m.quorumWithout(c.host.Name); !enough && len(learners)+len(fresh) > 0 {
-			later = append(later, c)
+		if _, _, enough := m.quorumWithout(h.Name); !enough && addsMembers {
+			postponedMoves = append(postponedMoves, h)
 			continue
 		}
-		m.updatePeerURL(c.host)
+		m.updatePeerURL(h)
 	}
-	for _, c := range learners {
-		m.addMember(c.host)
+
+	for _, h := range changes.learners {
+		m.addMember(h)
 		path.addVoter()
 	}
-	if len(fresh) > 0 {
+
+	if len(changes.additions) > 0 {
 		// Only the first new member has to wait: each promotion adds a healthy voter for the next.
 		m.last = slices.Concat(m.last, m.enoughToAdd(path))
 	}
-	for _, c := range fresh {
-		m.stopLostMember(c.host)
-		m.addMember(c.host)
+	for _, h := range changes.additions {
+		m.stopLostMember(h)
+		m.addMember(h)
 		path.addVoter()
 	}
-	for _, c := range later {
-		m.updatePeerURL(c.host)
+
+	for _, h := range postponedMoves {
+		m.updatePeerURL(h)
 	}
-	for _, c := range live {
-		m.removeMember(c.host.Name, c.member, m.removalPrerequisites(c.host.Name)...)
+
+	for _, c := range changes.healthyRemovals {
+		m.removeMember(c.host, c.member, m.removalPrerequisites(c.host)...)
 		path.removeMember(c.member, true)
 	}
 	m.Problems = append(m.Problems, path.problems(m.Etcd)...)
@@ -269,13 +213,13 @@ func orUnnamed(name string) string { return cmp.Or(name, "an unnamed member") }
 
 // nameOf returns the current or former host of a member, either in the cluster file or removed from it. It returns ""
 // if the host is unknown.
-func (m *membership) nameOf(is facts.EtcdMember) string {
+func (m *membership) nameOf(member facts.EtcdMember) string {
 	known := append(slices.Clone(m.Left), cluster.Names(m.Cluster.Hosts)...)
-	if slices.Contains(known, is.Name) {
-		return is.Name
+	if slices.Contains(known, member.Name) {
+		return member.Name
 	}
 	for name, f := range m.Hosts { // a member that has never started has no name
-		if f.Kubernetes.EtcdOf(m.Etcd.Name).ID == is.ID {
+		if f.Kubernetes.EtcdOf(m.Etcd.Name).ID == member.ID {
 			return name
 		}
 	}
@@ -298,7 +242,8 @@ func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
 	s.StepID = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does}
 	s.Resources = []resource.Resource{r}
 	s.Requires = slices.Concat(m.last, s.Requires)
-	m.Steps, m.last = append(m.Steps, s), []plan.Prerequisite{plan.After(s.StepID)}
+	m.Steps = append(m.Steps, s)
+	m.last = []plan.Prerequisite{plan.After(s.StepID)}
 }
 
 // removalPrerequisites returns the goals that ensure no API server still uses the healthy member on host. The removal
@@ -314,7 +259,7 @@ func (m *membership) removalPrerequisites(host string) []plan.Goal {
 	return []plan.Goal{component.Repointed, component.APIServerGone(host)}
 }
 
-func (m *membership) removeMember(host string, is facts.EtcdMember, needs ...plan.Goal) {
+func (m *membership) removeMember(host string, member facts.EtcdMember, needs ...plan.Goal) {
 	s := plan.Step{Order: plan.Order{Needs: needs, Provides: []plan.Goal{component.MemberRemoved(m.Etcd, host)}}}
 	if m.Cluster.Host(host) == nil {
 		s.Leaves = host
@@ -323,9 +268,11 @@ func (m *membership) removeMember(host string, is facts.EtcdMember, needs ...pla
 	if host == m.changeHost { // prefer other members, which still respond after the removal
 		servers = append(servers[1:], servers[0])
 	}
-	m.step(s, host, "leaves", etcdmember.Absent{Client: client(m.Etcd), Servers: servers, MemberID: is.ID, Name: host})
+	m.step(s, host, "leaves",
+		etcdmember.Absent{Client: client(m.Etcd), Servers: servers, MemberID: member.ID, Name: host})
 	m.order = append(m.order, host)
-	m.listed = slices.DeleteFunc(slices.Clone(m.listed), func(other facts.EtcdMember) bool { return other.ID == is.ID })
+	m.listed = slices.DeleteFunc(slices.Clone(m.listed),
+		func(other facts.EtcdMember) bool { return other.ID == member.ID })
 }
 
 func (m *membership) updatePeerURL(h v1alpha1.Host) {
@@ -370,9 +317,9 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 	voters := 0
 	healthy := 0
 	unhealthy := []string{}
-	for _, is := range m.listed { // members that are added later cannot be waited for
-		name := m.nameOf(is)
-		if is.Learner || name == "" {
+	for _, member := range m.listed { // members that are added later cannot be waited for
+		name := m.nameOf(member)
+		if member.Learner || name == "" {
 			continue
 		}
 
@@ -415,8 +362,8 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
 
 	var unreachable []string
 	for _, h := range m.Etcd.Hosts {
-		is, listed := m.listedMember(h)
-		if !listed || is.Learner || m.isHealthy(is) {
+		member, listed := m.listedMember(h)
+		if !listed || member.Learner || m.isHealthy(member) {
 			continue
 		}
 		if _, answered := m.Hosts[h.Name]; !answered {
@@ -463,110 +410,14 @@ func (m *membership) addMember(h v1alpha1.Host) {
 // server/etcdserver/api/membership/cluster.go of v3.7).
 func (m *membership) initialFor(h v1alpha1.Host) string {
 	var list []string
-	for _, is := range m.listed {
-		name := is.Name
-		if slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
+	for _, member := range m.listed {
+		name := member.Name
+		if slices.Contains(member.PeerURLs, m.Etcd.PeerURL(h)) {
 			name = h.Name
 		}
-		for _, url := range is.PeerURLs {
+		for _, url := range member.PeerURLs {
 			list = append(list, name+"="+url)
 		}
 	}
 	return strings.Join(list, ",")
-}
-
-// quorumPath tracks the number of voters and of healthy voters through a sequence of membership changes.
-type quorumPath struct {
-	voters, healthy int
-	minTolerance    int      // lowest number of member failures that etcd can tolerate
-	at              string   // when tolerance is lowest, such as "after m2 is removed"
-	broken          string   // description of the first change that would lose quorum
-	doubtful        []string // unreachable hosts whose members etcd needs to accept a new member
-	changes         bool
-}
-
-func (m *membership) path() *quorumPath {
-	p := &quorumPath{}
-	for _, is := range m.listed {
-		if is.Learner {
-			continue
-		}
-		p.voters++
-		p.healthy += boolean(m.isHealthy(is))
-	}
-	// changeHost reports a quorum, so at least a majority is healthy, even if fewer hosts are reachable over SSH.
-	p.healthy = max(p.healthy, quorum.Majority(p.voters))
-	p.minTolerance = p.margin()
-	return p
-}
-
-func (p *quorumPath) margin() int { return p.healthy - quorum.Majority(p.voters) }
-
-func (p *quorumPath) removeMember(is facts.EtcdMember, answers bool) {
-	if !is.Learner {
-		p.voters--
-		p.healthy -= boolean(answers)
-	}
-	p.note("after " + orUnnamed(is.Name) + " is removed")
-}
-
-func (p *quorumPath) addVoter() {
-	p.voters++
-	p.healthy++
-	p.note("after a new member is promoted")
-}
-
-func (p *quorumPath) note(at string) {
-	p.changes = true
-	if m := p.margin(); m < p.minTolerance {
-		p.minTolerance = m
-		p.at = at
-	}
-	if p.margin() < 0 && p.broken == "" {
-		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
-			p.voters,
-			quorum.Majority(p.voters))
-	}
-}
-
-// problems returns a warning if the changes reduce fault tolerance, or a blocking finding if they would lose quorum.
-//
-// Loss of quorum cannot be overridden (plan.Finding.Loss), because such a removal cannot succeed. etcdmember.Absent and
-// etcd itself (mayRemoveMember in server/etcdserver/server.go of v3.7) reject it, and by then the host would have been
-// drained and its API server stopped for nothing. An override is also unnecessary: the cluster still has quorum, so
-// permanently lost members can be removed first.
-func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
-	stops := "the cluster would stop"
-	without := "without an API outage"
-	if e.Events() {
-		stops = "no events would be stored"
-		without = "without losing events"
-	}
-
-	switch {
-	case p.broken != "":
-		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + stops,
-			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
-	case len(p.doubtful) > 0:
-		its := words.Plural(len(p.doubtful), "its member is", "their members are")
-		return []plan.Finding{{Warning: true,
-			Message: fmt.Sprintf(
-				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
-					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), its),
-			Remedy: fmt.Sprintf(
-				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
-				joinWithAnd(p.doubtful))}}
-	case p.changes && p.at != "":
-		return []plan.Finding{{Warning: true,
-			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.minTolerance),
-				without)}}
-	}
-	return nil
-}
-
-func count(n int) string {
-	if n == 0 {
-		return "no member"
-	}
-	return words.Count(n, "member")
 }
