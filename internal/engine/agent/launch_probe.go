@@ -119,8 +119,8 @@ func (v *conversation) listen(ctx context.Context) (lines []string, agent *Strea
 			return lines, nil, v.launchError(NoShell, fmt.Errorf("cloud-init has disabled logins as this user%s",
 				v.outputSuffix()), "Set ssh.user in the cluster file to the image's user, or pass --user to init")
 		case err != nil:
-			return lines, nil, v.launchError(NoShell, fmt.Errorf("the login shell did not run a command: %w%s", v.describeEnd(err),
-				v.outputSuffix()),
+			return lines, nil, v.launchError(NoShell,
+				fmt.Errorf("the login shell did not run a command: %w%s", v.describeEnd(err), v.outputSuffix()),
 				"Log in as a user whose shell runs commands (on the host: usermod --shell /bin/bash USER), and "+
 					"check that the shell's startup files neither print endlessly nor wait for input")
 		}

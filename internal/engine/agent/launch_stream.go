@@ -54,51 +54,59 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	}
 	r := &process{p: p, out: make(chan []byte), heardErr: make(chan struct{}, 1), closed: make(chan struct{}),
 		ended: make(chan struct{})}
-	errsEnded := make(chan struct{})
+
+	stderrEnded := make(chan struct{})
 	go func() {
-		defer close(errsEnded)
-
-		b := make([]byte, 4<<10)
-		for {
-			n, err := p.Stderr.Read(b)
-			r.mu.Lock()
-			r.stderr = append(r.stderr, b[:n]...)
-			r.stderr = r.stderr[max(0, len(r.stderr)-keptErrs):]
-			r.mu.Unlock()
-			select {
-			case r.heardErr <- struct{}{}:
-			default:
-			}
-			if err != nil {
-				return
-			}
-		}
+		defer close(stderrEnded)
+		r.readStderr()
 	}()
-
 	go func() {
 		defer close(r.out)
-		defer func() { <-errsEnded }() // readers need the complete standard error when they see the end
-
-		b := make([]byte, 32<<10)
-		for {
-			n, err := p.Read(b)
-			if n > 0 {
-				select {
-				case r.out <- bytes.Clone(b[:n]):
-				case <-r.closed:
-				}
-			}
-			if err != nil {
-				return
-			}
-		}
+		r.readStdout()
+		<-stderrEnded // readers need the complete standard error when they see the end
 	}()
-
 	go func() {
 		r.code, r.err = p.Wait()
 		close(r.ended)
 	}()
 	return r, nil
+}
+
+// readStderr keeps the tail of standard error, and signals each read on heardErr. It returns when that stream ends.
+func (r *process) readStderr() {
+	b := make([]byte, 4<<10)
+	for {
+		n, err := r.p.Stderr.Read(b)
+		r.mu.Lock()
+		r.stderr = append(r.stderr, b[:n]...)
+		r.stderr = r.stderr[max(0, len(r.stderr)-keptErrs):]
+		r.mu.Unlock()
+
+		select {
+		case r.heardErr <- struct{}{}:
+		default:
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+// readStdout sends standard output to out, or discards it after Close. It returns when that stream ends.
+func (r *process) readStdout() {
+	b := make([]byte, 32<<10)
+	for {
+		n, err := r.p.Read(b)
+		if n > 0 {
+			select {
+			case r.out <- bytes.Clone(b[:n]):
+			case <-r.closed:
+			}
+		}
+		if err != nil {
+			return
+		}
+	}
 }
 
 // Close closes the command's standard input and stops reading its output.
@@ -246,7 +254,8 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 	}
 }
 
-// next returns the next line of output. While it waits, it answers sudo's password prompt.
+// next returns the next line of output. While it waits, it answers sudo's password prompt. It gives up after
+// LaunchOptions.Patience without a line, a prompt or progress of the upload.
 func (v *conversation) next(ctx context.Context) (string, error) {
 	const interval = time.Second
 	tick := time.NewTicker(interval)
@@ -255,14 +264,8 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 	idle := time.Duration(0)
 	sent := v.sent.Load()
 	for {
-		if line, rest, ok := bytes.Cut(v.buffer, []byte("\n")); ok {
-			v.buffer = rest
-			v.heard += len(line) + 1
-			if !bytes.HasPrefix(line, []byte(v.token)) {
-				v.noise = append(append(v.noise, line...), '\n')
-				v.noise = v.noise[max(0, len(v.noise)-keptNoise):]
-			}
-			return string(line), nil
+		if line, ok := v.takeLine(); ok {
+			return line, nil
 		}
 		if v.heard+len(v.buffer) > maxNoise {
 			return "", errTooMuchOutput
@@ -287,9 +290,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 			if now := v.sent.Load(); now != sent {
 				idle = 0
 				sent = now
-				if v.sending > 0 && now < v.sending {
-					v.o.Progress(fmt.Sprintf("uploading the agent: %s of %s", megabytes(now), megabytes(v.sending)))
-				}
+				v.reportUpload(sent)
 			}
 			if idle >= v.o.Patience {
 				return "", errNoOutput
@@ -297,6 +298,30 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 		case <-ctx.Done():
 			return "", ctx.Err()
 		}
+	}
+}
+
+// takeLine removes the first complete line from the buffer and returns it. Lines without the token are also kept for
+// error messages.
+func (v *conversation) takeLine() (string, bool) {
+	line, rest, ok := bytes.Cut(v.buffer, []byte("\n"))
+	if !ok {
+		return "", false
+	}
+
+	v.buffer = rest
+	v.heard += len(line) + 1
+	if !bytes.HasPrefix(line, []byte(v.token)) {
+		v.noise = append(append(v.noise, line...), '\n')
+		v.noise = v.noise[max(0, len(v.noise)-keptNoise):]
+	}
+	return string(line), true
+}
+
+// reportUpload reports the progress of an unfinished upload.
+func (v *conversation) reportUpload(sent int64) {
+	if v.sending > 0 && sent < v.sending {
+		v.o.Progress(fmt.Sprintf("uploading the agent: %s of %s", megabytes(sent), megabytes(v.sending)))
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
-	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
+	chooser := sync.OnceValue(func() addressChooser { return newAddressChooser(c, hosts) })
 	known := sync.OnceValue(func() map[string]facts.InventoryHost { return Merged(hosts) })
 	for i := range spec.Hosts {
 		h := &spec.Hosts[i]
@@ -26,7 +26,7 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 		ssh, _ := netip.ParseAddr(h.Address)
 		switch {
 		case len(h.InternalAddresses) == 0 && answered:
-			h.InternalAddresses = choose()(*h)
+			h.InternalAddresses = chooser().choose(*h)
 		case len(h.InternalAddresses) == 0:
 			h.InternalAddresses = recordedAddresses(hosts, *h)
 		case !slices.Equal(h.InternalAddresses, []string{h.Address}) || slices.Contains(f.Addresses, ssh.Unmap()):
@@ -41,7 +41,7 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 		case stillBehindNAT(*h, f, known()[h.Name]):
 			h.InternalAddresses = slices.Clone(known()[h.Name].InternalAddresses)
 		default:
-			if a := cluster.AddressInFamily(choose()(*h), ssh.Unmap()); a.IsValid() {
+			if a := cluster.AddressInFamily(chooser().choose(*h), ssh.Unmap()); a.IsValid() {
 				h.InternalAddresses = []string{a.String()}
 			}
 		}
@@ -81,54 +81,72 @@ func recordedAddresses(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 	return nil
 }
 
-// addressChooser returns a function that picks a host's internal addresses: for each IP family, the first address that
-// no other host has. Behind NAT, as with Vagrant, all hosts have the same address on the interface of the default
-// route. A host keeps an address that is recorded for no other host, so that the choice does not depend on which hosts
-// are reachable.
-func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
-	known := Merged(hosts)
-	have := map[netip.Addr]int{}
-	had := map[string]int{}
+// addressChooser picks a host's internal addresses: for each IP family, the first address that no other host has.
+// Behind NAT, as with Vagrant, all hosts have the same address on the interface of the default route. A host keeps an
+// address that is recorded for no other host, so that the choice does not depend on which hosts are reachable.
+type addressChooser struct {
+	cluster  *cluster.Cluster
+	hosts    map[string]facts.Host
+	recorded map[string]facts.InventoryHost
+	owners   addressOwners
+	// timesReported and timesRecorded count the hosts that have an address now, and according to the inventory.
+	timesReported map[netip.Addr]int
+	timesRecorded map[string]int
+}
+
+func newAddressChooser(c *cluster.Cluster, hosts map[string]facts.Host) addressChooser {
+	recorded := Merged(hosts)
+	chooser := addressChooser{cluster: c, hosts: hosts, recorded: recorded,
+		owners: newAddressOwners(c, hosts, recorded), timesReported: map[netip.Addr]int{},
+		timesRecorded: map[string]int{}}
+
 	for _, h := range c.Hosts {
-		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
-		for _, a := range slices.Compact(own) { // an address can be on two interfaces
-			have[a]++
+		reported := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
+		for _, a := range slices.Compact(reported) { // an address can be on two interfaces
+			chooser.timesReported[a]++
 		}
-		for _, a := range known[h.Name].InternalAddresses {
-			had[a]++
+		for _, a := range recorded[h.Name].InternalAddresses {
+			chooser.timesRecorded[a]++
+		}
+	}
+	return chooser
+}
+
+// choose returns a host's best candidate in each IP family.
+func (c addressChooser) choose(h v1alpha1.Host) []string {
+	candidates := c.candidates(h)
+	if c.cluster.PodsUseIPv6() { // the first address is the node address, which must be in the primary family
+		secondary := func(a netip.Addr) bool { return a.Is6() != c.cluster.IPv6First() }
+		candidates = append(slices.DeleteFunc(slices.Clone(candidates), secondary), candidates...)
+	}
+
+	var chosen []string
+	hasFamily := map[bool]bool{} // by whether the family is IPv4
+	for _, a := range candidates {
+		if !hasFamily[a.Is4()] {
+			hasFamily[a.Is4()] = true
+			chosen = append(chosen, a.String())
+		}
+	}
+	return chosen
+}
+
+// candidates returns the addresses that a host may use, the recorded ones first.
+func (c addressChooser) candidates(h v1alpha1.Host) []netip.Addr {
+	reported := c.hosts[h.Name].Addresses
+	var candidates []netip.Addr
+	for _, s := range c.recorded[h.Name].InternalAddresses {
+		if a, _ := netip.ParseAddr(s); c.timesRecorded[s] == 1 && slices.Contains(reported, a) {
+			candidates = append(candidates, a)
 		}
 	}
 
-	owners := newAddressOwners(c, hosts, known)
-	return func(h v1alpha1.Host) []string {
-		var candidates []netip.Addr
-		for _, s := range known[h.Name].InternalAddresses {
-			if a, _ := netip.ParseAddr(s); had[s] == 1 && slices.Contains(hosts[h.Name].Addresses, a) {
-				candidates = append(candidates, a)
-			}
+	for _, a := range reported {
+		if c.timesReported[a] == 1 && c.owners.allow(h, a) {
+			candidates = append(candidates, a)
 		}
-
-		for _, a := range hosts[h.Name].Addresses {
-			if have[a] == 1 && owners.allow(h, a) {
-				candidates = append(candidates, a)
-			}
-		}
-
-		if c.PodsUseIPv6() { // the first address is the node address, which must be in the primary family
-			secondary := func(a netip.Addr) bool { return a.Is6() != c.IPv6First() }
-			candidates = append(slices.DeleteFunc(slices.Clone(candidates), secondary), candidates...)
-		}
-
-		var list []string
-		families := map[bool]bool{}
-		for _, a := range candidates {
-			if !families[a.Is4()] {
-				families[a.Is4()] = true
-				list = append(list, a.String())
-			}
-		}
-		return list
 	}
+	return candidates
 }
 
 // addressOwners decides which of the addresses that a host reports may become its internal address. That address goes

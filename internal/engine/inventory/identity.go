@@ -20,79 +20,79 @@ const IdentityStep = "identity"
 // Identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
 // The last argument is the ID to use for a new cluster.
 func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
-	byID := map[string][]string{}
+	hostsByID := map[string][]string{}
 	coreHosts := c.CoreHosts()
-	answered := 0
+	reachable := 0
 	for _, h := range coreHosts {
 		f, ok := hosts[h.Name]
 		if !ok {
 			continue
 		}
-		answered++
-		if i := f.Identity.Cluster; i != "" {
-			byID[i] = append(byID[i], h.Name)
+		reachable++
+		if clusterID := f.Identity.Cluster; clusterID != "" {
+			hostsByID[clusterID] = append(hostsByID[clusterID], h.Name)
 		}
 	}
 
+	ids := slices.Sorted(maps.Keys(hostsByID))
 	switch {
-	case len(byID) > 1:
-		var all []string
-		for _, i := range slices.Sorted(maps.Keys(byID)) {
-			all = append(all, fmt.Sprintf("%s in cluster %s", strings.Join(byID[i], ", "), i))
+	case len(ids) > 1:
+		var memberships []string
+		for _, clusterID := range ids {
+			names := strings.Join(hostsByID[clusterID], ", ")
+			memberships = append(memberships, fmt.Sprintf("%s in cluster %s", names, clusterID))
 		}
-		return "", []plan.Finding{{Message: "the control-plane and etcd hosts belong to different clusters: " +
-			strings.Join(all, "; "),
+		return "", []plan.Finding{{Blocks: true,
+			Message: "the control-plane and etcd hosts belong to different clusters: " +
+				strings.Join(memberships, "; "),
 			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for " +
-				"use in another cluster", Blocks: true}}
-	case len(byID) == 0 && answered < len(coreHosts):
+				"use in another cluster"}}
+	case len(ids) == 1:
+		id = ids[0]
+	case reachable < len(coreHosts):
 		// An unreachable host may have the cluster ID: an earlier run may have stopped right after writing the ID
 		// there.
-		return "", []plan.Finding{
-			{
-				Message: fmt.Sprintf(
-					"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
-						"reachable, and none of them belongs to a cluster", answered, len(coreHosts)),
-				Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the " +
-					"command again",
-				Blocks: true}}
-	case len(byID) == 0:
+		return "", []plan.Finding{{Blocks: true,
+			Message: fmt.Sprintf(
+				"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
+					"reachable, and none of them belongs to a cluster", reachable, len(coreHosts)),
+			Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the " +
+				"command again"}}
+	default:
 		id = fresh
 	}
+	return id, identityConflicts(c, hosts, id)
+}
 
-	for i := range byID {
-		id = i
-	}
-
-	machines := map[string]string{}
+// identityConflicts returns a blocking finding for each host that belongs to a cluster with another ID, and for each
+// that has the machine ID of an earlier host.
+func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id string) (problems []plan.Finding) {
+	hostByMachineID := map[string]string{}
 	for _, h := range c.Hosts {
 		f, ok := hosts[h.Name]
 		if !ok {
 			continue
 		}
 
-		if i := f.Identity.Cluster; i != "" && i != id {
-			problems = append(problems,
-				plan.Finding{Host: h.Name, Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)",
-					f.Identity.ClusterName, i),
-					Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to " +
-						"free the host",
-					Blocks: true})
+		if clusterID := f.Identity.Cluster; clusterID != "" && clusterID != id {
+			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+				Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)", f.Identity.ClusterName, clusterID),
+				Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to " +
+					"free the host"})
 		}
 
-		if m := f.Identity.Machine; m != "" && machines[m] != "" {
-			problems = append(problems,
-				plan.Finding{Host: h.Name,
-					Message: fmt.Sprintf(
-						"this host and %s have the same /etc/machine-id: they are either one machine under two "+
-							"names, or clones",
-						machines[m]),
-					Remedy: "Give the clone a new machine ID: " + facts.NewMachineID + ", then reboot it",
-					Blocks: true})
+		machineID := f.Identity.Machine
+		if other := hostByMachineID[machineID]; machineID != "" && other != "" {
+			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+				Message: fmt.Sprintf(
+					"this host and %s have the same /etc/machine-id: they are either one machine under two "+
+						"names, or clones", other),
+				Remedy: "Give the clone a new machine ID: " + facts.NewMachineID + ", then reboot it"})
 		} else {
-			machines[m] = h.Name
+			hostByMachineID[machineID] = h.Name
 		}
 	}
-	return id, problems
+	return problems
 }
 
 // IdentitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts

@@ -44,9 +44,9 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 	leaves := map[string]bool{}
 	unreachable := 0
 	for _, l := range leavers {
-		_, does := removalConditions(steps, l.Name)
+		_, removed := removalConditions(steps, l.Name)
 		switch {
-		case !does:
+		case !removed:
 		case l.Host == nil:
 			delete(known, l.Name)
 			unreachable++
@@ -67,8 +67,9 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 	}
 
 	mostPlanes := planes.removed >= 2 && planes.removed >= quorum.Majority(planes.total)
-	if !mostPlanes && !(workers.removed >= 2 && workers.removed == workers.total) &&
-		!(all.removed >= 3 && 2*all.removed >= all.total) {
+	allWorkers := workers.removed >= 2 && workers.removed == workers.total
+	halfOfAllHosts := all.removed >= 3 && 2*all.removed >= all.total
+	if !mostPlanes && !allWorkers && !halfOfAllHosts {
 		return nil
 	}
 
@@ -89,7 +90,8 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 
 	if mostPlanes && !c.Etcd.External.Wanted() {
 		n := len(c.EtcdHosts())
-		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members", quorum.Tolerance(n), n)
+		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members",
+			quorum.Tolerance(n), n)
 	}
 	return []plan.Finding{p}
 }
