@@ -20,7 +20,8 @@ func FuzzKubeletRootIn(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, content string) {
 		if root, known := KubeletRootIn(content); !path.IsAbs(root) || (!known && root != DefaultKubeletRoot) {
-			t.Errorf("got %q, %t", root, known)
+			t.Errorf("KubeletRootIn(%q) = %q, %t; want an absolute path, and the default if it is unknown",
+				content, root, known)
 		}
 	})
 }

@@ -166,6 +166,7 @@ func TestValidWithoutAKubelet(t *testing.T) {
 	resourcetest.Settled(t, valid(t, env, ""), env)
 	if is, err := Read(t.Context(), env); err != nil || !is.Down || is.CPU.Policy != "" ||
 		is.Configured.CPUPolicy != StaticCPUs {
-		t.Errorf("got %+v, %v", is, err)
+		t.Errorf("Read() = %+v, %v; want a kubelet that is down, no checkpointed CPU policy, and %q configured",
+			is, err, StaticCPUs)
 	}
 }

@@ -33,7 +33,7 @@ func TestDamagedStateFilesAreSetAside(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/var/lib/kubelet/dra_manager_state", "")
 		resourcetest.Settled(t, Readable{}, env)
 		if got, _ := env.Files.List("/var/lib/kubelet"); !slices.Equal(got, c.want) {
-			t.Errorf("%s with %q: got %q", c.state, c.log, got)
+			t.Errorf("kubelet %s with log %q: the remaining files are %q; want %q", c.state, c.log, got, c.want)
 		}
 	}
 }

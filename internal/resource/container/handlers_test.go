@@ -17,6 +17,6 @@ func TestOnlyRunningPodsUseAHandler(t *testing.T) {
 	config := container.HandlerMark + "crun\n" + container.HandlerMark + "kata\n"
 	got, err := container.HandlersInUse(t.Context(), m.Env(nil), config)
 	if err != nil || !slices.Equal(got, []string{"crun"}) {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("HandlersInUse(%q) = %q, %v; want only crun", config, got, err)
 	}
 }

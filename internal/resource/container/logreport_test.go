@@ -36,7 +36,7 @@ func TestLogReports(t *testing.T) {
 	l, err := look(container.LogReport{Name: "kubelet.service", Lines: 5})
 	if err != nil || l.Source != "unit kubelet.service" || len(l.Lines) != 2 || !strings.HasSuffix(l.Lines[1], "b") ||
 		l.Cursor != "s=1;i=2" {
-		t.Errorf("%+v, %v", l, err)
+		t.Errorf("Look(kubelet.service) = %+v, %v; want the unit's 2 lines, ending in b, and cursor s=1;i=2", l, err)
 	}
 	said = ""
 	l, err = look(container.LogReport{Name: "kubelet.service", Lines: 5, After: l.Cursor})
@@ -79,7 +79,7 @@ func TestLogReports(t *testing.T) {
 	l, err = look(container.LogReport{Name: "etcd", Lines: 2})
 	if err != nil || !reflect.DeepEqual(l.Lines, []string{"two", "three"}) ||
 		l.Source != "container etcd of Pod kube-system/etcd-m (running, attempt 2)" {
-		t.Errorf("%+v, %v", l, err)
+		t.Errorf("Look(etcd, 2 lines) = %+v, %v; want the lines two and three of the running attempt 2", l, err)
 	}
 	resourcetest.WriteFile(t, env, "/var/log/2",
 		"T stderr F one\nT stderr P tw\nT stderr F o\nT stdout F three\nT stderr F four\nT stdout F five\n")
@@ -125,6 +125,6 @@ func TestLogReports(t *testing.T) {
 	}
 	if want := "kernel: x, kubelet.service: x, job_job: crashes, web_web: log file /var/log/3 does not exist: " +
 		"logs are deleted with their containers, etcd: five, etcd.1: dies"; err != nil || strings.Join(got, ", ") != want {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("the logs are %q, error %v; want %q", got, err, want)
 	}
 }

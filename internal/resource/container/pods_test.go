@@ -98,7 +98,7 @@ func TestForeignPodsAreKept(t *testing.T) {
 	found, err := pods.Observe(t.Context(), env)
 	if err != nil || found.State != resource.Present || found.Value("/var/lib/kubelet/pods/1/volume") == "" ||
 		found.Value("/") != "" {
-		t.Fatalf("%+v, %v", found, err)
+		t.Fatalf("Observe() = %+v, %v; want Present, with the Pod's volume and without /", found, err)
 	}
 
 	before := m.State()

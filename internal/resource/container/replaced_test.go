@@ -24,7 +24,7 @@ func TestContainerdIsReplacedOnlyWithoutContainers(t *testing.T) {
 func TestMinorOfReadsPackageVersions(t *testing.T) {
 	for version, want := range map[string]string{"containerd 1.7.24~ds1": "1.7", "v2.4.2": "2.4", "": ""} {
 		if got := container.MinorOf(version); got != want {
-			t.Errorf("%q: got %q", version, got)
+			t.Errorf("MinorOf(%q) = %q; want %q", version, got, want)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func TestInUse(t *testing.T) {
 		files := map[string]string{facts.KubeletVersionFile: c.version, "/var/lib/kubelet/config.yaml": c.kubelet,
 			container.CrictlConfig: c.crictl}
 		if got := container.InUse(func(path string) []byte { return []byte(files[path]) }); got != c.want {
-			t.Errorf("%+v: %q", c, got)
+			t.Errorf("InUse(%q) = %q; want %q", files, got, c.want)
 		}
 	}
 }

@@ -41,13 +41,14 @@ func TestCertificatesReport(t *testing.T) {
 		got = append(got, c.Path+" "+c.Name+" "+c.Problem)
 		if (c.Problem == "" && c.CA != (c.Name == "kubernetes")) ||
 			(c.Name == "kubernetes-admin" && time.Until(c.Until) > time.Hour) {
-			t.Errorf("got %+v", c)
+			t.Errorf("Look() lists %+v; want only kubernetes to be a CA, and kubernetes-admin to expire within an hour",
+				c)
 		}
 	}
 
 	want := "/etc/kubernetes/pki/ca.crt kubernetes |/etc/kubernetes/pki/etcd/server.crt  the file contains no certificate|/etc/kubernetes/admin.conf kubernetes-admin "
 	if strings.Join(got, "|") != want {
-		t.Errorf("got %q", got)
+		t.Errorf("Look() lists %q; want %q", strings.Join(got, "|"), want)
 	}
 }
 
@@ -67,6 +68,6 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 	c := found.([]credential.CertificateFound)
 	if len(c) != 3 || c[0].Issuer != "kubernetes" || c[0].IssuerKeyID != c[2].KeyID || c[1].KeyID == c[2].KeyID ||
 		c[1].IssuerKeyID != c[1].KeyID {
-		t.Errorf("got %+v", c)
+		t.Errorf("Look() = %+v; want a certificate, a self-signed CA with another key ID, and the certificate's CA", c)
 	}
 }

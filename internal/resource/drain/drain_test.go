@@ -300,7 +300,7 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(),
 			"default/b: may take 30s to terminate (its terminationGracePeriodSeconds); it was scheduled on the "+
 				"cordoned node") || !strings.Contains(err.Error(), "remove that toleration") {
-			t.Errorf("got %v", err)
+			t.Errorf("Apply() = %v; want an error that blames default/b's grace period and its toleration", err)
 		}
 	})
 
@@ -319,7 +319,8 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(),
 			"drain timed out after 1s: cannot list the remaining Pods on m1: listing the Pods on m1: no leader. The "+
 				"node stays cordoned") {
-			t.Errorf("got %v", err)
+			t.Errorf("Apply() = %v; "+
+				"want a timeout that says that the Pods cannot be listed and the node stays cordoned", err)
 		}
 	})
 }
@@ -364,7 +365,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 	err := (drain.Drain{API: api, Node: "m1"}).Apply(t.Context(), env, resource.Observed{})
 	if !errors.Is(err, context.Canceled) ||
 		!strings.Contains(err.Error(), "default/web-1: PodDisruptionBudget default/web") {
-		t.Errorf("got %v", err)
+		t.Errorf("interrupted Apply() = %v; want context.Canceled, naming default/web-1 and its budget", err)
 	}
 }
 

@@ -105,7 +105,7 @@ func TestFailedForecastNeitherBlocksNorPromises(t *testing.T) {
 	d := drain.Drain{API: api, Node: "m1"}
 	o, err := d.Observe(t.Context(), env)
 	if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || !strings.Contains(got, "→ evicted (cannot check") {
-		t.Errorf("error %v, got\n%s", err, got)
+		t.Errorf("Observe() error = %v, changes:\n%s\nwant an eviction whose outcome cannot be checked", err, got)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestReportAnnouncesOutages(t *testing.T) {
 	found, err := drain.Report{API: api, Nodes: []string{"m1", "m2"}}.Look(t.Context(), env)
 	const want = "[outage of Deployment default/web during the drain of m1 (other nodes: 1 cordoned)]"
 	if err != nil || fmt.Sprint(found) != want {
-		t.Errorf("got %v, %v", found, err)
+		t.Errorf("Look(m1, m2) = %v, %v; want %s", found, err, want)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestSkippedDrainCordonsAndNamesWorkloads(t *testing.T) {
 	o, err := d.Observe(t.Context(), env)
 	const want = "cordoned: no → yes (not drained; the outage affects Deployment default/web)"
 	if got := resourcetest.FormatChanges(d.Diff(o)); err != nil || got != want {
-		t.Errorf("error %v, got %s", err, got)
+		t.Errorf("Observe() error = %v, changes = %q; want %q", err, got, want)
 	}
 
 	resourcetest.Settled(t, d, env)

@@ -141,7 +141,7 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 				!strings.Contains(err.Error(),
 					"the kubelet of m1 is running 1 Pod, such as default/web-0, that would be re-created "+
 						"elsewhere and run twice. Drain the node")) {
-				t.Errorf("%v", err)
+				t.Errorf("Apply() = %v; want an error that default/web-0 would run twice: %t", err, c.fails)
 			}
 			if there := a.Object(m1) != nil; there != c.fails {
 				t.Errorf("the node exists: %t", there)

@@ -37,7 +37,7 @@ func TestBackupTakenNeedsANewManualBackup(t *testing.T) {
 		}
 
 		if o, err := r.Observe(t.Context(), env); err != nil || (len(r.Diff(o)) == 0) != c.counts {
-			t.Errorf("%s: got %s, %v", name, o.State, err)
+			t.Errorf("%s: Observe() = %s, %v; want the backup to count: %t", name, o.State, err, c.counts)
 		}
 	}
 }

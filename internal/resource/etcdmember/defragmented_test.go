@@ -35,7 +35,7 @@ func TestFullEtcdIsFreed(t *testing.T) {
 	c.Fill(1 << 30)
 	if got := pendingChanges(t, member(0), env); !strings.HasPrefix(got,
 		"database: 8GiB of 8GiB → compacted and defragmented") {
-		t.Errorf("got %s", got)
+		t.Errorf("changes for a full database = %q; want 8GiB of 8GiB to be compacted and defragmented", got)
 	}
 	raised := member(0)
 	raised.Quota = 16 << 30

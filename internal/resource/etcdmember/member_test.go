@@ -71,7 +71,7 @@ func TestEtcdMember(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	m := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}
 	if got := pendingChanges(t, m, env); got != "member: absent → learner" {
-		t.Errorf("got %s", got)
+		t.Errorf("changes for the new member cp4 = %q; want absent → learner", got)
 	}
 	resourcetest.Settled(t, m, env)
 	if got, want := c.Changes(), []string{"cp1 add " + peer4}; !slices.Equal(got, want) {
@@ -81,7 +81,8 @@ func TestEtcdMember(t *testing.T) {
 	o := resourcetest.Settled(t, m, env)
 	if o.Value("peer URLs") != peer4 || o.Value("learner") != "yes" || o.Value("id") != c.Members()[3].ID ||
 		o.Value("name") != "" {
-		t.Errorf("got %v", o)
+		t.Errorf("after adding cp4, Observe() = %v; want an unnamed learner at %s with ID %s",
+			o, peer4, c.Members()[3].ID)
 	}
 	if err := c.Start("cp4", peer4); err != nil {
 		t.Fatal(err)
@@ -89,13 +90,13 @@ func TestEtcdMember(t *testing.T) {
 
 	o = resourcetest.Settled(t, m, env)
 	if o.Value("name") != "cp4" {
-		t.Errorf("got %v", o)
+		t.Errorf("after starting the member, Observe() = %v; want the name cp4", o)
 	}
 
 	// The member's address changes.
 	m.PeerURL = peer5
 	if got := pendingChanges(t, m, env); got != "peer URL: "+peer4+" → "+peer5 {
-		t.Errorf("got %s", got)
+		t.Errorf("changes for a new address = %q; want the peer URL to change from %s to %s", got, peer4, peer5)
 	}
 	if d := m.Diff(o); len(d) != 1 || !d[0].Disturbs {
 		t.Errorf("the changes are not marked as disruptive: %v", d)
@@ -114,7 +115,7 @@ func TestEtcdMemberOfAnotherName(t *testing.T) {
 	_, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	if got := pendingChanges(t, etcdmember.Member{Servers: servers, Name: "cp2", PeerURL: "https://10.0.0.13:2380"},
 		env); got != "" {
-		t.Errorf("got %s", got)
+		t.Errorf("changes for cp2 at the peer URL of cp3 = %q; want none", got)
 	}
 }
 
@@ -127,7 +128,7 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	vote := etcdmember.Vote{Member: m}
 	if member, voter := pendingChanges(t, m, env), pendingChanges(t, vote, env); member != "member: absent → learner" ||
 		voter != "member: absent → voter" {
-		t.Errorf("got %s, %s", member, voter)
+		t.Errorf("changes for replacing cp3 = %q and %q; want absent → learner and absent → voter", member, voter)
 	}
 	wantTransient(t, vote.Apply(t.Context(), env, resource.Observed{}), "no member is listed at https://10.0.0.13:2380")
 

@@ -25,6 +25,6 @@ func TestEtcdReport(t *testing.T) {
 	got, err := r.Look(t.Context(), env)
 	if s, ok := got.(etcd.Status); err != nil || !ok || s.ID != "" ||
 		!strings.Contains(s.Unhealthy, "connection refused") {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look(%s) = %+v, %v; want a status without an ID that reports a refused connection", r.URL, got, err)
 	}
 }

@@ -13,13 +13,13 @@ func TestEtcdVote(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	v := etcdmember.Vote{Member: etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}}
 	if got := pendingChanges(t, v, env); got != "member: absent → voter" {
-		t.Errorf("got %s", got)
+		t.Errorf("changes before cp4 is added = %q; want absent → voter", got)
 	}
 	wantTransient(t, v.Apply(t.Context(), env, resource.Observed{}),
 		"cp4 cannot be promoted in etcd: no member is listed at "+peer4)
 	resourcetest.Settled(t, v.Member, env)
 	if got := pendingChanges(t, v, env); got != "member: learner → voter" {
-		t.Errorf("got %s", got)
+		t.Errorf("changes after cp4 is added = %q; want learner → voter", got)
 	}
 
 	var said []string
@@ -47,7 +47,7 @@ func TestEtcdVote(t *testing.T) {
 		t.Errorf("got %q; want %q", said, want)
 	}
 	if o.Value("learner") != "no" || c.Members()[3].Learner {
-		t.Errorf("got %v", o)
+		t.Errorf("after the promotion, Observe() = %v and etcd lists %+v; want a voter", o, c.Members()[3])
 	}
 
 	c.Changes()

@@ -147,13 +147,13 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	env.Progress = func(said string) {
 		if !strings.Contains(said, "the API: ") {
-			t.Errorf("got %q", said)
+			t.Errorf("progress while the endpoint is down = %q; want it to name the API", said)
 		}
 		cancel()
 	}
 	b.Text = "y"
 	if err := b.Apply(ctx, env, resource.Observed{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("Apply() while the endpoint is down = %v; want context.Canceled", err)
 	}
 	if got := describePath(t, env.Files, "/f"); strings.Contains(got, "y") {
 		t.Errorf("the block was written although the endpoint is down: %s", got)

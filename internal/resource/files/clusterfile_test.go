@@ -17,7 +17,7 @@ func TestClusterFileReport(t *testing.T) {
 	resourcetest.WriteFile(t, env, files.ClusterFilePath, "# ours\n")
 	if got, err := (files.ClusterFileReport{}).Look(t.Context(), env); err != nil ||
 		string(got.(files.ClusterFileFound).Content) != "# ours\n" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("Look() = %v, %v; want the content of %s", got, err, files.ClusterFilePath)
 	}
 
 	healthy := files.ClusterFileReport{Healthy: true}
@@ -27,6 +27,6 @@ func TestClusterFileReport(t *testing.T) {
 	resourcetest.WriteFile(t, env, files.HealthyFilePath, "# before\n")
 	if got, err := healthy.Look(t.Context(), env); err != nil ||
 		string(got.(files.ClusterFileFound).Content) != "# before\n" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("Look() with Healthy = %v, %v; want the content of %s", got, err, files.HealthyFilePath)
 	}
 }

@@ -73,7 +73,7 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 			}
 
 			if i, err := env.Files.Stat("/data"); err != nil || i.Mode != 0o700 {
-				t.Errorf("got %+v, %v", i, err)
+				t.Errorf("after Undo, Stat(/data) = %+v, %v; want mode 0700", i, err)
 			}
 		})
 	}

@@ -30,7 +30,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 	resourcetest.Settled(t, files.Identity{Cluster: "abc", ClusterName: "prod"}, env)
 	first := readIdentity(t, env)
 	if first.Cluster != "abc" || first.ClusterName != "prod" {
-		t.Errorf("got %+v", first)
+		t.Errorf("the identity is %+v; want cluster abc, named prod", first)
 	}
 
 	renamed := files.Identity{Cluster: "abc", ClusterName: "production"}
@@ -45,7 +45,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 
 	resourcetest.Settled(t, renamed, env)
 	if second := readIdentity(t, env); second.Cluster != "abc" || second.ClusterName != "production" {
-		t.Errorf("got %+v", second)
+		t.Errorf("after renaming, the identity is %+v; want cluster abc, named production", second)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestIdentityOfOthersStays(t *testing.T) {
 	}
 
 	if id := readIdentity(t, env); id.Cluster != "xyz" {
-		t.Errorf("got %+v", id)
+		t.Errorf("after Undo for cluster abc, the identity is %+v; want cluster xyz to remain", id)
 	}
 	resourcetest.Write(files.IdentityPath, `{"machine`)(t, m, env)
 	if _, err := (files.Identity{Cluster: "abc"}).Observe(t.Context(), env); err == nil ||

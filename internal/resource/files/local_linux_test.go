@@ -185,7 +185,7 @@ func TestFiles(t *testing.T) {
 				case c.fail != nil && !errors.Is(err, c.fail):
 					t.Errorf("got error %v, want %v", err, c.fail)
 				case c.fail == nil && (err != nil) != c.bad:
-					t.Errorf("got error %v", err)
+					t.Errorf("%s: error = %v; want an error: %t", c.name, err, c.bad)
 				}
 				for path, want := range c.want {
 					if got := describePath(t, f, path); got != want {
@@ -262,6 +262,6 @@ func TestFakeDiskIsFull(t *testing.T) {
 	m.SetFree(2)
 	if err := m.Env(nil).Files.Write("/c", resource.Attributes{}, strings.NewReader("xyz")); !errors.Is(err,
 		syscall.ENOSPC) {
-		t.Errorf("got error %v", err)
+		t.Errorf("Write() of 3 bytes with 2 bytes free = %v; want ENOSPC", err)
 	}
 }

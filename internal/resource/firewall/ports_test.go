@@ -215,7 +215,8 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	before := m.State()
 	if err := resource.Ensure(t.Context(), env, f); err == nil || !strings.Contains(err.Error(), "reading "+record) ||
 		!strings.Contains(err.Error(), "remove the file, but then the ports that Kubewright opened stay open") {
-		t.Errorf("got %v", err)
+		t.Errorf("Ensure() with a corrupt record = %v; want an error that names %s and the effect of removing it",
+			err, record)
 	}
 	if after := m.State(); !maps.Equal(before, after) {
 		t.Errorf("the state changed to %v", after)
@@ -235,7 +236,7 @@ func TestUFWWithoutVRRP(t *testing.T) {
 	env := m.Env(nil)
 	f := firewall.Ports{Tool: "ufw", Protocols: []string{"vrrp"}}
 	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, rule) {
-		t.Errorf("got %+v, %v", o, err)
+		t.Errorf("Observe() with a ufw that lacks VRRP = %+v, %v; want it blocked, suggesting %q", o, err, rule)
 	}
 	if err := env.Files.Write("/etc/ufw/before.rules", resource.Attributes{}, strings.NewReader(rule)); err != nil {
 		t.Fatal(err)

@@ -49,7 +49,7 @@ func TestOwnedByOther(t *testing.T) {
 		"{annotations: {meta.helm.sh/release-name: a}}": true,
 	} {
 		if got := r.ownedByOther(&unstructured.Unstructured{Object: parseYAML(t, "metadata: "+metadata)}); got != want {
-			t.Errorf("%s: got %t", metadata, got)
+			t.Errorf("ownedByOther(%s) = %t; want %t", metadata, got, want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (s server) shell(t *testing.T, line string) {
 	c.Dir = s.dir
 	c.Env = append(apiservertest.Command(t, s.dir, "kubectl").Env, "PATH="+filepath.Dir(s.runner.Program)+":/usr/bin")
 	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v: %s", line, err, out)
+		t.Fatalf("running %q: %v; output: %s", line, err, out)
 	}
 }
 

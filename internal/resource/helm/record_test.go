@@ -166,7 +166,7 @@ func TestOlderRevisionIsNotUsedForARepair(t *testing.T) {
 	putRelease(t, f.API, "deployed deployed", "")
 	f.Remove(f.state(t).history.latest().ref())
 	if d := decide(f.state(t), "same"); d.action != upgrade {
-		t.Errorf("got %v", d)
+		t.Errorf("decide() without the latest revision = %v; want an upgrade", d)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestNothingIsUninstalledWhileAnEntryIsUnreadable(t *testing.T) {
 	f := startCluster(t, "")
 	f.removed.Unreadable = []string{"chart renamed"}
 	if text := f.remove(t, 0); !strings.Contains(text, "shop/web") || !strings.Contains(text, "chart renamed") {
-		t.Errorf("got %q", text)
+		t.Errorf("the removal reports %q; want it to name shop/web and the unreadable entry, chart renamed", text)
 	}
 }
 

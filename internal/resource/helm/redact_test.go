@@ -46,7 +46,7 @@ text: "first line\nsecond \"line\""`)).sparing("shop")
 	c := hide.change(resource.Change{Old: "changeme", New: "hunter2", Lines: []string{"@@ line 1 @@", "+a: hunter2"}})
 	got := fmt.Sprint(c.Old, "|", c.New, c.Lines)
 	if got != "(not shown)|(changed, not shown)[@@ line 1 @@ +a: (not shown)]" {
-		t.Error(got)
+		t.Errorf("the redacted change is %q; want the old value, the new value and the added line hidden", got)
 	}
 }
 

@@ -55,7 +55,8 @@ func TestRemovedSelects(t *testing.T) {
 		o, err := r.Observe(t.Context(), env)
 		if err != nil || len(r.Diff(o)) != min(1, len(c.why)) || !strings.Contains(fmt.Sprint(r.Diff(o)), c.why) ||
 			strings.Contains(o.Warning, "will be uninstalled") != (c.why != "" && c.keep != nil) {
-			t.Errorf("%q with %v: got %v, %q, %v", c.revisions, c.keep, r.Diff(o), o.Warning, err)
+			t.Errorf("revisions %q, keeping %v: changes %v, warning %q, error %v; want the reason %q",
+				c.revisions, c.keep, r.Diff(o), o.Warning, err, c.why)
 		}
 		if requests := a.Requests(); len(requests) != c.requests {
 			t.Errorf("%q with %v: want %d requests, got %v", c.revisions, c.keep, c.requests, requests)
@@ -107,7 +108,7 @@ func TestRemovedWithoutHelm(t *testing.T) {
 
 	putRelease(t, a, "deployed", "")
 	if o, err := r.Observe(t.Context(), env); err != nil || !strings.HasSuffix(o.Blocked, "Add it with COMMAND") {
-		t.Errorf("got %q, %v", o.Blocked, err)
+		t.Errorf("with a release: Blocked = %q, error %v; want it to end with the bundle command", o.Blocked, err)
 	}
 	a.SetFailure(func(*http.Request) *kubetest.Failure { return &kubetest.Failure{Code: http.StatusForbidden} })
 	if _, err := r.Observe(t.Context(), env); err == nil {

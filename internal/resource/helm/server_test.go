@@ -61,7 +61,7 @@ func (s server) run(t *testing.T, line string) string {
 	t.Helper()
 	out, err := apiservertest.Command(t, s.dir, line).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v: %s", line, err, out)
+		t.Fatalf("running %q: %v; output: %s", line, err, out)
 	}
 	return string(out)
 }

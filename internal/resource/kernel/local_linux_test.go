@@ -15,7 +15,7 @@ func TestParseSwaps(t *testing.T) {
 		"/dev/sda2                               partition\t1048576\t\t0\t\t-2\n/my\\040swap\tfile\t8\t0\t7\n")
 	if want := []resource.SwapArea{{Path: "/dev/sda2", Size: 1 << 30, Priority: -2}, {Path: "/my swap", Size: 8 << 10,
 		Priority: 7}}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("parseSwaps() = %v, %v; want %v", got, err, want)
 	}
 	if got, err := parseSwaps(head); err != nil || len(got) > 0 {
 		t.Errorf("none: %v, %v", got, err)
@@ -51,7 +51,7 @@ func TestModuleLists(t *testing.T) {
 		loaded bool
 	}{"br_netfilter": {2, true}, "bridge": {1, true}, "br": {0, false}} {
 		if users, loaded := moduleUsers([]byte(modules), name); users != want.users || loaded != want.loaded {
-			t.Errorf("%s: %d, %v", name, users, loaded)
+			t.Errorf("moduleUsers(%q) = %d, %t; want %d, %t", name, users, loaded, want.users, want.loaded)
 		}
 	}
 
@@ -64,7 +64,7 @@ func TestModuleLists(t *testing.T) {
 
 	for name, want := range map[string]bool{"br_netfilter": true, "bridge": false, "nf_log": true, "br": false} {
 		if got, err := listsModule(list, name); err != nil || got != want {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("listsModule(%q) = %t, %v; want %t", name, got, err, want)
 		}
 	}
 

@@ -44,7 +44,7 @@ func TestKernelLogReport(t *testing.T) {
 			Last: at + "6+0000 m kernel: INFO: task etcd:9 blocked for more than 120 seconds."},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look() = %+v, %v; want %+v", got, err, want)
 	}
 
 	m.SetProgram("journalctl", func(context.Context, resource.Command) (resource.Output, error) {

@@ -27,7 +27,7 @@ func TestSELinuxLabels(t *testing.T) {
 	changes := labels.Diff(o)
 	if err != nil || len(changes) != 1 || changes[0].What != "/bin/kubelet" || changes[0].Old != old ||
 		changes[0].New != defined {
-		t.Errorf("got %+v, %v", changes, err)
+		t.Errorf("Diff() = %+v, error %v; want only /bin/kubelet to change, from %s to %s", changes, err, old, defined)
 	}
 
 	// Observe must not write, and Apply must not descend into volumes.

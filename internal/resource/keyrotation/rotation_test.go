@@ -80,7 +80,7 @@ func TestAggregationCAs(t *testing.T) {
 		Retired: []string{retired}})
 	want := map[string]any{"client-ca-file": foreign + current, "other": old}
 	if got := a.Object(ref).Object["data"]; !reflect.DeepEqual(got, want) {
-		t.Error(got)
+		t.Errorf("after retiring a CA, the ConfigMap holds %v; want %v", got, want)
 	}
 }
 
@@ -96,7 +96,8 @@ func TestRootCAPublished(t *testing.T) {
 			c[0], c[1]))
 		why, err := keyrotation.RootCAPublished{API: api, Certificates: old + current}.Check(t.Context(), env)
 		if err != nil || !why.Failed() != (i == 2) {
-			t.Errorf("%d: %q, %v", i, why, err)
+			t.Errorf("after writing ConfigMap %d (%s), Check() = %q, %v; want it to pass: %t",
+				i, c[0], why, err, i == 2)
 		}
 	}
 }

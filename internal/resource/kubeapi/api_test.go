@@ -55,7 +55,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		for _, r := range resources(api) {
 			if o, err := r.Observe(t.Context(), env); err == nil ||
 				!strings.Contains(err.Error(), "/etc/kubernetes/admin.conf") {
-				t.Errorf("%s: %v, %v", r.ID(), o, err)
+				t.Errorf("%s: Observe() = %v, %v; want an error that names the missing admin.conf", r.ID(), o, err)
 			}
 		}
 
@@ -74,7 +74,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			o, err := r.Observe(t.Context(), env)
 			if _, ok := errors.AsType[resource.TransientError](err); !ok ||
 				!strings.Contains(err.Error(), "connection refused") {
-				t.Errorf("%s: %v, %v", r.ID(), o, err)
+				t.Errorf("%s: Observe() = %v, %v; want a transient error about the refused connection", r.ID(), o, err)
 			}
 		}
 

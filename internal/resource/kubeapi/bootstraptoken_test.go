@@ -33,7 +33,8 @@ func TestBootstrapToken(t *testing.T) {
 
 	o, err := b.Observe(t.Context(), env)
 	if err != nil || resourcetest.FormatChanges(b.Diff(o)) != "present: absent → present (valid for one hour)" {
-		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(b.Diff(o)))
+		t.Fatalf("Observe() = %v, %v, with changes %q; want a new token that is valid for one hour",
+			o, err, resourcetest.FormatChanges(b.Diff(o)))
 	}
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -92,7 +93,7 @@ func TestWhatIsNoBootstrapToken(t *testing.T) {
 	} {
 		env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte(token), nil }
 		if o, err := b.Observe(t.Context(), env); err == nil || (token != "" && strings.Contains(err.Error(), token)) {
-			t.Errorf("%q: %v, %v", token, o, err)
+			t.Errorf("Observe() with token %q = %v, %v; want an error that does not quote the token", token, o, err)
 		}
 	}
 }

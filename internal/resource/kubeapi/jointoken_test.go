@@ -21,7 +21,7 @@ func TestJoinToken(t *testing.T) {
 	a, env, api := kubeapitest.Start(t)
 	made, err := kubeapi.JoinToken{API: api, TTL: 2 * time.Hour}.Make(t.Context(), env)
 	if err != nil || !regexp.MustCompile(`^[a-z0-9]{6}\.[a-z0-9]{16}$`).MatchString(made.Token) {
-		t.Fatalf("%q, %v", made.Token, err)
+		t.Fatalf("Make() = %q, %v; want a token in the bootstrap token format", made.Token, err)
 	}
 	id, secret, _ := strings.Cut(made.Token, ".")
 	s := a.Object(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "bootstrap-token-" + id})

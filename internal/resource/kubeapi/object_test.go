@@ -26,7 +26,8 @@ func TestKubeObject(t *testing.T) {
 	o, err := k.Observe(t.Context(), env)
 	if err != nil || o.State != resource.Absent ||
 		resourcetest.FormatChanges(k.Diff(o)) != "present: absent → present" {
-		t.Fatalf("%v, %v: %s", o, err, resourcetest.FormatChanges(k.Diff(o)))
+		t.Fatalf("Observe() = %v, %v, with changes %q; want an absent object that is created",
+			o, err, resourcetest.FormatChanges(k.Diff(o)))
 	}
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -210,7 +211,8 @@ func TestWhatCannotBeChanged(t *testing.T) {
 	o, err := object(t, api, aConfigMap).Observe(t.Context(), env)
 	if err != nil || !strings.Contains(o.Blocked, "field is immutable") ||
 		!strings.Contains(o.Blocked, "delete the object with kubectl first") {
-		t.Errorf("%+v, %v", o, err)
+		t.Errorf("Observe() = %+v, %v; want it blocked by the immutable field, with the advice to delete the object",
+			o, err)
 	}
 }
 
@@ -220,7 +222,7 @@ func TestObjectThatIsBeingDeleted(t *testing.T) {
 	k := object(t, api, aConfigMap)
 	o, err := k.Observe(t.Context(), env)
 	if got := resourcetest.FormatChanges(k.Diff(o)); err != nil || got != "present: being deleted → present" {
-		t.Errorf("error %v, got %s", err, got)
+		t.Errorf("Observe() error = %v, changes = %q; want being deleted → present", err, got)
 	}
 	err = k.Apply(t.Context(), env, resource.Observed{})
 	if _, ok := errors.AsType[resource.TransientError](err); !ok ||

@@ -35,7 +35,8 @@ func TestPodsStayIfReplacementsAreRejected(t *testing.T) {
 		o, err := k.Observe(t.Context(), env)
 		if err != nil || strings.Contains(o.Blocked, "kubectl edit validatingwebhookconfiguration dead") != c.blocks ||
 			strings.Contains(o.Warning, "rejected by webhook dead.example.com") != c.warns {
-			t.Errorf("%s: %+v, %v", c.name, o, err)
+			t.Errorf("%s: Observe() = %+v, %v; want blocked by the webhook: %t, a warning about it: %t",
+				c.name, o, err, c.blocks, c.warns)
 		}
 
 		err = resource.Ensure(t.Context(), env, k)

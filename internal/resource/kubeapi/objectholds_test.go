@@ -368,6 +368,6 @@ func TestObjectThatIsApplied(t *testing.T) {
 	}
 
 	if o := a.Object(ref); o == nil || len(o.GetLabels()) > 0 {
-		t.Errorf("got %v", o)
+		t.Errorf("after the last Apply, the object is %v; want it to exist without labels", o)
 	}
 }

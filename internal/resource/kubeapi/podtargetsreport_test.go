@@ -70,6 +70,6 @@ func TestDNSServiceReport(t *testing.T) {
 	a.Put(`{apiVersion: v1, kind: Service, metadata: {namespace: kube-system, name: kube-dns},
 		spec: {clusterIPs: [10.96.0.2]}}`)
 	if got, err := r.Look(t.Context(), env); err != nil || !reflect.DeepEqual(got, []string{"10.96.0.2"}) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("Look() = %v, %v; want the address of kube-dns, 10.96.0.2", got, err)
 	}
 }

@@ -19,6 +19,6 @@ func TestRequestsReport(t *testing.T) {
 	want := []kubeapi.RequestFound{{Name: "csr-2", Signer: "kubernetes.io/kubelet-serving", User: "system:node:w1",
 		Since: time.Date(2026, 11, 27, 11, 0, 0, 0, time.UTC)}}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look() = %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -34,7 +34,7 @@ func TestUserCertificate(t *testing.T) {
 	respondWithStatus(a, `{certificate: `+base64.StdEncoding.EncodeToString([]byte("the certificate"))+`}`)
 	certificate, err := u.Issue(t.Context(), env)
 	if err != nil || string(certificate) != "the certificate" {
-		t.Fatalf("got %q, %v", certificate, err)
+		t.Fatalf("Issue() = %q, %v; want the certificate from the request's status", certificate, err)
 	}
 
 	asked := a.Requests()
@@ -55,7 +55,7 @@ func TestUserCertificateThatIsNotSigned(t *testing.T) {
 	respondWithStatus(a, `{conditions: [{type: Failed, status: "True", reason: SignerValidationFailure, message: refused}]}`)
 	if _, err := u.Issue(t.Context(), env); err == nil ||
 		!strings.Contains(err.Error(), "SignerValidationFailure: refused") {
-		t.Errorf("got %v", err)
+		t.Errorf("Issue() of a failed request = %v; want the signer's reason and message", err)
 	}
 
 	asked := a.Requests()
@@ -71,6 +71,6 @@ func TestUserCertificateThatIsNotSigned(t *testing.T) {
 	_, err := u.Issue(t.Context(), env)
 	if _, passes := errors.AsType[resource.TransientError](err); err == nil || passes ||
 		!strings.Contains(err.Error(), "system:masters group is not allowed") {
-		t.Errorf("got %v", err)
+		t.Errorf("Issue() of a forbidden request = %v; want a permanent error that quotes the API server", err)
 	}
 }

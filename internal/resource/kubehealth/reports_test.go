@@ -76,7 +76,8 @@ func TestLeases(t *testing.T) {
 			r := LeasesReport{api, []Election{{Namespace: "kube-system", Name: "l", Duration: 15 * time.Second}}}
 			got := look[[]Lease](t, a, env, r)[0]
 			if got.Fresh != c.fresh || (!c.fresh && *got.Rejection != webhookFailure()) {
-				t.Errorf("got %+v", got)
+				t.Errorf("Look() = %+v; want Fresh = %t, and the webhook's rejection if the Lease is stale",
+					got, c.fresh)
 			}
 		})
 	}
@@ -100,7 +101,7 @@ func TestLeaseRenewedWithWrongClock(t *testing.T) {
 
 	r := LeasesReport{api, []Election{{Namespace: "kube-system", Name: "l", Wait: MaxLeaseWait}}}
 	if got := look[[]Lease](t, a, env, r)[0]; !got.Fresh {
-		t.Errorf("got %+v", got)
+		t.Errorf("Look() at a Lease that is renewed during the wait = %+v; want Fresh", got)
 	}
 }
 
@@ -177,7 +178,7 @@ func TestAPIServices(t *testing.T) {
 	got := look[[]APIService](t, a, env, APIServicesReport{api})
 	if len(got) != 1 || got[0].Name != "down" || got[0].Why != "ServiceNotFound: red [31m" ||
 		got[0].UnchangedFor.Round(time.Hour) != time.Hour {
-		t.Errorf("got %+v", got)
+		t.Errorf("Look() = %+v; want only the APIService down, unchanged for an hour, without control characters", got)
 	}
 }
 

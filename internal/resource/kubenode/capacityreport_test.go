@@ -2,6 +2,7 @@ package kubenode_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,10 +36,13 @@ func TestCapacityReport(t *testing.T) {
 	}
 	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 ||
 		c.Examined != capacity.MaxSample {
-		t.Errorf("got %+v", c)
+		t.Errorf("Look() = %+v; want w2 and w1 idle, 199 workers, and %d examined", c, capacity.MaxSample)
 	}
 
 	requests := a.Requests()
+	if !slices.ContainsFunc(requests, func(r string) bool { return strings.Contains(r, "/pods") }) {
+		t.Errorf("Look() sent %q; want a request for Pods", requests)
+	}
 	for _, r := range requests {
 		if strings.Contains(r, "/pods") && (!strings.Contains(r, "spec.nodeName") || !strings.Contains(r, "limit=")) {
 			t.Errorf("unfiltered or unpaged request: %s", r)

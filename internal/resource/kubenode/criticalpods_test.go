@@ -25,7 +25,7 @@ spec: {nodeName: m1, hostNetwork: true, priorityClassName: %s, volumes: [{name: 
 status: {containerStatuses: [{%s}]}}`, c.priority, c.mounts, c.status))
 		got, err := kubenode.CriticalPodsRun{API: api, Node: "m1", Runtime: "containerd"}.Check(t.Context(), env)
 		if err != nil || got.Message != c.want {
-			t.Errorf("%+v: got %q, %v", c, got, err)
+			t.Errorf("Check() for %+v = %q, %v; want %q", c, got, err, c.want)
 		}
 	}
 }

@@ -35,7 +35,8 @@ func TestNode(t *testing.T) {
 	o, err = n.Observe(t.Context(), env)
 	if err != nil || !strings.Contains(resourcetest.FormatChanges(n.Diff(o)),
 		"label zone: b → a") || strings.Contains(resourcetest.FormatChanges(n.Diff(o)), "registered") {
-		t.Fatalf("error %v, got\n%s", err, resourcetest.FormatChanges(n.Diff(o)))
+		t.Fatalf("Observe() error = %v, changes:\n%s\nwant label zone: b → a, and no registration",
+			err, resourcetest.FormatChanges(n.Diff(o)))
 	}
 
 	// The first patch conflicts with a controller.
@@ -125,7 +126,7 @@ func TestExistingLabelsAndTaintsAreRecorded(t *testing.T) {
 	o, err := n.Observe(t.Context(), env)
 	if got := resourcetest.FormatChanges(n.Diff(o)); err != nil ||
 		got != "annotation kubewright.dev/labels: none → a\nannotation kubewright.dev/taints: none → c:NoSchedule" {
-		t.Errorf("error %v, got\n%s", err, got)
+		t.Errorf("Observe() error = %v, changes:\n%s\nwant only the annotations for label a and taint c", err, got)
 	}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func TestNodeReady(t *testing.T) {
 			a.Put(c.node)
 		}
 		if why, err := p.Check(t.Context(), env); err != nil || why.Message != c.why {
-			t.Errorf("%s: %q, %v", c.node, why, err)
+			t.Errorf("Check() for %s = %q, %v; want %q", c.node, why, err, c.why)
 		}
 	}
 
@@ -38,12 +38,12 @@ func TestNodeReady(t *testing.T) {
 		return &kubetest.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
 	})
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no leader") {
-		t.Errorf("got %q, %v", why, err)
+		t.Errorf("Check() with a failing API server = %q, %v; want the reason to quote the server", why, err)
 	}
 
 	a.Close()
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why.Message, "no API server is ready") {
-		t.Errorf("got %q, %v", why, err)
+		t.Errorf("Check() with a stopped API server = %q, %v; want the reason that no API server is ready", why, err)
 	}
 	if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
 		t.Fatal(err)

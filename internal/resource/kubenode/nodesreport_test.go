@@ -27,7 +27,7 @@ func TestNodesReport(t *testing.T) {
 			Roles: []string{"worker"}},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look() = %+v, %v; want %+v", got, err, want)
 	}
 
 	a.SetReady("[-]etcd failed")

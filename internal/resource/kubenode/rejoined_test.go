@@ -28,7 +28,7 @@ func TestRejoined(t *testing.T) {
 metadata: {namespace: a, name: p, ownerReferences: [{kind: DaemonSet, name: net, controller: true}]}}`)
 		got, err := kubenode.Rejoined{API: api, Node: "m1", DaemonSets: []string{"a/net"}}.Check(t.Context(), env)
 		if err != nil || !strings.Contains(got.Message, c.want) || (c.want == "" && got.Failed()) {
-			t.Errorf("%+v: got %q, %v", c, got, err)
+			t.Errorf("Check() with boot ID %s and Pod status {%s} = %q, %v; want %q", c.boot, c.pod, got, err, c.want)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestLocalExec(t *testing.T) {
 		Env: []string{"X=y"}, Stdin: strings.NewReader("in")}
 	o, err := Exec{}.Run(t.Context(), script)
 	if err != nil || o != (resource.Output{Stdout: "in", Stderr: "C y\n", Code: 3}) {
-		t.Errorf("got %+v, %v", o, err)
+		t.Errorf("Run(%q) = %+v, %v; want stdout in, stderr C y, and exit code 3", script.Args, o, err)
 	}
 	if o, err := (Exec{}).Run(t.Context(), resource.Command{Name: "sh",
 		Args: []string{"-c", "kill -9 $$"}}); err != nil || o.Code != 137 {
@@ -46,7 +46,7 @@ func TestLocalExecKillsChildren(t *testing.T) {
 	_, err := Exec{}.Run(ctx, resource.Command{Name: "sh", Args: []string{"-c", `sleep 600 & echo $! > "$0"; wait`,
 		pidFile}})
 	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("error = %v", err)
+		t.Fatalf("Run() of a command that outlasts its context = %v; want context.DeadlineExceeded", err)
 	}
 
 	b, err := os.ReadFile(pidFile)

@@ -21,7 +21,7 @@ func TestSync(t *testing.T) {
 	dir := t.TempDir()
 	s, err := local.Sync(t.Context(), filepath.Join(dir, "not/there"), 50*time.Millisecond)
 	if err != nil || s.Dir != dir || s.Size == 0 || s.Count == 0 || s.P50 <= 0 || s.P50 > s.P99 || s.P99 > s.Most {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("Sync() = %+v, %v; want writes to %s, with 0 < P50 <= P99 <= Most", s, err, dir)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
@@ -48,7 +48,7 @@ func TestRooms(t *testing.T) {
 	list, err := local.Rooms(filepath.Join(dir, "not there"), dir, filepath.Join(dir, "below"), "/proc")
 	if err != nil || len(list) != 2 || list[0].Dir != dir || list[0].Size < list[0].Free || list[0].Free == 0 ||
 		list[0].ReadOnly || list[1].Dir != "/proc" {
-		t.Errorf("%+v, %v", list, err)
+		t.Errorf("Rooms() = %+v, %v; want %s, writable and with free space, and then /proc", list, err, dir)
 	}
 }
 
@@ -145,9 +145,14 @@ func TestNameServers(t *testing.T) {
 	found := local.NameServers(t.Context(), servers, "example.org.", 20*time.Second)
 	dead := []string{deaf.LocalAddr().String(), "127.0.0.1:1"}
 	servers = append(servers, dead...)
-	for i, n := range append(found, local.NameServers(t.Context(), dead, "example.org.", 300*time.Millisecond)...) {
+	found = append(found, local.NameServers(t.Context(), dead, "example.org.", 300*time.Millisecond)...)
+	if len(found) != len(servers) {
+		t.Fatalf("NameServers(%q) = %+v; want one result for each server", servers, found)
+	}
+
+	for i, n := range found {
 		if answers := i < 4; n.Address != servers[i] || (n.Why == "") != answers || (n.Took > 0) != answers {
-			t.Errorf("%d: %+v", i, n)
+			t.Errorf("NameServers() result %d = %+v; want address %s, answering: %t", i, n, servers[i], answers)
 		}
 	}
 }
@@ -157,9 +162,13 @@ func TestPaths(t *testing.T) {
 		t.Skip("opening an ICMP socket requires root")
 	}
 	list := local.Paths(t.Context(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("::1")})
+	if len(list) != 2 {
+		t.Fatalf("Paths(127.0.0.1, ::1) = %+v; want one result for each address", list)
+	}
+
 	for _, p := range list {
 		if !p.Answers || p.Took <= 0 || p.Sends < 1500 || p.Carries < 1500 || p.Why != "" {
-			t.Errorf("%+v", p)
+			t.Errorf("Paths() returned %+v; want a loopback path that answers and carries at least 1500 bytes", p)
 		}
 	}
 }

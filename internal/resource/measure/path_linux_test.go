@@ -60,7 +60,7 @@ func TestPathsThroughARouter(t *testing.T) {
 		c.Env = append(os.Environ(), pathTargetEnv+"=192.0.2.66")
 		out, err := c.Output()
 		if err != nil {
-			t.Fatalf("%s: %v: %s", program, err, out)
+			t.Fatalf("running %s in namespace %s: %v; output: %s", program, n, err, out)
 		}
 		return out
 	}

@@ -253,6 +253,6 @@ func TestReachFromHost(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	got, err := local.Reach(t.Context(), "", []Target{{At: netip.MustParseAddrPort(l.Addr().String())}})
 	if err != nil || len(got) != 1 || got[0].Obstacle != "" {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Reach(%s) = %+v, %v; want one result without an obstacle", l.Addr(), got, err)
 	}
 }

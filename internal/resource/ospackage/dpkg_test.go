@@ -106,6 +106,6 @@ func TestSecondArchitecture(t *testing.T) {
 	got := parseDpkgStatus("Package: libc6\nStatus: install ok installed\nVersion: 2\n\n" +
 		"Package: libc6\nStatus: install ok unpacked\nVersion: 3\n")
 	if got["libc6"] != (packageState{version: "2", status: "installed", pinned: true}) {
-		t.Errorf("got %+v", got)
+		t.Errorf("parseDpkgStatus() = %+v; want libc6 installed and pinned at version 2", got)
 	}
 }

@@ -75,6 +75,6 @@ func TestCalicoAddresses(t *testing.T) {
 	a := podnetwork.CalicoAddresses{From: time.Unix(0, 10), To: time.Unix(0, 20)}
 	o, err := a.Observe(t.Context(), m.Env(nil))
 	if got := a.Diff(o); err != nil || len(got) != 1 || got[0].What != "restart of default/between" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("Diff() = %v, error %v; want only the restart of default/between", got, err)
 	}
 }

@@ -96,7 +96,7 @@ func TestRouteCountsLost(t *testing.T) {
 		{"lost in one family", podnetwork.RouteCounts{{Direct: 1}, {}}, 1, true},
 	} {
 		if got := c.counts.Lost(c.peers); got != c.want {
-			t.Errorf("%s: got %t", c.name, got)
+			t.Errorf("%s: %+v.Lost(%d) = %t; want %t", c.name, c.counts, c.peers, got, c.want)
 		}
 	}
 }

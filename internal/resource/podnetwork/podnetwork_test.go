@@ -112,7 +112,7 @@ func TestForeignPodNetworkIsKept(t *testing.T) {
 	m.SetLinks("lo", "cni0")
 	found, err := podNetwork.Observe(t.Context(), env)
 	if err != nil || found.State != resource.Present {
-		t.Fatalf("%+v, %v", found, err)
+		t.Fatalf("Observe() with an existing cni0 = %+v, %v; want Present", found, err)
 	}
 	m.Before = func(op string) error { t.Errorf("unexpected operation %s", op); return nil }
 	if err := podNetwork.Empty(t.Context(), env, found); err != nil {
@@ -127,7 +127,7 @@ func TestPodNetworkThatIsNotKnownToGo(t *testing.T) {
 	})
 	err := podNetwork.Empty(t.Context(), m.Env(nil), resource.Observed{State: resource.Absent})
 	if err == nil || !strings.Contains(err.Error(), "holding the xtables lock") {
-		t.Errorf("got error %v", err)
+		t.Errorf("Empty() = %v; want the error of iptables-save about the xtables lock", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func TestPodRangeFile(t *testing.T) {
 	o, err := f.Observe(t.Context(), env)
 	if got := resourcetest.FormatChanges(f.Diff(o)); err != nil ||
 		!strings.Contains(got, `+{"ranges": [[{"subnet":"10.0.2.0/24"}]]}`) {
-		t.Errorf("error %v, got\n%s", err, got)
+		t.Errorf("Observe() error = %v, changes:\n%s\nwant the new range 10.0.2.0/24 to be added", err, got)
 	}
 	resourcetest.Settled(t, f, env)
 
@@ -66,7 +66,7 @@ func TestPodRangeFile(t *testing.T) {
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
 	o, err = f.Observe(t.Context(), env)
 	if err != nil || len(f.Diff(o)) != 1 {
-		t.Errorf("error %v, got %v", err, f.Diff(o))
+		t.Errorf("with a new template, Diff() = %v, error %v; want one change", f.Diff(o), err)
 	}
 
 	resourcetest.Settled(t, f, env)
@@ -88,7 +88,7 @@ func TestPodRangeFileWithoutAPI(t *testing.T) {
 	a.Close()
 	o, err := f.Observe(t.Context(), env)
 	if err != nil || len(f.Diff(o)) > 0 {
-		t.Errorf("%v, %v", f.Diff(o), err)
+		t.Errorf("with the API server stopped, Diff() = %v, error %v; want no changes", f.Diff(o), err)
 	}
 
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"

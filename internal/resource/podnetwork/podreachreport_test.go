@@ -114,6 +114,6 @@ func TestPodReachReportFromHost(t *testing.T) {
 	found, err := podnetwork.PodReachReport{HostTargets: []measure.Target{target}}.Look(t.Context(), m.Env(nil))
 	got, _ := found.(podnetwork.PodReachFound)
 	if err != nil || len(got.HostReached) != 1 || got.HostReached[0].Obstacle != measure.Rejected {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look() = %+v, %v; want the host's connection to %s to be rejected", got, err, target.At)
 	}
 }

@@ -76,9 +76,12 @@ func TestRefusedRebootRestartsServices(t *testing.T) {
 	_, env, _ := rebootingMachine(t, 1)
 	r := Reboot{BootID: "first", VirtualIP: true, StaticPods: true}
 	if err := resource.Ensure(t.Context(), env, r); err == nil || !strings.Contains(err.Error(), "inhibited") {
-		t.Errorf("got %v", err)
+		t.Errorf("Ensure() = %v; want an error that the reboot is inhibited", err)
 	}
 
+	if len(r.units()) == 0 {
+		t.Fatalf("%+v stops no units; want at least one", r)
+	}
 	for _, name := range r.units() {
 		if unit, _ := env.Systemd.Unit(t.Context(), name); !unit.Runs() {
 			t.Errorf("%s stays stopped", name)

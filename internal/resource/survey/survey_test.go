@@ -26,7 +26,7 @@ func TestFilesAreMatchedAndLimited(t *testing.T) {
 	report := FilesReport{[]string{"/etc/d/*/x.toml", "/etc/d", "/missing", "/missing/*", "/["}}
 	got, err := report.Look(t.Context(), env)
 	if err != nil || !maps.Equal(got.(map[string]string), map[string]string{"/etc/d/a/x.toml": "a"}) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("Look(%q) = %v, %v; want only /etc/d/a/x.toml, with its content", report.Patterns, got, err)
 	}
 	if _, err := (FilesReport{[]string{"/etc/large"}}).Look(t.Context(), env); err == nil {
 		t.Error("an oversized file was read or skipped")

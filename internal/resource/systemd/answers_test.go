@@ -33,7 +33,7 @@ func TestAnswers(t *testing.T) {
 		})
 		why, err := systemd.Answers{Name: "it", Command: []string{"ask", "a", "b"}}.Check(t.Context(), m.Env(nil))
 		if err != nil || why.Message != c.why {
-			t.Errorf("%s: %q, %v", c.name, why, err)
+			t.Errorf("%s: Check() = %q, %v; want %q", c.name, why, err, c.why)
 		}
 	}
 
@@ -53,7 +53,7 @@ func TestAnswersInTime(t *testing.T) {
 
 		p := systemd.Answers{Name: "it", Command: []string{"ask"}}
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why.Message != "it did not respond within 5s" {
-			t.Errorf("got %q, %v", why, err)
+			t.Errorf("Check() of a command that hangs = %q, %v; want a timeout after 5s", why, err)
 		}
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -42,6 +42,6 @@ func TestUnitStopped(t *testing.T) {
 		t.Errorf("afterwards the diff is %v", c)
 	}
 	if s, err := env.Systemd.Unit(t.Context(), u.Name); err != nil || s.Active == "active" || s.File == "enabled" {
-		t.Errorf("got %+v, %v", s, err)
+		t.Errorf("after Apply, %s is %+v, error %v; want it stopped and disabled", u.Name, s, err)
 	}
 }

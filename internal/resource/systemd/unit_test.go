@@ -88,10 +88,10 @@ func TestUnitReloads(t *testing.T) {
 		Pending: []resource.ID{config}}
 	if c := u.Trigger(running, []resource.ID{config}); c.What != "reload" || c.Disturbs ||
 		c.Why != "because /etc/a.toml changed and the unit has not been reloaded since" {
-		t.Errorf("%+v", c)
+		t.Errorf("Trigger(%v) = %+v; want a harmless reload because of the earlier change", config, c)
 	}
 	if c := u.Trigger(running, []resource.ID{config, file}); c.What != "restart" || !c.Disturbs {
-		t.Errorf("%+v", c)
+		t.Errorf("Trigger(%v, %v) = %+v; want a disruptive restart", config, file, c)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestUnitTrigger(t *testing.T) {
 	} {
 		got := u.Trigger(c.o, c.by)
 		if got.What != "restart" || got.Why != c.why || got.Disturbs != c.disrupts {
-			t.Errorf("%v, %v: %+v", c.o, c.by, got)
+			t.Errorf("Trigger(%v, %v) = %+v; want a restart %s, disruptive: %t", c.o, c.by, got, c.why, c.disrupts)
 		}
 	}
 
@@ -156,7 +156,7 @@ func TestUnitThatIsNotThere(t *testing.T) {
 	u := systemd.Unit{Name: "a.service", Active: true}
 	err := u.Apply(t.Context(), hosttest.New("m", nil).Env(nil), resource.Observed{})
 	if err == nil || !strings.Contains(err.Error(), "systemd unit a.service not found") {
-		t.Errorf("got error %v", err)
+		t.Errorf("Apply() = %v; want an error that a.service is not found", err)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestUnitActive(t *testing.T) {
 	} {
 		m.SetUnit("a.service", c.active, c.log...)
 		if why, err := p.Check(t.Context(), env); err != nil || why.Message != c.why {
-			t.Errorf("%s: %q, %v", c.active, why, err)
+			t.Errorf("Check() of a unit that is %s = %q, %v; want %q", c.active, why, err, c.why)
 		}
 	}
 }
@@ -373,6 +373,6 @@ func TestUndoWithoutAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := env.Systemd.Unit(t.Context(), u.Name); err != nil || s.Runs() {
-		t.Errorf("got %+v, %v", s, err)
+		t.Errorf("after Undo without the unit file, %s is %+v, error %v; want it stopped", u.Name, s, err)
 	}
 }

@@ -38,7 +38,8 @@ func TestDeploymentNamesTheStageThatFails(t *testing.T) {
 		}
 		got, _, err := Deploy{Name: "t"}.observe(t.Context(), client)
 		if err != nil || got.Failure.Reason != c.want || got.Address.Is6() != (c.want == "") {
-			t.Errorf("%+v: got %+v, %v", c, got, err)
+			t.Errorf("observe() for %+v = %+v, %v; want reason %q, and an IPv6 address only on success",
+				c, got, err, c.want)
 		}
 	}
 }
@@ -59,7 +60,7 @@ func TestConnectionMustArriveAtThePod(t *testing.T) {
 	}
 	_ = conn.Close() // as a probe does
 	if why := connectionFailure(measure.Reached{}, l); why != "" {
-		t.Error(why)
+		t.Errorf("connectionFailure() after a connection arrived = %q; want no failure", why)
 	}
 }
 

@@ -145,7 +145,7 @@ To get the data of shop/plain back, run this before the claim is created again:
 To delete that volume instead:
   kubectl patch pv plain -p '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'`
 	if got := claims.String() + "\n" + claims.Remedy(); err != nil || got != want || retained(t, c) != "" {
-		t.Errorf("got %s: %v", got, err)
+		t.Errorf("the claims and their remedy are\n%s\nerror %v; want no volume retained yet, and\n%s", got, err, want)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestRolloutAfterPrerequisites(t *testing.T) {
 		}
 		r := workload.Rollout{API: api, Kind: "Deployment", Namespace: "a", Name: "b", After: c.after}
 		if why, err := r.Check(t.Context(), env); err != nil || why.Failed() != c.awaited {
-			t.Errorf("%s: %q, %v", name, why, err)
+			t.Errorf("%s: Check() = %q, %v; want it to fail: %t", name, why, err, c.awaited)
 		}
 	}
 }

@@ -51,7 +51,8 @@ func TestCheckReady(t *testing.T) {
 		got, err := workload.CheckReady(t.Context(), env, client, []kube.Ref{r})
 		if err != nil || got.Failed != c.failed || !strings.Contains(got.Why.Message, c.why) ||
 			(!got.Why.Failed()) != (c.why == "") {
-			t.Errorf("%s {%s}: %+v, %v", c.kind, c.fields, got, err)
+			t.Errorf("CheckReady(%s {%s}) = %+v, %v; want Failed = %v and the reason %q",
+				c.kind, c.fields, got, err, c.failed, c.why)
 		}
 	}
 }

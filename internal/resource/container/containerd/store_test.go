@@ -213,6 +213,6 @@ func TestCorruptImagesAreNamed(t *testing.T) {
 	clear(f.containerd.content)
 	if got := InspectStore(t.Context(), f.Env, testRoot); got.Damage != "" ||
 		!slices.Equal(got.CorruptImages, []string{"r/a:1"}) {
-		t.Errorf("got %+v", got)
+		t.Errorf("InspectStore() without content = %+v; want no damage, and r/a:1 as the only corrupt image", got)
 	}
 }

@@ -46,6 +46,6 @@ func TestDescribeReadsTheEffectiveConfiguration(t *testing.T) {
 	got, err := Describe(t.Context(), versionOnly{}, facts.ContainerRuntime{Socket: "crio.sock"})
 	if err != nil || got != (facts.CRIO{Minor: "1.34", Root: "/data", RunRoot: "/run/data", ImageStore: "/images",
 		StorageDriver: "overlay", CgroupDriver: "systemd", PauseImage: "pause:1"}) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Describe() = %+v, %v; want CRI-O 1.34 with the settings that the server reports", got, err)
 	}
 }

@@ -35,7 +35,7 @@ func TestImagesDiffer(t *testing.T) {
 			old += change.Old
 		}
 		if err != nil || old != c.old {
-			t.Errorf("%s: %v, %v", c.name, images.Diff(o), err)
+			t.Errorf("%s: Diff() = %v, error %v; want the old value %q", c.name, images.Diff(o), err, c.old)
 		}
 	}
 }
