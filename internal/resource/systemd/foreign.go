@@ -22,7 +22,30 @@ type foreignFile struct {
 // foreignFiles returns the foreign files that contribute settings to a unit. It skips files that it cannot read.
 func foreignFiles(env *resource.Env, unit string) []foreignFile {
 	main := "/etc/systemd/system/" + unit
-	paths := []string{main}
+	paths := append([]string{main}, dropInPaths(env, unit)...)
+	unitFiles := len(paths) // the loop appends the environment files that these name
+
+	var list []foreignFile
+	for i := 0; i < len(paths); i++ {
+		content, _ := resource.ReadFile(env, paths[i])
+		f := foreignFile{paths[i], settingsOf(string(content))}
+		for _, line := range f.settings {
+			name, namesFile := strings.CutPrefix(line, "EnvironmentFile=")
+			name = strings.TrimPrefix(name, "-")
+			if namesFile && i < unitFiles && path.IsAbs(name) && !slices.Contains(paths, name) {
+				paths = append(paths, name)
+			}
+		}
+		if f.path != main && len(f.settings) > 0 && !generated(f.path, string(content)) {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// dropInPaths returns the paths of a unit's drop-ins, except those that a drop-in of the same name overrides.
+func dropInPaths(env *resource.Env, unit string) []string {
+	var paths []string
 	overridden := map[string]bool{}
 	for _, dir := range []string{"/etc", "/run", "/usr/lib"} { // by precedence
 		dir += "/systemd/system/" + unit + ".d"
@@ -34,23 +57,7 @@ func foreignFiles(env *resource.Env, unit string) []foreignFile {
 			}
 		}
 	}
-
-	var list []foreignFile
-	for i, units := 0, len(paths); i < len(paths); i++ {
-		content, _ := resource.ReadFile(env, paths[i])
-		f := foreignFile{paths[i], settingsOf(string(content))}
-		for _, line := range f.settings {
-			name, is := strings.CutPrefix(line, "EnvironmentFile=")
-			name = strings.TrimPrefix(name, "-")
-			if is && i < units && path.IsAbs(name) && !slices.Contains(paths, name) {
-				paths = append(paths, name)
-			}
-		}
-		if f.path != main && len(f.settings) > 0 && !generated(f.path, string(content)) {
-			list = append(list, f)
-		}
-	}
-	return list
+	return paths
 }
 
 func settingsOf(content string) []string {

@@ -39,10 +39,11 @@ func (u Unit) ID() resource.ID { return resource.ID{Kind: "unit", Name: u.Name} 
 
 // Observe queries systemd.
 func (u Unit) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := env.Systemd.Unit(ctx, u.Name)
+	s, err := u.query(ctx, env)
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", u.Name, err)
+		return resource.Observed{}, err
 	}
+
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"active": s.Active, "enabled": s.File}}
 	if s.Load == "not-found" {
 		o.State = resource.Absent
@@ -73,19 +74,19 @@ func enabledMatches(found string, want bool) bool {
 // Diff compares the states. A missing or masked unit counts as stopped and disabled.
 func (u Unit) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
-	on := u.Active || u.Enabled
+	startable := u.mustBeStartable()
 	active := o.Value("active")
 	enabled := o.Value("enabled")
-	if o.Value("reload") != "" && (on || running(o)) {
+	if o.Value("reload") != "" && (startable || running(o)) {
 		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}
-	if (enabled == "masked" && on) || (enabled != "masked" && u.Masked) {
+	if (enabled == "masked" && startable) || (enabled != "masked" && u.Masked) {
 		changes = append(changes,
 			resource.Change{What: "masked", Old: resource.YesNo(!u.Masked), New: resource.YesNo(u.Masked)})
 	}
 
 	switch {
-	case u.Active && active != "active" && active != "reloading" && active != "refreshing":
+	case u.Active && !hasStarted(active):
 		changes = append(changes,
 			resource.Change{What: "active", Old: cmp.Or(displayState(o, "active"), "none"), New: "active",
 				Action: resource.Start})
@@ -94,7 +95,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 			Disturbs: active != "deactivating"})
 	}
 
-	if (enabled == "masked" && !on) || u.Masked {
+	if (enabled == "masked" && !startable) || u.Masked {
 		return changes
 	}
 	if !enabledMatches(enabled, u.Enabled) {
@@ -171,7 +172,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 
 // Apply brings the unit into the desired state. It does not restart a running unit.
 func (u Unit) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	return u.set(ctx, env, nil)
+	return u.converge(ctx, env, nil)
 }
 
 // Fire brings the unit into the desired state and, if it should run, restarts it, or reloads it if that is enough.
@@ -182,9 +183,9 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 		}
 	}
 	if u.needsRestart(by) {
-		return u.set(ctx, env, func(ctx context.Context, _ string) error { return u.restart(ctx, env) })
+		return u.converge(ctx, env, func(ctx context.Context, _ string) error { return u.restart(ctx, env) })
 	}
-	return u.set(ctx, env, env.Systemd.Reload)
+	return u.converge(ctx, env, env.Systemd.Reload)
 }
 
 // restart restarts the unit. It always starts the unit again, even if stopping the Pods fails or the run is canceled.
@@ -194,17 +195,19 @@ func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 		if err != nil {
 			return fmt.Errorf("querying systemd for %s: %w", u.Pauses, err)
 		}
-		if sd, anyway := env.Systemd, context.WithoutCancel(ctx); other.Runs() {
-			return errors.Join(sd.Stop(ctx, u.Pauses), sd.Stop(ctx, u.Name), sd.Start(anyway, u.Pauses),
-				sd.Start(anyway, u.Name))
+		if other.Runs() {
+			sd := env.Systemd
+			uncanceled := context.WithoutCancel(ctx)
+			return errors.Join(sd.Stop(ctx, u.Pauses), sd.Stop(ctx, u.Name), sd.Start(uncanceled, u.Pauses),
+				sd.Start(uncanceled, u.Name))
 		}
 	}
 
 	if len(u.EndFirst) == 0 {
 		return env.Systemd.Restart(ctx, u.Name)
 	}
-	err := env.Systemd.Stop(ctx, u.Name)
 
+	err := env.Systemd.Stop(ctx, u.Name)
 	for _, p := range u.EndFirst {
 		if err == nil {
 			env.ReportProgress("stopping " + p.Name)
@@ -231,135 +234,192 @@ func (u Unit) Refire(ctx context.Context, env *resource.Env) error {
 	return env.Systemd.Restart(ctx, u.Name)
 }
 
-// set brings the unit into the desired state. If the unit is already running and should be, set calls again, which may
-// be nil.
-func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context.Context, name string) error) error {
-	sd := env.Systemd
-	s, err := sd.Unit(ctx, u.Name)
+// unitAction is an operation on the unit with the given name, such as a restart.
+type unitAction func(ctx context.Context, name string) error
+
+// converge brings the unit into the desired state. If the unit is already running and should be, converge calls
+// refresh, which may be nil.
+func (u Unit) converge(ctx context.Context, env *resource.Env, refresh unitAction) error {
+	state, err := u.load(ctx, env)
 	if err != nil {
-		return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
-	}
-
-	on := u.Active || u.Enabled
-	unmasked := false
-	if s.Masked() && on {
-		if err := sd.Unmask(ctx, u.Name); err != nil {
-			return err
-		}
-		unmasked = true
-	}
-
-	if s.Reload || unmasked || (on && s.Load == "not-found") {
-		if err := sd.DaemonReload(ctx); err != nil {
-			return err
-		}
-		if s, err = sd.Unit(ctx, u.Name); err != nil {
-			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
-		}
-	}
-
-	if on && s.Load == "not-found" {
-		return fmt.Errorf("systemd unit %s not found; is the package that provides it installed?", u.Name)
+		return err
 	}
 
 	// Enable or disable first, so that a reboot completes the change if this is interrupted.
-	if s.Load != "not-found" && !s.Masked() && !enabledMatches(s.File, u.Enabled) {
-		set := sd.Disable
-		if u.Enabled {
-			set = sd.Enable
-		}
-		if err := set(ctx, u.Name); err != nil {
-			return err
-		}
+	if err := u.setEnabled(ctx, env, state); err != nil {
+		return err
+	}
+	if err := u.setActive(ctx, env, state, refresh); err != nil {
+		return err
 	}
 
-	switch {
-	case u.Active && s.Active != "active" && s.Active != "reloading" && s.Active != "refreshing":
-		start := sd.Start
-		if again != nil && s.Runs() {
-			start = sd.Restart // it is still starting with the old configuration
-		}
-		if err := start(ctx, u.Name); err != nil {
-			if files, _ := blame(foreignFiles(env, u.Name), FailureLog(ctx, env.Systemd, u.Name)); files.Failed() {
-				return fmt.Errorf("%w; %s", err, files)
-			}
-			return err
-		}
-	case u.Active && again != nil:
-		if err := again(ctx, u.Name); err != nil {
-			return err
-		}
-	case !u.Active && s.Runs():
-		if err := sd.Stop(ctx, u.Name); err != nil {
-			return err
-		}
-	}
-
-	if u.Masked && !s.Masked() {
-		return sd.Mask(ctx, u.Name)
+	if u.Masked && !state.Masked() {
+		return env.Systemd.Mask(ctx, u.Name)
 	}
 	return nil
 }
 
-// Undo restores the unit's original state. A unit that did not exist originally is stopped and disabled.
-func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
-	enabled := previous.Value("enabled")
-	s, err := env.Systemd.Unit(ctx, u.Name)
+// mustBeStartable reports whether the unit should run, now or at boot. Such a unit must exist and must not be masked.
+func (u Unit) mustBeStartable() bool { return u.Active || u.Enabled }
+
+// hasStarted reports whether an active state is that of a unit that runs and is neither starting nor stopping.
+func hasStarted(active string) bool {
+	return active == "active" || active == "reloading" || active == "refreshing"
+}
+
+// query returns the unit's current state.
+func (u Unit) query(ctx context.Context, env *resource.Env) (resource.UnitState, error) {
+	state, err := env.Systemd.Unit(ctx, u.Name)
 	if err != nil {
-		return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
+		return resource.UnitState{}, fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 	}
-	unmask := s.Masked() && enabled != "masked"
+	return state, nil
+}
+
+// daemonReload makes systemd reread all unit files, and returns the unit's state afterwards.
+func (u Unit) daemonReload(ctx context.Context, env *resource.Env) (resource.UnitState, error) {
+	if err := env.Systemd.DaemonReload(ctx); err != nil {
+		return resource.UnitState{}, err
+	}
+	return u.query(ctx, env)
+}
+
+// load ensures that systemd has read the current unit file, and returns the unit's state. If the unit must be
+// startable, load unmasks it, and fails if it does not exist.
+func (u Unit) load(ctx context.Context, env *resource.Env) (resource.UnitState, error) {
+	state, err := u.query(ctx, env)
+	if err != nil {
+		return state, err
+	}
+
+	unmask := u.mustBeStartable() && state.Masked()
 	if unmask {
 		if err := env.Systemd.Unmask(ctx, u.Name); err != nil {
-			return err
+			return state, err
 		}
 	}
 
-	if unmask || (s.Reload && running(previous)) {
-		if err := env.Systemd.DaemonReload(ctx); err != nil {
-			return err
-		}
-		if s, err = env.Systemd.Unit(ctx, u.Name); err != nil {
-			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
+	if state.Reload || unmask || (u.mustBeStartable() && state.Load == "not-found") {
+		state, err = u.daemonReload(ctx, env)
+		if err != nil {
+			return state, err
 		}
 	}
 
-	if s.Active == "failed" && previous.Value("active") != "failed" {
+	if u.mustBeStartable() && state.Load == "not-found" {
+		return state, fmt.Errorf("systemd unit %s not found; is the package that provides it installed?", u.Name)
+	}
+	return state, nil
+}
+
+// setEnabled enables or disables the unit, unless it is missing, masked or already as desired.
+func (u Unit) setEnabled(ctx context.Context, env *resource.Env, state resource.UnitState) error {
+	if state.Load == "not-found" || state.Masked() || enabledMatches(state.File, u.Enabled) {
+		return nil
+	}
+	if u.Enabled {
+		return env.Systemd.Enable(ctx, u.Name)
+	}
+	return env.Systemd.Disable(ctx, u.Name)
+}
+
+// setActive starts or stops the unit. If the unit should run and has already started, it calls refresh, if not nil.
+func (u Unit) setActive(ctx context.Context, env *resource.Env, state resource.UnitState, refresh unitAction) error {
+	switch {
+	case u.Active && !hasStarted(state.Active):
+		start := env.Systemd.Start
+		if refresh != nil && state.Runs() {
+			start = env.Systemd.Restart // it is still starting with the old configuration
+		}
+		if err := start(ctx, u.Name); err != nil {
+			return u.explainStartError(ctx, env, err)
+		}
+	case u.Active && refresh != nil:
+		return refresh(ctx, u.Name)
+	case !u.Active && state.Runs():
+		return env.Systemd.Stop(ctx, u.Name)
+	}
+	return nil
+}
+
+// explainStartError adds to err the files not written by Kubewright that may have kept the unit from starting.
+func (u Unit) explainStartError(ctx context.Context, env *resource.Env, err error) error {
+	files, _ := blame(foreignFiles(env, u.Name), FailureLog(ctx, env.Systemd, u.Name))
+	if files.Failed() {
+		return fmt.Errorf("%w; %s", err, files)
+	}
+	return err
+}
+
+// Undo restores the unit's original state. A unit that did not exist originally is stopped and disabled.
+func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+	state, err := u.loadForUndo(ctx, env, previous)
+	if err != nil {
+		return err
+	}
+
+	if state.Active == "failed" && previous.Value("active") != "failed" {
 		// Nothing is running, but Stop clears the unit's failed state.
 		if err := env.Systemd.Stop(ctx, u.Name); err != nil {
 			return err
 		}
 	}
 
-	if s.Load == "not-found" { // the unit file is gone, perhaps with its package, so there is no state to restore
-		if s.Runs() {
-			// some versions fail without a file; the leftover symlink is harmless
-			_ = env.Systemd.Disable(ctx, u.Name)
-			if err := env.Systemd.Stop(ctx, u.Name); err != nil {
-				return err
-			}
-		}
-		return u.cleanUpTimer(ctx, env, previous)
+	// If the unit file is gone, perhaps with its package, there is no state to restore.
+	switch {
+	case state.Load != "not-found":
+		err = u.original(previous).converge(ctx, env, nil)
+	case state.Runs():
+		// Some versions fail to disable a unit without a file. The leftover symlink is harmless.
+		_ = env.Systemd.Disable(ctx, u.Name)
+		err = env.Systemd.Stop(ctx, u.Name)
 	}
-
-	was := Unit{Name: u.Name, Active: previous.State == resource.Present && running(previous),
-		Masked: enabled == "masked"}
-	was.Enabled = previous.State == resource.Present && strings.HasPrefix(enabled, "enabled")
-	if enabled == "masked" {
-		// A masked unit cannot be started, even if it was originally running.
-		was.Active = false
-	}
-	if err := was.set(ctx, env, nil); err != nil {
+	if err != nil {
 		return err
 	}
 	return u.cleanUpTimer(ctx, env, previous)
 }
 
+// loadForUndo unmasks the unit unless it was masked originally, and returns its state. It also makes systemd reread a
+// changed unit file if the unit was running originally.
+func (u Unit) loadForUndo(ctx context.Context, env *resource.Env, previous resource.Observed,
+) (resource.UnitState, error) {
+	state, err := u.query(ctx, env)
+	if err != nil {
+		return state, err
+	}
+
+	unmask := state.Masked() && previous.Value("enabled") != "masked"
+	if unmask {
+		if err := env.Systemd.Unmask(ctx, u.Name); err != nil {
+			return state, err
+		}
+	}
+
+	if unmask || (state.Reload && running(previous)) {
+		return u.daemonReload(ctx, env)
+	}
+	return state, nil
+}
+
+// original returns the desired state that restores the observation previous.
+func (u Unit) original(previous resource.Observed) Unit {
+	enabled := previous.Value("enabled")
+	if enabled == "masked" {
+		// A masked unit cannot be started, even if it was originally running.
+		return Unit{Name: u.Name, Masked: true}
+	}
+	if previous.State != resource.Present {
+		return Unit{Name: u.Name}
+	}
+	return Unit{Name: u.Name, Active: running(previous), Enabled: strings.HasPrefix(enabled, "enabled")}
+}
+
 // cleanUpTimer cleans up after a timer that was not running originally. It stops the timer's service, clears the
 // service's failed state, and deletes the timestamp of the last run.
 func (u Unit) cleanUpTimer(ctx context.Context, env *resource.Env, previous resource.Observed) error {
-	name, is := strings.CutSuffix(u.Name, ".timer")
-	if !is || running(previous) {
+	name, isTimer := strings.CutSuffix(u.Name, ".timer")
+	if !isTimer || running(previous) {
 		return nil
 	}
 
