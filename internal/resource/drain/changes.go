@@ -18,46 +18,89 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 
-	var changes []resource.Change
-	if !details.Cordoned {
-		changes = append(changes, resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns,
-			Sentence: "the node is cordoned"})
-		if len(details.Staying) > 0 {
-			changes[0].Why = "not drained; the outage affects " + words.Join(details.Staying, maxLeft)
-		}
-	}
+	pods := details.podsByEffect()
+	return slices.Concat(
+		d.cordonChanges(details),
+		details.workloadChanges(),
+		details.outageChanges(),
+		details.blockedPodChanges(),
+		d.evictionChanges(pods, details),
+		d.budgetChanges(pods, details),
+	)
+}
 
-	changes = append(changes, details.workloadChanges()...)
+// podsByEffect holds the names of the Pods to evict. A Pod is in at most one of the first three lists.
+type podsByEffect struct {
+	lost    []string // have no controller
+	stopped []string // run to completion
+	moved   []string // can run on another node
+
+	losingEmptyDir []string // lose emptyDir data, and are not lost altogether
+	severalBudgets []string // cannot be evicted, because several PodDisruptionBudgets select them
+}
+
+// podsByEffect groups the Pods by the effect that the drain has on them.
+func (d Details) podsByEffect() podsByEffect {
 	var stranded []string
-	for _, outage := range details.Outages {
+	for _, outage := range d.Outages {
 		stranded = append(stranded, outage.Pods...)
-		changes = append(changes, resource.Change{What: outage.String(), Old: words.Count(len(outage.Pods), "Pod"),
-			New: "Pending", Why: outage.Why, Disturbs: true,
-			Sentence: fmt.Sprintf("%s: %s will be Pending", outage, words.Count(len(outage.Pods), "Pod"))})
 	}
 
-	var move, stopped, alone, emptyDir, several []string
-	for _, pod := range details.Pods {
-		if len(pod.Volumes) > 0 {
-			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
-				Old: "uses volume " + words.Join(pod.Volumes, kubeapi.MaxNames) + " on this node",
-				New: "cannot run until the node is back in service",
-				Sentence: fmt.Sprintf("Pod %s cannot run until the node is back, because it uses volume %s",
-					pod.Name, words.Join(pod.Volumes, kubeapi.MaxNames))})
-		}
-
+	var pods podsByEffect
+	for _, pod := range d.Pods {
 		switch {
 		case pod.Unmanaged:
-			alone = append(alone, pod.Name)
+			pods.lost = append(pods.lost, pod.Name)
 		case pod.RunsToCompletion:
-			stopped = append(stopped, pod.Name)
+			pods.stopped = append(pods.stopped, pod.Name)
 		case len(pod.Volumes) == 0 && !slices.Contains(stranded, pod.Name):
-			move = append(move, pod.Name)
+			pods.moved = append(pods.moved, pod.Name)
 		}
 
 		if pod.EmptyDir && !pod.Unmanaged {
-			emptyDir = append(emptyDir, pod.Name)
+			pods.losingEmptyDir = append(pods.losingEmptyDir, pod.Name)
 		}
+		if pod.SeveralBudgets {
+			pods.severalBudgets = append(pods.severalBudgets, pod.Name)
+		}
+	}
+	return pods
+}
+
+// cordonChanges describes the cordon, unless the node is already cordoned.
+func (d Drain) cordonChanges(details *Details) []resource.Change {
+	cordon := resource.Change{What: "cordoned", Old: "no", New: "yes", Disturbs: d.Returns,
+		Sentence: "the node is cordoned"}
+	if len(details.Staying) > 0 {
+		cordon.Why = "not drained; the outage affects " + words.Join(details.Staying, maxLeft)
+	}
+	return resource.ChangeIf(!details.Cordoned, cordon)
+}
+
+// outageChanges names the workloads whose Pods no other node can run.
+func (d Details) outageChanges() []resource.Change {
+	var changes []resource.Change
+	for _, outage := range d.Outages {
+		count := words.Count(len(outage.Pods), "Pod")
+		changes = append(changes, resource.Change{What: outage.String(), Old: count, New: "Pending", Why: outage.Why,
+			Disturbs: true, Sentence: fmt.Sprintf("%s: %s will be Pending", outage, count)})
+	}
+	return changes
+}
+
+// blockedPodChanges names the Pods that a volume ties to the node, and those whose replacement would be rejected.
+func (d Details) blockedPodChanges() []resource.Change {
+	var changes []resource.Change
+	for _, pod := range d.Pods {
+		if len(pod.Volumes) > 0 {
+			volumes := words.Join(pod.Volumes, kubeapi.MaxNames)
+			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
+				Old: "uses volume " + volumes + " on this node",
+				New: "cannot run until the node is back in service",
+				Sentence: fmt.Sprintf("Pod %s cannot run until the node is back, because it uses volume %s",
+					pod.Name, volumes)})
+		}
+
 		if pod.RejectedBy != "" {
 			changes = append(changes, resource.Change{What: "Pod " + pod.Name, Disturbs: true,
 				Old: "its replacement would be rejected by " + pod.RejectedBy,
@@ -65,41 +108,50 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 				Sentence: "no Pod is evicted while a replacement for " + pod.Name + " would be rejected by " +
 					pod.RejectedBy})
 		}
+	}
+	return changes
+}
 
-		if pod.SeveralBudgets {
-			several = append(several, pod.Name)
-		}
+// evictionChanges names the Pods that are moved, stopped or lost, and those that lose data.
+func (d Drain) evictionChanges(pods podsByEffect, details *Details) []resource.Change {
+	var changes []resource.Change
+	if len(pods.moved) > 0 {
+		changes = append(changes, d.describeMove(pods.moved, details))
 	}
 
-	if len(move) > 0 {
-		changes = append(changes, d.describeMove(move, details))
-	}
-	if len(stopped) > 0 {
-		names := words.Join(stopped, kubeapi.MaxNames)
+	if len(pods.stopped) > 0 {
+		names := words.Join(pods.stopped, kubeapi.MaxNames)
 		changes = append(changes, resource.Change{What: "Pods that run to completion", Old: names, New: "stopped",
 			Why: "they lose their progress, and their Jobs may fail", Disturbs: true,
 			Sentence: "the drain stops " + names})
 	}
 
-	for _, pod := range alone {
+	for _, pod := range pods.lost {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "present", New: "lost: it has no controller",
 			Disturbs: true, Sentence: "Pod " + pod + " is lost: it has no controller"})
 	}
 
-	if len(emptyDir) > 0 {
-		changes = append(changes, resource.Change{What: "data in emptyDir volumes",
-			Old: "used by " + words.Join(emptyDir, kubeapi.MaxNames), New: "lost", Disturbs: true,
-			Sentence: "the drain deletes the emptyDir data of " + words.Join(emptyDir, kubeapi.MaxNames)})
+	if len(pods.losingEmptyDir) > 0 {
+		names := words.Join(pods.losingEmptyDir, kubeapi.MaxNames)
+		changes = append(changes, resource.Change{What: "data in emptyDir volumes", Old: "used by " + names,
+			New: "lost", Disturbs: true, Sentence: "the drain deletes the emptyDir data of " + names})
 	}
+	return changes
+}
 
+// budgetChanges describes how PodDisruptionBudgets delay or prevent evictions.
+func (d Drain) budgetChanges(pods podsByEffect, details *Details) []resource.Change {
+	var changes []resource.Change
 	for _, name := range slices.Sorted(maps.Keys(details.Budgets)) {
-		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Old: "blocks eviction: it " +
-			details.Budgets[name], New: fmt.Sprintf("wait up to %s", d.Limit()), Disturbs: true,
+		status := details.Budgets[name]
+		changes = append(changes, resource.Change{What: "PodDisruptionBudget " + name, Disturbs: true,
+			Old: "blocks eviction: it " + status,
+			New: fmt.Sprintf("wait up to %s", d.Limit()),
 			Sentence: fmt.Sprintf("the drain waits up to %s for PodDisruptionBudget %s, which %s", d.Limit(), name,
-				details.Budgets[name])})
+				status)})
 	}
 
-	for _, pod := range several {
+	for _, pod := range pods.severalBudgets {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",
 			New: "cannot be evicted until it has only one", Disturbs: true,
 			Sentence: "Pod " + pod + " cannot be evicted while it has several PodDisruptionBudgets"})

@@ -105,6 +105,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err != nil || node == nil {
 		return err
 	}
+
 	rejected := func(pod PodToEvict) bool { return pod.RejectedBy != "" }
 	if slices.ContainsFunc(resource.DetailsOf[Details](before).Pods, rejected) {
 		if err := d.waitUntilReplaceable(ctx, env); err != nil {
@@ -114,6 +115,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err := d.predictRoom(ctx, c); err != nil {
 		return err
 	}
+
 	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil || d.CordonOnly {
 		return err
 	}

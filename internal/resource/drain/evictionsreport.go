@@ -110,14 +110,14 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 	}
 
 	nodes := sets.New(r.Nodes...)
-	var system, others, last []*corev1.Pod
+	var system, others, lastReplicas []*corev1.Pod
 	sampled := sets.New[string]()
 	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
 		if (len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName)) || pod.DeletionTimestamp != nil {
 			return
 		}
 		if downToOne.Has(capacity.Workload(pod)) && kube.IsPodReady(pod) && (Drain{Returns: true}).evicts(pod) {
-			last = append(last, pod)
+			lastReplicas = append(lastReplicas, pod)
 		}
 		if blocking := blockingBudgets(pod, budgets); len(blocking) > 0 && !staysOnNode(pod) {
 			found.add(budgetObstacle(blocking), pod)
@@ -141,7 +141,7 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 	if err != nil {
 		return samples{}, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
-	return samples{trials: append(system, others...), downToOne: last}, nil
+	return samples{trials: append(system, others...), downToOne: lastReplicas}, nil
 }
 
 // addDegraded adds the workloads at whose last ready replica a drain would stop.

@@ -143,30 +143,38 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 			return ctx.Err() // canceled evictions must not be reported as refused
 		}
 		// List again: many Pods terminate immediately, and a budget that allowed one eviction now allows none.
-		if pods, budgets, err = e.pods(ctx, c); err != nil {
+		pods, budgets, err = e.pods(ctx, c)
+		if err != nil {
 			return err
 		}
 	}
 
+	e.recordRemaining(ctx, env, c, node, pods, budgets)
+	return nil
+}
+
+// recordRemaining stores the Pods that are still on the node, each with the reason and a remedy.
+func (e *evictor) recordRemaining(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node,
+	pods []*corev1.Pod, budgets budgetIndex) {
 	unreachable := unresponsiveReason(node)
 	e.down = unreachable != "" && !kubenode.HasTaint(node, corev1.TaintNodeOutOfService)
 	e.remaining = nil
+
 	spared := func(pod *corev1.Pod) bool { return e.decision.Spared[pod.UID] }
 	blocking := slices.DeleteFunc(slices.Clone(pods), spared)
 	for _, pod := range append(blocking, lists.Filter(pods, spared)...) { // only the first few are shown
-		l := remainingPod{name: kube.NameOf(pod)}
-		l.why, l.remedy = e.whyRemains(pod, budgets, unreachable, env.Kernel.Now())
+		entry := remainingPod{name: kube.NameOf(pod)}
+		entry.why, entry.remedy = e.whyRemains(pod, budgets, unreachable, env.Kernel.Now())
 		if !e.initial[pod.UID] && capacity.ToleratesCordon(pod) {
-			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
-			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
+			entry.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
+			entry.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
 				"that toleration, or scale the workload down during the drain"
 		}
 		if len(e.remaining) < maxShown {
-			l.why = explainRemaining(ctx, c, l.why, pod, budgets, env.Kernel.Now())
+			entry.why = explainRemaining(ctx, c, entry.why, pod, budgets, env.Kernel.Now())
 		}
-		e.remaining = append(e.remaining, l)
+		e.remaining = append(e.remaining, entry)
 	}
-	return nil
 }
 
 // whyRemains explains why a Pod is still on the node, and what to do.

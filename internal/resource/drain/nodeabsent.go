@@ -160,49 +160,51 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 
 // remove deletes as much as the order allows, and returns what it is still waiting for.
 func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
-	l, err := n.findRemains(ctx, nil, c)
+	remains, err := n.findRemains(ctx, nil, c)
 	if err != nil {
 		return "", err
 	}
 
-	if l.node != nil && l.node.DeletionTimestamp == nil {
+	if remains.node != nil && remains.node.DeletionTimestamp == nil {
 		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
-		if l, err = n.findRemains(ctx, nil, c); err != nil {
+		remains, err = n.findRemains(ctx, nil, c)
+		if err != nil {
 			return "", err
 		}
 	}
 
 	switch {
-	case l.node != nil && l.node.DeletionTimestamp == nil:
+	case remains.node != nil && remains.node.DeletionTimestamp == nil:
 		return fmt.Sprintf("node %s was registered again: stop its kubelet first", n.Name), nil
-	case l.node != nil:
+	case remains.node != nil:
 		return fmt.Sprintf(
 			"the deletion of node %s is blocked by %s: wait for the controller that owns the finalizer, or remove "+
-				"the finalizer manually: kubectl edit node %s", n.Name, describeFinalizers(l.node), n.Name), nil
+				"the finalizer manually: kubectl edit node %s", n.Name, describeFinalizers(remains.node), n.Name), nil
 	}
 
-	for _, pod := range l.pods {
+	for _, pod := range remains.pods {
 		if err := c.DeleteNow(ctx, pod); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting Pod %s of the deleted node %s: %w",
 				kube.NameOf(pod), n.Name, err))
 		}
 	}
 
-	if len(l.pods) > 0 {
-		if l, err = n.findRemains(ctx, nil, c); err != nil {
+	if len(remains.pods) > 0 {
+		remains, err = n.findRemains(ctx, nil, c)
+		if err != nil {
 			return "", err
 		}
 	}
-	if len(l.pods) > 0 {
-		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(l.pods[0])), nil
+	if len(remains.pods) > 0 {
+		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, kube.NameOf(remains.pods[0])), nil
 	}
 
-	for _, v := range l.volumes {
-		if err := c.Delete(ctx, v); err != nil {
-			return "", kubeapi.MarkTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
-				v, err))
+	for _, attachment := range remains.volumes {
+		if err := c.Delete(ctx, attachment); err != nil {
+			return "", kubeapi.MarkTransient(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w",
+				n.Name, attachment, err))
 		}
 	}
 	return "", nil

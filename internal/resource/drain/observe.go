@@ -70,10 +70,12 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	untainted := kubenode.LacksTaints(node, d.Taints)
 	if (d.Dead && unresponsiveReason(node) != "") || (d.TaintOnly && !untainted) {
 		return resource.Observed{State: resource.Absent}, nil
 	}
+
 	pods, err := c.PodsOn(ctx, d.Node)
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
@@ -82,12 +84,14 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		details := Details{Cordoned: node.Spec.Unschedulable, Staying: workloadsOf(d.podsToEvict(pods))}
 		return resource.Observed{State: resource.Present}.WithDetails(details), nil
 	}
+
 	type budgetsKey struct{}
 	budgets, err := resource.Memoize(env.Memo, budgetsKey{},
 		func() (budgetIndex, error) { return readBudgets(ctx, c, metav1.NamespaceAll) })
 	if err != nil {
 		return resource.Observed{}, err
 	}
+
 	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
 		Budgets: map[string]string{}, Untainted: untainted, Repelled: workloadsOf(lists.Filter(pods, d.repels))}
 	leaving := d.podsToEvict(pods)

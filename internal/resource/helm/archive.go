@@ -100,6 +100,7 @@ func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 	}
 }
 
+// parse builds a chart and its subcharts from unpacked files. depth is 0 for the top chart.
 func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("subcharts are nested more than %d levels deep", maxDepth)
@@ -108,7 +109,7 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 		return nil, errors.New("the file Chart.yaml is missing")
 	}
 
-	c := &chart{}
+	c := &chart{digest: filesDigest(files)}
 	for _, name := range []string{"Chart.yaml", "requirements.yaml"} { // charts for Helm 2 list dependencies separately
 		if err := yaml.Unmarshal(files[name], &c.metadata); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -119,32 +120,12 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 		return nil, fmt.Errorf("values.yaml: %w", err)
 	}
 
-	subcharts := map[string]map[string][]byte{}
-	sum := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		_, _ = fmt.Fprintf(sum, "%q %x\n", name, sha256.Sum256(files[name])) // writing to a hash never fails
-		top, below, _ := strings.Cut(name, "/")
-		entry, inner, isDirectory := strings.Cut(below, "/")
-		extension := strings.ToLower(path.Ext(name))
-		switch {
-		case top == "crds" && slices.Contains([]string{".yaml", ".yml", ".json"}, extension):
-			c.crds = append(c.crds, crdFile{c.Name + "/" + name, string(files[name])})
-		case top != "charts" || strings.IndexAny(entry, "_.") == 0: // Helm ignores such subcharts
-		case isDirectory:
-			if subcharts[entry] == nil {
-				subcharts[entry] = map[string][]byte{}
-			}
-			subcharts[entry][inner] = files[name]
-		case extension == ".tgz":
-			unpacked, err := r.unpack(files[name])
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-			subcharts[entry] = unpacked
-		}
-	}
+	c.crds = crdFiles(c.Name, files)
 
-	c.digest = resource.HashDigest(sum)
+	subcharts, err := r.subchartFiles(files)
+	if err != nil {
+		return nil, err
+	}
 	for _, entry := range slices.Sorted(maps.Keys(subcharts)) {
 		sub, err := r.parse(subcharts[entry], depth+1)
 		if err != nil {
@@ -153,6 +134,55 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 		c.subcharts = append(c.subcharts, sub)
 	}
 	return c, nil
+}
+
+// filesDigest returns a digest of the names and contents of the files.
+func filesDigest(files map[string][]byte) string {
+	sum := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		_, _ = fmt.Fprintf(sum, "%q %x\n", name, sha256.Sum256(files[name])) // writing to a hash never fails
+	}
+	return resource.HashDigest(sum)
+}
+
+// crdFiles returns the YAML and JSON files in a chart's crds directory, sorted by name.
+func crdFiles(chartName string, files map[string][]byte) []crdFile {
+	var crds []crdFile
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		extension := strings.ToLower(path.Ext(name))
+		if strings.HasPrefix(name, "crds/") && slices.Contains([]string{".yaml", ".yml", ".json"}, extension) {
+			crds = append(crds, crdFile{chartName + "/" + name, string(files[name])})
+		}
+	}
+	return crds
+}
+
+// subchartFiles returns the files of each subchart, by the name of its directory or archive in the charts directory.
+func (r *chartReader) subchartFiles(files map[string][]byte) (map[string]map[string][]byte, error) {
+	subcharts := map[string]map[string][]byte{}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		below, inCharts := strings.CutPrefix(name, "charts/")
+		if !inCharts {
+			continue
+		}
+
+		entry, inner, isDirectory := strings.Cut(below, "/")
+		switch {
+		case strings.IndexAny(entry, "_.") == 0: // Helm ignores such subcharts
+		case isDirectory:
+			if subcharts[entry] == nil {
+				subcharts[entry] = map[string][]byte{}
+			}
+			subcharts[entry][inner] = files[name]
+		case strings.ToLower(path.Ext(name)) == ".tgz":
+			unpacked, err := r.unpack(files[name])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			subcharts[entry] = unpacked
+		}
+	}
+	return subcharts, nil
 }
 
 // enabledCRDs returns the crds directories of a chart and of the subcharts that the values enable. Helm has no command

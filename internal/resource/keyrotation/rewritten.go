@@ -92,9 +92,12 @@ func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 
 // rewriteAll rewrites the objects. It returns the errors of those that failed, by etcd key.
 func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []storedObject) (map[string]error, error) {
-	failed := map[string]error{}
-	refusals := map[schema.GroupVersionResource]int{}
-	versions := map[schema.GroupVersionResource]string{}
+	r := rewriter{
+		client:   c,
+		versions: map[schema.GroupVersionResource]string{},
+		refusals: map[schema.GroupVersionResource]int{},
+		failed:   map[string]error{},
+	}
 	pace := time.NewTicker(rewritePause)
 	defer pace.Stop()
 
@@ -102,7 +105,7 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if i%500 == 0 {
 			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
 		}
-		if o.internal || refusals[o.of] >= maxRefusals {
+		if o.internal || r.refusals[o.of] >= maxRefusals {
 			continue
 		}
 
@@ -110,36 +113,57 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if err := interruption(ctx, env); err != nil {
 			return nil, err
 		}
-
-		version, known := versions[o.of]
-		if !known {
-			var err error
-			if version, err = servedVersion(ctx, c, o.of); err != nil {
-				return nil, kubeapi.MarkTransient(err)
-			}
-			versions[o.of] = version
-		}
-
-		if version == "" {
-			refusals[o.of]++
-			failed[o.key] = fmt.Errorf("the API serves no version of this resource; enable one (in its "+
-				"CustomResourceDefinition or with --runtime-config), or delete the key %s from etcd", o.key)
-			continue
-		}
-
-		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
-		if _, lost := errors.AsType[*kube.UnreachableError](err); lost {
-			return nil, kubeapi.MarkTransient(fmt.Errorf("rewriting %s: %w", o, err))
-		}
-		if err != nil && !kube.IsNotFound(err) && !kube.IsConflict(err) {
-			refusals[o.of]++
-			if o.of.Resource == "secrets" {
-				err = secretRefusal{err}
-			}
-			failed[o.key] = fmt.Errorf("%w; make the webhook or policy allow no-op updates, or correct or delete the object", err)
+		if err := r.rewrite(ctx, o); err != nil {
+			return nil, kubeapi.MarkTransient(err)
 		}
 	}
-	return failed, nil
+	return r.failed, nil
+}
+
+// rewriter rewrites objects through the API, and records those that the API refuses.
+type rewriter struct {
+	client   *kube.Client
+	versions map[schema.GroupVersionResource]string // cached results of servedVersion
+	refusals map[schema.GroupVersionResource]int    // the number of refused objects of each resource type
+	failed   map[string]error                       // the reason for each refusal, by etcd key
+}
+
+// rewrite rewrites one object, or records its refusal. It returns only errors that must stop all rewriting.
+func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
+	version, cached := r.versions[o.of]
+	if !cached {
+		var err error
+		version, err = servedVersion(ctx, r.client, o.of)
+		if err != nil {
+			return err
+		}
+		r.versions[o.of] = version
+	}
+	if version == "" {
+		r.recordRefusal(o, fmt.Errorf("the API serves no version of this resource; enable one (in its "+
+			"CustomResourceDefinition or with --runtime-config), or delete the key %s from etcd", o.key))
+		return nil
+	}
+
+	err := r.client.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
+	if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
+		return fmt.Errorf("rewriting %s: %w", o, err)
+	}
+	if err == nil || kube.IsNotFound(err) || kube.IsConflict(err) {
+		return nil
+	}
+
+	if o.of.Resource == "secrets" {
+		err = secretRefusal{err}
+	}
+	r.recordRefusal(o,
+		fmt.Errorf("%w; make the webhook or policy allow no-op updates, or correct or delete the object", err))
+	return nil
+}
+
+func (r *rewriter) recordRefusal(o storedObject, reason error) {
+	r.refusals[o.of]++
+	r.failed[o.key] = reason
 }
 
 // interruption returns an error if the run was interrupted or canceled.
@@ -186,11 +210,11 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 
 	var names, reasons []string
 	explained := map[schema.GroupVersionResource]bool{}
-	mayPass := true
+	transient := true
 	for _, o := range stale {
 		if err := failed[o.key]; err != nil {
 			names = append(names, o.String())
-			mayPass = mayPass && kube.IsTransient(err)
+			transient = transient && kube.IsTransient(err)
 			if !explained[o.of] {
 				explained[o.of] = true
 				reasons = append(reasons, fmt.Sprintf("%s: %v", o, err))
@@ -206,7 +230,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 	}
 
 	err := fmt.Errorf("not rewritten: %s. %s", words.Join(names, kubeapi.MaxNames), strings.Join(reasons, ". "))
-	if mayPass {
+	if transient {
 		return resource.TransientError{Err: err}
 	}
 	return err

@@ -75,6 +75,11 @@ func (w *workloadObject) isUnready(now time.Time) bool {
 		w.Metadata.DeletionTimestamp == nil && now.Sub(w.Metadata.CreationTimestamp.Time) > reactionTime
 }
 
+// isIgnored reports whether no controller has processed a workload, although one has had time to.
+func (w *workloadObject) isIgnored(now time.Time) bool {
+	return w.Status.ObservedGeneration == 0 && now.Sub(w.Metadata.CreationTimestamp.Time) > reactionTime
+}
+
 // ID is the same on every host.
 func (WorkloadsReport) ID() resource.ID {
 	return resource.ID{Kind: "blocked-workloads", Name: "cluster"}
@@ -83,52 +88,72 @@ func (WorkloadsReport) ID() resource.ID {
 // Look reads events only if a DaemonSet or StatefulSet lacks Pods, because those kinds have no failure condition.
 func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
-		list := []BlockedWorkload{}
-		now := env.Kernel.Now()
-		var short []types.UID
-		unready := 0
-		refs := map[types.UID]kube.Ref{}
+		scan := workloadScan{now: env.Kernel.Now(), blocked: []BlockedWorkload{}}
 		for _, kind := range []string{"Deployment", "DaemonSet", "StatefulSet"} {
 			all := kube.Ref{APIVersion: "apps/v1", Kind: kind}
-			if err := kube.Visit(ctx, c, all, kube.Query{}, func(w *workloadObject) {
-				m := w.Metadata
-				ref := kube.Ref{APIVersion: all.APIVersion, Kind: kind, Namespace: m.Namespace, Name: m.Name}
-				ignored := w.Status.ObservedGeneration == 0 && now.Sub(m.CreationTimestamp.Time) > reactionTime
-				if w.isUnready(now) && unready < maxUnready {
-					list = append(list, BlockedWorkload{Ref: ref, Unready: true})
-					unready++
-				}
-
-				switch failure := w.failure(); {
-				case m.DeletionTimestamp != nil:
-				case failure != "":
-					list = append(list, BlockedWorkload{Ref: ref, Failure: failure})
-				case kind != "Deployment" && w.lacksPods():
-					short = append(short, m.UID)
-					refs[m.UID] = ref
-				case kind == "Deployment" && ignored:
-					list = append(list, BlockedWorkload{Ref: ref})
-				}
-			}); err != nil {
+			err := kube.Visit(ctx, c, all, kube.Query{}, func(w *workloadObject) { scan.add(kind, w) })
+			if err != nil {
 				return nil, fmt.Errorf("listing %ss: %w", kind, err)
 			}
 		}
 
-		if len(short) == 0 {
-			return list, nil
-		}
-
-		failures, err := readFailures(ctx, c, "FailedCreate")
-		for _, uid := range short {
-			if f, failed := failures[uid]; failed && now.Sub(f.last) <= maxRetryPause {
-				list = append(list, BlockedWorkload{Ref: refs[uid], Failure: f.message})
-			}
-		}
-		if len(list) > unready && errors.Is(err, kube.ErrTruncated) { // the check fails either way
-			return list, nil
-		}
-		return list, err
+		err := scan.addFailedCreates(ctx, c)
+		return scan.blocked, err
 	})
+}
+
+// workloadScan collects the result of a WorkloadsReport.
+type workloadScan struct {
+	now     time.Time
+	blocked []BlockedWorkload
+	unready int // the number of entries in blocked that have Unready set
+	// lackingPods lists the DaemonSets and StatefulSets that are blocked if they have a recent FailedCreate event.
+	lackingPods []workloadIdentity
+}
+
+// workloadIdentity pairs a workload with the UID by which events refer to it.
+type workloadIdentity struct {
+	ref kube.Ref
+	uid types.UID
+}
+
+// add classifies a workload by its status.
+func (s *workloadScan) add(kind string, w *workloadObject) {
+	ref := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: w.Metadata.Namespace, Name: w.Metadata.Name}
+	if w.isUnready(s.now) && s.unready < maxUnready {
+		s.blocked = append(s.blocked, BlockedWorkload{Ref: ref, Unready: true})
+		s.unready++
+	}
+	if w.Metadata.DeletionTimestamp != nil {
+		return
+	}
+
+	switch failure := w.failure(); {
+	case failure != "":
+		s.blocked = append(s.blocked, BlockedWorkload{Ref: ref, Failure: failure})
+	case kind != "Deployment" && w.lacksPods():
+		s.lackingPods = append(s.lackingPods, workloadIdentity{ref: ref, uid: w.Metadata.UID})
+	case kind == "Deployment" && w.isIgnored(s.now):
+		s.blocked = append(s.blocked, BlockedWorkload{Ref: ref})
+	}
+}
+
+// addFailedCreates adds the workloads that lack Pods and have a recent FailedCreate event.
+func (s *workloadScan) addFailedCreates(ctx context.Context, c *kube.Client) error {
+	if len(s.lackingPods) == 0 {
+		return nil
+	}
+
+	failures, err := readFailures(ctx, c, "FailedCreate")
+	for _, w := range s.lackingPods {
+		if f, failed := failures[w.uid]; failed && s.now.Sub(f.last) <= maxRetryPause {
+			s.blocked = append(s.blocked, BlockedWorkload{Ref: w.ref, Failure: f.message})
+		}
+	}
+	if len(s.blocked) > s.unready && errors.Is(err, kube.ErrTruncated) { // the check fails either way
+		return nil
+	}
+	return err
 }
 
 // maxRetryPause exceeds the longest pause between a controller's retries, which is 1,000 s.

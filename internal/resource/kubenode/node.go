@@ -165,71 +165,88 @@ func (n Node) taintNames() []string {
 
 // Diff lists each label and taint that changes.
 func (n Node) Diff(o resource.Observed) []resource.Change {
-	var changes []resource.Change
-	if o.State == resource.Absent {
-		changes = append(changes, resource.Change{What: "registered", Old: "no", New: "yes"})
-	}
-
 	d := resource.DetailsOf[nodeDetails](o)
-	add := func(kind string, live map[string]string, name, want string, wanted bool) {
-		is, there := live[name]
-		if there != wanted || is != want {
-			changes = append(changes, resource.Change{What: kind + " " + name, Old: resource.Presence(is, there),
+	registered := o.State != resource.Absent
+
+	changes := resource.ChangeIf(!registered, resource.Change{What: "registered", Old: "no", New: "yes"})
+	changes = append(changes, n.labelAndTaintChanges(d)...)
+	if registered && n.wrongKubelet(d.Kubelet) {
+		changes = append(changes, resource.Change{What: "kubelet", Old: d.Kubelet, New: n.Kubelet})
+	}
+	if registered && n.Runtime != "" && d.Runtime != n.Runtime {
+		changes = append(changes, resource.Change{What: "container runtime", Old: d.Runtime, New: n.Runtime})
+	}
+	changes = append(changes, n.returnToServiceChanges(d)...)
+
+	if len(changes) > 0 {
+		return changes
+	}
+	return n.annotationChanges(d)
+}
+
+// labelAndTaintChanges compares the labels and taints that are wanted, or that Kubewright set earlier, with the Node.
+func (n Node) labelAndTaintChanges(d nodeDetails) []resource.Change {
+	var changes []resource.Change
+	compare := func(kind string, live map[string]string, name, want string, wanted bool) {
+		value, exists := live[name]
+		if exists != wanted || value != want {
+			changes = append(changes, resource.Change{What: kind + " " + name, Old: resource.Presence(value, exists),
 				New: resource.Presence(want, wanted)})
 		}
 	}
 
 	for _, key := range union(n.labelNames(), d.SetLabels) {
-		want, ok := n.Labels[key]
-		add("label", d.Labels, key, want, ok)
+		want, wanted := n.Labels[key]
+		compare("label", d.Labels, key, want, wanted)
 	}
 
 	for _, name := range union(n.taintNames(), d.SetTaints) {
 		i := slices.IndexFunc(n.Taints, func(t Taint) bool { return t.name() == name })
 		if i < 0 {
-			add("taint", d.Taints, name, "", false)
+			compare("taint", d.Taints, name, "", false)
 		} else {
-			add("taint", d.Taints, name, n.Taints[i].Value, true)
+			compare("taint", d.Taints, name, n.Taints[i].Value, true)
 		}
 	}
+	return changes
+}
 
-	if o.State != resource.Absent && n.wrongKubelet(d.Kubelet) {
-		changes = append(changes, resource.Change{What: "kubelet", Old: d.Kubelet, New: n.Kubelet})
-	}
-	if o.State != resource.Absent && n.Runtime != "" && d.Runtime != n.Runtime {
-		changes = append(changes, resource.Change{What: "container runtime", Old: d.Runtime, New: n.Runtime})
-	}
+// returnToServiceChanges lists the changes that end a drain, or that clear what an unfinished rollout left.
+func (n Node) returnToServiceChanges(d nodeDetails) []resource.Change {
+	var changes []resource.Change
 	if n.Replaces != "" && d.Replaced != n.Replaces {
 		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
 	}
-
 	if d.Queued {
 		changes = append(changes, resource.Change{What: "taint " + QueuedTaint, Old: "present", New: "absent",
 			Why: "an unfinished rollout left it"})
 	}
+
 	switch {
 	case d.Leaving && d.Cordoned:
-		changes = append(changes,
-			resource.Change{What: "cordoned", Old: "yes", New: "no", Why: "the node stays in the cluster after its drain"})
+		changes = append(changes, resource.Change{What: "cordoned", Old: "yes", New: "no",
+			Why: "the node stays in the cluster after its drain"})
 	case d.Leaving:
 		changes = append(changes,
 			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
 	}
+	return changes
+}
 
-	if len(changes) > 0 {
-		return changes
-	}
-
-	// Record labels and taints that already match, so that they are removed once they are no longer wanted.
-	for annotation, names := range map[string][2]string{
-		labelsAnnotation: {strings.Join(d.SetLabels, ","), strings.Join(n.labelNames(), ",")},
-		taintsAnnotation: {strings.Join(d.SetTaints, ","), strings.Join(n.taintNames(), ",")},
-	} {
-		if names[0] != names[1] {
-			changes = append(changes, resource.Change{What: "annotation " + annotation, Old: names[0], New: names[1]})
+// annotationChanges lists the changes that record labels and taints that already match, so that they are removed once
+// they are no longer wanted.
+func (n Node) annotationChanges(d nodeDetails) []resource.Change {
+	var changes []resource.Change
+	compare := func(annotation string, recorded, wanted []string) {
+		change := resource.Change{What: "annotation " + annotation, Old: strings.Join(recorded, ","),
+			New: strings.Join(wanted, ",")}
+		if change.Old != change.New {
+			changes = append(changes, change)
 		}
 	}
-	slices.SortFunc(changes, func(a, b resource.Change) int { return strings.Compare(a.What, b.What) })
+
+	compare(labelsAnnotation, d.SetLabels, n.labelNames())
+	compare(taintsAnnotation, d.SetTaints, n.taintNames())
 	return changes
 }
 

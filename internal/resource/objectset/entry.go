@@ -70,14 +70,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 
 	c, err := e.Open(ctx, env)
 	if e.NotCreatedYet(err) {
-		if problem := e.Check(); problem != "" {
-			return resource.Observed{State: resource.Present, Blocked: problem}, nil
-		}
-		var d difference
-		for _, o := range e.Objects {
-			d.Changes = append(d.Changes, creation(o.Ref, ""))
-		}
-		return resource.Observed{State: resource.Absent}.WithDetails(d), nil
+		return e.observeWithoutCluster(), nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
@@ -104,28 +97,53 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 			return resource.Observed{}, kubeapi.MarkTransient(err)
 		}
 	}
+
 	claims, err := volume.Find(ctx, c, d.ScaledDown)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-
 	if len(claims) > 0 {
 		o.Warning = "scaling down deletes " + claims.String()
 		o.Remedy = claims.Remedy()
 	}
-	switch final := e.finalRecord(stored, e.members(stored, d)); {
-	case !final.fits():
+
+	if final := e.finalRecord(stored, e.members(stored, d)); final.fits() {
+		d.Changes = e.withRecordChange(d.Changes, stored, final)
+	} else {
 		o.Blocked = "its objects have too many names for one ConfigMap of 1 MiB; split it into several entries"
-	case e.CreateOnce && !stored.CreateOnce && stored.exists():
-		d.Changes = append(d.Changes, resource.Change{What: "objects", Old: "managed", New: "handed over",
-			Why: "createOnce is set, so they are no longer changed or deleted"})
-	case len(d.Changes) == 0 && final.encode() != stored.encode():
-		d.Changes = []resource.Change{e.owner().recordChange()}
-		if stored.exists() && !stored.Applied {
-			d.Changes[0].Why = "the last apply did not finish"
-		}
 	}
 	return o.WithDetails(d), nil
+}
+
+// observeWithoutCluster returns the observation for a cluster that does not exist yet, in which all objects are new.
+func (e Entry) observeWithoutCluster() resource.Observed {
+	if problem := e.Check(); problem != "" {
+		return resource.Observed{State: resource.Present, Blocked: problem}
+	}
+
+	var d difference
+	for _, o := range e.Objects {
+		d.Changes = append(d.Changes, creation(o.Ref, ""))
+	}
+	return resource.Observed{State: resource.Absent}.WithDetails(d)
+}
+
+// withRecordChange adds the change from the stored to the final record, if it hands the objects over or is the only
+// change.
+func (e Entry) withRecordChange(changes []resource.Change, stored, final record) []resource.Change {
+	if e.CreateOnce && !stored.CreateOnce && stored.exists() {
+		return append(changes, resource.Change{What: "objects", Old: "managed", New: "handed over",
+			Why: "createOnce is set, so they are no longer changed or deleted"})
+	}
+	if len(changes) > 0 || final.encode() == stored.encode() {
+		return changes
+	}
+
+	change := e.owner().recordChange()
+	if stored.exists() && !stored.Applied {
+		change.Why = "the last apply did not finish"
+	}
+	return []resource.Change{change}
 }
 
 // Diff lists the objects to create or adopt, and the fields that change.

@@ -52,7 +52,7 @@ func (l Listing) contains() func(kube.Ref) bool {
 // of its own. See Entry.Namesakes.
 func Namesakes(entries [][]Object) [][]Object {
 	nameOf := func(o Object) identity { return identity{GroupKind: groupKind(o.Ref), name: o.Ref.Name} }
-	byName := map[identity]map[int][]Object{}
+	byName := map[identity]map[int][]Object{} // by kind and name, then by index in entries
 	for i, objects := range entries {
 		for _, o := range objects {
 			if byName[nameOf(o)] == nil {
@@ -66,12 +66,17 @@ func Namesakes(entries [][]Object) [][]Object {
 	for i, objects := range entries {
 		done := map[identity]bool{}
 		for _, o := range objects {
+			name := nameOf(o)
+			if done[name] {
+				continue
+			}
+			done[name] = true
+
 			for other := range entries {
-				if other != i && !done[nameOf(o)] {
-					namesakes[i] = append(namesakes[i], byName[nameOf(o)][other]...)
+				if other != i {
+					namesakes[i] = append(namesakes[i], byName[name][other]...)
 				}
 			}
-			done[nameOf(o)] = true
 		}
 	}
 	return namesakes

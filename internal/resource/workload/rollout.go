@@ -101,14 +101,21 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 		}
 	}
 
-	why := rolloutProgress(u, 0)
-	if why == "" {
-		if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
-			return why, err
-		}
-		return p.recentCrash(ctx, env, c, read, u)
+	if why := rolloutProgress(u, 0); why != "" {
+		return p.checkIncomplete(ctx, env, c, read, u, why)
 	}
+	if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
+		return why, err
+	}
+	return p.recentCrash(ctx, env, c, read, u)
+}
 
+// checkIncomplete checks a workload whose Pod counts fall short, as why describes. It accepts the shortfall if the
+// state of the nodes accounts for it, and otherwise returns why with its causes.
+func (p Rollout) checkIncomplete(
+	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+	why string,
+) (condition.Condition, error) {
 	nodes, err := c.Nodes(ctx, read)
 	if err != nil {
 		return condition.Condition{}, err
@@ -117,24 +124,17 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := workloadPods(ctx, c, read, u)
-	if err == nil && (p.After.HoldBack(nodes, pods) || (p.DuringDrains && awaitUncordon(nodes, pods))) {
+	podsListed := err == nil
+	if podsListed && p.cannotBeScheduledYet(nodes, pods) {
 		return condition.Condition{}, nil
 	}
-	if err == nil || p.Kind == "DaemonSet" {
-		counted := u
-		if p.Kind == "DaemonSet" {
-			nodes = nodesOf(u, nodes)
-			counted = withoutAbsentees(u, nodes, pods)
-		}
 
-		missing := toleratedMissing(p.Kind, nodes, pods)
-		if p.Spread {
-			missing += awaitingNodes(nodes, pods)
-		}
-		if missing > 0 && rolloutProgress(counted, missing) == "" {
+	if podsListed || p.Kind == "DaemonSet" {
+		tolerated, complete := p.tolerateMissing(u, nodes, pods)
+		if complete {
 			return p.checkService(ctx, c, env.Kernel.Now())
 		}
-		if p.Kind == "DaemonSet" && missing > 0 && len(env.Skipped) > 0 {
+		if p.Kind == "DaemonSet" && tolerated > 0 && len(env.Skipped) > 0 {
 			why += "; its Pods on skipped nodes count against its own maxUnavailable"
 		}
 	}
@@ -142,6 +142,28 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now())
 	fault.Progress = int(updatedPods(u) + availablePods(u))
 	return fault, nil
+}
+
+// cannotBeScheduledYet reports whether the Pods wait for a prerequisite, or for a drain that the probe accepts.
+func (p Rollout) cannotBeScheduledYet(nodes []*corev1.Node, pods []*corev1.Pod) bool {
+	return p.After.HoldBack(nodes, pods) || (p.DuringDrains && awaitUncordon(nodes, pods))
+}
+
+// tolerateMissing returns the number of Pods that an incomplete rollout may lack because of the state of the nodes, and
+// whether the rollout is complete apart from those Pods.
+func (p Rollout) tolerateMissing(u *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod,
+) (tolerated int64, complete bool) {
+	counted := u
+	if p.Kind == "DaemonSet" {
+		nodes = nodesOf(u, nodes)
+		counted = withoutAbsentees(u, nodes, pods)
+	}
+
+	tolerated = toleratedMissing(p.Kind, nodes, pods)
+	if p.Spread {
+		tolerated += awaitingNodes(nodes, pods)
+	}
+	return tolerated, tolerated > 0 && rolloutProgress(counted, tolerated) == ""
 }
 
 // crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.

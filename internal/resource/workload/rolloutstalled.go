@@ -41,30 +41,38 @@ func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
 // Apply replaces the Pods in batches, and stops if the replacements do not stay ready.
 func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for {
-		replaced := false
-		_, err := resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
-			c, due, steady := r.nextBatch(ctx, env)
-			if len(due) > 0 && !steady {
-				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
-			}
-			if len(due) > 0 {
-				if err := r.checkReplaceable(ctx, c); err != nil {
-					return "", err
-				}
-			}
-
-			for _, pod := range due {
-				if err := c.DeleteGracefully(ctx, pod); err != nil {
-					return "", kubeapi.MarkTransient(err)
-				}
-				replaced = true
-			}
-			return "", nil
-		})
+		replaced, err := r.replaceBatch(ctx, env)
 		if err != nil || !replaced {
 			return err
 		}
 	}
+}
+
+// replaceBatch waits until the Pods on the Ready nodes are steady, and then deletes the next batch of outdated Pods. It
+// reports whether it deleted any.
+func (r RolloutNotStalled) replaceBatch(ctx context.Context, env *resource.Env) (bool, error) {
+	replaced := false
+	_, err := resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
+		c, due, steady := r.nextBatch(ctx, env)
+		if len(due) == 0 {
+			return "", nil
+		}
+		if !steady {
+			return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
+		}
+		if err := r.checkReplaceable(ctx, c); err != nil {
+			return "", err
+		}
+
+		for _, pod := range due {
+			if err := c.DeleteGracefully(ctx, pod); err != nil {
+				return "", kubeapi.MarkTransient(err)
+			}
+			replaced = true
+		}
+		return "", nil
+	})
+	return replaced, err
 }
 
 // checkReplaceable fails unless the DaemonSet's new Pods would be admitted.
@@ -87,6 +95,8 @@ func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string
 	return why.Message
 }
 
+// nextBatch reads the DaemonSet and returns the result of stalledPods. It returns no Pods if a read fails, or if the
+// workload is of another kind.
 func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	c *kube.Client, due []*corev1.Pod, steady bool,
 ) {
@@ -114,14 +124,14 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 	due []*corev1.Pod, steady bool,
 ) {
 	alive := map[string]bool{}
-	atOnce := (len(nodes) + 9) / 10
+	batchSize := (len(nodes) + 9) / 10
 	for _, node := range nodes {
 		if kube.IsNodeReady(node) {
 			alive[node.Name] = true
 		}
 	}
 
-	if len(nodes)-len(alive) < atOnce {
+	if len(nodes)-len(alive) < batchSize {
 		return nil, false
 	}
 
@@ -132,7 +142,7 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
 			continue
 		}
-		if !isCurrent(pod, set) && len(due) < atOnce {
+		if !isCurrent(pod, set) && len(due) < batchSize {
 			due = append(due, pod)
 		}
 		since := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time
