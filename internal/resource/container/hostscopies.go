@@ -66,31 +66,20 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 		return nil, err
 	}
 	podsDir := root + "/pods" // the kubelet's per-Pod directories, named by UID
-	uids, err := resource.ListIfExists(env, podsDir)
+	suspects, err := h.staleCopies(env, podsDir)
 	if err != nil {
-		return nil, fmt.Errorf("listing Pod directories: %w", err)
+		return nil, err
 	}
-
-	var suspects []string
-	for _, uid := range uids {
-		is, err := h.diffPodCopy(env, podsDir, uid)
-		if err != nil {
-			return nil, err
-		}
-		if is != "" {
-			suspects = append(suspects, uid)
-		}
-	}
-
 	if len(suspects) == 0 {
 		return nil, nil // the usual case, which works without a container runtime
 	}
+
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, resource.TransientError{Err: err}
 	}
 
-	old := map[*cri.PodSandbox]string{}
+	stale := map[*cri.PodSandbox]string{}
 	for _, p := range pods {
 		uid := p.GetLabels()["io.kubernetes.pod.uid"]
 		if !slices.Contains(suspects, uid) || !slices.Contains(apiClients, appLabel(p)) {
@@ -107,15 +96,35 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 		}
 
 		// Read the copy again: the Pod may have restarted since the first read.
-		is, err := h.diffPodCopy(env, podsDir, uid)
+		difference, err := h.diffPodCopy(env, podsDir, uid)
 		if err != nil {
 			return nil, err
 		}
-		if is != "" {
-			old[p] = is
+		if difference != "" {
+			stale[p] = difference
 		}
 	}
-	return old, nil
+	return stale, nil
+}
+
+// staleCopies returns the UIDs of the Pods whose directories in podsDir hold a stale copy, whether or not they run.
+func (h HostsCopies) staleCopies(env *resource.Env, podsDir string) ([]string, error) {
+	uids, err := resource.ListIfExists(env, podsDir)
+	if err != nil {
+		return nil, fmt.Errorf("listing Pod directories: %w", err)
+	}
+
+	var stale []string
+	for _, uid := range uids {
+		difference, err := h.diffPodCopy(env, podsDir, uid)
+		if err != nil {
+			return nil, err
+		}
+		if difference != "" {
+			stale = append(stale, uid)
+		}
+	}
+	return stale, nil
 }
 
 // diffPodCopy describes how a Pod's copy differs from the desired addresses. It returns "" if the copy matches or does

@@ -53,57 +53,71 @@ func (r CertificatesReport) ID() resource.ID {
 // kubelet. For the kubelet it reads only the current certificates, not earlier ones.
 func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	found := []CertificateFound{}
-	add := func(file string, certificates func(text []byte) ([]byte, error)) error {
-		text, err := resource.ReadFile(env, file)
-		if errors.Is(err, fs.ErrNotExist) {
+	add := func(file string) error {
+		certificates, exists := certificatesInFile(env, file)
+		if !exists {
 			return nil
 		}
-		if err == nil {
-			text, err = certificates(text)
-		}
-
-		switch {
-		case err != nil:
-			found = append(found, CertificateFound{Path: file, Problem: err.Error()})
-		case text != nil:
-			found = append(found, readCertificates(file, text)...)
-		}
+		found = append(found, certificates...)
 		return ctx.Err()
 	}
 
-	same := func(text []byte) ([]byte, error) { return text, nil }
-	inside := func(text []byte) ([]byte, error) {
-		k, err := readKubeconfig(text)
-		if err != nil || len(k.user.ClientCertificateData) == 0 {
-			return nil, err // the kubeconfig refers to a file or uses a token
-		}
-		return k.user.ClientCertificateData, nil
-	}
-
-	for _, place := range []struct {
-		dir, ending string
-		read        func([]byte) ([]byte, error)
-	}{{PKIDir, ".crt", same}, {PKIDir + "/etcd", ".crt", same}, {path.Dir(PKIDir), ".conf", inside}} {
+	for _, place := range []struct{ dir, extension string }{
+		{PKIDir, ".crt"}, {PKIDir + "/etcd", ".crt"}, {path.Dir(PKIDir), kubeconfigExtension},
+	} {
 		names, err := resource.ListIfExists(env, place.dir)
 		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", place.dir, err)
 		}
 		for _, name := range names {
-			if path.Ext(name) != place.ending {
+			if path.Ext(name) != place.extension {
 				continue
 			}
-			if err := add(path.Join(place.dir, name), place.read); err != nil {
+			if err := add(path.Join(place.dir, name)); err != nil {
 				return nil, err
 			}
 		}
 	}
 
 	for _, file := range []string{currentPair, kubeletPKIDir + "/kubelet-server-current.pem", ExternalEtcdClient} {
-		if err := add(file, same); err != nil {
+		if err := add(file); err != nil {
 			return nil, err
 		}
 	}
 	return found, nil
+}
+
+// kubeconfigExtension distinguishes kubeconfigs from PEM files.
+const kubeconfigExtension = ".conf"
+
+// certificatesInFile returns the certificates in a PEM file or a kubeconfig, and whether the file exists. If the file
+// cannot be read or parsed, the result has an entry with a Problem.
+func certificatesInFile(env *resource.Env, file string) (found []CertificateFound, exists bool) {
+	text, err := resource.ReadFile(env, file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false
+	}
+	if err == nil && path.Ext(file) == kubeconfigExtension {
+		text, err = embeddedCertificate(text)
+	}
+
+	switch {
+	case err != nil:
+		return []CertificateFound{{Path: file, Problem: err.Error()}}, true
+	case text == nil:
+		return nil, true
+	}
+	return readCertificates(file, text), true
+}
+
+// embeddedCertificate returns the client certificate in a kubeconfig, or nil if the kubeconfig refers to a file or uses
+// a token.
+func embeddedCertificate(text []byte) ([]byte, error) {
+	k, err := readKubeconfig(text)
+	if err != nil || len(k.user.ClientCertificateData) == 0 {
+		return nil, err
+	}
+	return k.user.ClientCertificateData, nil
 }
 
 // readCertificates returns all CAs in PEM data, or its leaf certificate without the chain. The data may also contain a

@@ -50,19 +50,13 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		return nil, fmt.Errorf("reading the results of the last backups: %w", err)
 	}
 
-	var told backup.Settings
-	if content, err = resource.ReadFile(env, backup.SettingsPath); err == nil {
-		err = json.Unmarshal(content, &told)
+	settings, written, err := readBackupSettings(env)
+	if err != nil {
+		return nil, err
 	}
-	switch i, failed := env.Files.Stat(backup.SettingsPath); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil || failed != nil:
-		return nil, errors.New("cannot read the host's backup settings") // the cause may quote a secret
-	default:
-		found.Told = i.ModTime
-		found.Every = told.Every
-		found.Signing = told.Signing
-	}
+	found.Told = written
+	found.Every = settings.Every
+	found.Signing = settings.Signing
 
 	content, err = resource.ReadFile(env, backup.ClusterKeyPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -72,28 +66,56 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		found.Signer = key.Signer()
 	}
 
-	r.Directory = cmp.Or(r.Directory, told.Directory)
-	names, err := resource.ListIfExists(env, r.Directory)
+	found.Backups, err = listBackups(env, cmp.Or(r.Directory, settings.Directory))
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// readBackupSettings returns the host's backup settings and the time at which they were written. It returns zero values
+// if the host has no settings.
+func readBackupSettings(env *resource.Env) (backup.Settings, time.Time, error) {
+	var settings backup.Settings
+	content, err := resource.ReadFile(env, backup.SettingsPath)
+	if err == nil {
+		err = json.Unmarshal(content, &settings)
+	}
+
+	info, statErr := env.Files.Stat(backup.SettingsPath)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return backup.Settings{}, time.Time{}, nil
+	case err != nil || statErr != nil:
+		// The cause is left out, because it may quote a secret.
+		return backup.Settings{}, time.Time{}, errors.New("cannot read the host's backup settings")
+	}
+	return settings, info.ModTime, nil
+}
+
+// listBackups reads the metadata files of the backups in dir. It skips files that cannot be parsed.
+func listBackups(env *resource.Env, dir string) ([]backup.Info, error) {
+	names, err := resource.ListIfExists(env, dir)
 	if err != nil {
 		return nil, err
 	}
 
+	var backups []backup.Info
 	for _, name := range names {
 		if !backup.IsInfo(name) {
 			continue
 		}
 
-		content, err := resource.ReadFile(env, r.Directory+"/"+name)
+		content, err := resource.ReadFile(env, dir+"/"+name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it was deleted meanwhile
 		}
 		if err != nil {
 			return nil, err
 		}
-		if i, ok := backup.ParseInfo(strings.TrimSuffix(name, backup.InfoSuffix), content); ok {
-			found.Backups = append(found.Backups, i)
+		if info, ok := backup.ParseInfo(strings.TrimSuffix(name, backup.InfoSuffix), content); ok {
+			backups = append(backups, info)
 		}
 	}
-	found.Backups = backup.Newest(found.Backups)
-	return found, nil
+	return backup.Newest(backups), nil
 }

@@ -42,19 +42,19 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 		o.Values[daemonValue] = "stopped"
 	}
 	command := firewalldCommand(o)
-	in, err := f.record().Read(env)
+	record, err := f.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
-	zone, err := f.zone(ctx, env, command, in.Zone)
+	zone, err := f.zone(ctx, env, command, record.Zone)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o.Values["zone"] = zone
 	f = f.forZone(zone)
-	zone = cmp.Or(zone, in.Zone)
-	if len(f.rules())+len(in.Was) == 0 {
+	zone = cmp.Or(zone, record.Zone)
+	if len(f.rules())+len(record.Was) == 0 {
 		return o, nil
 	}
 
@@ -71,7 +71,7 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 		o.Values[r.key()] = r.firewalldState(now, boot)
 	}
 
-	for _, r := range f.unwanted(in) {
+	for _, r := range f.unwanted(record) {
 		o.Values[obsoletePrefix+r.key()] = r.firewalldState(now, boot)
 	}
 	return o, nil
@@ -140,15 +140,15 @@ func networkManagerZone(ctx context.Context, env *resource.Env, device string) s
 	return strings.TrimSpace(zone)
 }
 
-// firewalld adds or removes rules. It changes the runtime and the permanent configuration only where was shows the rule
-// as closed.
-func firewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
+// changeFirewalld adds or removes rules, as verb says. It changes the permanent and then the runtime configuration,
+// each only where was shows the rule as closed.
+func changeFirewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
 	was map[string]string) error {
-	for _, permanent := range []bool{true, false} {
-		args := map[string][]string{}
+	// change updates one configuration. A rule is closed in it if it is closed in both, or open only in the other.
+	change := func(openInOther string, flags ...string) error {
+		args := map[string][]string{} // by kind of rule
 		for _, r := range rules {
-			w := was[r.key()]
-			if w == firewallClosed || (w == firewallNow && permanent) || (w == firewallBoot && !permanent) {
+			if state := was[r.key()]; state == firewallClosed || state == openInOther {
 				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
 			}
 		}
@@ -157,18 +157,19 @@ func firewalld(ctx context.Context, env *resource.Env, command, zone, verb strin
 			if len(args[kind]) == 0 {
 				continue
 			}
-
-			all := append([]string{"--zone=" + zone}, args[kind]...)
-			switch {
-			case command == firewallOfflineCmd && !permanent:
-				continue // a stopped firewalld has no runtime configuration
-			case command == firewallCmd && permanent:
-				all = append([]string{"--permanent"}, all...)
-			}
+			all := slices.Concat(flags, []string{"--zone=" + zone}, args[kind])
 			if _, err := env.Output(ctx, command, all...); err != nil {
 				return err
 			}
 		}
+		return nil
 	}
-	return nil
+
+	if command == firewallOfflineCmd {
+		return change(firewallRuntimeOnly) // a stopped firewalld has only the permanent configuration
+	}
+	if err := change(firewallRuntimeOnly, "--permanent"); err != nil {
+		return err
+	}
+	return change(firewallPermanentOnly)
 }

@@ -59,10 +59,10 @@ func (f Ports) forZone(zone string) Ports {
 
 // The observed states of a rule.
 const (
-	firewallOpen   = "open"
-	firewallClosed = "closed"
-	firewallNow    = "open until a restart"
-	firewallBoot   = "open after a restart"
+	firewallOpen          = "open"
+	firewallClosed        = "closed"
+	firewallRuntimeOnly   = "open until a restart"
+	firewallPermanentOnly = "open after a restart"
 )
 
 // rule allows one port, protocol or source, or forwarding from or to one CIDR.
@@ -140,27 +140,48 @@ func (f Ports) record() resource.Record[addedRules] {
 }
 
 // writeRecord writes the record, or removes it if it is empty.
-func (f Ports) writeRecord(env *resource.Env, in addedRules) error {
-	if len(in.Was) == 0 {
+func (f Ports) writeRecord(env *resource.Env, record addedRules) error {
+	if len(record.Was) == 0 {
 		return env.Files.Remove(f.record().Path)
 	}
-	return f.record().Write(env, in)
+	return f.record().Write(env, record)
 }
 
 // rules returns the recorded rules in sorted order.
-func (in addedRules) rules() []rule {
+func (a *addedRules) rules() []rule {
 	var rules []rule
-	for _, key := range slices.Sorted(maps.Keys(in.Was)) {
+	for _, key := range slices.Sorted(maps.Keys(a.Was)) {
 		kind, what, _ := strings.Cut(key, " ")
 		rules = append(rules, rule{kind, what})
 	}
 	return rules
 }
 
+// remember records the observed zone and the observed state of rules that are about to be added. A rule that is already
+// recorded keeps its original state.
+func (a *addedRules) remember(rules []rule, o resource.Observed) {
+	a.Zone = o.Value("zone")
+	if a.Was == nil {
+		a.Was = map[string]string{}
+	}
+	for _, r := range rules {
+		if _, known := a.Was[r.key()]; !known {
+			a.Was[r.key()] = o.Value(r.key())
+		}
+	}
+}
+
+// forget deletes rules from the record.
+func (a *addedRules) forget(rules []rule) {
+	for _, r := range rules {
+		delete(a.Was, r.key())
+	}
+}
+
 // unwanted returns the rules that Kubewright added and that are no longer wanted.
-func (f Ports) unwanted(in addedRules) []rule {
+func (f Ports) unwanted(record addedRules) []rule {
 	wanted := f.rules()
-	return slices.DeleteFunc(in.rules(), func(r rule) bool { return slices.Contains(wanted, r) })
+	return slices.DeleteFunc(record.rules(), func(r rule) bool { return slices.Contains(wanted, r) })
 }
 
 // obsoletePrefix starts the keys of the observed values for rules that are no longer wanted.
@@ -172,9 +193,9 @@ func (r rule) firewalldState(now, boot []string) string {
 	case now && boot:
 		return firewallOpen
 	case now:
-		return firewallNow
+		return firewallRuntimeOnly
 	case boot:
-		return firewallBoot
+		return firewallPermanentOnly
 	}
 	return firewallClosed
 }
@@ -245,11 +266,11 @@ func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Obse
 		}
 	}
 
-	in, err := f.record().Read(env)
+	record, err := f.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	for _, r := range f.unwanted(in) {
+	for _, r := range f.unwanted(record) {
 		o.Values[obsoletePrefix+r.key()] = r.ufwState(added)
 	}
 	return o, nil
@@ -329,28 +350,29 @@ func (f Ports) Diff(o resource.Observed) []resource.Change {
 
 // Apply adds and removes rules, in both the runtime and the permanent configuration.
 func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	in, err := f.record().Read(env)
+	record, err := f.record().Read(env)
 	if err != nil {
 		return err
 	}
+
 	f = f.forZone(o.Value("zone"))
-	gone := f.unwanted(in)
-	if in.Zone != "" && in.Zone != o.Value("zone") {
-		gone = in.rules() // the zone changed, so all recorded rules are obsolete
+	obsolete := f.unwanted(record)
+	if record.Zone != "" && record.Zone != o.Value("zone") {
+		obsolete = record.rules() // the zone changed, so all recorded rules are obsolete
 	}
 
 	// Remove first: an obsolete rule, such as a port range, may cover wanted rules, which then have to be added.
-	if len(gone) > 0 {
-		if err := f.removeRules(ctx, env, gone, in, o); err != nil {
+	if len(obsolete) > 0 {
+		if err := f.removeRules(ctx, env, obsolete, record, o); err != nil {
 			return err
 		}
-		for _, r := range gone {
-			delete(in.Was, r.key())
-		}
-		if err := f.writeRecord(env, in); err != nil {
+		record.forget(obsolete)
+		if err := f.writeRecord(env, record); err != nil {
 			return err
 		}
-		if o, err = f.Observe(ctx, env); err != nil {
+
+		o, err = f.Observe(ctx, env)
+		if err != nil {
 			return err
 		}
 	}
@@ -360,35 +382,32 @@ func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed
 		return nil
 	}
 
-	in.Zone = o.Value("zone")
-	if in.Was == nil {
-		in.Was = map[string]string{}
-	}
-	for _, r := range missing {
-		if _, known := in.Was[r.key()]; !known {
-			in.Was[r.key()] = o.Value(r.key())
-		}
-	}
-
-	if err := f.writeRecord(env, in); err != nil {
+	record.remember(missing, o)
+	if err := f.writeRecord(env, record); err != nil {
 		return err
 	}
-	if f.Tool == "ufw" {
-		for _, r := range missing {
-			if _, err := env.Output(ctx, "ufw", append(r.ufw(), "comment", "kubewright")...); err != nil {
-				return err
-			}
-		}
-		return nil
+	return f.addRules(ctx, env, missing, o)
+}
+
+// addRules adds rules to the firewall.
+func (f Ports) addRules(ctx context.Context, env *resource.Env, rules []rule, o resource.Observed) error {
+	if f.Tool != "ufw" {
+		return changeFirewalld(ctx, env, firewalldCommand(o), o.Value("zone"), "add", rules, o.Values)
 	}
-	return firewalld(ctx, env, firewalldCommand(o), o.Value("zone"), "add", missing, o.Values)
+
+	for _, r := range rules {
+		if _, err := env.Output(ctx, "ufw", append(r.ufw(), "comment", "kubewright")...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // removeRules removes rules that Kubewright added. A rule that was already open before stays open.
-func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule, in addedRules,
+func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule, record addedRules,
 	o resource.Observed) error {
 	if f.Tool != "ufw" {
-		err := firewalld(ctx, env, firewalldCommand(o), in.Zone, "remove", rules, in.Was)
+		err := changeFirewalld(ctx, env, firewalldCommand(o), record.Zone, "remove", rules, record.Was)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // firewalld is no longer installed
 		}
@@ -418,15 +437,15 @@ func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule,
 
 // Undo removes all rules that Kubewright added, in this or any earlier run.
 func (f Ports) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	in, err := f.record().Read(env)
-	if err != nil || len(in.Was) == 0 {
+	record, err := f.record().Read(env)
+	if err != nil || len(record.Was) == 0 {
 		return err
 	}
 	o, err := f.Observe(ctx, env)
 	if err != nil {
 		return err
 	}
-	if err := f.removeRules(ctx, env, in.rules(), in, o); err != nil {
+	if err := f.removeRules(ctx, env, record.rules(), record, o); err != nil {
 		return err
 	}
 	return env.Files.Remove(f.record().Path)

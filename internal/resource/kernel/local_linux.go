@@ -78,52 +78,69 @@ var builtInSigns = map[string]string{
 // Module reports whether a module is loaded or built in, available, or missing.
 func (Local) Module(name string) (resource.ModuleState, error) {
 	name = strings.ReplaceAll(name, "-", "_")
+	running, err := runningKernelHas(name)
+	if err != nil {
+		return "", err
+	}
+	if running {
+		return resource.ModuleLoaded, nil
+	}
+	return installedModuleState(name)
+}
+
+// runningKernelHas reports whether /sys or /proc show a module as loaded or built in.
+func runningKernelHas(name string) (bool, error) {
 	if _, err := os.Stat(filepath.Join("/sys/module", name)); err == nil {
 		// The directory also exists while a module is being loaded or unloaded.
-		if state, err := os.ReadFile(filepath.Join("/sys/module", name, "initstate")); err != nil ||
-			strings.TrimSpace(string(state)) == "live" {
-			return resource.ModuleLoaded, nil
+		state, err := os.ReadFile(filepath.Join("/sys/module", name, "initstate"))
+		if err != nil || strings.TrimSpace(string(state)) == "live" {
+			return true, nil
 		}
 	}
 
 	loaded, err := os.ReadFile("/proc/modules")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
+		return false, err
 	}
 	if _, ok := moduleUsers(loaded, name); ok {
-		return resource.ModuleLoaded, nil
+		return true, nil
 	}
 
 	if sign, ok := builtInSigns[name]; ok {
 		if _, err := os.Stat(sign); err == nil {
-			return resource.ModuleLoaded, nil
+			return true, nil
 		}
 	}
 
 	filesystems, err := os.ReadFile("/proc/filesystems")
 	if err != nil {
-		return "", err
+		return false, err
 	}
-	if slices.Contains(strings.Fields(string(filesystems)), name) {
-		return resource.ModuleLoaded, nil
-	}
+	return slices.Contains(strings.Fields(string(filesystems)), name), nil
+}
 
+// installedModuleState returns a module's state according to the running kernel's lists in /lib/modules.
+func installedModuleState(name string) (resource.ModuleState, error) {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return "", fmt.Errorf("reading the kernel release: %w", err)
 	}
 	dir := filepath.Join("/lib/modules", unix.ByteSliceToString(u.Release[:]))
-	for _, list := range []struct {
-		file  string
-		state resource.ModuleState
-	}{{"modules.builtin", resource.ModuleLoaded}, {"modules.dep", resource.ModuleAvailable}} {
-		there, err := listsModule(filepath.Join(dir, list.file), name)
-		if err != nil {
-			return "", err
-		}
-		if there && (list.state == resource.ModuleLoaded || mayLoadModules()) {
-			return list.state, nil
-		}
+
+	builtIn, err := listsModule(filepath.Join(dir, "modules.builtin"), name)
+	if err != nil {
+		return "", err
+	}
+	if builtIn {
+		return resource.ModuleLoaded, nil
+	}
+
+	installed, err := listsModule(filepath.Join(dir, "modules.dep"), name)
+	if err != nil {
+		return "", err
+	}
+	if installed && mayLoadModules() {
+		return resource.ModuleAvailable, nil
 	}
 	return resource.ModuleMissing, nil
 }

@@ -22,7 +22,7 @@ import (
 // addresses, for which the kernel detects duplicates itself. keepalived disables that detection for a virtual IP.
 func (Local) Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
-	cards := localMACs()
+	macs := localMACs()
 	for _, a := range own {
 		find := findARPLink
 		if a.Is6() {
@@ -39,7 +39,7 @@ func (Local) Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration
 		case a.Is6():
 			c.Hardware, err = probeIPv6Address(ctx, link, a, wait)
 		default:
-			c.Hardware, err = probeAddress(ctx, link, cards, a, wait)
+			c.Hardware, err = probeIPv4Address(ctx, link, macs, a, wait)
 		}
 		if err != nil {
 			c.Why = err.Error()
@@ -120,7 +120,9 @@ func conflictingMAC(b []byte, own []net.HardwareAddr, a netip.Addr) net.Hardware
 	return net.HardwareAddr(bytes.Clone(b[8:14]))
 }
 
-func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr,
+// probeIPv4Address sends ARP probes for a, and returns the MAC address of another machine that uses it, or "" if none
+// replies in time. own lists this machine's MAC addresses.
+func probeIPv4Address(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr,
 	wait time.Duration) (string, error) {
 	protocol := htons(unix.ETH_P_ARP)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(protocol))
@@ -129,51 +131,73 @@ func probeAddress(ctx context.Context, link netlink.Link, own []net.HardwareAddr
 	}
 	defer func() { _ = unix.Close(fd) }()
 
-	to := unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index, Halen: 6,
+	broadcast := unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index, Halen: 6,
 		Addr: [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}}
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index}); err != nil {
 		return "", fmt.Errorf("listening for ARP on %s: %w", link.Attrs().Name, err)
 	}
 
 	// Probe twice, in case one packet is lost.
-	b := make([]byte, 1<<11)
 	for range 2 {
-		if err := unix.Sendto(fd, arpProbe(link.Attrs().HardwareAddr, a), 0, &to); err != nil {
+		if err := unix.Sendto(fd, arpProbe(link.Attrs().HardwareAddr, a), 0, &broadcast); err != nil {
 			return "", fmt.Errorf("sending an ARP probe on %s: %w", link.Attrs().Name, err)
 		}
 
-		for end := time.Now().Add(wait / 2); ; {
-			left := time.Until(end)
-			if ctx.Err() != nil {
-				return "", ctx.Err()
-			}
-			if left <= 0 {
-				break
-			}
-
-			// Poll in short intervals to notice when ctx ends.
-			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}},
-				int(min(left, 100*time.Millisecond)/time.Millisecond)+1)
-			if err != nil && !errors.Is(err, unix.EINTR) {
-				return "", err
-			}
-			if n <= 0 {
-				continue
-			}
-
-			length, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT)
-			if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR) {
-				continue
-			}
-			if err != nil {
-				return "", err
-			}
-			if other := conflictingMAC(b[:length], own, a); other != nil {
-				return other.String(), nil
-			}
+		other, err := awaitConflict(ctx, fd, own, a, time.Now().Add(wait/2))
+		if err != nil {
+			return "", err
+		}
+		if other != nil {
+			return other.String(), nil
 		}
 	}
 	return "", nil
+}
+
+// awaitConflict reads ARP packets from the socket fd until one shows another machine using address a, and returns that
+// machine's MAC address. It returns nil at the deadline.
+func awaitConflict(ctx context.Context, fd int, own []net.HardwareAddr, a netip.Addr,
+	deadline time.Time) (net.HardwareAddr, error) {
+	buffer := make([]byte, 1<<11)
+	for {
+		remaining := time.Until(deadline)
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if remaining <= 0 {
+			return nil, nil
+		}
+
+		// Poll in short intervals to notice when ctx ends.
+		packet, err := receivePacket(fd, buffer, min(remaining, 100*time.Millisecond))
+		if err != nil {
+			return nil, err
+		}
+		if other := conflictingMAC(packet, own, a); other != nil {
+			return other, nil
+		}
+	}
+}
+
+// receivePacket reads one packet from the socket fd into buffer and returns it. It returns nil if no packet arrives
+// within the timeout, or if a signal interrupts the wait.
+func receivePacket(fd int, buffer []byte, timeout time.Duration) ([]byte, error) {
+	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(timeout/time.Millisecond)+1)
+	if err != nil && !errors.Is(err, unix.EINTR) {
+		return nil, err
+	}
+	if ready <= 0 {
+		return nil, nil
+	}
+
+	length, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT)
+	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return buffer[:length], nil
 }
 
 func htons(n uint16) uint16 { return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n)) }

@@ -133,33 +133,41 @@ func socketOwners(proc string) (map[string]process, error) {
 		if err != nil {
 			continue
 		}
-		fds, err := os.ReadDir(filepath.Join(proc, e.Name(), "fd"))
-		if err != nil {
-			continue
-		}
 
-		name := ""
-		for _, fd := range fds {
-			to, err := os.Readlink(filepath.Join(proc, e.Name(), "fd", fd.Name()))
-			inode, ok := strings.CutPrefix(to, "socket:[")
-			if err != nil || !ok {
-				continue
-			}
-
-			if name == "" {
-				b, err := os.ReadFile(filepath.Join(proc, e.Name(), "comm"))
-				if err != nil {
-					break
-				}
-				name = strings.TrimSpace(string(b))
-			}
-
-			inode = strings.TrimSuffix(inode, "]")
+		name, inodes := processSockets(filepath.Join(proc, e.Name()))
+		for _, inode := range inodes {
 			// For a shared socket, the lowest PID is usually the owner, and the other processes inherited it.
-			if o, taken := owners[inode]; !taken || pid < o.pid {
+			if owner, taken := owners[inode]; !taken || pid < owner.pid {
 				owners[inode] = process{name, pid}
 			}
 		}
 	}
 	return owners, nil
+}
+
+// processSockets returns the name of the process whose directory in /proc is dir, and the inodes of its sockets. It
+// returns nothing if the process has no sockets or has exited.
+func processSockets(dir string) (name string, inodes []string) {
+	fds, err := os.ReadDir(filepath.Join(dir, "fd"))
+	if err != nil {
+		return "", nil
+	}
+
+	for _, fd := range fds {
+		target, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
+		inode, isSocket := strings.CutPrefix(target, "socket:[")
+		if err != nil || !isSocket {
+			continue
+		}
+
+		if name == "" {
+			comm, err := os.ReadFile(filepath.Join(dir, "comm"))
+			if err != nil {
+				break
+			}
+			name = strings.TrimSpace(string(comm))
+		}
+		inodes = append(inodes, strings.TrimSuffix(inode, "]"))
+	}
+	return name, inodes
 }

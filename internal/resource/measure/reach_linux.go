@@ -159,7 +159,7 @@ func (t Target) obstacle(s *os.File, err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return &obstacleError{NoAnswer, "no response"}
 	}
-	by := rejection(s)
+	by := lastICMPError(s)
 	if errors.Is(err, unix.ECONNREFUSED) && !by.from.IsValid() && t.Name == "" {
 		return nil
 	}

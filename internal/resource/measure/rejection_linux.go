@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,44 +23,65 @@ var (
 	rejects6 = map[uint8]bool{1: true, 4: true, 5: true, 6: true}
 )
 
-// rejection returns the last ICMP error in a socket's error queue. The kernel provides a struct sock_extended_err
-// followed by the sender's address (ip(7), IP_RECVERR).
-func rejection(s *os.File) (e icmpError) {
-	raw, err := s.SyscallConn()
+// lastICMPError returns the last ICMP error in a socket's error queue, or the zero value if there is none.
+func lastICMPError(socket *os.File) icmpError {
+	var last icmpError
+	for _, message := range readErrorQueue(socket) {
+		if parsed, ok := parseICMPError(message.Data); ok {
+			last = parsed
+		}
+	}
+	return last
+}
+
+// readErrorQueue returns the control messages of one entry in a socket's error queue. It does not wait, and returns nil
+// if the queue is empty or cannot be read.
+func readErrorQueue(socket *os.File) []unix.SocketControlMessage {
+	raw, err := socket.SyscallConn()
 	if err != nil {
-		return e
+		return nil
 	}
 
+	var messages []unix.SocketControlMessage
 	_ = raw.Control(func(fd uintptr) {
 		packet := make([]byte, 64)
-		about := make([]byte, 512)
-		_, n, _, _, err := unix.Recvmsg(int(fd), packet, about, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT)
+		control := make([]byte, 512)
+		_, n, _, _, err := unix.Recvmsg(int(fd), packet, control, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT)
 		if err != nil {
 			return
 		}
-		messages, err := unix.ParseSocketControlMessage(about[:n])
-		if err != nil {
-			return
-		}
-
-		for _, m := range messages {
-			const extended, origin, kind, code = 16, 4, 5, 6 // struct size, then field offsets
-			if len(m.Data) < extended {
-				continue
-			}
-			from := m.Data[extended:]
-			switch m.Data[origin] {
-			case unix.SO_EE_ORIGIN_ICMP:
-				if len(from) >= 8 && binary.NativeEndian.Uint16(from) == unix.AF_INET {
-					unreachable := m.Data[kind] == uint8(ipv4.ICMPTypeDestinationUnreachable)
-					e = icmpError{netip.AddrFrom4([4]byte(from[4:8])), unreachable && rejects4[m.Data[code]]}
-				}
-			case unix.SO_EE_ORIGIN_ICMP6:
-				if len(from) >= 24 && binary.NativeEndian.Uint16(from) == unix.AF_INET6 {
-					e = icmpError{netip.AddrFrom16([16]byte(from[8:24])), m.Data[kind] == 1 && rejects6[m.Data[code]]}
-				}
-			}
+		if parsed, err := unix.ParseSocketControlMessage(control[:n]); err == nil {
+			messages = parsed
 		}
 	})
-	return e
+	return messages
+}
+
+// The size of struct sock_extended_err, and the offsets of its fields.
+const (
+	extendedErrSize   = 16
+	extendedErrOrigin = 4
+	extendedErrType   = 5
+	extendedErrCode   = 6
+)
+
+// parseICMPError parses a control message, and reports whether it describes an ICMP error. The kernel provides a struct
+// sock_extended_err followed by the sender's address (ip(7), IP_RECVERR).
+func parseICMPError(data []byte) (icmpError, bool) {
+	if len(data) < extendedErrSize {
+		return icmpError{}, false
+	}
+	origin := data[extendedErrOrigin]
+	code := data[extendedErrCode]
+	sender := data[extendedErrSize:]
+
+	switch {
+	case origin == unix.SO_EE_ORIGIN_ICMP && len(sender) >= 8 && binary.NativeEndian.Uint16(sender) == unix.AF_INET:
+		unreachable := data[extendedErrType] == uint8(ipv4.ICMPTypeDestinationUnreachable)
+		return icmpError{from: netip.AddrFrom4([4]byte(sender[4:8])), rejects: unreachable && rejects4[code]}, true
+	case origin == unix.SO_EE_ORIGIN_ICMP6 && len(sender) >= 24 && binary.NativeEndian.Uint16(sender) == unix.AF_INET6:
+		unreachable := data[extendedErrType] == uint8(ipv6.ICMPTypeDestinationUnreachable)
+		return icmpError{from: netip.AddrFrom16([16]byte(sender[8:24])), rejects: unreachable && rejects6[code]}, true
+	}
+	return icmpError{}, false
 }

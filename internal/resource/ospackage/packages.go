@@ -68,9 +68,9 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, name := range p.Names {
-		if is := j.states[name]; is.installed() {
+		if state := j.states[name]; state.installed() {
 			o.State = resource.Present
-			o.Values[name] = is.version
+			o.Values[name] = state.version
 			continue
 		}
 		for _, other := range p.Replace[name] {
@@ -80,17 +80,18 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 		}
 	}
 
-	var goes []string
+	var unwanted []string
 	if !j.record.prunedFor(p.Names) {
-		if goes, err = j.removable(ctx, j.leftovers()); err != nil {
+		unwanted, err = j.removable(ctx, j.leftovers())
+		if err != nil {
 			return resource.Observed{}, err
 		}
 	}
-	for _, name := range goes {
+	for _, name := range unwanted {
 		o.Values[unwantedPrefix+name] = j.states[name].status
 	}
 
-	for _, name := range j.dueForReinstall(goes) {
+	for _, name := range j.dueForReinstall(unwanted) {
 		if !j.states[name].installed() {
 			o.Values[reinstallPrefix+name] = cmp.Or(j.record.Replaced[name].By, "what took its place")
 		}

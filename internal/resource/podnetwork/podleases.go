@@ -19,7 +19,7 @@ import (
 // sandboxes returns the runtime's sandboxes of stray Pods, and the leases of the Pods that are connected by the wrong
 // method. It ignores stale leases whose Pod is gone.
 func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
-	found []*cri.PodSandbox, leases map[string]string, err error,
+	stray []*cri.PodSandbox, leases map[string]string, err error,
 ) {
 	dir := container.LeaseDir(p.Network)
 	names, err := env.Files.List(dir)
@@ -35,52 +35,73 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
 
-	other := "cali"
-	if p.Policy {
-		other = "veth"
-	}
-	mixed := slices.ContainsFunc(links, func(l string) bool { return strings.HasPrefix(l, other) })
-	held := map[string][]netip.Addr{}
+	mixed := p.hasLinksOfOtherMethod(links)
+	held := map[string][]netip.Addr{} // by sandbox ID
 	for _, name := range names {
 		a, err := netip.ParseAddr(name)
-		if err != nil || (within(ranges, a) && !mixed) {
+		if err != nil {
 			continue // the directory also has other files, such as "lock"
 		}
+		if within(ranges, a) && !mixed {
+			continue
+		}
+
 		id, err := container.LeaseHolder(env, path.Join(dir, name))
 		if err != nil {
 			return nil, nil, err
 		}
 		held[id] = append(held[id], a)
 	}
-
 	if len(held) == 0 {
 		return nil, nil, nil // the usual case, which works without the runtime
 	}
+	return p.strayHolders(ctx, env, held, ranges, mixed)
+}
+
+// hasLinksOfOtherMethod reports whether any of the network interfaces may connect a Pod by the wrong method.
+func (p PodAddresses) hasLinksOfOtherMethod(links []string) bool {
+	prefix := "cali"
+	if p.Policy {
+		prefix = "veth"
+	}
+	return slices.ContainsFunc(links, func(link string) bool { return strings.HasPrefix(link, prefix) })
+}
+
+// strayHolders returns the results of sandboxes, given the suspect addresses by sandbox ID. It checks how the Pods are
+// connected only if mixed is set.
+func (p PodAddresses) strayHolders(
+	ctx context.Context, env *resource.Env, held map[string][]netip.Addr, ranges []netip.Prefix, mixed bool,
+) (stray []*cri.PodSandbox, leases map[string]string, err error) {
 	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	// list again to include the interfaces of Pods that started meanwhile
-	if links, err = env.Kernel.Links(); err != nil {
+	// List the interfaces after the Pods, to include those of Pods that started meanwhile.
+	links, err := env.Kernel.Links()
+	if err != nil {
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
 
 	leases = map[string]string{}
-	for _, s := range all {
-		addresses := held[s.GetId()]
-		switch {
-		case s.GetState() != cri.PodSandboxState_SANDBOX_READY || len(addresses) == 0:
-		case mixed && slices.Contains(links, CalicoLink(s)) != p.Policy:
-			found = append(found, s)
+	for _, sandbox := range all {
+		addresses := held[sandbox.GetId()]
+		if sandbox.GetState() != cri.PodSandboxState_SANDBOX_READY || len(addresses) == 0 {
+			continue
+		}
+
+		wrongMethod := mixed && slices.Contains(links, CalicoLink(sandbox)) != p.Policy
+		outOfRange := slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !within(ranges, a) })
+		if wrongMethod || outOfRange {
+			stray = append(stray, sandbox)
+		}
+		if wrongMethod {
 			for _, a := range addresses {
-				leases[path.Join(dir, a.String())] = s.GetId()
+				leases[path.Join(container.LeaseDir(p.Network), a.String())] = sandbox.GetId()
 			}
-		case slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !within(ranges, a) }):
-			found = append(found, s)
 		}
 	}
-	return found, leases, nil
+	return stray, leases, nil
 }
 
 // release frees the leases of terminated Pods. The flannel plugin does not free them for Pods that it did not connect.

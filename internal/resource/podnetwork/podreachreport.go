@@ -70,27 +70,12 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 	if err != nil {
 		return PodReachFound{}, err
 	}
-	pods = slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
-		return p.GetState() != cri.PodSandboxState_SANDBOX_READY || p.GetLabels()[testpod.Label] != "" ||
-			slices.Contains(r.Restricted, p.GetMetadata().GetNamespace())
-	})
-
-	slices.SortStableFunc(pods, func(a, b *cri.PodSandbox) int {
-		others := func(p *cri.PodSandbox) int {
-			// kube-system Pods are unlikely to be cut off from the cluster network.
-			if p.GetMetadata().GetNamespace() == metav1.NamespaceSystem {
-				return 0
-			}
-			return 1
-		}
-		return cmp.Or(cmp.Compare(others(a), others(b)), cmp.Compare(a.GetCreatedAt(), b.GetCreatedAt()))
-	})
 
 	var best PodReachFound
 	var failed []error
-	fewest := len(r.Targets) + 1
+	fewestMissed := len(r.Targets) + 1
 	tried := 0
-	for _, p := range pods {
+	for _, p := range r.probeCandidates(pods) {
 		network, err := env.CRI.Network(ctx, p.GetId())
 		var reached []measure.Reached
 		if err == nil && network != "" {
@@ -108,14 +93,14 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		}
 
 		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
-		if missed < fewest {
-			of := p.GetMetadata()
-			fewest = missed
-			best = PodReachFound{Namespace: of.GetNamespace(), Pod: of.GetName(), Reached: reached}
+		if missed < fewestMissed {
+			metadata := p.GetMetadata()
+			fewestMissed = missed
+			best = PodReachFound{Namespace: metadata.GetNamespace(), Pod: metadata.GetName(), Reached: reached}
 		}
 
 		tried++
-		if fewest == 0 || tried == maxReachPods {
+		if fewestMissed == 0 || tried == maxReachPods {
 			break
 		}
 	}
@@ -124,4 +109,24 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		return PodReachFound{}, errors.Join(failed...)
 	}
 	return best, nil
+}
+
+// probeCandidates returns the Pods that can be probed from, in order of preference.
+func (r PodReachReport) probeCandidates(pods []*cri.PodSandbox) []*cri.PodSandbox {
+	candidates := slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
+		return p.GetState() != cri.PodSandboxState_SANDBOX_READY || p.GetLabels()[testpod.Label] != "" ||
+			slices.Contains(r.Restricted, p.GetMetadata().GetNamespace())
+	})
+
+	rank := func(p *cri.PodSandbox) int {
+		// kube-system Pods are unlikely to be cut off from the cluster network.
+		if p.GetMetadata().GetNamespace() == metav1.NamespaceSystem {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(candidates, func(a, b *cri.PodSandbox) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.GetCreatedAt(), b.GetCreatedAt()))
+	})
+	return candidates
 }

@@ -176,10 +176,10 @@ func (s Scenario) cycle(t *testing.T) {
 	if ops > 0 && !s.Asks {
 		t.Errorf("Observe performed %d operations, want none", ops)
 	}
-	if !strings.Contains(previous.Blocked, s.Blocked) || (previous.Blocked == "") != (s.Blocked == "") {
+	if !matchesText(previous.Blocked, s.Blocked) {
 		t.Errorf("blocked: %q, want %q", previous.Blocked, s.Blocked)
 	}
-	if !strings.Contains(previous.Note, s.Note) || (previous.Note == "") != (s.Note == "") {
+	if !matchesText(previous.Note, s.Note) {
 		t.Errorf("note: %q, want %q", previous.Note, s.Note)
 	}
 
@@ -197,10 +197,10 @@ func (s Scenario) cycle(t *testing.T) {
 	for _, c := range s.Resource.Diff(previous) {
 		got = append(got, c.String())
 	}
-
 	if !slices.Equal(got, s.Changes) {
 		t.Errorf("changes = %q, want %q", got, s.Changes)
 	}
+
 	Settled(t, s.Resource, env)
 	after := m.State()
 	if len(s.Changes) == 0 && len(s.Differences(before, after)) > 0 {
@@ -220,6 +220,14 @@ func (s Scenario) cycle(t *testing.T) {
 			t.Errorf("Undo did not restore the original state: %q", d)
 		}
 	}
+}
+
+// matchesText reports whether got contains want. If want is empty, got must be empty too.
+func matchesText(got, want string) bool {
+	if want == "" {
+		return got == ""
+	}
+	return strings.Contains(got, want)
 }
 
 // interrupt makes Apply and Undo fail at each operation in turn, and checks that running them again succeeds.

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // Images ensures that containerd has a bundle's images for the kubelet, complete and pinned against garbage collection.
@@ -70,6 +68,23 @@ type imageChanges struct {
 	Loaded map[string]string `json:"loaded,omitempty"`
 }
 
+// add records the wanted images that are about to be loaded or pinned. An image keeps its first entry, which describes
+// its original state.
+func (c *imageChanges) add(wanted []Image, stored map[string]storedImage) {
+	for _, want := range wanted {
+		if slices.Contains(c.Brought, want.Name) || slices.Contains(c.Pinned, want.Name) {
+			continue
+		}
+
+		switch image, exists := stored[want.Name]; {
+		case !exists:
+			c.Brought = append(c.Brought, want.Name)
+		case !image.pinned:
+			c.Pinned = append(c.Pinned, want.Name)
+		}
+	}
+}
+
 // ID returns the same ID on every host.
 func (Images) ID() resource.ID { return resource.ID{Kind: "images", Name: "containerd"} }
 
@@ -80,7 +95,7 @@ func (Images) ID() resource.ID { return resource.ID{Kind: "images", Name: "conta
 //
 // An image from another bundle that is still pinned is reported as "NAME needless".
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	there, err := i.list(ctx, env)
+	stored, err := i.list(ctx, env)
 	stopped := errors.Is(err, errNoContainerd)
 	if !stopped && i.reportedDamage(ctx, env, err) != "" {
 		return resource.Observed{State: resource.Absent}, nil // the store is rebuilt first
@@ -99,7 +114,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, want := range i.Images {
-		if is, ok := there[want.Name]; ok {
+		if is, ok := stored[want.Name]; ok {
 			o.State = resource.Present
 			o.Values[want.Name] = is.digest
 			o.Values[want.Name+" state"] = is.state
@@ -109,10 +124,8 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		}
 	}
 
-	for _, name := range slices.Concat(r.Brought, r.Pinned) {
-		if there[name].pinned && i.needless(name) {
-			o.Values[name+" needless"] = pinned
-		}
+	for _, name := range i.obsoletePins(r, stored) {
+		o.Values[name+" needless"] = pinned
 	}
 	return o, nil
 }
@@ -164,7 +177,7 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]storedI
 	limited, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
-	there, err := i.query(limited, env)
+	stored, err := i.query(limited, env)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
@@ -178,7 +191,7 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]storedI
 	case err != nil:
 		return nil, fmt.Errorf("listing images: %w; see \"journalctl -u containerd\"", err)
 	}
-	return there, nil
+	return stored, nil
 }
 
 func (i Images) query(ctx context.Context, env *resource.Env) (map[string]storedImage, error) {
@@ -187,7 +200,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 		return nil, err
 	}
 
-	there := map[string]storedImage{}
+	stored := map[string]storedImage{}
 	chains := map[string][]string{} // chain IDs of the layers of complete images, by image name
 	for _, image := range images {
 		h := storedImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
@@ -196,7 +209,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 				return nil, err
 			}
 		}
-		there[image.Name] = h
+		stored[image.Name] = h
 	}
 
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(chains))...))))
@@ -210,7 +223,7 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	}
 
 	for name, layers := range chains {
-		h := there[name]
+		h := stored[name]
 		for _, chain := range layers {
 			if !unpacked[chain] {
 				h.state = "not unpacked"
@@ -218,9 +231,9 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 				h.state = "damaged"
 			}
 		}
-		there[name] = h
+		stored[name] = h
 	}
-	return there, nil
+	return stored, nil
 }
 
 // state reports whether an image's manifest and configuration are intact and, if so, returns the chain ID of each
@@ -313,54 +326,26 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 }
 
 func (i Images) apply(ctx context.Context, env *resource.Env) error {
-	there, err := i.list(ctx, env)
+	stored, err := i.list(ctx, env)
 	if err != nil {
 		return err
 	}
-	r, err := i.record().Read(env)
+	changes, err := i.record().Read(env)
 	if err != nil {
 		return err
 	}
 
-	var missing []Image
-	var unpinned []string
-	for _, want := range i.Images {
-		is, ok := there[want.Name]
-		known := slices.Contains(r.Brought, want.Name) || slices.Contains(r.Pinned, want.Name)
-		if !ok && !known {
-			r.Brought = append(r.Brought, want.Name)
-		} else if !is.pinned && !known {
-			r.Pinned = append(r.Pinned, want.Name)
-		}
-
-		switch {
-		case is.digest != want.Manifest || is.state != imageComplete:
-			missing = append(missing, want)
-		case !is.pinned:
-			unpinned = append(unpinned, want.Name)
-		}
-	}
-
-	if err := i.record().Write(env, r); err != nil {
+	changes.add(i.Images, stored)
+	if err := i.record().Write(env, changes); err != nil {
 		return err
 	}
-	if len(missing) > 0 {
-		if err := i.load(ctx, env, missing); err != nil {
-			return err
-		}
-	}
 
-	for _, name := range unpinned {
-		if err := i.label(ctx, env, name, pinned); err != nil {
-			return err
-		}
+	if err := i.loadAndPin(ctx, env, stored); err != nil {
+		return err
 	}
-
-	for _, name := range slices.Concat(r.Brought, r.Pinned) {
-		if there[name].pinned && i.needless(name) {
-			if err := i.label(ctx, env, name, ""); err != nil {
-				return err
-			}
+	for _, name := range i.obsoletePins(changes, stored) {
+		if err := i.label(ctx, env, name, ""); err != nil {
+			return err
 		}
 	}
 
@@ -372,11 +357,48 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 		return fmt.Errorf("containerd loaded the images, but they still differ from the bundle: %s", left[0])
 	}
 
-	r.Loaded = map[string]string{}
+	changes.Loaded = map[string]string{}
 	for _, want := range i.Images {
-		r.Loaded[want.Name] = want.Manifest
+		changes.Loaded[want.Name] = want.Manifest
 	}
-	return i.record().Write(env, r)
+	return i.record().Write(env, changes)
+}
+
+// loadAndPin loads the images that are missing, different or incomplete, which also pins them. It then pins the others.
+func (i Images) loadAndPin(ctx context.Context, env *resource.Env, stored map[string]storedImage) error {
+	var missing []Image
+	var unpinned []string
+	for _, want := range i.Images {
+		switch image := stored[want.Name]; {
+		case image.digest != want.Manifest || image.state != imageComplete:
+			missing = append(missing, want)
+		case !image.pinned:
+			unpinned = append(unpinned, want.Name)
+		}
+	}
+
+	if len(missing) > 0 {
+		if err := i.load(ctx, env, missing); err != nil {
+			return err
+		}
+	}
+	for _, name := range unpinned {
+		if err := i.label(ctx, env, name, pinned); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// obsoletePins returns the images that Kubewright pinned, that are still pinned, and that are no longer needed.
+func (i Images) obsoletePins(changes imageChanges, stored map[string]storedImage) []string {
+	var names []string
+	for _, name := range slices.Concat(changes.Brought, changes.Pinned) {
+		if stored[name].pinned && i.needless(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // label sets an image's pinned label to value.
@@ -392,115 +414,6 @@ func checkStopped(err error) error {
 	return err
 }
 
-// load imports images into containerd. A layer is not transferred if containerd has already unpacked it, or if a binary
-// on the host was installed from it.
-func (i Images) load(ctx context.Context, env *resource.Env, images []Image) error {
-	var manifests []resource.ImageManifest
-	var chains []string
-	for _, image := range images {
-		m, err := readManifest(ctx, env, image)
-		if err != nil {
-			return fmt.Errorf("%s: %w", image.Name, err)
-		}
-		manifests = append(manifests, m)
-		for _, l := range m.Layers {
-			chains = append(chains, l.Chain)
-		}
-	}
-
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), chains)
-	if err != nil {
-		return checkStopped(err)
-	}
-
-	from := layerSource{env: env, installed: files.InstalledPrograms(env),
-		progress: resource.Counted{What: "images", Env: env}}
-	var room int64
-	for _, m := range manifests {
-		for _, l := range m.Layers {
-			if !unpacked[l.Chain] {
-				unpacked[l.Chain] = true
-				room += l.Size * UnpackedFactor
-				if _, there := from.installed[l.Digest]; !there {
-					from.progress.Total += l.Size
-				}
-			}
-		}
-	}
-
-	if err := resource.RequireDiskSpace(env, i.root(), room, "loading images"); err != nil {
-		return err
-	}
-
-	layers := resource.LayerSource(from.open)
-	if i.Collected {
-		layers = verifiedLayers(layers)
-	}
-	err = env.Containerd.Load(ctx, i.socket(), manifests, layers)
-	if err == nil {
-		err = i.rewriteBlobs(ctx, env, manifests, layers)
-	}
-	if err != nil {
-		return fmt.Errorf("loading images: %w", err)
-	}
-	return nil
-}
-
-// readManifest fetches an image's manifest and configuration, but not its layers.
-func readManifest(ctx context.Context, env *resource.Env, image Image) (resource.ImageManifest, error) {
-	m := resource.ImageManifest{Name: image.Name, Digest: image.Manifest,
-		Labels: map[string]string{pinnedLabel: pinned}}
-	var err error
-	if m.Content, err = readBlob(ctx, env.Blob, image.Manifest, maxManifest); err != nil {
-		return m, fmt.Errorf("fetching the manifest: %w", err)
-	}
-
-	var manifest imagespec.Manifest
-	if err := json.Unmarshal(m.Content, &manifest); err != nil || manifest.Config.Digest == "" {
-		return m, fmt.Errorf("blob %s is not an image manifest", image.Manifest)
-	}
-
-	// An OCI manifest may omit its media type.
-	m.MediaType = cmp.Or(manifest.MediaType, imagespec.MediaTypeImageManifest)
-	m.Config = manifest.Config
-	if m.Configuration, err = readBlob(ctx, env.Blob, m.Config.Digest.String(), maxManifest); err != nil {
-		return m, fmt.Errorf("fetching the image configuration: %w", err)
-	}
-
-	var config imagespec.Image
-	if err := json.Unmarshal(m.Configuration, &config); err != nil {
-		return m, fmt.Errorf("parsing the image configuration: %w", err)
-	}
-	layers := config.RootFS.DiffIDs
-	if len(layers) != len(manifest.Layers) {
-		return m, fmt.Errorf("the image configuration lists %d layers, but the manifest lists %d", len(layers), len(manifest.Layers))
-	}
-
-	for n, l := range manifest.Layers {
-		m.Layers = append(m.Layers, resource.ImageLayer{Digest: l.Digest.String(), MediaType: l.MediaType, Size: l.Size,
-			Parent: chainID(layers[:n]), Chain: chainID(layers[:n+1])})
-	}
-	return m, nil
-}
-
-// maxManifest is the size limit for a manifest. Registries need not accept more (4 MiB, OCI distribution
-// specification).
-const maxManifest = 4 << 20
-
-// readBlob reads a small blob.
-func readBlob(ctx context.Context, blob resource.BlobSource, digest string, limit int64) ([]byte, error) {
-	r, err := blob(ctx, digest)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = r.Close() }()
-	b, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("blob %s is larger than %d bytes", digest, limit)
-	}
-	return b, err
-}
-
 // Undo removes the images that containerd did not have before. An image that existed with different content is only
 // unpinned, because its original content is gone. If containerd is not running, no images can be removed.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
@@ -509,7 +422,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 
-	there, err := i.list(ctx, env)
+	stored, err := i.list(ctx, env)
 	if errors.Is(err, errNoContainerd) {
 		return env.Files.Remove(i.record().Path)
 	}
@@ -517,14 +430,14 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 
-	if gone := removable(there, r.Brought); len(gone) > 0 {
+	if gone := removable(stored, r.Brought); len(gone) > 0 {
 		if err := checkStopped(env.Containerd.Remove(ctx, i.socket(), gone)); err != nil {
 			return err
 		}
 	}
 
 	for _, name := range r.Pinned {
-		if there[name].pinned {
+		if stored[name].pinned {
 			if err := i.label(ctx, env, name, ""); err != nil {
 				return err
 			}
@@ -535,23 +448,23 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 
 // removable returns the images that Kubewright loaded and that still exist. It includes the aliases that containerd's
 // CRI plugin gave them (the configuration digest), unless another name refers to the same image.
-func removable(there map[string]storedImage, brought []string) []string {
+func removable(stored map[string]storedImage, brought []string) []string {
 	var gone []string
 	digests := map[string]bool{}
 	for _, name := range brought {
-		if is, ok := there[name]; ok {
+		if is, ok := stored[name]; ok {
 			gone = append(gone, name)
 			digests[is.digest] = true
 		}
 	}
 
-	for name, is := range there {
+	for name, is := range stored {
 		if !slices.Contains(brought, name) && !strings.HasPrefix(name, "sha256:") {
 			delete(digests, is.digest)
 		}
 	}
 
-	for name, is := range there {
+	for name, is := range stored {
 		if strings.HasPrefix(name, "sha256:") && digests[is.digest] {
 			gone = append(gone, name)
 		}
