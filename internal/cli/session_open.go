@@ -1,0 +1,345 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/user"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/kustomize"
+	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/operation"
+	"github.com/kubewright/kubewright/internal/operation/rollback"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// openFile is like open, for the cluster file that args names, or else the default one.
+func (f *clusterFlags) openFile(c *cobra.Command, args []string, doing string) (*clusterSession, error) {
+	in, err := readInput(c, args, false)
+	if err != nil {
+		return nil, err
+	}
+	return f.open(c, in, doing)
+}
+
+// open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. The doing
+// argument, such as "apply", describes the command in the run history and in the locks on the hosts.
+func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (*clusterSession, error) {
+	if err := cmdline.CheckOutput(cmp.Or(f.output, "text")); err != nil {
+		return nil, err
+	}
+	spec, err := f.parseClusterFile(c, in)
+	if err != nil {
+		return nil, err
+	}
+
+	w := &clusterSession{consent: f.consent, spec: spec}
+	if err := f.setUpSession(c, w, in, doing); err != nil {
+		if w.events != nil { // The run has started, so its failure is recorded.
+			w.end(err)
+		}
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// setUpSession runs the stages of open in order. If it fails, the caller must close the session.
+func (f *clusterFlags) setUpSession(c *cobra.Command, w *clusterSession, in input, doing string) error {
+	// Read the local inputs.
+	if err := f.loadCluster(c, w, in); err != nil {
+		return err
+	}
+	if err := f.configureApply(w, in); err != nil {
+		return err
+	}
+	options, err := f.engineOptions(w, in)
+	if err != nil {
+		return err
+	}
+	candidates, err := f.loadBundles(c, w, in, &options)
+	if err != nil {
+		return err
+	}
+
+	// Start the run. From here on, failures are reported as events too.
+	description := w.describeRun(doing)
+	w.runID = engine.NewRunID(time.Now())
+	f.openView(c, w)
+	if err := f.startRun(c, w, description); err != nil {
+		return err
+	}
+	if err := f.consent.checkName(in.name, w.cluster.Name); err != nil {
+		return err
+	}
+
+	// Connect to the hosts.
+	options.Connect, err = f.connect(c, w, in.dir)
+	if err != nil {
+		return err
+	}
+	if f.connectsLater {
+		w.connect = options.Connect
+		return nil
+	}
+	if err := f.openEngine(c, w, options, description); err != nil {
+		return err
+	}
+
+	// Use the hosts' facts.
+	if err := f.checkForeignHosts(w); err != nil {
+		return err
+	}
+	if candidates == nil {
+		return nil
+	}
+	return f.chooseBundle(c.Context(), w, candidates, options.LockFirst)
+}
+
+// parseClusterFile parses the cluster file and prints the warnings that concern the command, even if the file is
+// invalid. During a rollback, the result has the settings that are kept from the local file.
+func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.Cluster, error) {
+	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.file(), in.content)
+	if f.local != nil { // The rollout settings of an earlier file are not used.
+		warnings = lists.Filter(warnings, isOutsideRollout)
+	}
+	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
+		warn(c, slices.DeleteFunc(warnings, planRepeats))
+	} else if f.changes {
+		warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if f.local != nil {
+		rollback.KeepLocal(spec, f.local)
+	}
+	return spec, nil
+}
+
+// loadCluster sets the session's cluster model, limited to the hosts that the command connects to.
+func (f *clusterFlags) loadCluster(c *cobra.Command, w *clusterSession, in input) error {
+	loaded, err := f.load(c, w.spec, in.file(), in.dir)
+	if err != nil {
+		return err
+	}
+	w.cluster = loaded
+	w.cluster.LocatePatches(in.file(), in.content)
+
+	for _, host := range f.allow.RegressionsOn {
+		if err := w.checkHostName(host); err != nil {
+			return err
+		}
+	}
+	if !w.cluster.Has(cluster.PlanInputs) {
+		w.noPlan = "a file in files or etcd.external cannot be read"
+	}
+
+	if f.onlyHost != "" {
+		return w.limit(f.onlyHost, f.onlyControlPlanes)
+	}
+	if f.onlyControlPlanes {
+		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
+	}
+	return nil
+}
+
+// load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
+func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
+	if f.readsNoFiles {
+		return &cluster.Cluster{Cluster: spec}, nil
+	}
+
+	f.inputs.Kustomizer = kustomize.Build
+	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
+	if err == nil && f.checkInputs != nil {
+		if err = f.checkInputs(loaded); err != nil {
+			err = errors.Join(append([]error{err}, warnings...)...)
+		}
+	}
+	if err != nil {
+		return nil, cmdline.Usagef("%s: %w", name, err)
+	}
+
+	for _, warning := range warnings {
+		warningsOf(c).warn("continuing without " + warning.Error())
+	}
+	return loaded, nil
+}
+
+// configureApply passes the cluster file, the rollback target and --limit to the session's apply operation.
+func (f *clusterFlags) configureApply(w *clusterSession, in input) (err error) {
+	w.apply.File = in.content
+	w.apply.Dir = in.dir
+	if f.rollback != nil {
+		w.apply.RollingBack = true
+		w.apply.LiftsHolds = f.rollback.LiftsHolds()
+	}
+	w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts)
+	return err
+}
+
+// engineOptions returns the engine's options that follow from the flags. Later stages add the others.
+func (f *clusterFlags) engineOptions(w *clusterSession, in input) (engine.Options, error) {
+	skipped, err := f.skippedHosts(in, w.cluster.Hosts)
+	if err != nil {
+		return engine.Options{}, err
+	}
+	return engine.Options{
+		Cluster:     w.cluster,
+		Skipped:     skipped,
+		LockTimeout: f.lockTimeout,
+		LockFirst:   f.lockFirst,
+		Allow:       f.allow,
+		AllowOlder:  f.allowOlder,
+		Version:     versionFromBuildInfo(debug.ReadBuildInfo()).Version,
+	}, nil
+}
+
+// loadBundles finds the candidate bundles and prepares the manifests and charts. It returns nil if the command needs no
+// bundle, or continues without one.
+func (f *clusterFlags) loadBundles(c *cobra.Command, w *clusterSession, in input,
+	options *engine.Options) (*foundBundles, error) {
+	if f.bundle == noBundle {
+		return nil, nil
+	}
+	candidates, err := f.openBundles(c.Context(), w, in, options)
+	if err := f.requireBundle(c.Context(), w, err); err != nil {
+		return nil, err
+	}
+
+	if candidates != nil && w.cluster.Has(cluster.ApplicationFiles) {
+		f.prepareApplications(c, w.cluster, candidates.store, in.file())
+	}
+	return candidates, nil
+}
+
+// requireBundle returns the error from looking for a bundle, unless the command can continue without one. In that case
+// it records the reason in the session.
+func (f *clusterFlags) requireBundle(ctx context.Context, w *clusterSession, err error) error {
+	if err == nil || f.bundle != optionalBundle || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
+		return err
+	}
+	w.noPlan = err.Error()
+	return nil
+}
+
+// describeRun returns the text for the run history and the locks, such as "apply prod" or "apply to w1 of prod".
+func (w *clusterSession) describeRun(doing string) string {
+	if w.apply.Limit != nil {
+		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
+	}
+	return doing + " " + w.cluster.Name
+}
+
+// streamsEvents reports whether the command prints its events as JSON on standard output.
+func (f *clusterFlags) streamsEvents() bool { return f.changes && f.output == "json" }
+
+// openView opens the progress display and sends the session's events to it.
+func (f *clusterFlags) openView(c *cobra.Command, w *clusterSession) {
+	if f.streamsEvents() {
+		w.view = ui.New(c.OutOrStdout(), true)
+	} else { // progress goes to standard error, and the result to standard output
+		full, err := c.Flags().GetBool("full") // the commands with this flag and a bundle print a plan
+		w.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
+	}
+	w.close = append(w.close, w.view.Close)
+
+	log := warningsOf(c)
+	w.events = func(v event.Event) {
+		if v.Kind == event.Warning {
+			log.add(plan.Warning{Host: v.Host, Message: v.Message})
+		}
+		w.view.Event(v)
+	}
+}
+
+// startRun emits the first events of a run, and starts recording it if the command changes hosts.
+func (f *clusterFlags) startRun(c *cobra.Command, w *clusterSession, description string) error {
+	if f.changes {
+		if err := w.record(c.ErrOrStderr()); err != nil {
+			return err
+		}
+	}
+
+	w.event(event.Event{Kind: event.RunStarted, Message: description})
+	if f.streamsEvents() {
+		for _, earlier := range warningsOf(c).all() {
+			w.event(event.Event{Kind: event.Warning, Message: earlier.Message})
+		}
+	}
+	return nil
+}
+
+// openEngine connects to the hosts, and lets the engine use the session's display and prompts.
+func (f *clusterFlags) openEngine(c *cobra.Command, w *clusterSession, options engine.Options,
+	description string) (err error) {
+	options.Run.Waits = w.view.Waits
+	options.Run.Announce = w.view.Plan
+	options.Events = w.events
+	options.ConfirmRemovals = func(e *engine.ProtectedError) error { return w.confirmRemovals(c, f.output, e) }
+	options.Holder = lockHolder(w.runID, description)
+	options.NeedsTouch = w.dialer.NeedsTouch
+
+	w.Session, err = operation.Open(c.Context(), options)
+	if err != nil {
+		return err
+	}
+	w.close = append(w.close, w.Session.Close)
+	return nil
+}
+
+// lockHolder describes this run to other runs that find a host locked.
+func lockHolder(runID, doing string) agent.Holder {
+	h := agent.Holder{Run: runID, Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
+		Doing: doing}
+	if u, err := user.Current(); err == nil {
+		h.Who = u.Username
+	}
+	if name, err := os.Hostname(); err == nil {
+		h.From = name
+	}
+	return h
+}
+
+// checkForeignHosts excludes or refuses the hosts that belong to a cluster of another name, as skipsForeign and
+// checksClusterName specify.
+func (f *clusterFlags) checkForeignHosts(w *clusterSession) error {
+	if f.skipsForeign {
+		operation.ExcludeForeignHosts(w.Session)
+	}
+	if !f.checksClusterName || f.allow.Has(condition.ClusterRename) {
+		return nil
+	}
+	hosts, _ := w.FileHosts()
+	return inventory.FindForeignCore(w.cluster, hosts).Err()
+}
+
+// chooseBundle selects the reference bundle for the hosts' platforms. A session locks first only if the store has a
+// single platform, so it needs no facts for the choice.
+func (f *clusterFlags) chooseBundle(ctx context.Context, w *clusterSession, candidates *foundBundles,
+	locksFirst bool) error {
+	var hosts map[string]facts.Host
+	if !locksFirst {
+		hosts, _ = w.FileHosts()
+	}
+	return f.requireBundle(ctx, w, f.useBundles(ctx, w, candidates, hosts))
+}
