@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -43,53 +44,21 @@ Content shared by several bundles is written once. The file appears only when it
 				return err
 			}
 
-			var bundles []*bundle.Bundle
-			if len(versions) == 0 {
-				versions = []string{""}
+			bundles, err := bundlesToExport(c.Context(), store, versions, platform)
+			if err != nil {
+				return err
 			}
-
-			for _, v := range versions {
-				found, err := store.FindAll(c.Context(), withVersionPrefix(v), platform)
-				if err != nil {
-					return err
-				}
-				bundles = append(bundles, found...)
-			}
-
 			collections, err := selected.find(c.Context(), store)
 			if err != nil {
 				return err
 			}
 
 			file = cmp.Or(file, exportFileName(bundles))
-			line := report.NewStatusLine(c.ErrOrStderr())
-			written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
-				return store.Export(c.Context(), w, bundles, func(bytes, total int64) {
-					line.Set(func() string {
-						return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes), ui.Bytes(total))
-					})
-				}, collections...)
-			})
-
-			line.End()
+			written, err := exportWithProgress(c, store, file, bundles, collections)
 			if err != nil {
-				return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
-					Elsewhere: "--out"})
+				return err
 			}
-			if file == "-" {
-				return nil
-			}
-			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), map[string]any{"file": file, "bytes": written, "bundles": bundles,
-					"collections": collections})
-			}
-
-			for _, b := range bundles {
-				fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s: %s\n", b.Name(), b.Digest)
-			}
-			report.CollectionDigests(c.OutOrStdout(), collections)
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: %s\n", file, ui.Bytes(written))
-			return err
+			return f.printExported(c.OutOrStdout(), file, written, bundles, collections)
 		},
 	}
 
@@ -99,6 +68,64 @@ Content shared by several bundles is written once. The file appears only when it
 	addFormerOutFlag(c, "file", "")
 	selected.add(c, "all")
 	return c
+}
+
+// bundlesToExport returns the bundles of the given versions, or of the newest version if none is given.
+func bundlesToExport(ctx context.Context, store *bundle.Store, versions []string,
+	platform string) ([]*bundle.Bundle, error) {
+	if len(versions) == 0 {
+		versions = []string{""}
+	}
+
+	var bundles []*bundle.Bundle
+	for _, version := range versions {
+		matching, err := store.FindAll(ctx, withVersionPrefix(version), platform)
+		if err != nil {
+			return nil, err
+		}
+		bundles = append(bundles, matching...)
+	}
+	return bundles, nil
+}
+
+// exportWithProgress writes bundles and collections to a file while it shows a status line, and returns the file's size
+// in bytes.
+func exportWithProgress(c *cobra.Command, store *bundle.Store, file string, bundles []*bundle.Bundle,
+	collections []*bundle.Collection) (int64, error) {
+	line := report.NewStatusLine(c.ErrOrStderr())
+	progress := func(bytes, total int64) {
+		line.Set(func() string { return fmt.Sprintf("exporting, %s of %s", ui.Bytes(bytes), ui.Bytes(total)) })
+	}
+	written, err := exportTo(file, c.OutOrStdout(), func(w io.Writer) error {
+		return store.Export(c.Context(), w, bundles, progress, collections...)
+	})
+	line.End()
+
+	if err != nil {
+		return 0, bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
+			Elsewhere: "--out"})
+	}
+	return written, nil
+}
+
+// printExported prints the digests of a file's content, and its size. It prints nothing if the file itself went to
+// standard output.
+func (f *bundleFlags) printExported(out io.Writer, file string, size int64, bundles []*bundle.Bundle,
+	collections []*bundle.Collection) error {
+	if file == "-" {
+		return nil
+	}
+	if f.output == "json" {
+		return report.JSON(out, map[string]any{"file": file, "bytes": size, "bundles": bundles,
+			"collections": collections})
+	}
+
+	for _, b := range bundles {
+		fmt.Fprintf(out, "Kubernetes %s: %s\n", b.Name(), b.Digest)
+	}
+	report.CollectionDigests(out, collections)
+	_, err := fmt.Fprintf(out, "%s: %s\n", file, ui.Bytes(size))
+	return err
 }
 
 // exportFileName names a file after the first version in it and that version's platforms, such as

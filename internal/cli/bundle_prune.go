@@ -33,37 +33,22 @@ that command to finish.`,
 			if err != nil {
 				return err
 			}
-			var drop []bundle.BundleID
-			for _, v := range versions {
-				drop = append(drop, bundle.BundleID{Kubernetes: withVersionPrefix(v), Platform: platform})
-			}
 
-			for _, name := range collections {
-				drop = append(drop, bundle.BundleID{Collection: name})
-			}
-
-			found, err := store.Unneeded(drop...)
+			unneeded, err := store.Unneeded(bundleIDs(versions, platform, collections)...)
 			if err != nil {
 				return err
 			}
-			if dryRun || found.Empty() {
-				return f.printUnneeded(c.OutOrStdout(), found, "would be removed")
+			if dryRun || unneeded.Empty() {
+				return f.printUnneeded(c.OutOrStdout(), unneeded, "would be removed")
 			}
 
 			if !yes {
-				if err := f.printUnneeded(c.ErrOrStderr(), found, "will be removed"); err != nil {
-					return err
-				}
-				err := ask(c, "Remove this data?", errors.New("nothing was removed"))
-				if errors.Is(err, prompt.ErrNonInteractive) {
-					return cmdline.Usagef("%w: pass --yes, or --dry-run to preview", err)
-				}
-				if err != nil {
+				if err := f.confirmPrune(c, unneeded); err != nil {
 					return err
 				}
 			}
 
-			removed, err := store.Prune(c.Context(), found)
+			removed, err := store.Prune(c.Context(), unneeded)
 			if err != nil {
 				return err
 			}
@@ -76,6 +61,30 @@ that command to finish.`,
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
 	return c
+}
+
+// bundleIDs returns the IDs of the given versions' bundles for a platform, followed by those of the collections.
+func bundleIDs(versions []string, platform string, collections []string) []bundle.BundleID {
+	var ids []bundle.BundleID
+	for _, version := range versions {
+		ids = append(ids, bundle.BundleID{Kubernetes: withVersionPrefix(version), Platform: platform})
+	}
+	for _, name := range collections {
+		ids = append(ids, bundle.BundleID{Collection: name})
+	}
+	return ids
+}
+
+// confirmPrune shows what will be removed, and returns an error unless the user confirms it.
+func (f *bundleFlags) confirmPrune(c *cobra.Command, unneeded *bundle.Unneeded) error {
+	if err := f.printUnneeded(c.ErrOrStderr(), unneeded, "will be removed"); err != nil {
+		return err
+	}
+	err := ask(c, "Remove this data?", errors.New("nothing was removed"))
+	if errors.Is(err, prompt.ErrNonInteractive) {
+		return cmdline.Usagef("%w: pass --yes, or --dry-run to preview", err)
+	}
+	return err
 }
 
 func (f *bundleFlags) printUnneeded(w io.Writer, u *bundle.Unneeded, what string) error {

@@ -20,11 +20,17 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+// importFlags holds the flags of "kubewright import".
+type importFlags struct {
+	// source holds --format, --name and --user. The other fields are set when the command runs.
+	source                 importer.Input
+	running                runningImport
+	output, out            string
+	controlPlanes, workers []string
+}
+
 func newImport(deps dependencies) *cobra.Command {
-	live := runningImport{connection: clusterFlags{deps: deps}}
-	var in importer.Input
-	var output, out string
-	var planes, workers []string
+	flags := &importFlags{running: runningImport{connection: clusterFlags{deps: deps}}}
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
 		Short: "Convert another installer's file, or a running cluster",
@@ -51,77 +57,96 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import --running admin@192.0.2.11\n" +
 			"  kubewright import k0sctl.yaml - --output json",
-		Args: func(c *cobra.Command, args []string) error {
-			if live.host != "" && len(args) > 1 {
-				return errors.New("--running replaces SOURCE; give only the cluster file to write")
-			}
-			args = live.withSource(args)
-			if len(args) == 0 {
-				return errors.New("missing SOURCE, the file to convert; --out is the cluster file to write")
-			}
-			if len(args) > 1 && out != "" {
-				return fmt.Errorf("two cluster files given (%s and --out %s); specify only one", args[1], out)
-			}
-			return cobra.MaximumNArgs(2)(c, args)
-		},
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := cmdline.CheckOutput(output); err != nil {
-				return err
-			}
-
-			args = live.withSource(args)
-			in.File = args[0]
-			in.Output = append(args, cmp.Or(out, clusterFile))[1]
-			var wrong [2]error
-			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
-			in.Workers, wrong[1] = importedHosts("--worker", workers)
-			if err := cmp.Or(wrong[0], wrong[1]); err != nil {
-				return cmdline.Usage(err)
-			}
-
-			releases, err := build.Releases(defaultDistro())
-			if err != nil {
-				return err
-			}
-			for _, r := range releases {
-				in.Versions = append(in.Versions, r.Kubernetes)
-			}
-
-			if live.host != "" {
-				return live.run(c, in, output == "json")
-			}
-			if err := readSource(c, &in); err != nil {
-				return cmdline.Usage(err)
-			}
-
-			report, err := importer.Convert(in)
-			if err != nil {
-				return cmdline.Usage(err)
-			}
-			return deliverImport(c, report, output == "json")
-		},
+		Args: flags.checkArgs,
+		RunE: flags.run,
 	}
 
 	f := c.Flags()
-	f.StringVar(&out, "out", "", "cluster file to write, as an alternative to FILE")
+	f.StringVar(&flags.out, "out", "", "cluster file to write, as an alternative to FILE")
 	addFormerOutFlag(c, "file", "f")
-	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
-	f.StringVar(&in.Name, "name", "", "cluster name (default: from the source)")
-	f.StringVar(&in.User, "user", "", "SSH user (default: from the source)")
-	f.StringSliceVar(&planes, "control-plane", nil,
+	f.StringVar(&flags.source.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
+	f.StringVar(&flags.source.Name, "name", "", "cluster name (default: from the source)")
+	f.StringVar(&flags.source.User, "user", "", "SSH user (default: from the source)")
+	f.StringSliceVar(&flags.controlPlanes, "control-plane", nil,
 		"for kubeadm and k0s: control plane hosts, as [NAME=][USER@]ADDRESS[:PORT]")
-	f.StringSliceVar(&workers, "worker", nil,
+	f.StringSliceVar(&flags.workers, "worker", nil,
 		"for kubeadm and k0s: worker hosts, in the same form as --control-plane")
-	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
-	f.StringVar(&live.host, "running", "",
+	f.StringVarP(&flags.output, "output", "o", "text", "format of the report: text or json")
+	f.StringVar(&flags.running.host, "running", "",
 		"control plane node of a running kubeadm cluster, as [USER@]ADDRESS[:PORT] (experimental)")
-	f.StringVar(&live.key, "key", "",
+	f.StringVar(&flags.running.key, "key", "",
 		"with --running: SSH private key file (default: from ~/.ssh/config and ssh-agent)")
-	live.connection.addHosts(c)
+	flags.running.connection.addHosts(c)
 
 	// Registering the completion cannot fail, because the flag exists.
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
 	return c
+}
+
+func (flags *importFlags) checkArgs(c *cobra.Command, args []string) error {
+	if flags.running.host != "" && len(args) > 1 {
+		return errors.New("--running replaces SOURCE; give only the cluster file to write")
+	}
+	args = flags.running.withSource(args)
+	if len(args) == 0 {
+		return errors.New("missing SOURCE, the file to convert; --out is the cluster file to write")
+	}
+	if len(args) > 1 && flags.out != "" {
+		return fmt.Errorf("two cluster files given (%s and --out %s); specify only one", args[1], flags.out)
+	}
+	return cobra.MaximumNArgs(2)(c, args)
+}
+
+func (flags *importFlags) run(c *cobra.Command, args []string) error {
+	if err := cmdline.CheckOutput(flags.output); err != nil {
+		return err
+	}
+	asJSON := flags.output == "json"
+	in, err := flags.importerInput(args)
+	if err != nil {
+		return err
+	}
+
+	if flags.running.host != "" {
+		return flags.running.run(c, in, asJSON)
+	}
+	if err := readSource(c, &in); err != nil {
+		return cmdline.Usage(err)
+	}
+	converted, err := importer.Convert(in)
+	if err != nil {
+		return cmdline.Usage(err)
+	}
+	return deliverImport(c, converted, asJSON)
+}
+
+// importerInput returns the importer's input for the flags and arguments, without the content of the source.
+func (flags *importFlags) importerInput(args []string) (in importer.Input, err error) {
+	args = flags.running.withSource(args)
+	in = flags.source
+	in.File = args[0]
+	in.Output = cmp.Or(flags.out, clusterFile)
+	if len(args) > 1 {
+		in.Output = args[1]
+	}
+
+	in.ControlPlanes, err = importedHosts("--control-plane", flags.controlPlanes)
+	if err != nil {
+		return in, cmdline.Usage(err)
+	}
+	in.Workers, err = importedHosts("--worker", flags.workers)
+	if err != nil {
+		return in, cmdline.Usage(err)
+	}
+
+	releases, err := build.Releases(defaultDistro())
+	if err != nil {
+		return in, err
+	}
+	for _, r := range releases {
+		in.Versions = append(in.Versions, r.Kubernetes)
+	}
+	return in, nil
 }
 
 // importedHosts parses the hosts given with a flag. The syntax is the same as for "kubewright init", without address

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -20,7 +21,7 @@ const followInterval = time.Second
 func newLogs(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
 	var file string
-	of := logs.Request{}
+	request := logs.Request{}
 	var follow bool
 	c := &cobra.Command{
 		Use:   "logs HOST COMPONENT",
@@ -41,31 +42,30 @@ If several containers have the same name, the newest one is shown.`,
 			"  kubewright logs m1 etcd --lines 1000 --follow\n  kubewright logs m1 kernel --file prod.yaml",
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			if of.Lines < 1 {
-				return cmdline.Usagef("--lines %d: expected at least 1", of.Lines)
+			if request.Lines < 1 {
+				return cmdline.Usagef("--lines %d: expected at least 1", request.Lines)
 			}
-			if follow && of.Previous {
-				return cmdline.Usagef(
-					"--follow and --previous cannot be used together")
+			if follow && request.Previous {
+				return cmdline.Usagef("--follow and --previous cannot be used together")
 			}
 
 			f.onlyHost = args[0]
-			of.Host = args[0]
-			of.Component = args[1]
+			request.Host = args[0]
+			request.Component = args[1]
 			w, err := f.openFile(c, []string{cmp.Or(file, clusterFile)}, "logs")
 			if err != nil {
 				return err
 			}
 			defer w.Close()
-			return streamLog(c.Context(), c, f.output, w, of, follow)
+			return streamLog(c.Context(), c, f.output, w, request, follow)
 		},
 	}
 
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVar(&file, "file", clusterFile, "cluster file (in this command, -f means --follow)")
-	c.Flags().IntVarP(&of.Lines, "lines", "n", 100, "number of most recent lines to show")
-	c.Flags().BoolVarP(&of.Previous, "previous", "p", false,
+	c.Flags().IntVarP(&request.Lines, "lines", "n", 100, "number of most recent lines to show")
+	c.Flags().BoolVarP(&request.Previous, "previous", "p", false,
 		"show the log of the previous, terminated container")
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines, until interrupted")
 	return c
@@ -73,13 +73,12 @@ If several containers have the same name, the newest one is shown.`,
 
 // streamLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one
 // object on its own line. With --follow, it keeps retrying while the component or its host restarts.
-func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, of logs.Request,
+func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, request logs.Request,
 	follow bool) error {
 	w.view.Close() // the progress display would overwrite the log lines
-	lines := json.NewEncoder(c.OutOrStdout())
-	source := ""
+	source := ""   // the source of the previous batch; empty until the log has been found
 	for {
-		found, err := logs.Read(ctx, w.Session, of)
+		batch, err := logs.Read(ctx, w.Session, request)
 		switch {
 		case ctx.Err() != nil && follow:
 			return nil // an interrupt is the normal way to end --follow
@@ -87,23 +86,16 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 			return err
 		case err != nil: // the component or its host is probably restarting
 			fmt.Fprintf(c.ErrOrStderr(), "-- %v; trying again\n", err)
-		case output == "json":
-			if len(found.Lines) > 0 || source == "" {
-				err = lines.Encode(found)
-			}
 		default:
-			if found.Source != source {
-				fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", found.Source)
-			}
-			err = report.Log(c.OutOrStdout(), found.Lines)
-		}
-		if err != nil && found.Source != "" {
-			return err
+			err = printLogBatch(c, output, batch, source)
 		}
 
-		if found.Source != "" {
-			source = found.Source
-			of.After = found.Cursor
+		if batch.Source != "" {
+			if err != nil {
+				return err
+			}
+			source = batch.Source
+			request.After = batch.Cursor
 		}
 		if !follow {
 			return nil
@@ -115,4 +107,20 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 		case <-time.After(followInterval):
 		}
 	}
+}
+
+// printLogBatch prints a batch of log lines. As text, it names the source whenever that changes. As JSON, it omits
+// empty batches except for the first.
+func printLogBatch(c *cobra.Command, output string, batch container.LogFound, previousSource string) error {
+	if output == "json" {
+		if len(batch.Lines) == 0 && previousSource != "" {
+			return nil
+		}
+		return json.NewEncoder(c.OutOrStdout()).Encode(batch)
+	}
+
+	if batch.Source != previousSource {
+		fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", batch.Source)
+	}
+	return report.Log(c.OutOrStdout(), batch.Lines)
 }

@@ -16,10 +16,15 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+// drainFlags holds the flags that only "kubewright node drain" has.
+type drainFlags struct {
+	yes     bool
+	timeout time.Duration
+}
+
 func newNodeDrain(deps dependencies, file *string) *cobra.Command {
 	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true}
-	var yes bool
-	var timeout time.Duration
+	flags := &drainFlags{}
 	c := &cobra.Command{
 		Use:   "drain NAME",
 		Short: "Cordon a node and evict its Pods",
@@ -38,61 +43,71 @@ The node stays cordoned, even after a timeout, a reboot or "kubewright apply", u
 Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 		Example: "  kubewright node drain worker07\n  kubewright node drain worker07 --timeout 30m --yes",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if timeout < time.Second {
-				return cmdline.Usagef("--timeout %s: expected at least 1s", timeout)
-			}
-			in, err := readInput(c, []string{*file}, false)
-			if err != nil {
-				return err
-			}
-
-			if !yes {
-				if err := requireInteractive(c, f.output); err != nil {
-					return err
-				}
-			}
-
-			start := time.Now()
-			name := args[0]
-			w, err := f.open(c, in, "drain "+name+" of")
-			if err != nil {
-				return err
-			}
-			defer w.Close()
-
-			if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
-				timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
-			}
-			nothing := false
-			err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
-				nothing = p.Empty()
-				if nothing || f.output == "json" {
-					return nil
-				}
-				w.view.Pause()
-				defer w.view.Resume()
-				if err := report.Drain(c.OutOrStdout(), name, p); err != nil || yes {
-					return err
-				}
-				return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
-			})
-
-			err = unknownNode(err)
-			result := fmt.Sprintf("Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s",
-				name, ui.Seconds(time.Since(start)), name)
-			if nothing {
-				result = name + " is already cordoned and has no Pods to evict."
-			}
-			return f.finish(c, w, result, err)
-		},
+		RunE:    func(c *cobra.Command, args []string) error { return flags.run(c, f, *file, args[0]) },
 	}
 
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
-	c.Flags().DurationVar(&timeout, "timeout", drain.DefaultTimeout,
+	c.Flags().DurationVar(&flags.timeout, "timeout", drain.DefaultTimeout,
 		"how long to wait for Pods to be evicted; at least 1s; overrides rollout.drainTimeout")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask for confirmation")
 	return c
+}
+
+// run drains the node with the given name.
+func (flags *drainFlags) run(c *cobra.Command, f *clusterFlags, file, name string) error {
+	if flags.timeout < time.Second {
+		return cmdline.Usagef("--timeout %s: expected at least 1s", flags.timeout)
+	}
+	in, err := readInput(c, []string{file}, false)
+	if err != nil {
+		return err
+	}
+	if !flags.yes {
+		if err := requireInteractive(c, f.output); err != nil {
+			return err
+		}
+	}
+
+	start := time.Now()
+	w, err := f.open(c, in, "drain "+name+" of")
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+
+	timeout := flags.timeout
+	if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
+		timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
+	}
+	alreadyDrained := false
+	err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
+		alreadyDrained = p.Empty()
+		if alreadyDrained || f.output == "json" {
+			return nil
+		}
+		return flags.confirm(c, w, name, p)
+	})
+
+	result := fmt.Sprintf("Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s",
+		name, ui.Seconds(time.Since(start)), name)
+	if alreadyDrained {
+		result = name + " is already cordoned and has no Pods to evict."
+	}
+	return f.finish(c, w, result, unknownNode(err))
+}
+
+// confirm shows the effects of the drain, and asks for confirmation unless --yes is set.
+func (flags *drainFlags) confirm(c *cobra.Command, w *clusterSession, name string, p *plan.Plan) error {
+	w.view.Pause()
+	defer w.view.Resume()
+
+	if err := report.Drain(c.OutOrStdout(), name, p); err != nil {
+		return err
+	}
+	if flags.yes {
+		return nil
+	}
+	return ask(c, fmt.Sprintf("Drain %s?", name), engine.ErrDeclined)
 }

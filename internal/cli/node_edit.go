@@ -62,6 +62,42 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 // edit is like nodeEdit.run, but does not turn the callback's errors into usage errors. Use it if editing the cluster
 // file can fail for reasons other than invalid arguments.
 func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) error {
+	if err := e.checkFlags(); err != nil {
+		return err
+	}
+	in, err := readInput(c, []string{*e.file}, false)
+	if err != nil {
+		return err
+	}
+	if e.apply && !e.f.consent.yes {
+		if err := requireInteractive(c, e.f.output); err != nil {
+			return err
+		}
+	}
+
+	content, err := change(in)
+	if err != nil {
+		return err
+	}
+	in, done, err := saveEdit(in, content)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case e.apply:
+		return e.showAndApply(c, in, done)
+	case e.plans:
+		return e.showWithPlan(c, in, done)
+	case e.f.output == "text":
+		return report.Edit(c.OutOrStdout(), done, true, fileArgument(in.name))
+	default:
+		return printJSON(c, done)
+	}
+}
+
+// checkFlags returns a usage error if the flags do not fit together.
+func (e *nodeEdit) checkFlags() error {
 	if *e.file == "-" {
 		return cmdline.Usagef("--file -: cannot edit standard input; specify a file")
 	}
@@ -78,21 +114,12 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if e.f.consent.name != "" && !e.f.consent.yes {
 		return cmdline.Usagef("--cluster requires --apply and --yes")
 	}
+	return nil
+}
 
-	in, err := readInput(c, []string{*e.file}, false)
-	if err != nil {
-		return err
-	}
-	if e.apply && !e.f.consent.yes {
-		if err := requireInteractive(c, e.f.output); err != nil {
-			return err
-		}
-	}
-
-	content, err := change(in)
-	if err != nil {
-		return err
-	}
+// saveEdit writes new content to the cluster file, unless its text is unchanged. It returns the updated input, and the
+// diff with chart values masked.
+func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 	raw := in.raw
 	if !bytes.Equal(content, in.content) {
 		raw = clusterfile.OnDisk(in.raw, content)
@@ -104,22 +131,21 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 		Diff: udiff.Unified(in.name, in.name, resource.MaskChartValues(before), resource.MaskChartValues(after))}
 	if done.Changed {
 		if err := replaceFile(in.name, raw); err != nil {
-			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
+			return in, done, fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
 
 	in.raw = raw
 	in.content = content
-	switch {
-	case e.plans && !e.apply:
-		return e.showWithPlan(c, in, done)
-	case e.f.output == "text":
-		err = report.Edit(c.OutOrStdout(), done, !e.apply, fileArgument(in.name))
-	case !e.apply:
-		err = printJSON(c, done)
-	}
-	if err != nil || !e.apply {
-		return err
+	return in, done, nil
+}
+
+// showAndApply prints the diff and applies the file. JSON output has only the events of the apply.
+func (e *nodeEdit) showAndApply(c *cobra.Command, in input, done report.EditResult) error {
+	if e.f.output == "text" {
+		if err := report.Edit(c.OutOrStdout(), done, false, fileArgument(in.name)); err != nil {
+			return err
+		}
 	}
 	return apply(c, e.f, in, e.full)
 }

@@ -14,11 +14,17 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+// planFlags holds the flags that only "kubewright plan" has.
+type planFlags struct {
+	out              string
+	full             bool
+	detailedExitCode bool
+}
+
 func newPlan(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, fetchCharts: true, bundle: requiredBundle,
 		inputs: cluster.Selection{Required: cluster.AllInputs}}
-	var detailed, full bool
-	var out string
+	flags := &planFlags{}
 	c := &cobra.Command{
 		Use:   "plan [FILE]",
 		Short: "Preview what apply would change",
@@ -45,74 +51,22 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --allow MassRemoval\n" +
 			"  kubewright plan --to v1.37.3",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) (err error) {
-			if detailed {
-				// Exit code 2 must mean only "changes are pending", so usage errors exit with 1.
-				defer func() {
-					if err != nil && !errors.As(err, &cmdline.ExitError{}) {
-						err = failedError{err}
-					}
-				}()
+		RunE: func(c *cobra.Command, args []string) error {
+			err := flags.run(c, f, args)
+			// Exit code 2 must mean only "changes are pending", so usage errors exit with 1.
+			if flags.detailedExitCode && err != nil && !errors.As(err, &cmdline.ExitError{}) {
+				return failedError{err}
 			}
-
-			if err := checkOverwrite(out, otherContent); err != nil {
-				return err
-			}
-
-			format := f.output
-			switch format {
-			case "", "text", "json":
-			case "markdown":
-				f.output = "text" // for progress messages
-			default:
-				return cmdline.Usagef("--output %q: expected text, json or markdown", format)
-			}
-
-			w, err := f.openFile(c, args, "plan")
-			if err != nil {
-				return err
-			}
-			defer w.Close()
-
-			p, err := w.Plan(c.Context(), w.apply)
-			if err != nil {
-				return err
-			}
-			incomplete := w.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
-			w.view.Plan(p)
-			w.Close()
-			if err := printPlan(c, w.cluster.Name, p, format, full); err != nil {
-				return err
-			}
-			if incomplete != nil {
-				return incomplete
-			}
-
-			if out != "" {
-				w.saved.Limit = w.apply.Limit
-				if err := savePlan(p, w.saved, out); err != nil {
-					return err
-				}
-				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out,
-					allowFlags(p))
-			}
-
-			if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
-				return err
-			}
-			if detailed && !p.Empty() {
-				return cmdline.ExitError{Code: exitUsage}
-			}
-			return nil
+			return err
 		},
 	}
 
 	f.add(c, "")
 	c.Flag("output").Usage = "output format: text, json or markdown"
 	_ = c.RegisterFlagCompletionFunc("output", offer(true, fixedChoices("text", "json", "markdown"))) // the flag exists
-	c.Flags().StringVar(&out, "out", "", "save the plan to this `file`")
+	c.Flags().StringVar(&flags.out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
-	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
+	c.Flags().BoolVar(&flags.detailedExitCode, "detailed-exitcode", false, "exit with 2 if changes are pending")
 	f.addAllow(c)
 	f.addLimit(c)
 	f.addExclude(c)
@@ -120,8 +74,60 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
 	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
-	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
+	c.Flags().BoolVar(&flags.full, "full", false, "show whole diffs, notes and bookkeeping")
 	return c
+}
+
+// run computes the plan, prints it, and saves it if --out is given.
+func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) error {
+	if err := checkOverwrite(flags.out, otherContent); err != nil {
+		return err
+	}
+
+	format := f.output
+	switch format {
+	case "", "text", "json":
+	case "markdown":
+		f.output = "text" // for progress messages
+	default:
+		return cmdline.Usagef("--output %q: expected text, json or markdown", format)
+	}
+
+	w, err := f.openFile(c, args, "plan")
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+
+	p, err := w.Plan(c.Context(), w.apply)
+	if err != nil {
+		return err
+	}
+	incomplete := w.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
+	w.view.Plan(p)
+	w.Close()
+	if err := printPlan(c, w.cluster.Name, p, format, flags.full); err != nil {
+		return err
+	}
+	if incomplete != nil {
+		return incomplete
+	}
+
+	if flags.out != "" {
+		w.saved.Limit = w.apply.Limit
+		if err := savePlan(p, w.saved, flags.out); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", flags.out, allowFlags(p))
+	}
+
+	if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
+		return err
+	}
+	if flags.detailedExitCode && !p.Empty() {
+		return cmdline.ExitError{Code: exitUsage}
+	}
+	return nil
 }
 
 func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, full bool) error {

@@ -19,11 +19,16 @@ import (
 	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 )
 
+// recoverFlags holds the flags that only "kubewright recover-config" has.
+type recoverFlags struct {
+	from, key, out string
+	lastHealthy    bool
+	revision       int // 0 without --revision
+}
+
 func newRecoverConfig(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
-	var from, key, out string
-	var healthy bool
-	var revision int
+	flags := &recoverFlags{}
 	c := &cobra.Command{
 		Use:   "recover-config [FILE]",
 		Short: "Restore cluster.yaml from a control plane node",
@@ -49,67 +54,89 @@ file, pass --out.`,
   kubewright recover-config --last-healthy --out last-healthy.yaml
   kubewright recover-config --revision 7 --out revision-7.yaml`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := checkRevisionFlags(c, "revision"); err != nil {
-				return err
-			}
-
-			switch earlier := healthy || revision != 0; {
-			case healthy && revision != 0:
-				return cmdline.Usagef("specify either --last-healthy or --revision")
-			case !earlier && from == "":
-				return cmdline.Usagef("specify a reachable control plane node with --from [USER@]HOST[:PORT]")
-			case len(args) > 0 && (!earlier || from != ""):
-				return cmdline.Usagef("a cluster file can be given only with --last-healthy or --revision, and without --from")
-			case earlier && !c.Flags().Changed("out"):
-				out = "-" // Print to standard output, because the default path holds the faulty cluster file.
-			}
-
-			in, host, err := recoverySource(c, args, from, key)
-			if err != nil {
-				return err
-			}
-			if _, err := os.Lstat(out); out != "-" && err == nil {
-				return fileExistsError(out) // fail before connecting to the host
-			}
-
-			f.onlyControlPlanes = host == ""
-			w, err := f.open(c, in, "recover the file of")
-			if err != nil {
-				return err
-			}
-			defer w.Close()
-
-			var r operation.StoredConfig
-			switch {
-			case revision != 0:
-				var h operation.History
-				if h, err = readHistory(c, w); err == nil {
-					r, err = h.File(c.Context(), revision)
-				}
-			case healthy:
-				r, err = operation.LastHealthy(c.Context(), w.Session)
-			default:
-				r, err = operation.ReadStoredConfig(c.Context(), w.Session, host, false)
-			}
-			if err != nil {
-				return err
-			}
-			w.Close()
-			return writeRecovered(c, r, out, healthy)
-		},
+		RunE: func(c *cobra.Command, args []string) error { return flags.run(c, f, args) },
 	}
 
-	c.Flags().StringVar(&from, "from", "", "control plane node to read from, as [USER@]HOST[:PORT]")
-	c.Flags().StringVar(&key, "key", "",
+	c.Flags().StringVar(&flags.from, "from", "", "control plane node to read from, as [USER@]HOST[:PORT]")
+	c.Flags().StringVar(&flags.key, "key", "",
 		"SSH private key file; not written to the recovered file (default: from ~/.ssh/config and ssh-agent)")
-	c.Flags().StringVarP(&out, "out", "o", clusterFile, "file to write, or - for standard output")
-	c.Flags().BoolVar(&healthy, "last-healthy", false,
+	c.Flags().StringVarP(&flags.out, "out", "o", clusterFile, "file to write, or - for standard output")
+	c.Flags().BoolVar(&flags.lastHealthy, "last-healthy", false,
 		"recover the last cluster file that left the cluster healthy; prints it unless --out is given")
-	c.Flags().IntVar(&revision, "revision", 0,
+	c.Flags().IntVar(&flags.revision, "revision", 0,
 		"recover the cluster file of this revision; prints it unless --out is given")
 	f.addHosts(c)
 	return c
+}
+
+// run reads the stored cluster file from the control plane and writes it to a new file or to standard output.
+func (flags *recoverFlags) run(c *cobra.Command, f *clusterFlags, args []string) error {
+	if err := flags.check(c, args); err != nil {
+		return err
+	}
+	out := flags.out
+	if flags.selectsEarlierFile() && !c.Flags().Changed("out") {
+		out = "-" // Print to standard output, because the default path holds the faulty cluster file.
+	}
+
+	in, host, err := recoverySource(c, args, flags.from, flags.key)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(out); out != "-" && err == nil {
+		return fileExistsError(out) // fail before connecting to the host
+	}
+
+	f.onlyControlPlanes = host == ""
+	w, err := f.open(c, in, "recover the file of")
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+
+	stored, err := flags.readStored(c, w, host)
+	if err != nil {
+		return err
+	}
+	w.Close()
+	return writeRecovered(c, stored, out, flags.lastHealthy)
+}
+
+// selectsEarlierFile reports whether a flag selects another file than the one that was applied last.
+func (flags *recoverFlags) selectsEarlierFile() bool { return flags.lastHealthy || flags.revision != 0 }
+
+// check returns a usage error if the flags and arguments do not fit together.
+func (flags *recoverFlags) check(c *cobra.Command, args []string) error {
+	if err := checkRevisionFlags(c, "revision"); err != nil {
+		return err
+	}
+
+	switch {
+	case flags.lastHealthy && flags.revision != 0:
+		return cmdline.Usagef("specify either --last-healthy or --revision")
+	case flags.from == "" && !flags.selectsEarlierFile():
+		return cmdline.Usagef("specify a reachable control plane node with --from [USER@]HOST[:PORT]")
+	case flags.from != "" && len(args) > 0:
+		return cmdline.Usagef("a cluster file can be given only with --last-healthy or --revision, and without --from")
+	}
+	return nil
+}
+
+// readStored reads the cluster file that the flags select. By default, that is the one last applied to host.
+func (flags *recoverFlags) readStored(c *cobra.Command, w *clusterSession,
+	host string) (operation.StoredConfig, error) {
+	switch {
+	case flags.revision != 0:
+		history, err := readHistory(c, w)
+		if err != nil {
+			return operation.StoredConfig{}, err
+		}
+		return history.File(c.Context(), flags.revision)
+	case flags.lastHealthy:
+		return operation.LastHealthy(c.Context(), w.Session)
+	default:
+		return operation.ReadStoredConfig(c.Context(), w.Session, host, false)
+	}
 }
 
 // recoverySource returns a cluster file that lists the hosts to query. With --from, it generates a file with only that

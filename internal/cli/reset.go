@@ -19,10 +19,15 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+// resetFlags holds the flags that only "kubewright reset" has.
+type resetFlags struct {
+	file                   string
+	all, forget, skipDrain bool
+}
+
 func newReset(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, changes: true, bundle: requiredBundle}
-	var all, forget, skipDrain bool
-	var file string
+	flags := &resetFlags{}
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
 		Short: "Uninstall from some hosts, or remove the whole cluster",
@@ -44,68 +49,76 @@ Press Ctrl-C once to stop after the running steps, or twice to abort. Both are s
 resume.`,
 		Example: "  kubewright reset worker07\n  kubewright reset --all --file prod.yaml\n" +
 			"  kubewright reset --forget worker09",
-		RunE: func(c *cobra.Command, args []string) error {
-			if all == (len(args) > 0) {
-				return cmdline.Usagef("specify either host names or --all")
-			}
-			if all && forget {
-				return cmdline.Usagef("--forget requires host names and cannot be used with --all")
-			}
-
-			in, err := readInput(c, []string{file}, false)
-			if err != nil {
-				return err
-			}
-			if !f.consent.yes {
-				if err := requireInteractive(c, f.output); err != nil {
-					return err
-				}
-			}
-
-			start := time.Now()
-			f.checksClusterName = forget   // a reset checks each host, so that it can separate two clusters
-			if !f.consent.yes && !forget { // the prompt may offer to download a backup
-				f.inputs.Optional = cluster.StoreKeys
-			}
-			w, err := f.open(c, in, "reset")
-			if err != nil {
-				return err
-			}
-			defer w.Close()
-
-			names := args
-			if all {
-				names = operation.ResettableHosts(w.Session)
-			}
-			err = checkResettable(w, names)
-			switch {
-			case err != nil:
-			case forget:
-				err = forgetHosts(c, w, names)
-			default:
-				err = reset(c, w, operation.Reset{Hosts: names, SkipDrain: skipDrain}, f.output)
-			}
-
-			done := "reset"
-			if forget {
-				done = "forgotten"
-			}
-			result := fmt.Sprintf("%s %s in %s.\n", words.Count(len(names), "host"), done,
-				ui.Seconds(time.Since(start)))
-			return f.finish(c, w, result, err)
-		},
+		RunE: func(c *cobra.Command, args []string) error { return flags.run(c, f, args) },
 	}
 
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	f.addClusterName(c)
-	c.Flags().BoolVar(&forget, "forget", false,
+	c.Flags().BoolVar(&flags.forget, "forget", false,
 		"stop tracking hosts that were removed from the cluster file and are permanently gone, without contacting them")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
-	c.Flags().BoolVar(&all, "all", false, "reset all hosts, including those removed from the cluster file")
-	c.Flags().BoolVar(&skipDrain, "skip-drain", false, "kill the Pods of running nodes instead of evicting them")
-	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
+	c.Flags().BoolVar(&flags.all, "all", false, "reset all hosts, including those removed from the cluster file")
+	c.Flags().BoolVar(&flags.skipDrain, "skip-drain", false, "kill the Pods of running nodes instead of evicting them")
+	c.Flags().StringVarP(&flags.file, "file", "f", clusterFile, "cluster file")
 	return c
+}
+
+// run resets or forgets the hosts that args names, or resets all hosts.
+func (flags *resetFlags) run(c *cobra.Command, f *clusterFlags, args []string) error {
+	if flags.all == (len(args) > 0) {
+		return cmdline.Usagef("specify either host names or --all")
+	}
+	if flags.all && flags.forget {
+		return cmdline.Usagef("--forget requires host names and cannot be used with --all")
+	}
+
+	in, err := readInput(c, []string{flags.file}, false)
+	if err != nil {
+		return err
+	}
+	if !f.consent.yes {
+		if err := requireInteractive(c, f.output); err != nil {
+			return err
+		}
+	}
+
+	start := time.Now()
+	// A reset checks the cluster name on each host instead, so that it can separate two clusters.
+	f.checksClusterName = flags.forget
+	if !f.consent.yes && !flags.forget { // the prompt may offer to download a backup
+		f.inputs.Optional = cluster.StoreKeys
+	}
+	w, err := f.open(c, in, "reset")
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+
+	names := args
+	if flags.all {
+		names = operation.ResettableHosts(w.Session)
+	}
+	err = flags.resetOrForget(c, w, names, f.output)
+
+	done := "reset"
+	if flags.forget {
+		done = "forgotten"
+	}
+	result := fmt.Sprintf("%s %s in %s.\n", words.Count(len(names), "host"), done,
+		ui.Seconds(time.Since(start)))
+	return f.finish(c, w, result, err)
+}
+
+// resetOrForget resets the named hosts, or only stops tracking them with --forget.
+func (flags *resetFlags) resetOrForget(c *cobra.Command, w *clusterSession, names []string, output string) error {
+	if err := checkResettable(w, names); err != nil {
+		return err
+	}
+	if flags.forget {
+		return forgetHosts(c, w, names)
+	}
+	return reset(c, w, operation.Reset{Hosts: names, SkipDrain: flags.skipDrain}, output)
 }
 
 func checkResettable(w *clusterSession, names []string) error {

@@ -23,9 +23,14 @@ import (
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
+// validateFlags holds the flags of "kubewright validate".
+type validateFlags struct {
+	output    string
+	printFile bool
+}
+
 func newValidate() *cobra.Command {
-	var output string
-	var complete bool
+	f := &validateFlags{}
 	c := &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
@@ -43,68 +48,86 @@ for each host. With --output json, that result is in the field "cluster".`,
 		Example: "  kubewright validate\n  kubewright validate prod.yaml --output json\n" +
 			"  kubewright validate --print\n  generate | kubewright validate -",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := cmdline.CheckOutput(output); err != nil {
-				return err
-			}
-
-			var spec *v1alpha1.Cluster
-			var warnings []v1alpha1.Problem
-			in, err := readInput(c, args, false)
-			if err == nil {
-				spec, warnings, err = v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
-			}
-			if err == nil {
-				var more []v1alpha1.Problem
-				more, err = checkApplications(in, spec)
-				warnings = slices.Concat(warnings, more, versionWarnings(in, spec))
-			}
-
-			var invalid v1alpha1.InvalidError
-			if err != nil && !errors.As(err, &invalid) {
-				return err
-			}
-			if output == "json" {
-				problems := invalid.Problems
-				if problems == nil {
-					problems = []v1alpha1.Problem{}
-				}
-				if warnings == nil {
-					warnings = []v1alpha1.Problem{}
-				}
-
-				answer := map[string]any{"file": in.name, "problems": problems, "warnings": warnings}
-				if complete {
-					answer["cluster"] = spec
-				}
-				if err := report.JSON(c.OutOrStdout(), answer); err != nil {
-					return err
-				}
-				if len(problems) > 0 {
-					return cmdline.ExitError{Code: exitUsage}
-				}
-				return nil
-			}
-
-			warn(c, warnings)
-			if err != nil {
-				return err
-			}
-
-			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, spec.Name, words.Count(len(spec.Hosts), "host"))
-			if complete {
-				if text, err = draft.Complete(spec); err != nil {
-					return err
-				}
-			}
-			_, err = fmt.Fprint(c.OutOrStdout(), text)
-			return err
-		},
+		RunE: f.run,
 	}
 
-	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
-	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges expanded")
+	c.Flags().StringVarP(&f.output, "output", "o", "text", "output format: text or json")
+	c.Flags().BoolVar(&f.printFile, "print", false, "print the file with defaults filled in and ranges expanded")
 	return c
+}
+
+func (f *validateFlags) run(c *cobra.Command, args []string) error {
+	if err := cmdline.CheckOutput(f.output); err != nil {
+		return err
+	}
+
+	var spec *v1alpha1.Cluster
+	var warnings []v1alpha1.Problem
+	in, err := readInput(c, args, false)
+	if err == nil { // Reading can find problems too, which are reported like the others.
+		spec, warnings, err = validateInput(in)
+	}
+
+	var invalid v1alpha1.InvalidError
+	if err != nil && !errors.As(err, &invalid) {
+		return err
+	}
+	if f.output == "json" {
+		return f.printAsJSON(c, in.name, spec, invalid.Problems, warnings)
+	}
+
+	warn(c, warnings)
+	if err != nil {
+		return err
+	}
+	return f.printAsText(c, in.name, spec)
+}
+
+// validateInput parses a cluster file. If the file itself is valid, it also checks its manifests, charts and versions.
+func validateInput(in input) (*v1alpha1.Cluster, []v1alpha1.Problem, error) {
+	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
+	if err != nil {
+		return spec, warnings, err
+	}
+	applicationWarnings, err := checkApplications(in, spec)
+	return spec, slices.Concat(warnings, applicationWarnings, versionWarnings(in, spec)), err
+}
+
+// printAsJSON prints the problems and warnings. If there are problems, the command exits with 2 and no further message.
+func (f *validateFlags) printAsJSON(c *cobra.Command, file string, spec *v1alpha1.Cluster,
+	problems, warnings []v1alpha1.Problem) error {
+	// Print empty lists as [], not as null.
+	if problems == nil {
+		problems = []v1alpha1.Problem{}
+	}
+	if warnings == nil {
+		warnings = []v1alpha1.Problem{}
+	}
+
+	result := map[string]any{"file": file, "problems": problems, "warnings": warnings}
+	if f.printFile {
+		result["cluster"] = spec
+	}
+	if err := report.JSON(c.OutOrStdout(), result); err != nil {
+		return err
+	}
+	if len(problems) > 0 {
+		return cmdline.ExitError{Code: exitUsage}
+	}
+	return nil
+}
+
+// printAsText prints a summary of a valid cluster file, or the whole file with --print.
+func (f *validateFlags) printAsText(c *cobra.Command, file string, spec *v1alpha1.Cluster) (err error) {
+	text := fmt.Sprintf("%s: cluster %s, %s\n", file, spec.Name, words.Count(len(spec.Hosts), "host"))
+	if f.printFile {
+		text, err = draft.Complete(spec)
+		if err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprint(c.OutOrStdout(), text)
+	return err
 }
 
 // checkApplications returns a v1alpha1.InvalidError if the local files of a manifest or chart are missing or invalid.
