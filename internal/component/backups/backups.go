@@ -58,82 +58,95 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy: "Correct the schedule in the cluster file"}}
 	}
 
-	var problems []plan.Finding
-	if len(in.Cluster.Backup.Recipients) == 0 {
-		problems = append(problems,
-			plan.Finding{
-				Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
-					"cannot be restored",
-				Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
-					"its public key to backup.recipients"})
-	}
-
-	taking := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
-	lacks := missingProgram(taking)
-	if taking.Pulled() && !taking.HasProgram(component.APIServerMember()) {
-		problems = append(problems, noAPIServer(in, taking))
-	}
-	if lacks != "" {
-		problems = append(problems,
-			plan.Finding{Message: fmt.Sprintf(
-				"backups are not tested: the bundle for Kubernetes %s does not contain the %s binary",
-				taking.Kubernetes, lacks),
-				Remedy: component.Recreate(taking)})
-	}
+	testBundle := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
+	problems := slices.Concat(recipientFindings(in.Cluster), testFindings(in, testBundle))
 
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
 		}
-		told, err := json.MarshalIndent(settings(in, h, every), "", "  ")
+		encoded, err := json.MarshalIndent(settings(in, h, every), "", "  ")
 		if err != nil {
 			return nil, []plan.Finding{{Blocks: true,
 				Message: "cannot encode the backup settings: " + err.Error()}}
 		}
-
-		file := files.NewFile(backup.SettingsPath, string(told)+"\n")
-		file = file.AsSecret(in.Cluster.Has(cluster.StoreKeys))
-		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
-			Order: plan.Order{Needs: []plan.Goal{component.APIServer(h.Name)}}, Resources: []resource.Resource{
-				mount.Required{Dir: in.Cluster.Backup.Directory},
-				files.Directory{Path: backup.Dir, Mode: 0o700, Purge: true},
-				defaultDirectory(),
-				files.OwnProgram{Path: program},
-				credential.Certificate{Path: client,
-					Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup",
-						Client: true})},
-				file,
-			}}
-
-		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
-			s.Provides = []plan.Goal{component.KeysInUse}
-		}
-		if dir := in.Cluster.Backup.Directory; dir != v1alpha1.DefaultBackups {
-			s.Resources = append(s.Resources, files.Directory{Path: dir, Mode: 0o700})
-		}
-		if lacks == "" {
-			s.Resources = append(s.Resources, programs(in.BundleFrom(taking, h))...)
-		}
-
-		s.Resources = append(s.Resources, units("kubewright-backup", "Back up the state and keys of the cluster",
-			"take", calendar)...)
-		if lacks == "" {
-			s.Resources = append(s.Resources, units("kubewright-backup-test",
-				"Restore the newest backups, to see that they can be", "test", weekly(in.Cluster, h))...)
-		}
-		if in.PreviousBundle != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
-			s.Needs = []plan.Goal{component.KeysPlaced}
-		}
-		steps = append(steps, s)
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Order: stepOrder(in, h),
+			Resources: hostResources(in, h, string(encoded)+"\n", calendar, testBundle)})
 	}
 
-	if lacks != "" {
+	if !canTest(testBundle) {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
 	} else if in.PreviousBundle != nil {
 		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
+}
+
+// stepOrder returns the goals that the step on a control plane node waits for and contributes to.
+func stepOrder(in component.Context, h v1alpha1.Host) plan.Order {
+	order := plan.Order{Needs: []plan.Goal{component.APIServer(h.Name)}}
+	if in.PreviousBundle != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
+		order.Needs = []plan.Goal{component.KeysPlaced}
+	}
+	if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
+		order.Provides = []plan.Goal{component.KeysInUse}
+	}
+	return order
+}
+
+// hostResources returns the directories, binaries, settings and timers on a control plane node. It omits the binaries
+// and the timer for testing backups if testBundle cannot test them.
+func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar string,
+	testBundle *bundle.Set) []resource.Resource {
+	dir := in.Cluster.Backup.Directory
+	list := []resource.Resource{
+		mount.Required{Dir: dir},
+		files.Directory{Path: backup.Dir, Mode: 0o700, Purge: true},
+		defaultDirectory(),
+		files.OwnProgram{Path: program},
+		credential.Certificate{Path: client,
+			Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
+		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(in.Cluster.Has(cluster.StoreKeys)),
+	}
+	if dir != v1alpha1.DefaultBackups {
+		list = append(list, files.Directory{Path: dir, Mode: 0o700})
+	}
+
+	backupUnits := units("kubewright-backup", "Back up the state and keys of the cluster", "take", calendar)
+	if !canTest(testBundle) {
+		return append(list, backupUnits...)
+	}
+	testUnits := units("kubewright-backup-test", "Restore the newest backups, to see that they can be", "test",
+		weekly(in.Cluster, h))
+	return slices.Concat(list, programs(in.BundleFrom(testBundle, h)), backupUnits, testUnits)
+}
+
+// recipientFindings returns a finding if no key outside the cluster can decrypt its backups.
+func recipientFindings(c *cluster.Cluster) []plan.Finding {
+	if len(c.Backup.Recipients) > 0 {
+		return nil
+	}
+	return []plan.Finding{{
+		Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
+			"cannot be restored",
+		Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
+			"its public key to backup.recipients"}}
+}
+
+// testFindings returns findings about the binaries for testing backups that a bundle lacks.
+func testFindings(in component.Context, b *bundle.Set) []plan.Finding {
+	var findings []plan.Finding
+	if b.Pulled() && !b.HasProgram(component.APIServerMember()) {
+		findings = append(findings, noAPIServer(in, b))
+	}
+	if missing := missingProgram(b); missing != "" {
+		findings = append(findings, plan.Finding{
+			Message: fmt.Sprintf("backups are not tested: the bundle for Kubernetes %s does not contain the %s binary",
+				b.Kubernetes, missing),
+			Remedy: component.Recreate(b)})
+	}
+	return findings
 }
 
 // noAPIServer returns the finding for a bundle that an older Kubewright pulled without the kube-apiserver binary. It
@@ -206,6 +219,9 @@ func testPrograms() []string { return []string{"etcd", "etcdutl"} }
 func missingProgram(b *bundle.Set) string {
 	return lists.First(testPrograms(), func(name string) bool { return !b.HasProgram(name) })
 }
+
+// canTest reports whether a bundle has the etcd binaries for testing backups.
+func canTest(b *bundle.Set) bool { return missingProgram(b) == "" }
 
 // programs returns the binaries needed to test backups.
 func programs(b *bundle.Bundle) (list []resource.Resource) {

@@ -157,87 +157,114 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
 		images[name], _ = in.BundleFrom(transition.ControlPlaneBundle(in), h).Image(name)
 	}
+	apiServerFiles := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
 
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
-		Disruption: plan.Disruption{Group: cluster.GroupOf(h)}}
+		Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
+		Resources:  resourcesBeforePods(in, h, apiServerFiles)}
+	for _, pod := range staticPods(in, h, f, images) {
+		if err := addStaticPod(&s, in, h, pod, images[pod.Name], apiServerFiles); err != nil {
+			return plan.Step{}, err
+		}
+	}
+
+	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
+	if in.Restore == nil {
+		s.Ensures = append(s.Ensures, probes(c, h)...)
+	}
+	return s, nil
+}
+
+// resourcesBeforePods returns the resources that precede the static Pod manifests: the certificates, kubeconfigs and
+// files that the Pods read, and the restarts that a new kubeconfig needs.
+func resourcesBeforePods(in component.Context, h v1alpha1.Host, apiServerFiles []files.File) []resource.Resource {
+	c := in.Cluster
+	var list []resource.Resource
 	for _, name := range component.ControlPlanePods() {
-		s.Resources = append(s.Resources, component.OptionsOf(c, name).Required(c, h, name)...)
+		list = append(list, component.OptionsOf(c, name).Required(c, h, name)...)
 	}
 
-	s.Resources = slices.Concat(s.Resources, certificates(in, h), kubeconfigs(in, h))
-	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
-	for _, file := range append(component.ControlPlaneFiles(in, h), settings...) {
-		s.Resources = append(s.Resources, file)
+	list = slices.Concat(list, certificates(in, h), kubeconfigs(in, h))
+	for _, file := range append(component.ControlPlaneFiles(in, h), apiServerFiles...) {
+		list = append(list, file)
 	}
-
 	if !c.Audit.Disabled {
-		s.Resources = append(s.Resources, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
+		list = append(list, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
 
 	// These two read their certificates only at startup. The API server reloads its certificates.
-	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf),
-		restart(scheduler, schedulerConf))
+	return append(list, restart(controllerManager, controllerManagerConf), restart(scheduler, schedulerConf))
+}
+
+// staticPods returns the Pods that run on a control plane node, starting with the API server.
+func staticPods(in component.Context, h v1alpha1.Host, f facts.Host, images map[string]bundle.Part) []corev1.Pod {
+	c := in.Cluster
 	pods := []corev1.Pod{
 		apiServerPod(c, h, in.Hosts, images[apiServer].Name),
 		controllerManagerPod(c, h, f, images[controllerManager].Name),
 		schedulerPod(c, h, images[scheduler].Name),
 	}
-
 	for i := range pods {
 		emulate(&pods[i], transition.EmulatedVersion(in))
 		followKeys(&pods[i], in.Keys)
+		pods[i].Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(c)
 	}
 
 	// controllers and the scheduler must not run until the restored state has been cleaned up
 	if in.Restore != nil {
-		pods = pods[:1]
+		return pods[:1]
+	}
+	return pods
+}
+
+// addStaticPod adds a Pod's manifest and its probe to a step. For the API server, it also declares the outage.
+func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev1.Pod, image bundle.Part,
+	apiServerFiles []files.File) error {
+	c := in.Cluster
+	options := component.OptionsOf(c, pod.Name)
+
+	digests := []string{image.Content()} // replace the Pod if the image content changes under the same name
+	digests = append(digests, options.Digests(c, h)...)
+	if pod.Name == apiServer {
+		digests = append(digests, apiServerDigests(c, apiServerFiles)...)
+	}
+	manifest, running, err := staticpod.Manifest(pod, digests...)
+	if err != nil {
+		return err
+	}
+	manifest.KeepEdits = options.WhereToSet()
+
+	inputs := options.Inputs(in, h, pod, running)
+	copies := staticpod.ManifestCopies{Manifest: manifest.Path}
+	if pod.Name == apiServer {
+		for _, file := range apiServerFiles {
+			inputs.RestartOn = append(inputs.RestartOn, file.ID())
+		}
+		outage := component.APIServerOutage(c, h.Name)
+		outage.Causes = []resource.ID{manifest.ID(), copies.ID(), inputs.ID()}
+		// Both use only the local API server, and exit if they cannot renew their Leases.
+		outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
+		s.Outages = []plan.Outage{outage}
 	}
 
-	for _, pod := range pods {
-		// replace the Pod if the image content changes under the same name
-		reads := []string{images[pod.Name].Content()}
-		reads = append(reads, component.OptionsOf(c, pod.Name).Digests(c, h)...)
-		if pod.Name == apiServer {
-			for _, file := range settings {
-				// The API server reads the file at startup, and a single-file mount keeps the old content when the file
-				// is replaced on the host.
-				reads = append(reads, file.Digest)
-			}
-			// the client certificate and key are reloaded for each connection, the CA is not
-			if c.Etcd.External.Wanted() {
-				reads = append(reads, resource.DigestOf(c.EtcdAccess.CA))
-			}
-		}
+	s.Resources = append(s.Resources, inputs, manifest, copies)
+	s.Ensures = append(s.Ensures, running)
+	return nil
+}
 
-		pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(c)
-		manifest, runs, err := staticpod.Manifest(pod, reads...)
-		if err != nil {
-			return plan.Step{}, err
-		}
-
-		manifest.KeepEdits = component.OptionsOf(c, pod.Name).WhereToSet()
-		inputs := component.OptionsOf(c, pod.Name).Inputs(in, h, pod, runs)
-		copies := staticpod.ManifestCopies{Manifest: manifest.Path}
-		if pod.Name == apiServer {
-			for _, file := range settings {
-				inputs.RestartOn = append(inputs.RestartOn, file.ID())
-			}
-			outage := component.APIServerOutage(c, h.Name)
-			outage.Causes = []resource.ID{manifest.ID(), copies.ID(), inputs.ID()}
-			// Both use only the local API server, and exit if they cannot renew their Leases.
-			outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
-			s.Outages = []plan.Outage{outage}
-		}
-		s.Resources = append(s.Resources, inputs, manifest, copies)
-		s.Ensures = append(s.Ensures, runs)
+// apiServerDigests returns the digests of the files whose change must replace the API server's Pod.
+func apiServerDigests(c *cluster.Cluster, apiServerFiles []files.File) []string {
+	var digests []string
+	for _, file := range apiServerFiles {
+		// The API server reads the file at startup, and a single-file mount keeps the old content when the file is
+		// replaced on the host.
+		digests = append(digests, file.Digest)
 	}
-
-	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
-	if in.Restore != nil {
-		return s, nil
+	// the client certificate and key are reloaded for each connection, the CA is not
+	if c.Etcd.External.Wanted() {
+		digests = append(digests, resource.DigestOf(c.EtcdAccess.CA))
 	}
-	s.Ensures = append(s.Ensures, probes(c, h)...)
-	return s, nil
+	return digests
 }
 
 // emulate adds --emulated-version, so that the component serves, stores and defaults like the given minor version. A

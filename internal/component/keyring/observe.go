@@ -106,32 +106,37 @@ func (k *Keyring) observeCAs(o *observation) {
 		if o.keys.Certificates[name] != "" || (name == pki.Etcd && o.lacksEtcdCA()) {
 			continue
 		}
-		content, agree := o.agreedContent(credential.CACertificatePath(name),
-			func(f facts.Host) string { return f.Kubernetes.CAs[name].Certificate })
-		if !agree {
-			continue
-		}
+		k.observeCA(o, name)
+	}
+}
 
-		trusted := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
-		keyPath := credential.CAKeyPath(name)
-		hasKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
-		if content == "" || (!trusted && hasKey) {
-			o.lacking = append(o.lacking, credential.CACertificatePath(name))
-			continue
-		}
+// observeCA records the certificate of a CA and the control planes that have its key, or that the CA is missing.
+func (k *Keyring) observeCA(o *observation, name string) {
+	certificate, agree := o.agreedContent(credential.CACertificatePath(name),
+		func(f facts.Host) string { return f.Kubernetes.CAs[name].Certificate })
+	if !agree {
+		return
+	}
 
-		o.keys.Certificates[name] = content
-		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
-			if o.hosts[h].Kubernetes.CAs[name].Key {
-				k.at[keyPath] = append(k.at[keyPath], h)
-			}
-		}
+	onCoreHost := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
+	keyPath := credential.CAKeyPath(name)
+	hasLocalKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
+	if certificate == "" || (!onCoreHost && hasLocalKey) {
+		o.lacking = append(o.lacking, credential.CACertificatePath(name))
+		return
+	}
 
-		if len(k.at[keyPath]) == 0 && !hasKey {
-			o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: o.unreachable == 0 || !trusted,
-				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
-				Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
+	o.keys.Certificates[name] = certificate
+	for _, h := range slices.Sorted(maps.Keys(k.planes)) {
+		if o.hosts[h].Kubernetes.CAs[name].Key {
+			k.at[keyPath] = append(k.at[keyPath], h)
 		}
+	}
+
+	if len(k.at[keyPath]) == 0 && !hasLocalKey {
+		o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: o.unreachable == 0 || !onCoreHost,
+			Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
+			Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 	}
 }
 
@@ -154,8 +159,8 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 		if !agree {
 			continue
 		}
-		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil &&
-			(o.exists || o.unreachable > 0) {
+		clusterMayExist := o.exists || o.unreachable > 0
+		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil && clusterMayExist {
 			o.needsBackupKey = true // the cluster may predate the backup feature
 			continue
 		}

@@ -59,75 +59,88 @@ func names(c *cluster.Cluster) []string {
 // a blocking finding and a step that fails.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	entries := in.Cluster.Applications.Manifests
-	objects := make([][]objectset.Object, len(entries))
+	objects, errs := readObjects(entries)
 	steps := make([]plan.Step, len(entries))
 	var findings []plan.Finding
-	room := maxRequest
 	for i, m := range entries {
 		steps[i] = in.EntryStep("manifest", m.Name, m.After, m.Provides)
-		var err error
-		if size := requestSize(m, len(entries)); size > room {
-			err = fmt.Errorf("with this entry, the manifests exceed %d MiB in total; apply fewer objects, or use "+
-				"createOnce to install Flux or Argo CD", maxRequest>>20)
-		} else {
-			room -= size
-			objects[i], err = objectset.ObjectsOf(m)
-		}
-		if err != nil {
+		if errs[i] != nil {
 			steps[i].Action = plan.Unavailable{}
 			findings = append(findings, plan.Finding{Blocks: true, Application: m.Name,
-				Message: "manifest " + m.Name + ": " + err.Error(),
+				Message: "manifest " + m.Name + ": " + errs[i].Error(),
 				Remedy:  "No objects of any manifest are deleted until this is corrected"})
 		}
 	}
 
 	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
-	prunes := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests) && in.Restore == nil && in.Restored == nil
-	namesakes := objectset.Namesakes(objects)
-	listings := make([]objectset.Listing, len(entries))
-	for i := range entries {
-		listings[i] = objectset.ListingOf(objects[i])
-	}
+	allRead := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests)
+	restores := in.Restore != nil || in.Restored != nil
+	prunes := allRead && !restores
 
+	namesakes := objectset.Namesakes(objects)
+	listings := lists.Map(objects, objectset.ListingOf)
 	for i, m := range entries {
 		if steps[i].Unavailable() {
 			continue
 		}
 		findings = append(findings, emptyFiles(m)...)
-		e := objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
-			CreateOnce: m.CreateOnce, Wait: m.Wait, Scope: workload.NewScope(in.AwaitsCustomResources(m.Name), m.Wait)}
-		steps[i].Resources, steps[i].Ensures = []resource.Resource{e}, e.Probes()
-
-		if len(steps[i].Ensures) > 0 {
-			steps[i].Timeout = m.Wait
-		} else if steps[i].HealthyFor > 0 { // a step without probes would not wait
-			steps[i].Restores = []resource.Probe{objectset.Ready{API: in.API, Entry: m.Name}}
-		}
+		setEntry(&steps[i], objectset.Entry{API: in.API, Name: m.Name, Objects: objects[i], Namesakes: namesakes[i],
+			CreateOnce: m.CreateOnce, Wait: m.Wait, Scope: workload.NewScope(in.AwaitsCustomResources(m.Name), m.Wait)})
 		if prunes && !m.CreateOnce {
 			steps[i].Resources = append(steps[i].Resources, pruning(in, listings, m.Name, m.Wait))
 		}
 	}
 
 	if prunes {
-		removed := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep,
-			Shared: true,
-			Order: plan.Order{Needs: []plan.Goal{component.Access},
-				NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
-		removed.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
-
-		// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what
-		// frees a port or a host name that it needs.
-		applied := plan.Prerequisite{Name: "manifests", Ended: true}
-		for _, s := range steps {
-			applied.Of = append(applied.Of, s.StepID)
-		}
-
-		if len(applied.Of) > 0 {
-			removed.Requires = []plan.Prerequisite{applied}
-		}
-		steps = append(steps, removed)
+		steps = append(steps, removalStep(in, listings, steps))
 	}
 	return steps, findings
+}
+
+// readObjects returns the objects and the error of each entry, at the entry's index. An entry fails if it does not fit
+// into the request together with the earlier ones.
+func readObjects(entries []application.Manifest) ([][]objectset.Object, []error) {
+	objects := make([][]objectset.Object, len(entries))
+	errs := make([]error, len(entries))
+	room := maxRequest
+	for i, m := range entries {
+		size := requestSize(m, len(entries))
+		if size > room {
+			errs[i] = fmt.Errorf("with this entry, the manifests exceed %d MiB in total; apply fewer objects, or use "+
+				"createOnce to install Flux or Argo CD", maxRequest>>20)
+			continue
+		}
+		room -= size
+		objects[i], errs[i] = objectset.ObjectsOf(m)
+	}
+	return objects, errs
+}
+
+// setEntry makes a step apply an entry's objects and wait for them.
+func setEntry(s *plan.Step, entry objectset.Entry) {
+	s.Resources = []resource.Resource{entry}
+	s.Ensures = entry.Probes()
+	if len(s.Ensures) > 0 {
+		s.Timeout = entry.Wait
+	} else if s.HealthyFor > 0 { // a step without probes would not wait
+		s.Restores = []resource.Probe{objectset.Ready{API: entry.API, Entry: entry.Name}}
+	}
+}
+
+// removalStep returns the step that prunes the removed entries after the steps of all other entries have ended.
+func removalStep(in component.Context, listings []objectset.Listing, entrySteps []plan.Step) plan.Step {
+	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: RemovedStep}, Application: RemovedStep, Shared: true,
+		Order: plan.Order{Needs: []plan.Goal{component.Access},
+			NeedsToInstall: []plan.Goal{component.Networked, component.AddonsReady}}}
+	s.Resources = []resource.Resource{pruning(in, listings, "", removalTime)}
+
+	// A renamed entry takes its objects over first. A failed entry does not stop the removal, which may be what frees a
+	// port or a host name that it needs.
+	if len(entrySteps) > 0 {
+		ids := lists.Map(entrySteps, func(entry plan.Step) plan.StepID { return entry.StepID })
+		s.Requires = []plan.Prerequisite{{Name: "manifests", Ended: true, Of: ids}}
+	}
+	return s
 }
 
 // emptyFiles warns about an entry's files without objects, which a failed generator may have left behind.

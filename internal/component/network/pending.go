@@ -15,9 +15,13 @@ import (
 // Pending returns the network settings that an apply alone does not put into effect on a host. It reads only the
 // Cluster and Hosts of the context.
 func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
-	c := in.Cluster
 	state := in.Hosts[h.Name].PodNetwork
-	list := leftovers(c, state)
+	return slices.Concat(leftovers(in.Cluster, state), outdatedPods(in, h), outdatedPodCIDRs(in.Cluster, state))
+}
+
+// outdatedPods returns the settings that a host's Pods get only when they are re-created: the MTU and the name server.
+func outdatedPods(in component.Context, h v1alpha1.Host) (list []component.Pending) {
+	c := in.Cluster
 	mtu := newPodMTU(in, h)
 	dnsField := "kubelet.clusterDNS"
 	servers := c.ClusterDNS()
@@ -28,7 +32,7 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 		dnsField = "addons.nodeLocalDNS"
 	}
 
-	for _, pods := range state.Pods {
+	for _, pods := range in.Hosts[h.Name].PodNetwork.Pods {
 		if mtu > 0 && pods.MTU > 0 && pods.MTU != mtu {
 			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
 				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, mtu)})
@@ -38,9 +42,13 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 				State: "Pods keep the name server " + pods.NameServer})
 		}
 	}
+	return list
+}
 
+// outdatedPodCIDRs returns the node masks that differ from a node's Pod CIDRs, which only a new node can change.
+func outdatedPodCIDRs(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pending) {
 	if c.Network.Plugin != v1alpha1.Flannel && c.Network.Plugin != v1alpha1.Routed {
-		return list
+		return nil
 	}
 
 	for _, r := range state.Ranges {
@@ -79,13 +87,25 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 
 	// The user's own flannel would write the subnet file again, which the apply removes.
 	dropsFlannel := n.Plugin == v1alpha1.NoPlugin && (has(facts.OwnFlannel) || len(state.Ranges) == 0)
+	replacesFlannel := isCalico || dropsFlannel || n.Plugin == v1alpha1.Routed
+	hasFlannelState := len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables)
+
+	// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
+	hasRulesOfPreviousMode := false
+	switch mode {
+	case v1alpha1.NFTables:
+		hasRulesOfPreviousMode = isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables)
+	case v1alpha1.IPVS:
+		hasRulesOfPreviousMode = has(facts.ProxyIPTables)
+	case v1alpha1.IPTables:
+		hasRulesOfPreviousMode = has(facts.ProxyIPVS)
+	}
+
 	for _, rule := range []struct {
 		field, state string
 		applies      bool
 	}{
-		{"network.plugin", "flannel's routes and rules remain",
-			(isCalico || dropsFlannel || n.Plugin == v1alpha1.Routed) &&
-				(len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables))},
+		{"network.plugin", "flannel's routes and rules remain", replacesFlannel && hasFlannelState},
 		{"network.flannel.backend", "flannel's tunnel remains",
 			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
 		{"network.masquerade", "flannel's masquerading rules remain",
@@ -96,11 +116,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 			speaksBGP(n) && n.Calico.Manifest == "" && has(facts.CalicoVXLANRoutes)},
 		{"network.calico.encapsulation", "the routes from BGP remain",
 			isCalico && !speaksBGP(n) && has(facts.CalicoBGPRoutes)},
-		// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
-		{"kubeProxy.mode", "rules of the previous mode remain",
-			(mode == v1alpha1.NFTables && isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables)) ||
-				(mode == v1alpha1.IPVS && has(facts.ProxyIPTables)) ||
-				(mode == v1alpha1.IPTables && has(facts.ProxyIPVS))},
+		{"kubeProxy.mode", "rules of the previous mode remain", hasRulesOfPreviousMode},
 		{"kubeProxy.disabled", "kube-proxy's rules remain", c.KubeProxy.Disabled && !has(facts.ProxyPod) &&
 			has(facts.ProxyNFTables, facts.ProxyIPTables, facts.ProxyIPVS)},
 	} {

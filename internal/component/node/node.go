@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
@@ -46,58 +47,78 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
 		}
-		node := kubenode.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
-		for _, handler := range in.Cluster.RuntimeOf(h).Handlers {
-			node.Labels[cluster.HandlerLabel(handler.Name)] = "true"
-		}
 
-		if transition.ChangesRuntime(in, h) {
-			node.Runtime = in.Runtime(h).Name
-		}
-		d, tainted := tainting[h.Name]
+		d, getsTaints := tainting[h.Name]
 		d.API = in.API
 		d.Node = h.Name
 		d.Returns = true
 		d.Unreachable = unreachable
-
-		if transition.Drains(in, h) {
-			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
-			if transition.DropsCheckpointsLast(in, h) {
-				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
-			}
-			steps = append(steps, drainStep(in, h, d))
-		} else if tainted {
-			steps = append(steps, taintStep(in, h, d))
-		}
-
-		s := plan.NodeStep(in.Executor, Key, h.Name)
-		s.Resources = []resource.Resource{node}
-		s.Needs = []plan.Goal{component.Kubelet(h.Name), component.Access}
-		if transition.RuntimeUnproven(in, h) {
-			s.Needs = append(s.Needs, component.RuntimesProven)
-		}
-		if tainted {
-			s.Requires = []plan.Prerequisite{plan.After(steps[len(steps)-1].StepID)}
-		}
-
-		s.Uncordons = true
-		if becomesNode(in, h) {
-			s.Provides = []plan.Goal{component.PlanesAreNodes}
-		}
-		// Without a plugin, nodes become Ready only after the user installs one.
-		if !component.Prerequisites(in.Cluster).Plugin {
-			s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
-		}
-
-		// A provider may select nodes by their labels. A drain waits for the providers anyway.
-		if component.Provided(in.Cluster).Plugin && !transition.Drains(in, h) && !tainted {
-			joined := in.Hosts[h.Name].Kubernetes.Joined
-			steps = append(steps, in.CheckAfterProviders(s, "readiness of", joined)...)
-		} else {
-			steps = append(steps, s)
-		}
+		steps = append(steps, hostSteps(in, h, d, getsTaints)...)
 	}
 	return steps, nil
+}
+
+// hostSteps returns the step for a host's Node object. If the node must be drained or gets NoExecute taints, a step
+// that evicts its Pods with d comes first.
+func hostSteps(in component.Context, h v1alpha1.Host, d drain.Drain, getsTaints bool) []plan.Step {
+	s := objectStep(in, h)
+	var eviction plan.Step
+	switch {
+	case transition.Drains(in, h):
+		eviction = drainStep(in, h, d)
+	case getsTaints:
+		eviction = taintStep(in, h, d)
+	case component.Provided(in.Cluster).Plugin:
+		// A provider may select nodes by their labels. A drain waits for the providers anyway.
+		return in.CheckAfterProviders(s, "readiness of", in.Hosts[h.Name].Kubernetes.Joined)
+	default:
+		return []plan.Step{s}
+	}
+
+	if getsTaints {
+		s.Requires = []plan.Prerequisite{plan.After(eviction.StepID)}
+	}
+	return []plan.Step{eviction, s}
+}
+
+// objectStep returns the step that updates a host's Node object, uncordons it and waits until it is Ready.
+func objectStep(in component.Context, h v1alpha1.Host) plan.Step {
+	s := plan.NodeStep(in.Executor, Key, h.Name)
+	s.Resources = []resource.Resource{desiredNode(in, h)}
+	s.Uncordons = true
+
+	s.Needs = []plan.Goal{component.Kubelet(h.Name), component.Access}
+	if transition.RuntimeUnproven(in, h) {
+		s.Needs = append(s.Needs, component.RuntimesProven)
+	}
+	if becomesNode(in, h) {
+		s.Provides = []plan.Goal{component.PlanesAreNodes}
+	}
+
+	// Without a plugin, nodes become Ready only after the user installs one.
+	if !component.Prerequisites(in.Cluster).Plugin {
+		s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
+	}
+	return s
+}
+
+// desiredNode returns the resource for a host's Node object, including what the node must report after a drain.
+func desiredNode(in component.Context, h v1alpha1.Host) kubenode.Node {
+	node := kubenode.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
+	for _, handler := range in.Cluster.RuntimeOf(h).Handlers {
+		node.Labels[cluster.HandlerLabel(handler.Name)] = "true"
+	}
+
+	if transition.ChangesRuntime(in, h) {
+		node.Runtime = in.Runtime(h).Name
+	}
+	if transition.Drains(in, h) {
+		node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
+		if transition.DropsCheckpointsLast(in, h) {
+			node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
+		}
+	}
+	return node
 }
 
 // becomesNode reports whether h is a standalone control plane host of a running cluster that is about to get a Node

@@ -50,52 +50,77 @@ func OpensFirewall(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) bool {
 
 // Connections returns the connections to test from and to the selected hosts. Their number grows linearly with the
 // hosts: each TCP connection has a control plane or etcd host at one end, and a node has few UDP senders.
-func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool) (list []Connection) {
+func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool) []Connection {
 	addresses, tested := testedHosts(c, hosts, selected)
 	if len(tested) == 0 {
 		return nil
 	}
 
-	added := map[Connection]bool{}
-	add := func(protocol string, port int, clients []v1alpha1.Host, servers ...v1alpha1.Host) {
-		for _, to := range servers {
-			a := addresses[to.Name]
-			if !a.IsValid() || OpensFirewall(c, to, hosts[to.Name]) {
-				continue
-			}
-
-			for _, from := range clients {
-				one := Connection{From: from.Name, To: to.Name, Protocol: protocol,
-					At: netip.AddrPortFrom(a, uint16(port))}
-				// A firewall that apply stops may filter outgoing packets until then.
-				stops := hosts[from.Name].Firewall != "" && c.PreparationOf(from).Firewall == v1alpha1.Disable
-				if from.Name != to.Name && (tested[from.Name] || tested[to.Name]) && addresses[from.Name].IsValid() &&
-					!stops && !added[one] {
-					added[one] = true
-					list = append(list, one)
-				}
-			}
-		}
-	}
-
+	set := connectionSet{cluster: c, hosts: hosts, addresses: addresses, tested: tested, added: map[Connection]bool{}}
 	planes := c.With(v1alpha1.ControlPlane)
 	nodes := c.Nodes()
 	for _, e := range c.EtcdClusters() {
-		add("tcp", e.ClientPort, planes, e.Hosts...)
-		add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
+		set.add("tcp", e.ClientPort, planes, e.Hosts...)
+		set.add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
 	}
 
-	add("tcp", c.Cluster.APIServer.Port, nodes, planes...)
-	add("tcp", kubeletPort, planes, nodes...)
+	set.add("tcp", c.Cluster.APIServer.Port, nodes, planes...)
+	set.add("tcp", kubeletPort, planes, nodes...)
 	if port, always := network.VXLANPort(c); always {
 		// On other nodes, the kernel already uses the port.
 		receivers := lists.Filter(nodes, func(h v1alpha1.Host) bool { return tested[h.Name] && IsNew(hosts[h.Name]) })
-		add("udp", port, nodes[:min(len(nodes), udpSenders)], receivers...)
+		set.add("udp", port, nodes[:min(len(nodes), udpSenders)], receivers...)
 		for i := range receivers { // the rules between workers may differ from those for the first nodes
-			add("udp", port, receivers[i:i+1], receivers[(i+1)%len(receivers)])
+			set.add("udp", port, receivers[i:i+1], receivers[(i+1)%len(receivers)])
 		}
 	}
-	return list
+	return set.list
+}
+
+// connectionSet collects the connections to test, in order and without duplicates.
+type connectionSet struct {
+	cluster *cluster.Cluster
+	hosts   map[string]facts.Host
+	// addresses and tested are the results of testedHosts.
+	addresses map[string]netip.Addr
+	tested    map[string]bool
+
+	list  []Connection
+	added map[Connection]bool // the elements of list
+}
+
+// add adds the connections from each client to a port on each server, if they can be tested.
+func (s *connectionSet) add(protocol string, port int, clients []v1alpha1.Host, servers ...v1alpha1.Host) {
+	for _, to := range servers {
+		if !s.canReceive(to) {
+			continue
+		}
+
+		at := netip.AddrPortFrom(s.addresses[to.Name], uint16(port))
+		for _, from := range clients {
+			hasTestedEnd := s.tested[from.Name] || s.tested[to.Name]
+			if from.Name == to.Name || !hasTestedEnd || !s.canSend(from) {
+				continue
+			}
+			connection := Connection{From: from.Name, To: to.Name, Protocol: protocol, At: at}
+			if !s.added[connection] {
+				s.added[connection] = true
+				s.list = append(s.list, connection)
+			}
+		}
+	}
+}
+
+// canReceive reports whether connections to a host can be tested.
+func (s *connectionSet) canReceive(h v1alpha1.Host) bool {
+	return s.addresses[h.Name].IsValid() && !OpensFirewall(s.cluster, h, s.hosts[h.Name])
+}
+
+// canSend reports whether connections from a host can be tested. A firewall that apply stops may filter outgoing
+// packets until then.
+func (s *connectionSet) canSend(h v1alpha1.Host) bool {
+	stopsFirewall := s.hosts[h.Name].Firewall != "" && s.cluster.PreparationOf(h).Firewall == v1alpha1.Disable
+	return s.addresses[h.Name].IsValid() && !stopsFirewall
 }
 
 // testedHosts returns the node addresses of the reachable hosts that take part in the test, and the selected ones among

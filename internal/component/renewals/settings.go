@@ -22,61 +22,88 @@ import (
 
 // settings returns the renewal settings for a host. They omit anything that is valid for only one apply, because the
 // next apply would then change them.
-func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (
-	s renewal.Settings, failed error,
-) {
-	encoded := func(e resource.Encoded, err error) resource.Encoded {
-		failed = errors.Join(failed, err)
-		return e
-	}
-	s.Host = h.Name
-
+func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (renewal.Settings, error) {
+	b := settingsBuilder{cluster: in.Cluster, host: h}
 	// Go backward, so that the kubelet restarts last. Otherwise it would start Pods that are then stopped again.
 	for _, step := range slices.Backward(from) {
-		var leaves []resource.ID
-		restarts := false
-		for _, r := range step.Resources {
-			if certified(r) {
-				leaves = append(leaves, r.ID())
-				s.Certificates = append(s.Certificates, encoded(resource.Encode(anyStage(r))))
-			} else if reader := readerOf(r, leaves); reader != nil {
-				restarts = true
-				s.Readers = append(s.Readers, encoded(resource.Encode(reader)))
-			}
-
-			if own, ok := r.(credential.Certificate); ok && !hasKeys(h) && own.Request.CommonName == h.Name {
-				if !slices.Contains(own.Request.DNSNames, registry.PeerName) {
-					s.Identities = append(s.Identities, own.Path)
-				} else if !in.Cluster.HasAnyMember(h) {
-					s.Identities = append(s.Identities, own.Path)
-					s.AsRegistry = true
-				}
-			}
-		}
-
-		// skip registries: they are only reloaded, and replication may lag for other reasons
-		for _, p := range step.Ensures {
-			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest && step.Group != cluster.RegistryHosts {
-				s.Probes = append(s.Probes, encoded(resource.Encode(p)))
-			}
-		}
+		b.addStep(step)
 	}
 
+	s := b.settings
+	s.Host = h.Name
 	if hasKeys(h) {
 		s.Lock = lock(in.Cluster)
 		s.Grants = granted.grants
 		s.Sources = granted.sources
 		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
-		return s, failed
+		return s, b.err
 	}
 
-	if own, restricted := granted.sources[h.Name]; restricted {
-		s.Sources = source.Addresses{h.Name: own}
+	if addresses, restricted := granted.sources[h.Name]; restricted {
+		s.Sources = source.Addresses{h.Name: addresses}
 	}
 	for _, plane := range in.Cluster.With(v1alpha1.ControlPlane) {
 		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(v1alpha1.SignerPort)))
 	}
-	return s, failed
+	return s, b.err
+}
+
+// settingsBuilder collects the parts of a host's renewal settings that come from its steps.
+type settingsBuilder struct {
+	cluster  *cluster.Cluster
+	host     v1alpha1.Host
+	settings renewal.Settings
+	err      error // all encoding errors so far
+}
+
+// addStep adds a step's certificates and the resources that read them. If a renewal restarts such a reader, it also
+// adds the step's probes.
+func (b *settingsBuilder) addStep(step plan.Step) {
+	var leaves []resource.ID
+	restarts := false
+	for _, r := range step.Resources {
+		if certified(r) {
+			leaves = append(leaves, r.ID())
+			b.settings.Certificates = append(b.settings.Certificates, b.keepError(resource.Encode(anyStage(r))))
+		} else if reader := readerOf(r, leaves); reader != nil {
+			restarts = true
+			b.settings.Readers = append(b.settings.Readers, b.keepError(resource.Encode(reader)))
+		}
+		if certificate, ok := r.(credential.Certificate); ok {
+			b.addIdentity(certificate)
+		}
+	}
+
+	// skip registries: they are only reloaded, and replication may lag for other reasons
+	if !restarts || step.Group == cluster.RegistryHosts {
+		return
+	}
+	for _, probe := range step.Ensures {
+		if _, followsManifest := probe.(resource.Follower); !followsManifest {
+			b.settings.Probes = append(b.settings.Probes, b.keepError(resource.Encode(probe)))
+		}
+	}
+}
+
+// addIdentity adds a certificate in the host's name, with which a host without CA keys authenticates to the signers. A
+// registry's certificate is used only on a host without an etcd member.
+func (b *settingsBuilder) addIdentity(certificate credential.Certificate) {
+	if hasKeys(b.host) || certificate.Request.CommonName != b.host.Name {
+		return
+	}
+	if slices.Contains(certificate.Request.DNSNames, registry.PeerName) {
+		if b.cluster.HasAnyMember(b.host) {
+			return
+		}
+		b.settings.AsRegistry = true
+	}
+	b.settings.Identities = append(b.settings.Identities, certificate.Path)
+}
+
+// keepError records the error of resource.Encode and returns its result.
+func (b *settingsBuilder) keepError(encoded resource.Encoded, err error) resource.Encoded {
+	b.err = errors.Join(b.err, err)
+	return encoded
 }
 
 // anyStage returns a certificate resource without the state of a CA rotation. The timer uses whichever CAs the host has

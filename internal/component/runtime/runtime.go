@@ -88,31 +88,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, e.findings(in, h)...)
 		}
 
-		s := plan.Step{
-			StepID:     plan.StepID{Host: h.Name, Name: Step},
-			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)},
-			Resources: slices.Concat(programs, selinuxLabels(in, h), cniDirectories(), earlierCNI(in, h),
-				e.resources(in, h, pause)),
-			Health: plan.Health{Ensures: e.ensures},
-			Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
-		}
-
-		if transition.ChangesRuntime(in, h) {
-			s = changeStep(in, h, s)
-			problems = append(problems, changeFinding(in, h))
-		} else if rootMoves(in, h) {
-			s.Restarts = stoppedWithPods(in, h)
-			problems = append(problems, moveFinding(in, h))
-		}
-
-		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged && !transition.ChangesRuntime(in, h) {
-			s = rebuildStep(in, h, s, len(programs))
-			problems = append(problems, f)
-		}
-
-		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
-		// how a reset must stop its Pods.
-		s.Resources = append(s.Resources, podNetwork(in, h), e.pods, crictlConfig(in.Runtime(h)))
+		s, findings := runtimeStep(in, h, e, programs, pause)
+		problems = append(problems, findings...)
 		steps = append(steps, s)
 		if transition.RuntimeUnproven(in, h) {
 			steps = append(steps, proofStep(in, h))
@@ -124,6 +101,40 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 	}
 	return steps, problems
+}
+
+// runtimeStep returns the step that installs the runtime on a host. The findings announce that the step replaces
+// another runtime, moves the runtime's root directory or rebuilds a damaged store.
+func runtimeStep(in component.Context, h v1alpha1.Host, e engine, programs []resource.Resource,
+	pause string) (plan.Step, []plan.Finding) {
+	s := plan.Step{
+		StepID:     plan.StepID{Host: h.Name, Name: Step},
+		Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)},
+		Resources: slices.Concat(programs, selinuxLabels(in, h), cniDirectories(), earlierCNI(in, h),
+			e.resources(in, h, pause)),
+		Health: plan.Health{Ensures: e.ensures},
+		Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
+	}
+
+	var findings []plan.Finding
+	if transition.ChangesRuntime(in, h) {
+		s = changeStep(in, h, s)
+		findings = append(findings, changeFinding(in, h))
+	} else {
+		if rootMoves(in, h) {
+			s.Restarts = stoppedWithPods(in, h)
+			findings = append(findings, moveFinding(in, h))
+		}
+		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged {
+			s = rebuildStep(in, h, s, len(programs))
+			findings = append(findings, f)
+		}
+	}
+
+	// The crictl configuration comes last. The step reruns until that file is written, so the host always records how a
+	// reset must stop its Pods.
+	s.Resources = append(s.Resources, podNetwork(in, h), e.pods, crictlConfig(in.Runtime(h)))
+	return s, findings
 }
 
 // parts returns the binaries of an engine and the name of the pause image, with a finding for each one that the bundle
