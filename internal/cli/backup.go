@@ -159,39 +159,48 @@ that it is intact.`,
 			f.inputs = cluster.Selection{}
 		}
 		return withBackups(c, f, *file, "backup test", func(w *clusterSession) error {
-			start := time.Now()
 			if *identity != "" {
-				i, warnings, err := tryIdentity(c.Context(), w, orNewest(args), *identity)
-				if err != nil {
-					return err
-				}
-				w.Close()
-				for _, warning := range warnings {
-					warningsOf(c).warn(warning)
-				}
-
-				return f.printResult(c, i, true, func(out io.Writer) error {
-					_, err := fmt.Fprintf(out,
-						"The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
-						*identity, i.Name, ui.Bytes(i.State))
-					return err
-				})
+				return f.runKeyTest(c, w, orNewest(args), *identity)
 			}
-
 			name := ""
 			if len(args) > 0 {
 				name = args[0]
 			}
-			if err := operation.TestBackup(c.Context(), w.Session, name); err != nil {
-				return err
-			}
-
-			w.Close()
-			return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))
-				return err
-			})
+			return f.runRestoreTest(c, w, name)
 		})
 	}
 	return c
+}
+
+// runKeyTest decrypts a backup on this workstation with the key in keyFile, and prints the result.
+func (f *clusterFlags) runKeyTest(c *cobra.Command, w *clusterSession, name, keyFile string) error {
+	tested, warnings, err := tryIdentity(c.Context(), w, name, keyFile)
+	if err != nil {
+		return err
+	}
+	w.Close()
+
+	for _, warning := range warnings {
+		warningsOf(c).warn(warning)
+	}
+	return f.printResult(c, tested, true, func(out io.Writer) error {
+		_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
+			keyFile, tested.Name, ui.Bytes(tested.State))
+		return err
+	})
+}
+
+// runRestoreTest restores a backup on a control plane node, and prints the result. An empty name selects the newest
+// backups.
+func (f *clusterFlags) runRestoreTest(c *cobra.Command, w *clusterSession, name string) error {
+	start := time.Now()
+	if err := operation.TestBackup(c.Context(), w.Session, name); err != nil {
+		return err
+	}
+	w.Close()
+
+	return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
+		_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))
+		return err
+	})
 }

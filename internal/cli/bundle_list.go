@@ -24,23 +24,16 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				return err
 			}
 			collections, unreadable := store.Collections(c.Context())
-			if collected && f.output == "json" {
+			switch {
+			case collected && f.output == "json":
 				return errors.Join(printJSON(c, collections), unreadable)
-			} else if collected {
+			case collected:
 				return errors.Join(report.Collections(c.OutOrStdout(), collections), unreadable)
+			case f.output == "json":
+				return listBundlesAsJSON(c, store)
 			}
 
 			list, damaged := store.List(c.Context())
-			if f.output == "json" {
-				if list == nil {
-					list = []*bundle.Bundle{}
-				}
-				if err := printJSON(c, list); err != nil {
-					return err
-				}
-				return damaged
-			}
-
 			if len(list) == 0 && damaged == nil {
 				fmt.Fprintf(c.ErrOrStderr(), "No bundles in %s. Get one with %s, or build or import one.\n",
 					store.Dir(), store.Request())
@@ -56,4 +49,16 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 	}
 	c.Flags().BoolVar(&collected, "collected", false, "list only collections; with --output json, also their contents")
 	return addWithWarnings(c)
+}
+
+// listBundlesAsJSON prints the readable bundles, and then returns an error about the damaged ones.
+func listBundlesAsJSON(c *cobra.Command, store *bundle.Store) error {
+	list, damaged := store.List(c.Context())
+	if list == nil {
+		list = []*bundle.Bundle{}
+	}
+	if err := printJSON(c, list); err != nil {
+		return err
+	}
+	return damaged
 }

@@ -99,36 +99,44 @@ their output, so the file is readable only by you.`,
 				return err
 			}
 
-			if len(args) == 0 {
-				ids, err := journal.Runs(dir)
-				if err != nil {
-					return err
-				}
-				if len(ids) == 0 {
-					return cmdline.Usagef("there are no runs yet")
-				}
-				args = ids[:1]
+			id, err := selectedRun(dir, args)
+			if err != nil {
+				return err
 			}
-
-			events, err := journal.ReadRun(dir, args[0])
+			events, err := journal.ReadRun(dir, id)
 			if err != nil {
 				return cmdline.Usage(err)
 			}
 			if html != "" {
-				return drawRun(c.OutOrStdout(), html, args[0], events)
+				return drawRun(c.OutOrStdout(), html, id, events)
 			}
 
 			r := journal.MakeReport(events)
 			if *output == "json" {
 				return report.JSON(c.OutOrStdout(), r)
 			}
-			return report.Run(c.OutOrStdout(), args[0], r)
+			return report.Run(c.OutOrStdout(), id, r)
 		},
 	}
 
 	c.Flags().StringVar(&html, "out", "", "write an HTML timeline to this file, or - for standard output")
 	addFormerOutFlag(c, "html", "")
 	return c
+}
+
+// selectedRun returns the ID of the run that args names, or else of the latest run.
+func selectedRun(dir string, args []string) (string, error) {
+	if len(args) > 0 {
+		return args[0], nil
+	}
+	ids, err := journal.Runs(dir)
+	if err != nil {
+		return "", err
+	}
+	if len(ids) == 0 {
+		return "", cmdline.Usagef("there are no runs yet")
+	}
+	return ids[0], nil
 }
 
 // drawRun writes the HTML timeline of a run to path, and prints the path.

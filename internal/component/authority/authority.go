@@ -28,39 +28,59 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		_, answered := in.Hosts[h.Name]
-		if !answered || (!in.Cluster.HasKubelet(h) && !in.Cluster.Balancer(h) && !cluster.IsRegistry(h)) {
+		needsCA := in.Cluster.HasKubelet(h) || in.Cluster.Balancer(h) || cluster.IsRegistry(h)
+		if !answered || !needsCA {
 			continue
 		}
-		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 
-		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
-		// removes all of it.
-		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
+		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		s.Requires = in.First(h.Name)
 		s.Provides = []plan.Goal{component.CAs(h.Name), keyuse.Goal(in, h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-			s.Resources = append(s.Resources, controlPlane(in)...)
-			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
-			if in.Keys.Serial > 0 || len(in.Moves) > 0 {
-				record := recordStep(in, h.Name)
-				if len(in.Moves) == 0 { // the record is written first, so its step creates the directory
-					record.Resources, s.Resources = slices.Concat(s.Resources[:1], record.Resources), s.Resources[1:]
-				}
-				steps = append(steps, record)
-				s.Needs = []plan.Goal{component.KeysRecorded}
-			}
+			steps = append(steps, keyHolderSteps(in, h, s)...)
 		} else {
-			s.Resources = append(s.Resources, trustedCertificates(in, h)...)
-			// Wait until the CA key is stored. If other hosts trusted a CA whose key was lost in an interrupted run,
-			// that CA could never be recovered.
-			s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
-			if in.Hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Key {
-				steps = append(steps, demotionStep(h.Name))
-			}
+			steps = append(steps, trustSteps(in, h, s)...)
 		}
-		steps = append(steps, s)
 	}
 	return steps, nil
+}
+
+// kubernetesDirectory returns the directory that this component is the first to write to. Kubelets also store
+// credentials there, and a reset removes all of it.
+func kubernetesDirectory() []resource.Resource {
+	return []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
+}
+
+// keyHolderSteps completes s for a control plane node, which gets the keys. If there is a key record, the step that
+// writes it comes first.
+func keyHolderSteps(in component.Context, h v1alpha1.Host, s plan.Step) []plan.Step {
+	s.Resources = append(kubernetesDirectory(), controlPlane(in)...)
+	s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
+	hasRecord := in.Keys.Serial > 0 || len(in.Moves) > 0
+	if !hasRecord {
+		return []plan.Step{s}
+	}
+
+	record := recordStep(in, h.Name)
+	if len(in.Moves) == 0 { // the record is written first, so its step creates the directory
+		record.Resources = slices.Concat(s.Resources[:1], record.Resources)
+		s.Resources = s.Resources[1:]
+	}
+	s.Needs = []plan.Goal{component.KeysRecorded}
+	return []plan.Step{record, s}
+}
+
+// trustSteps completes s for a host that gets only CA certificates. A host that still has the CA key also gets the
+// demotion step.
+func trustSteps(in component.Context, h v1alpha1.Host, s plan.Step) []plan.Step {
+	s.Resources = append(kubernetesDirectory(), trustedCertificates(in, h)...)
+	// Wait until the CA key is stored. If other hosts trusted a CA whose key was lost in an interrupted run, that CA
+	// could never be recovered.
+	s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
+	if in.Hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Key {
+		return []plan.Step{demotionStep(h.Name), s}
+	}
+	return []plan.Step{s}
 }
 
 // demotionStep returns the step that removes the CA keys from a former control plane node after all current ones have

@@ -195,9 +195,9 @@ func (r rotations) precedingRotation(m rotation.Move) []string {
 
 // addOldKeyUsers adds the clients and objects that still depend on the old key to the reasons why a key rotation must
 // wait.
-func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
+func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) {
 	var unknown []string
-	get := func(host string, report resource.Report, into any) {
+	readReport := func(host string, report resource.Report, into any) {
 		if _, answered := r.hosts[host]; !answered {
 			return
 		}
@@ -206,55 +206,57 @@ func (r rotations) addOldKeyUsers(w *rotationBlockers, c lockoutRisk) {
 		}
 	}
 
-	var has keyrotation.Holders
-	get(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &has)
-	if !w.move.Forgets() {
-		w.add("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
+	var holders keyrotation.Holders
+	readReport(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &holders)
+	if !blockers.move.Forgets() {
+		blockers.add("nodes that are not in the cluster file", slices.DeleteFunc(holders.Nodes, func(node string) bool {
 			return r.cluster.Host(node) != nil
 		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
 	}
 
-	if c.copies {
-		w.add("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
-		w.add("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
+	if risk.copies {
+		blockers.add("Pods that started before the new CA was trusted", holders.Pods,
+			"Restart these Pods, then apply again")
+		blockers.add("objects with a copy of the old CA", holders.Bundles, "Put "+rotation.Kubernetes.Path()+
 			" into their caBundle, issue new certificates for their servers, then apply again")
 	} else {
 		var uses []keyrotation.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
-			var here []keyrotation.CredentialUse
+			var onHost []keyrotation.CredentialUse
 			if !r.cluster.Audit.Disabled {
-				get(h.Name, keyrotation.CredentialsReport{Tokens: c.tokens}, &here)
+				readReport(h.Name, keyrotation.CredentialsReport{Tokens: risk.tokens}, &onHost)
 			}
-			uses = append(uses, here...)
+			uses = append(uses, onHost...)
 		}
 
 		if r.cluster.Audit.Disabled {
-			w.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
+			blockers.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
 				"Notify your users")
 		}
 
-		whom := "users with old kubeconfigs"
+		clients := "users with old kubeconfigs"
 		remedy := "Unless their kubeconfigs have expired, ask these users to " +
 			"run the same programs with new ones (\"kubewright kubeconfig\")"
-		if c.tokens {
-			whom = "clients that use old tokens"
+		if risk.tokens {
+			clients = "clients that use old tokens"
 			remedy = "Restart the clients that read their token only once"
 		}
-		w.add(whom, r.staleClients(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
+		blockers.add(clients, r.staleClients(uses, r.keys.State.Key(blockers.move.Name)), remedy+", then apply again")
 	}
 
-	if c.tokens {
+	if risk.tokens {
 		var pods []string
 		for _, h := range r.cluster.Nodes() {
-			var here []string
-			get(h.Name, keyrotation.PodTokensReport{}, &here)
-			pods = append(pods, here...)
+			var onHost []string
+			readReport(h.Name, keyrotation.PodTokensReport{}, &onHost)
+			pods = append(pods, onHost...)
 		}
-		w.add("Secrets with old tokens", has.Secrets,
+		blockers.add("Secrets with old tokens", holders.Secrets,
 			"Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
-		w.add("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
+		blockers.add("Pods with old tokens", pods,
+			"Kubelets usually renew the tokens within an hour; apply again after that")
 	}
-	w.add("hosts that could not report users of the old key", unknown, "Apply again")
+	blockers.add("hosts that could not report users of the old key", unknown, "Apply again")
 }
 
 // staleClients returns the clients that used an old credential and have not started using a new one since. The audit

@@ -85,15 +85,17 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 		all[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
-				if c, ok := anyStage(r).(resource.Certified); ok && certified(r) {
-					id := r.ID().String()
-					request := c.Requested()
-					// an etcd peer certificate may contain an address that only the host itself reports
-					if !answered {
-						request.Addresses = records.Certified(h.Name, id, request.Addresses)
-					}
-					all[h.Name][id] = request
+				certificate, ok := anyStage(r).(resource.Certified)
+				if !ok || !certified(r) {
+					continue
 				}
+				id := r.ID().String()
+				request := certificate.Requested()
+				// an etcd peer certificate may contain an address that only the host itself reports
+				if !answered {
+					request.Addresses = records.Certified(h.Name, id, request.Addresses)
+				}
+				all[h.Name][id] = request
 			}
 		}
 	}

@@ -23,9 +23,9 @@ func skewed(f facts.Host) bool { return f.ClockOffset.Abs()-f.ClockError/2 > max
 func Problems(in Input) []plan.Finding {
 	servers := Servers(in)
 	var list []plan.Finding
-	ours, ourProblem := workstationSkewed(in)
-	if ours {
-		list = append(list, ourProblem)
+	workstationIsSkewed, workstationFinding := workstationSkewed(in)
+	if workstationIsSkewed {
+		list = append(list, workstationFinding)
 	}
 
 	for _, h := range in.Cluster.Hosts {
@@ -33,12 +33,11 @@ func Problems(in Input) []plan.Finding {
 		if !answered {
 			continue
 		}
-		skew := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
-		wrong := skewed(f) && !ours
-		t := in.Cluster.TimeSync
 
-		follows := in.runs(f)
-		if follows && !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
+		t := in.Cluster.TimeSync
+		runsChrony := in.runs(f)
+		if runsChrony && !hostimage.Available(in.BundleOf(h)) && !f.Chrony &&
+			in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
 				Remedy: "Create the bundle again with " + in.BundleOf(h).Request().String() +
@@ -47,37 +46,13 @@ func Problems(in Input) []plan.Finding {
 		}
 
 		switch {
-		case wrong && follows && len(t.Servers) > 0:
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name,
-				Message: skew + "; chrony will correct it"})
-		case wrong && follows && serves(servers, h):
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
-				Message: skew + ", and the host would serve this time to the others",
-				Remedy:  "Correct the host's clock first, or set timeSync.servers"})
-		case wrong && follows && anyServerCorrect(in, servers):
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name,
-				Message: skew + "; chrony will correct it"})
-		case wrong && follows:
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
-				Message: skew + ", and no time server in the cluster is known to have the correct time",
-				Remedy:  "Correct the clocks of the cluster's time servers first, or set timeSync.servers"})
-		case wrong && !f.SetClock:
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
-				Message: skew + ", and cannot be set from inside the host",
-				Remedy:  "Correct the clock of the machine that runs this host"})
-		case wrong && t.Mode == chrony:
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
-				Message: skew + ", and there is no time server for the host",
-				Remedy:  "Set timeSync.servers or timeSync.serverHosts, or correct the host's clock"})
-		case wrong:
-			list = append(list, plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true,
-				Message: skew + ", and timeSync does not manage it",
-				Remedy:  "Correct the host's clock, or set timeSync.servers"})
+		case skewed(f) && !workstationIsSkewed:
+			list = append(list, skewFinding(in, h, servers))
 		case t.Mode == chrony && !f.SetClock:
 			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because the clock belongs to the machine that runs this host; the " +
 					"time is correct"})
-		case t.Mode == chrony && !follows:
+		case t.Mode == chrony && !runsChrony:
 			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because there is no time server for the host; the time is " +
 					"currently correct",
@@ -91,6 +66,38 @@ func Problems(in Input) []plan.Finding {
 		}
 	}
 	return list
+}
+
+// skewFinding returns the finding for a host whose clock is wrong. It blocks the host unless chrony will correct it.
+func skewFinding(in Input, h v1alpha1.Host, servers []v1alpha1.Host) plan.Finding {
+	f := in.Hosts[h.Name]
+	skew := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
+	corrected := plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Message: skew + "; chrony will correct it"}
+	blocked := func(why, remedy string) plan.Finding {
+		return plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true, Message: skew + ", and " + why,
+			Remedy: remedy}
+	}
+
+	runsChrony := in.runs(f)
+	switch {
+	case runsChrony && len(in.Cluster.TimeSync.Servers) > 0:
+		return corrected
+	case runsChrony && serves(servers, h):
+		return blocked("the host would serve this time to the others",
+			"Correct the host's clock first, or set timeSync.servers")
+	case runsChrony && anyServerCorrect(in, servers):
+		return corrected
+	case runsChrony:
+		return blocked("no time server in the cluster is known to have the correct time",
+			"Correct the clocks of the cluster's time servers first, or set timeSync.servers")
+	case !f.SetClock:
+		return blocked("cannot be set from inside the host", "Correct the clock of the machine that runs this host")
+	case in.Cluster.TimeSync.Mode == chrony:
+		return blocked("there is no time server for the host",
+			"Set timeSync.servers or timeSync.serverHosts, or correct the host's clock")
+	default:
+		return blocked("timeSync does not manage it", "Correct the host's clock, or set timeSync.servers")
+	}
 }
 
 // serves reports whether h is one of the time servers.

@@ -150,22 +150,25 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 			s.warn(at, "--%s of %s is deprecated and may be removed in a later version: %s", name, who, flag.Deprecated)
 		}
 
-		if name != "feature-gates" {
-			continue
+		if name == "feature-gates" {
+			s.featureGatesFlag(known, program, version, at, args[name], emulates)
 		}
+	}
+}
 
-		for gate := range strings.SplitSeq(args[name], ",") {
-			gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
-			on, err := strconv.ParseBool(strings.TrimSpace(value))
-			if err != nil {
-				continue // the program itself reports the invalid value
-			}
-			gate = strings.TrimPrefix(gate, "kube:")
-			s.gate(known, who, at, gate, on)
-			if emulates && on && known.Gates[gate].Stage == "ALPHA" {
-				s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
-					"feature stores during the upgrade may not survive a rollback", gate, version)
-			}
+// featureGatesFlag checks the value of a program's --feature-gates, such as "A=true,B=false".
+func (s *settingsCheck) featureGatesFlag(known *bundle.Settings, program, version, at, gates string, emulates bool) {
+	for gate := range strings.SplitSeq(gates, ",") {
+		gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
+		on, err := strconv.ParseBool(strings.TrimSpace(value))
+		if err != nil {
+			continue // the program itself reports the invalid value
+		}
+		gate = strings.TrimPrefix(gate, "kube:")
+		s.gate(known, program+" "+version, at, gate, on)
+		if emulates && on && known.Gates[gate].Stage == "ALPHA" {
+			s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
+				"feature stores during the upgrade may not survive a rollback", gate, version)
 		}
 	}
 }

@@ -30,48 +30,49 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		return strings.Join(servers, " "), nil
 	}
 
-	inherits := true
-	resolves := false
-	type class struct{ fit, trusted bool }
+	allCanInherit := true
+	hasLoopbackResolver := false
+	type class struct{ canInherit, trusted bool }
 	nodes := map[class]map[string]int{} // number of nodes per server list
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
-		fit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
+		canInherit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
 		if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil { // the content of the user's file is unknown
-			fit = len(f.NameServers) > 0
+			canInherit = len(f.NameServers) > 0
 		}
-		inherits = inherits && fit
-		resolves = resolves || f.DNS.Loops()
+		allCanInherit = allCanInherit && canInherit
+		hasLoopbackResolver = hasLoopbackResolver || f.DNS.Loops()
 
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
-			k := class{fit, in.Cluster.RunsStaticPods(h)}
-			if nodes[k] == nil {
-				nodes[k] = map[string]int{}
+			kind := class{canInherit, in.Cluster.RunsStaticPods(h)}
+			if nodes[kind] == nil {
+				nodes[kind] = map[string]int{}
 			}
-			nodes[k][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
+			nodes[kind][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
 		}
 	}
 
-	if inherits {
+	if allCanInherit {
 		return inherited, nil
 	}
-	var known map[string]int
-	for _, k := range []class{{true, true}, {true, false}, {false, true}, {false, false}} {
-		known = nodes[k]
-		if len(known) > 0 {
+	var votes map[string]int
+	for _, kind := range []class{{true, true}, {true, false}, {false, true}, {false, false}} {
+		votes = nodes[kind]
+		if len(votes) > 0 {
 			break
 		}
 	}
 
-	if len(known) == 0 {
+	if len(votes) == 0 {
 		none := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
 			"that Pods can reach, and addons.coreDNS.upstream is not set"}
-		if resolves { // the hosts resolve external names, so users expect Pods to do the same
+		if hasLoopbackResolver { // the hosts resolve external names, so users expect Pods to do the same
 			none.Remedy = "List name servers with non-loopback addresses in addons.coreDNS.upstream"
 		}
 		return "", []plan.Finding{none}
 	}
-	return slices.MaxFunc(slices.Sorted(maps.Keys(known)), func(a, b string) int { return known[a] - known[b] }), nil
+	byVotes := func(a, b string) int { return votes[a] - votes[b] }
+	return slices.MaxFunc(slices.Sorted(maps.Keys(votes)), byVotes), nil
 }
 
 // checkUpstreamFamily warns if Pods have only IPv6 addresses, and none of the upstream name servers has one.
