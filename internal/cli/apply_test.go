@@ -132,12 +132,12 @@ func TestWayBack(t *testing.T) {
 func TestTypedNameFits(t *testing.T) {
 	for _, n := range []nameConfirmation{{}, {yes: true, name: "prod"}} {
 		if err := n.checkName("cluster.yaml", "prod"); err != nil {
-			t.Errorf("%+v: %v", n, err)
+			t.Errorf("%+v.checkName(prod) = %v; want nil", n, err)
 		}
 	}
 	err := nameConfirmation{yes: true, name: "test"}.checkName("cluster.yaml", "prod")
 	if exitCode(err) != exitUsage || err.Error() != "cluster.yaml describes cluster prod, but --cluster is test" {
-		t.Errorf("%v", err)
+		t.Errorf("checkName(prod) with --cluster test = %v; want a usage error that names both clusters", err)
 	}
 }
 

@@ -231,6 +231,6 @@ func TestCollectHidesValues(t *testing.T) {
 	t.Setenv("PATH", dir)
 	_, _, err := runBundle(filepath.Join(dir, "store"), "collect")
 	if !strings.Contains(fmt.Sprint(err), "at '/dsn': '(not shown)' does not match") {
-		t.Errorf("got %v", err)
+		t.Errorf("bundle collect returned %v; want Helm's error with the value masked", err)
 	}
 }

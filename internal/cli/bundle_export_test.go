@@ -28,6 +28,6 @@ func TestExportIsWrittenBeside(t *testing.T) {
 	}
 
 	if got, err := os.ReadFile(file); err != nil || string(got) != "content" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("the exported file has %q, %v; want %q", got, err, "content")
 	}
 }

@@ -71,7 +71,7 @@ func TestMissingBundleCommand(t *testing.T) {
 			for _, command := range [][]string{{"plan"}, {"apply", "--yes"}} {
 				_, err := runCLI(append(command, "--store", store)...)
 				if err == nil || !printed.MatchString(err.Error()) {
-					t.Fatalf("%s with %q: %v", command, more, err)
+					t.Fatalf("%s with %q returned %v; want an error that matches %s", command, more, err, printed)
 				}
 				args := shellArguments(t, printed.FindStringSubmatch(err.Error())[1])
 				for _, args := range [][]string{args, {"bundle", args[1], "-f", "cluster.yaml", "--store", store}} {

@@ -186,7 +186,7 @@ func TestPushPlatforms(t *testing.T) {
 					"push http://"+host+"/k8s --output json "+s.flags)
 				var out struct{ Images []push.Image }
 				if err != nil || json.Unmarshal([]byte(stdout), &out) != nil || len(out.Images) != 2 {
-					t.Fatalf("%+v: %v\n%s", s, err, stdout)
+					t.Fatalf("bundle push for %+v returned %v; want JSON with 2 images, got\n%s", s, err, stdout)
 				}
 
 				d, builds := pulledBuilds(t, host)

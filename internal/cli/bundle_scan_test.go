@@ -85,7 +85,7 @@ func TestScanFlagsSelectFindingsAndExitCodes(t *testing.T) {
 func TestSBOMIsPrintedToStandardOutput(t *testing.T) {
 	out, _, err := runBundle(vulnerableStore(t), "sbom 1.37.3")
 	if err != nil || !strings.HasPrefix(out, "{") || !strings.Contains(out, "github.com/moby/sys/user@v0.4.0") {
-		t.Errorf("got %v and\n%s", err, out)
+		t.Errorf("bundle sbom returned %v; want JSON that lists github.com/moby/sys/user@v0.4.0, got\n%s", err, out)
 	}
 }
 

@@ -137,7 +137,7 @@ func TestDocumentedCommands(t *testing.T) {
 		for _, s := range p.spans() {
 			if words := strings.Fields(s.text); len(words) > 1 && isKubewright(words[0]) {
 				if err := accepts(words[1:], false); err != nil {
-					t.Errorf("%s:%d: %s: %v", p.path, s.line, s.text, err)
+					t.Errorf("%s:%d: the command %q is not accepted: %v", p.path, s.line, s.text, err)
 				}
 			}
 		}

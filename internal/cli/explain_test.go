@@ -88,7 +88,7 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 		"network.dnsDomain": "string; default: cluster.local\n", "hosts[0].name": "string, required\n",
 	} {
 		if out, err := runCLI("explain", field); err != nil || !strings.Contains(out, want) {
-			t.Errorf("%s: %v\n%s", field, err, out)
+			t.Errorf("explain %s returned %v; want %q in\n%s", field, err, want, out)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestFileFlag(t *testing.T) {
 	} {
 		if _, err := runCLI(strings.Fields(line)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", line, err)
+			t.Errorf("%s returned %v; want a usage error with %q", line, err, want)
 		}
 	}
 
@@ -44,6 +44,6 @@ func TestFileFlag(t *testing.T) {
 	}
 	if out, err := runCLI("explain", "name", "-f", "other.yaml"); err != nil ||
 		!strings.Contains(out, "other.yaml: mine") {
-		t.Errorf("%s%v", out, err)
+		t.Errorf("explain name -f other.yaml = %q, %v; want the value from other.yaml", out, err)
 	}
 }

@@ -30,7 +30,7 @@ func TestImport(t *testing.T) {
 	}
 
 	if out, err := runCLI("validate"); err != nil || !strings.Contains(out, "cluster prod, 7 hosts") {
-		t.Errorf("%s%v", out, err)
+		t.Errorf("validate after the import = %q, %v; want cluster prod with 7 hosts", out, err)
 	}
 	if _, err := runCLI("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
 		t.Errorf("second import: %v", err)
@@ -49,7 +49,7 @@ func TestImport(t *testing.T) {
 		{source, "--worker", "192.0.2.1"}, {source, "-o", "yaml"}} {
 		_, err := runCLI(append([]string{"import", args[0], "other.yaml"}, args[1:]...)...)
 		if exitCode(err) != exitUsage {
-			t.Errorf("%q: %v", args, err)
+			t.Errorf("import %q returned %v; want a usage error", args, err)
 		}
 	}
 

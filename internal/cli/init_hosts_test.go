@@ -53,7 +53,7 @@ func TestInitFindsItsFile(t *testing.T) {
 		out, err := runCLI(strings.Fields("init " + line)...)
 		if _, missing := os.Stat(want); err != nil || missing != nil ||
 			!strings.HasPrefix(out, want+": cluster kubernetes, 3 hosts") {
-			t.Errorf("%s: %s%v, %v", line, out, err, missing)
+			t.Errorf("init %s = %q, %v; want 3 hosts in %s (stat: %v)", line, out, err, want, missing)
 		}
 	}
 }

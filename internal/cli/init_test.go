@@ -21,7 +21,7 @@ func TestInit(t *testing.T) {
 		"worker=10.0.0.21")
 	if err != nil || !strings.Contains(out, "cluster.yaml: cluster prod, 4 hosts") ||
 		!strings.HasSuffix(out, "kubewright plan\n") {
-		t.Fatalf("%s%v", out, err)
+		t.Fatalf("init = %q, %v; want cluster prod with 4 hosts, and plan as the next command", out, err)
 	}
 
 	content, err := os.ReadFile("cluster.yaml")
@@ -31,7 +31,8 @@ func TestInit(t *testing.T) {
 	c, err := v1alpha1.Parse("cluster.yaml", content)
 	if err != nil || len(c.Hosts) != 4 || c.Hosts[0].Name != "cp1" || c.Hosts[3].Name != "worker" ||
 		c.Hosts[3].Address != "10.0.0.21" || !strings.Contains(string(content), "\n#charts:\n") {
-		t.Errorf("%v\n%s", err, content)
+		t.Errorf("parsing init's file returned %v; want 4 hosts from cp1 to worker, and a charts comment, in\n%s", err,
+			content)
 	}
 	if out, err := runCLI("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||
 		!strings.Contains(err.Error(), "cluster.yaml already exists") {
@@ -52,7 +53,7 @@ func TestInit(t *testing.T) {
 	for _, args := range [][]string{{"init"}, {"init", "--hosts", "10.0.0.1", "--from-machines"},
 		{"init", "-", "--hosts", "10.0.0.1,10.0.0.1"}, {"init", "-", "--hosts", "10.0.0.1", "--name", "My cluster"}} {
 		if out, err := runCLI(args...); err == nil || exitCode(err) != exitUsage {
-			t.Errorf("%q: %s%v", args, out, err)
+			t.Errorf("%q = %q, %v; want a usage error", args, out, err)
 		}
 	}
 }
@@ -123,7 +124,7 @@ func TestInitLooksInVain(t *testing.T) {
 	out, err := runCLI(args...)
 	if err == nil || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "all hosts are unreachable") ||
 		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: key file no-such-key does not exist") {
-		t.Errorf("%s%v", out, err)
+		t.Errorf("%q = %q, %v; want all hosts unreachable because the key file is missing", args, out, err)
 	}
 
 	if _, err := os.Stat("cluster.yaml"); !errors.Is(err, fs.ErrNotExist) {

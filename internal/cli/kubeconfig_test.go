@@ -131,7 +131,7 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	}
 	got, err := clientcmd.Load(out.Bytes())
 	if err != nil || got.CurrentContext != "jane@prod" {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("loading the printed kubeconfig = %+v, %v; want the current context jane@prod", got, err)
 	}
 }
 

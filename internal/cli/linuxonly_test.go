@@ -52,7 +52,7 @@ func TestOtherCommandsRunOnMacOS(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	for _, line := range []string{"init admin@192.0.2.11", "validate", "bundle list --store store"} {
 		if out, err := runOn(t, "darwin", line); err != nil {
-			t.Errorf("%s: %v\n%s", line, err, out)
+			t.Errorf("%s on macOS returned %v; want success. Output:\n%s", line, err, out)
 		}
 	}
 }

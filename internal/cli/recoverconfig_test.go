@@ -33,7 +33,7 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 			continue
 		}
 		if err != nil {
-			t.Errorf("%q: %v", c.from, err)
+			t.Errorf("singleHostFile(%q) returned %v; want no error", c.from, err)
 			continue
 		}
 
@@ -43,7 +43,7 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 		}
 		if h := spec.Hosts[0]; host != c.name || h.Name != c.name || h.Address != c.address || h.SSH.User != c.user ||
 			h.SSH.Port != c.port || h.SSH.Key != "~/k" {
-			t.Errorf("%q: %s, %+v", c.from, host, h)
+			t.Errorf("singleHostFile(%q) = %s with %+v; want %+v and the key ~/k", c.from, host, h, c)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	if out, err := runCLI("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
 		exitCode(err) != exitFailed || !strings.Contains(err.Error(), "key file no-such-key does not exist") {
-		t.Errorf("%s%v", out, err)
+		t.Errorf("recover-config with a missing key = %q, %v; want a failure that names the key file", out, err)
 	}
 
 	for _, args := range [][]string{{"--from", "a b"}, {"--from", "10.0.0.1", "more"}, {}, {"--last-healthy"},
@@ -61,7 +61,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 		{"--from", "10.0.0.1", "--revision", "1", "--last-healthy"}} {
 		if out, err := runCLI(append([]string{"recover-config"}, args...)...); err == nil ||
 			exitCode(err) != exitUsage {
-			t.Errorf("%q: %s%v", args, out, err)
+			t.Errorf("recover-config %q = %q, %v; want a usage error", args, out, err)
 		}
 	}
 
@@ -102,7 +102,8 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 			if err != nil || !strings.Contains(out.String(),
 				"prod.yaml: cluster prod, 1 host, as last applied") ||
 				!strings.HasSuffix(out.String(), "kubewright plan prod.yaml\n") {
-				t.Errorf("%v: %s", err, out.String())
+				t.Errorf("writeRecovered(%q) printed %q (reading the file: %v); want a summary and the plan command",
+					where, out.String(), err)
 			}
 			written = string(content)
 		}
@@ -115,7 +116,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 			"Warning: decryption.command runs on this workstation; review it before you use the file\n" +
 			"Warning: files[0].source refers to motd, which is missing: all hosts have a copy at /etc/motd\n"
 		if warnings.String() != want {
-			t.Errorf("%s: %s", where, warnings.String())
+			t.Errorf("writeRecovered(%q) warned\n%s\nwant\n%s", where, warnings.String(), want)
 		}
 	}
 
@@ -124,9 +125,9 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	c.SetOut(new(bytes.Buffer))
 	if err := writeRecovered(c, r, "other.yaml", false); err == nil ||
 		!strings.Contains(err.Error(), "this version of Kubewright cannot parse it") {
-		t.Errorf("%v", err)
+		t.Errorf("writeRecovered(%q) = %v; want an error that the file cannot be parsed", r.File, err)
 	}
 	if content, err := os.ReadFile("other.yaml"); err != nil || string(content) != "kind: Other\n" {
-		t.Errorf("%q, %v", content, err)
+		t.Errorf("other.yaml has %q, %v; want %q", content, err, r.File)
 	}
 }

@@ -67,7 +67,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 func TestBackupKeyWithoutCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if out, err := runCLI("backup", "key", "k"); err != nil || !strings.Contains(out, "backup key k --record-signer") {
-		t.Fatalf("%s%v", out, err)
+		t.Fatalf("backup key k = %q, %v; want a hint about --record-signer", out, err)
 	}
 	if _, err := runCLI("backup", "key", "k", "--record-signer"); exitCode(err) != exitUsage {
 		t.Errorf("recording a signer without a cluster file: %v", err)

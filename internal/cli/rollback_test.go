@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -92,7 +93,7 @@ func TestSessionsOfACommandShareTheSudoPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := f.login.sudo(t.Context(), "c1"); string(got) != "secret" {
-			t.Errorf("got %q, %v", got, err)
+			t.Errorf("sudo(c1) = %q, %v; want %q", got, err, "secret")
 		}
 		w.Close()
 	}
@@ -104,14 +105,22 @@ func TestRollbackLogsInWithTheLocalSettings(t *testing.T) {
 	c.mustRun(t, "apply --yes")
 	c.editFile(t, "former", "current")
 	connect := c.connect
+	var logins atomic.Int32
 	c.connect = func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
+		logins.Add(1)
 		if h.SSH.User != "current" {
-			t.Errorf("logged in as %q", h.SSH.User)
+			t.Errorf("logged in to %s as %q; want the local file's user, current", h.Name, h.SSH.User)
 		}
 		return connect(ctx, h, progress)
 	}
-	c.mustRun(t, "apply --yes")
-	c.mustRun(t, "rollback --yes --revision 1")
+
+	for _, line := range []string{"apply --yes", "rollback --yes --revision 1"} {
+		logins.Store(0)
+		c.mustRun(t, line)
+		if logins.Load() == 0 {
+			t.Errorf("%s did not log in, so its user was not checked", line)
+		}
+	}
 }
 
 func TestRollbackWarnsOnceAboutACommandOfTheLocalFile(t *testing.T) {

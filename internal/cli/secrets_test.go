@@ -80,26 +80,52 @@ func TestWithheldFileIsNeitherWrittenNorDrift(t *testing.T) {
 }
 
 func TestSupportBundleOmitsWhatItCannotRedact(t *testing.T) {
-	c := newMemoryCluster(t)
-	c.mustRun(t, "apply --yes")
-	c.route("c1", nil)
-	for _, secrets := range []string{"", failingSecrets} {
-		c.editFile(t, "hosts:", secrets+"hosts:")
-		out := c.mustRun(t, "support-bundle --out s.tar.gz")
-		packed, _ := os.ReadFile("s.tar.gz")
-		r, err := gzip.NewReader(strings.NewReader(string(packed)))
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, test := range []struct {
+		name, secrets string
+		wantLogs      bool
+	}{
+		{name: "no secrets", wantLogs: true},
+		{name: "unavailable secrets", secrets: failingSecrets, wantLogs: false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newMemoryCluster(t)
+			c.mustRun(t, "apply --yes")
+			c.route("c1", nil)
+			c.editFile(t, "hosts:", test.secrets+"hosts:")
 
-		archive, _ := io.ReadAll(r)
-		for _, part := range []string{"/runs/", "/hosts/c1/"} {
-			if has := strings.Contains(string(archive), part); has != (secrets == "") ||
-				has == strings.Contains(out, "no logs or runs") {
-				t.Errorf("with the secrets %q, the archive has %s: %t\n%s", secrets, part, has, out)
+			out := c.mustRun(t, "support-bundle --out s.tar.gz")
+			archive := readGzipFile(t, "s.tar.gz")
+			for _, dir := range []string{"/runs/", "/hosts/c1/"} {
+				if got := strings.Contains(archive, dir); got != test.wantLogs {
+					t.Errorf("the archive has %s: %t; want %t. Output:\n%s", dir, got, test.wantLogs, out)
+				}
 			}
-		}
+			wantWarning := !test.wantLogs
+			if got := strings.Contains(out, "no logs or runs"); got != wantWarning {
+				t.Errorf("support-bundle warns about omitted logs: %t; want %t. Output:\n%s", got, wantWarning, out)
+			}
+		})
 	}
+}
+
+// readGzipFile returns the decompressed content of a file.
+func readGzipFile(t *testing.T, path string) string {
+	t.Helper()
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+
+	r, err := gzip.NewReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
 }
 
 func TestRestoreNeedsOnlyTheFilesOfStaticPods(t *testing.T) {

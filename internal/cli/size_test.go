@@ -63,7 +63,8 @@ func TestSizeIsAFile(t *testing.T) {
 		out, err := runCLI(append([]string{"size"}, strings.Fields(test.args)...)...)
 		c, invalid := v1alpha1.Parse("cluster.yaml", []byte(out))
 		if err != nil || invalid != nil {
-			t.Errorf("%s: %v, %v\n%s", test.args, err, invalid, out)
+			t.Errorf("size %s returned %v, and parsing its output %v; want a valid file, got\n%s", test.args, err,
+				invalid, out)
 			continue
 		}
 

@@ -60,6 +60,6 @@ func TestFileNamedLikeACommand(t *testing.T) {
 func TestVersionFlag(t *testing.T) {
 	want, _ := runCLI("version")
 	if got, err := runCLI("--version"); err != nil || got != want || !strings.HasPrefix(got, "kubewright ") {
-		t.Errorf("%s%v", got, err)
+		t.Errorf("--version = %q, %v; want %q, starting with the program name", got, err, want)
 	}
 }

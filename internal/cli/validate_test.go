@@ -79,7 +79,7 @@ func TestPlanWarns(t *testing.T) {
 	root.SetErr(&stderr)
 	if err := root.Execute(); exitCode(err) != exitUsage || !strings.HasPrefix(stderr.String(),
 		"Warning: -:7:29: kubelet.config.maxpods: ") {
-		t.Errorf("got %q, %v", &stderr, err)
+		t.Errorf("plan printed %q and returned %v; want a warning about maxpods and a usage error", &stderr, err)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestNoClusterFile(t *testing.T) {
 	for _, args := range [][]string{{"validate"}, {"plan"}, {"node", "list"}} {
 		if out, err := runCLI(args...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), "cluster.yaml not found in the current directory") {
-			t.Errorf("%q: %s%v", args, out, err)
+			t.Errorf("%q = %q, %v; want a usage error that cluster.yaml was not found", args, out, err)
 		}
 	}
 }
@@ -130,7 +130,7 @@ hostPreparation: {packages: [vim], packageManagers: {apt: {packages: [jq]}}, ker
 `
 	_, warnings, err := v1alpha1.ParseWithWarnings("f", []byte(file))
 	if err != nil || len(warnings) != 4 {
-		t.Fatalf("got %v, %v", warnings, err)
+		t.Fatalf("ParseWithWarnings() = %v, %v; want 4 warnings for\n%s", warnings, err, file)
 	}
 	shown := slices.DeleteFunc(warnings, planRepeats)
 	if len(shown) != 1 || shown[0].Field != "hostPreparation.kernelModules[0]" {

@@ -13,7 +13,7 @@ func TestLikeKubeadm(t *testing.T) {
 			table := slices.DeleteFunc(deliberate(),
 				func(d difference) bool { return d.why == flexVolume && r.minor != "1.35" })
 			for _, wrong := range unexplained(leftByKubeadm(t, r), leftByKubewright(t, r), table) {
-				t.Error(wrong)
+				t.Errorf("comparison with kubeadm %s: %s", r.minor, wrong)
 			}
 		})
 	}

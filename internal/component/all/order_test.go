@@ -215,6 +215,9 @@ func TestGoalsAreProvided(t *testing.T) {
 		}
 	}
 
+	if len(needed) == 0 {
+		t.Fatal("no step needs a goal, so nothing would be checked")
+	}
 	for name := range needed {
 		if !provided[name] {
 			t.Errorf("no step of any recorded topology provides %q", name)
@@ -275,7 +278,7 @@ func TestOrderWithCalico(t *testing.T) {
 			w.Keys.Urgent = false
 			steps, _ := all.Standard(b)(w)
 			if err := plan.Check(steps, all.Groups(w.Cluster)); err != nil {
-				t.Errorf("%s, %s: %v", name, how, err)
+				t.Errorf("plan.Check() of %s with Calico variant %s = %v; want nil", name, how, err)
 			}
 		}
 	}

@@ -134,6 +134,9 @@ func TestAnIgnoredFieldIsNeverReset(t *testing.T) {
 	c.patches = autoscaledWith("400Mi")
 	c.apply("", "400Mi")
 	c.expectReplicas(5)
+	if !conflicted {
+		t.Error("the apply did not patch the Deployment, so no conflict was tested")
+	}
 }
 
 func (c addonCluster) expectReplicas(want int64) {

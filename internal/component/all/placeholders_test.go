@@ -56,7 +56,7 @@ func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 		Order: plan.Order{Requires: here.Requires}}},
 		map[string]facts.Host{"c1": {}})
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
-		t.Errorf("%v", steps)
+		t.Errorf("AddPlaceholders() = %v; want 3 valid steps, the last for %v", steps, gone)
 	}
 
 	// A dependency on a missing step of a reachable host is still an error.

@@ -63,12 +63,14 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 			}
 			if left["c1 ours"] != 1 || left["c1 "+hostprep.Step] != users || left["c2 "+hostprep.Step] != 1 ||
 				len(problems) != told {
-				t.Errorf("%s and %s: %v, %v", c.path, c.ours.ID(), left, problems)
+				t.Errorf("file %s and %s leave %v, %v; want %d user's files on c1, 1 of the rest, %d findings", c.path,
+					c.ours.ID(), left, problems, users, told)
 			}
 
 			if told == 1 && len(problems) == 1 && (problems[0].Host != "c1" || !problems[0].Blocks ||
 				!strings.Contains(problems[0].Message, c.path)) {
-				t.Errorf("%s and %s: %+v", c.path, c.ours.ID(), problems[0])
+				t.Errorf("file %s and %s give %+v; want a blocker on c1 that names the file", c.path, c.ours.ID(),
+					problems[0])
 			}
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)

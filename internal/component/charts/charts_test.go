@@ -113,6 +113,9 @@ func TestOrder(t *testing.T) {
 func TestProviderAndItsPrerequisitesNeedNoNetwork(t *testing.T) {
 	steps, _ := Steps(input(t, hosts+`network: {plugin: none}
 charts: [{name: crds, chart: a}, {name: cni, chart: b, provides: network, after: [crds]}, {name: web, chart: c}]`))
+	if !slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Application == "web" }) {
+		t.Fatalf("Steps() = %v; want a step for the chart web", steps)
+	}
 	for _, s := range steps {
 		got := slices.Contains(slices.Concat(s.Needs, s.NeedsToInstall), component.Networked)
 		if got != (s.Application == "web") {
@@ -137,7 +140,7 @@ func TestRemovalKnowsUnreadableEntries(t *testing.T) {
 	all.Charts[1].Err, all.Manifests[0].Err, all.Manifests[1].Err = errors.New("bad"), nil, errors.New("bad")
 	steps, _ := Steps(in)
 	if got := steps[0].Resources[0].(helm.Removed).Unreadable; fmt.Sprint(got) != "[chart web manifest typo]" {
-		t.Errorf("got %q", got)
+		t.Errorf("the removal lists %q as unreadable; want chart web and manifest typo", got)
 	}
 }
 
@@ -148,7 +151,7 @@ func TestReleasesAreInheritedFromTheStoredFileOnly(t *testing.T) {
 	for _, got := range [][]helm.Entry{steps[0].Resources[0].(helm.Removed).Inherited,
 		steps[2].Resources[0].(helm.Release).Inherited} {
 		if !slices.Equal(got, []helm.Entry{{Name: "old", Namespace: "default"}}) {
-			t.Errorf("got %v", got)
+			t.Errorf("the inherited releases are %v; want only old in the namespace default", got)
 		}
 	}
 }

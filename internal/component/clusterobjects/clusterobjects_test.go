@@ -96,7 +96,7 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 	objects := func(more string) map[string]string {
 		steps, problems := Steps(input(load(t, more)))
 		if len(problems) > 0 {
-			t.Fatal(problems)
+			t.Fatalf("Steps() with %q found %v; want no findings", more, problems)
 		}
 
 		all := map[string]string{}
@@ -127,6 +127,9 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 // that sees the objects late, could block it permanently.
 func TestRolesNeedNoRoles(t *testing.T) {
 	steps, _ := Steps(input(load(t, "")))
+	if len(steps[0].Resources) == 0 {
+		t.Fatalf("the first step, %s, has no resources; want the RBAC objects", steps[0].Name)
+	}
 	for _, r := range steps[0].Resources {
 		if o, ok := r.(kubeapi.Object); !ok || o.API.Kubeconfig != superAdmin {
 			t.Errorf("%s does not use super-admin.conf: %+v", r.ID(), r)
@@ -148,7 +151,7 @@ func TestJoining(t *testing.T) {
 		{"one new worker", map[string]facts.Host{"cp1": in, "w1": in, "w2": {}}, true},
 	} {
 		if got := joining(component.Context{Cluster: load(t, ""), Hosts: tt.hosts}); got != tt.want {
-			t.Errorf("%s: %t", tt.name, got)
+			t.Errorf("%s: joining() = %t; want %t", tt.name, got, tt.want)
 		}
 	}
 }

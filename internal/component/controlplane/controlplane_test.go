@@ -393,13 +393,15 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 		}
 
 		s, _ := Steps(component.Context{Cluster: model, Hosts: has, Bundle: bundle.NewSet(testBundle())})
+		got := "no manifest"
 		for _, r := range s[0].Resources {
 			if f, ok := r.(files.File); ok && strings.HasSuffix(f.Path, "/"+apiServer+".yaml") {
-				if got := flagsOf(string(f.Content), issuerFlag); got != c.want {
-					t.Errorf("with issuers %q and %q (cp3 unreachable: %t), cp1 gets %s; want %s", c.cp1, c.cp2,
-						c.unreachable, got, c.want)
-				}
+				got = flagsOf(string(f.Content), issuerFlag)
 			}
+		}
+		if got != c.want {
+			t.Errorf("with issuers %q and %q (cp3 unreachable: %t), cp1 gets %s; want %s", c.cp1, c.cp2,
+				c.unreachable, got, c.want)
 		}
 	}
 }

@@ -157,7 +157,7 @@ func TestAnonymousEverywhereIsWarnedOf(t *testing.T) {
 		cluster.AnonymousSection: 0, authenticationConfig: 0} {
 		c := withUserFiles(t, "apiServer: {extraArgs: {authentication-config: /a}}\n", "/a", content)
 		if got := Guard(c, nil); len(got) != warnings || (warnings > 0 && got[0].Blocks) {
-			t.Errorf("%s: %+v", content, got)
+			t.Errorf("Guard() with %q = %+v; want %d findings that do not block", content, got, warnings)
 		}
 	}
 }

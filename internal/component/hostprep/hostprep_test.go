@@ -190,7 +190,7 @@ func TestEveryParameterHasAReason(t *testing.T) {
 	seen := map[string]bool{}
 	for _, p := range parameters {
 		if p.value == "" || len(p.why) < 20 || !strings.HasSuffix(p.why, ".") || p.guides == "" {
-			t.Errorf("%+v", p)
+			t.Errorf("parameter %+v: want a value, a full sentence as the reason, and guides", p)
 		}
 		if seen[p.name] {
 			t.Errorf("%s is listed twice", p.name)
@@ -215,7 +215,7 @@ func TestEveryParameterHasAReason(t *testing.T) {
 
 	for _, m := range kernelModules {
 		if m.why == "" || m.guides == "" {
-			t.Errorf("%+v", m)
+			t.Errorf("kernel module %+v: want a reason and guides", m)
 		}
 	}
 }
@@ -262,7 +262,12 @@ func TestBundlesHaveThePackages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range needed(component.Context{Cluster: load(t, "")}, v1alpha1.Host{}) {
+
+	names := needed(component.Context{Cluster: load(t, "")}, v1alpha1.Host{})
+	if len(names) == 0 {
+		t.Fatal("needed() returned no packages, so nothing would be checked")
+	}
+	for _, name := range names {
 		if !regexp.MustCompile(`(?m)^- ` + regexp.QuoteMeta(name) + `\b`).Match(collected) {
 			t.Errorf("distro/debian-12.yaml does not list %s", name)
 		}
@@ -425,7 +430,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 	for _, p := range problems {
 		if etcd := strings.Contains(p.Remedy, "2379-2380/tcp"); !strings.Contains(p.Remedy, "10250/tcp") ||
 			etcd != (p.Host == "cp1") {
-			t.Errorf("%+v", p)
+			t.Errorf("Steps() found %+v; want a remedy with the kubelet's port, and etcd's ports only on cp1", p)
 		}
 	}
 

@@ -86,7 +86,7 @@ func TestBundleWithoutRepository(t *testing.T) {
 			Bundle: bundle.NewSet(b),
 			Hosts:  map[string]facts.Host{"cp1": host}, All: others()})
 		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks }) != want {
-			t.Errorf("with %q: %+v", file, findings)
+			t.Errorf("Steps() with %q found %+v; want a blocker: %t", file, findings, want)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func ring(t *testing.T, at clustertest.Machines,
 	k := New(fetch)
 	keys, problems := current(k, c, hosts)
 	if len(problems) > 0 {
-		t.Fatal(problems)
+		t.Fatalf("current() found %v; want no findings", problems)
 	}
 
 	server := credential.Certificate{Path: credential.PKIDir + "/apiserver", Request: pki.Request{CA: pki.Kubernetes,

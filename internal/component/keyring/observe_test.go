@@ -137,7 +137,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	k := New(clustertest.Machines{}.Fetch)
 	keys, problems := current(k, c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}})
 	if len(problems) > 0 {
-		t.Fatal(problems)
+		t.Fatalf("current() of a new cluster found %v; want no findings", problems)
 	}
 
 	k.Authorize([]plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "authorities"}, Resources: []resource.Resource{

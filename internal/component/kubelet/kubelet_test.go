@@ -275,10 +275,19 @@ kubelet:
 func TestPlansShowPrivateFiles(t *testing.T) {
 	steps, _ := Steps(input(load(t, hosts, "controlPlane: {standalone: true}\n"), "a",
 		map[string]facts.Host{"cp1": server, "w1": server}))
+	checked := 0
 	for _, r := range slices.Concat(steps[0].Resources, steps[1].Resources) {
-		if f, ok := r.(files.File); ok && f.ShowMasked && resource.Mask(string(f.Content)) != string(f.Content) {
-			t.Errorf("plans show %s as\n%s", f.Path, resource.Mask(string(f.Content)))
+		f, ok := r.(files.File)
+		if !ok || !f.ShowMasked {
+			continue
 		}
+		checked++
+		if shown := resource.Mask(string(f.Content)); shown != string(f.Content) {
+			t.Errorf("plans show %s as\n%s\nwant\n%s", f.Path, shown, f.Content)
+		}
+	}
+	if checked == 0 {
+		t.Error("the steps have no masked file, so nothing was checked")
 	}
 }
 
@@ -289,7 +298,7 @@ kubelet: {extraArgs: {v: 2, vmodule: a=1}}
 pools: [{name: a, kubelet: {extraArgs: {v: 4}}}]`)
 	for i, want := range map[int]string{0: "2", 1: "2", 3: "4"} {
 		if got := environment(c, c.Hosts[i]); !strings.Contains(got, " --v="+want+" --vmodule=a=1") {
-			t.Errorf("%s: got %s", c.Hosts[i].Name, got)
+			t.Errorf("environment(%s) = %q; want --v=%s --vmodule=a=1", c.Hosts[i].Name, got, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestKubeletsReadTheirConfiguration(t *testing.T) {
 		}
 		var c kubelet.KubeletConfiguration
 		if err := yaml.UnmarshalStrict([]byte(content), &c); err != nil {
-			t.Fatalf("%v:\n%s", err, content)
+			t.Fatalf("the kubelet would reject its configuration: %v\n%s", err, content)
 		}
 		if c.MaxOpenFiles != 1_000_000 || c.PodPidsLimit == nil || *c.PodPidsLimit != 4096 || c.MaxPods != 110 ||
 			c.SystemReserved["memory"] != "1Gi" {

@@ -122,7 +122,7 @@ func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 func TestMetricsAddress(t *testing.T) {
 	in := input(t, "kubeProxy: {metricsAddress: 0.0.0.0}", facts.Host{})
 	if got, err := configuration(in); err != nil || !strings.Contains(got, "metricsBindAddress: 0.0.0.0:10249\n") {
-		t.Errorf("got %s, %v", got, err)
+		t.Errorf("configuration() = %q, %v; want metricsBindAddress: 0.0.0.0:10249", got, err)
 	}
 	if !slices.Contains(ports(in, in.Cluster.Hosts[0]), component.TCP(10249, "kube-proxy")) {
 		t.Error("the port is closed")

@@ -16,7 +16,7 @@ func TestKubeProxyReadsItsConfiguration(t *testing.T) {
 	}
 	var c kubeproxy.KubeProxyConfiguration
 	if err := yaml.UnmarshalStrict([]byte(content), &c); err != nil {
-		t.Fatalf("%v:\n%s", err, content)
+		t.Fatalf("kube-proxy would reject its configuration: %v\n%s", err, content)
 	}
 	if c.ClientConnection.QPS != 20.5 || c.Mode != "nftables" || len(c.NodePortAddresses) != 1 {
 		t.Errorf("decoded configuration: %+v", c)

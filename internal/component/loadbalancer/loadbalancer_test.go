@@ -282,7 +282,7 @@ func TestPasswordInTheEnvironment(t *testing.T) {
 	for _, h := range c.VRRPHosts() {
 		if text := haproxyConfig(c, h) + service(c, h, program{}); strings.Contains(text, c.StatisticsPassword) ||
 			!strings.Contains(text, passwordPath) {
-			t.Errorf("%s:\n%s", h.Name, text)
+			t.Errorf("%s: want the path %s, and not the password itself, in\n%s", h.Name, passwordPath, text)
 		}
 	}
 }
@@ -332,11 +332,11 @@ func TestVirtualIPOnAnotherInterface(t *testing.T) {
 		c := load(t, hosts+"endpoint: {kind: keepalived, address: 10.0.1.10, keepalived: {interface: "+name+"}}")
 		got := problems(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f}})
 		if len(got) != refusals {
-			t.Errorf("%s: got %v", name, got)
+			t.Errorf("problems() with the interface %s = %v; want %d", name, got, refusals)
 		}
 		text := keepalivedConfig(c, c.Hosts[0], f, program{}) + addressService(c, c.Hosts[0], f, program{})
 		if !strings.Contains(text, "interface eth0\n") || strings.Count(text, "10.0.1.10/32 dev "+name) != 2 {
-			t.Errorf("%s: got %s", name, text)
+			t.Errorf("want VRRP on eth0 and the address twice on %s, got\n%s", name, text)
 		}
 	}
 }

@@ -53,6 +53,9 @@ func TestNoPruningWithoutFullKnowledge(t *testing.T) {
 	unloaded.Cluster.Applications.Manifests = nil
 	for _, in := range []component.Context{restored, unloaded} {
 		steps, _ := manifests.Steps(in)
+		if want := len(in.Cluster.Applications.Manifests); len(steps) != want {
+			t.Errorf("Steps() returned %d steps; want %d, one for each entry that was read", len(steps), want)
+		}
 		for _, step := range steps {
 			if len(step.Resources) != 1 {
 				t.Errorf("%s has %d resources", step.Name, len(step.Resources))
@@ -100,7 +103,9 @@ func TestRemovalReadsNoSchemas(t *testing.T) {
 	s.list("shop", definition(sizeField, "v1"), configMap("a", "one"))
 	s.apply()
 	s.unlist("shop")
+	var requests atomic.Int32
 	a.SetFailure(func(r *http.Request) *kubetest.Failure {
+		requests.Add(1)
 		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/customresourcedefinitions/") &&
 			!strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata;") {
 			t.Errorf("%s was read with its schema", r.URL.Path)
@@ -109,6 +114,9 @@ func TestRemovalReadsNoSchemas(t *testing.T) {
 	})
 	s.wantPlan("things.ns.test: managed → left behind")
 	s.apply()
+	if requests.Load() == 0 {
+		t.Error("the removal sent no requests, so nothing was checked")
+	}
 }
 
 func TestNewCluster(t *testing.T) {

@@ -140,7 +140,8 @@ func TestPulledCalicoWarnsAboutNewerIPSets(t *testing.T) {
 		f.CalicoSetRevision = c.revision
 		in.Hosts["cp1"] = f
 		if _, found := Steps(in); strings.Contains(fmt.Sprint(found), "next restart on cp1") != c.want {
-			t.Errorf("%+v: got %v", c, found)
+			t.Errorf("Steps() with %s at revision %d found %v; want a finding about the next restart: %t", c.source,
+				c.revision, found, c.want)
 		}
 	}
 }

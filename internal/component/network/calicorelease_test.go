@@ -40,7 +40,7 @@ func TestBundledRelease(t *testing.T) {
 		"github.com/projectcalico/calico").Output()
 	var module struct{ Dir string }
 	if err := errors.Join(err, json.Unmarshal(out, &module)); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("go mod download of Calico failed: %v\n%s", err, out)
 	}
 	manifest, err := os.ReadFile(filepath.Join(module.Dir, "manifests/calico-typha.yaml"))
 	r, wrong := readRelease(manifest)

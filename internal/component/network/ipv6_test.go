@@ -83,7 +83,7 @@ func TestOffloadHint(t *testing.T) {
 		got := OffloadHint(input(t, c.more).Cluster, netip.MustParseAddr(c.to), facts.Host{},
 			facts.Host{Virtualization: c.hypervisor})
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("OffloadHint(%q, %s) on %s = %q; want %q", c.more, c.to, c.hypervisor, got, c.want)
 		}
 	}
 }

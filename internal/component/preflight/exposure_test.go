@@ -29,7 +29,7 @@ func TestPublicPodNetworkWarnsAboutNewNodes(t *testing.T) {
 		got := preflight.PublicPodNetwork(spec, map[string]facts.Host{"cp1": {
 			Identity: facts.Identity{Cluster: c.cluster}, Addresses: lists.Map(addresses, netip.MustParseAddr)}})
 		if (len(got) == 0) != (c.want == "") || !strings.Contains(fmt.Sprint(got), c.want) {
-			t.Errorf("%+v: got %v", c, got)
+			t.Errorf("PublicPodNetwork() for %+v = %v; want a finding with %q (none if empty)", c, got, c.want)
 		}
 	}
 }

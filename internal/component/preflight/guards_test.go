@@ -19,7 +19,7 @@ func TestOnlyANewClusterMayNotBeAdopted(t *testing.T) {
 			}
 		}
 		if got := NothingAdopted(c, hosts); (len(got) > 0) != (name == "new") {
-			t.Errorf("%s: got %v", name, got)
+			t.Errorf("NothingAdopted() with %s hosts = %v; want a finding only for new hosts", name, got)
 		}
 	}
 }
@@ -44,7 +44,8 @@ func TestAdoptedClusterDoesNotOutgrowItsPodCIDR(t *testing.T) {
 			hosts[h.Name] = facts.Host{Kubernetes: facts.Kubernetes{Joined: tc.joined[i]}}
 		}
 		if got := OutgrownPodRanges(c, hosts); (len(got) > 0) != tc.blocked || (tc.blocked && got[0].Loss == "") {
-			t.Errorf("%+v: got %v", tc, got)
+			t.Errorf("OutgrownPodRanges(%s) with joined nodes %v = %v; want a finding with a loss: %t", tc.cidr,
+				tc.joined, got, tc.blocked)
 		}
 	}
 }

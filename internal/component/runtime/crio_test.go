@@ -54,7 +54,8 @@ func TestCRIORoot(t *testing.T) {
 			facts.Host{Kubernetes: facts.Kubernetes{Runtime: c.runtime, RuntimeRoot: c.has}})
 		first := crioFindings(in, v1alpha1.Host{Name: "w1"})[0]
 		if first.Blocks != (c.blocker != "") || !strings.Contains(first.Message, c.blocker) {
-			t.Errorf("%v: %+v", c, first)
+			t.Errorf("crioFindings() for %+v starts with %+v; want a blocker with %q (none if empty)", c, first,
+				c.blocker)
 		}
 	}
 }

@@ -66,7 +66,8 @@ func TestEtcdDowngradeNeedsNoRecord(t *testing.T) {
 	versions, got := w.CheckVersions(bundleWith("v1.37.3", "etcd=v3.7.4"), nil)
 	if !isOnlyFinding(got, "etcd from v3.7.5 to v3.7.4") || versions.During["etcd"] != "v3.7.5" ||
 		versions.After["etcd"] != "v3.7.4" {
-		t.Errorf("got %+v and %+v", got, versions)
+		t.Errorf("CheckVersions(etcd v3.7.4) = %+v, %+v; want v3.7.5 during, v3.7.4 after, and one finding", versions,
+			got)
 	}
 }
 

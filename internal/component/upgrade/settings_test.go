@@ -217,7 +217,7 @@ func TestOwnSettings(t *testing.T) {
 					problems, is := ownProblems(t, f, b)
 					checked[path.Base(f.Path)] = checked[path.Base(f.Path)] || is
 					for _, p := range problems {
-						t.Errorf("%s, %s: %s: %s", of, name, f.Path, p)
+						t.Errorf("bundle %s does not accept %s of topology %s: %s", of, f.Path, name, p)
 					}
 				}
 			}
@@ -319,7 +319,8 @@ func TestFirstStageChecksCalicoOfTargetBundle(t *testing.T) {
 			_, problems := all.Standard(clustertest.Everything())(w)
 			if got := fmt.Sprint(clustertest.Blocking(problems)); !strings.Contains(got,
 				c.NextBundle.Kubernetes+" does not contain Calico") {
-				t.Errorf("%s: %s", name, got)
+				t.Errorf("%s is blocked by %s; want that %s does not contain Calico", name, got,
+					c.NextBundle.Kubernetes)
 			}
 		}
 	}
@@ -350,7 +351,7 @@ func TestSettingsOnTheWay(t *testing.T) {
 	got := stateOf(w).CheckSettingsOnUpgradePath(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
 		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
-		t.Errorf("got %+v", got)
+		t.Errorf("CheckSettingsOnUpgradePath() = %+v; want a blocker for v1.36.8 and a warning about emulation", got)
 	}
 }
 

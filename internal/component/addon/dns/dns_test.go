@@ -165,7 +165,8 @@ func TestTheServiceKeepsItsAddress(t *testing.T) {
 		got := GuardAddress(input(t, c.file, nil).Cluster, strings.Fields(c.current))
 		if (got == nil) != (c.want == "") ||
 			(got != nil && !(got[0].Blocks && strings.Contains(got[0].Message, c.want))) {
-			t.Errorf("%+v: got %v", c, got)
+			t.Errorf("GuardAddress(%q, %q) = %v; want a blocker with %q (none if empty)", c.file, c.current, got,
+				c.want)
 		}
 	}
 

@@ -18,7 +18,7 @@ func TestReplicas(t *testing.T) {
 	} {
 		settings := v1alpha1.CoreDNS{Replicas: c.minimum, NodesPerReplica: c.nodesPerReplica}
 		if got := replicas(settings, c.nodes); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
+			t.Errorf("replicas(%+v, %d) = %d; want %d", settings, c.nodes, got, c.want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestControlPlanesAnnounceIfTheyRunPods(t *testing.T) {
 	} {
 		args := speakerArgs(addonstest.Input(t, hosts).Cluster)
 		if slices.Contains(args, "--ignore-exclude-lb") != want {
-			t.Errorf("got %q for\n%s", args, hosts)
+			t.Errorf("speakerArgs() = %q; want --ignore-exclude-lb: %t, for\n%s", args, want, hosts)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestExtraArgs(t *testing.T) {
 	if !slices.Contains(got, "--providers.kubernetesIngress.allowEmptyServices=false") ||
 		slices.Contains(got, "--providers.kubernetesingress.allowemptyservices=true") ||
 		!slices.Contains(got, "--accesslog.filepath=/$$(HOME)") {
-		t.Errorf("got %q", got)
+		t.Errorf("args() with %v = %q; want the default replaced and $ escaped", c.Addons.Ingress.ExtraArgs, got)
 	}
 }
 

@@ -82,7 +82,7 @@ func download(t *testing.T, part, path string) (m module) {
 	t.Helper()
 	out, err := exec.Command("go", "mod", "download", "-C", "../../../../distro/"+part, "-json", path).Output()
 	if err := errors.Join(err, json.Unmarshal(out, &m)); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("go mod download %s failed: %v\n%s", path, err, out)
 	}
 	return m
 }
