@@ -15,8 +15,9 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/child"
 )
 
 //go:embed rootfs.sh
@@ -166,15 +167,15 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 	if err := os.WriteFile(sourcesFile, []byte(sources.text), 0o644); err != nil {
 		return err
 	}
+
 	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"mmdebstrap", "--mode=root", "--variant=minbase", "--include="+strings.Join(s.packages(), ","),
 		"--customize-hook="+script, release, dir, sourcesFile)
 	cmd.Env = append(os.Environ(), "TMPDIR="+work)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()
 	cmd.Stdout = w
-
 	cmd.Stderr = w
+
 	var last []string // last lines of output
 	read := make(chan struct{})
 	go func() {
@@ -188,11 +189,7 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 		_, _ = io.Copy(io.Discard, out)
 	}()
 
-	// Pdeathsig fires when the thread that started the command exits, so keep this thread until the command has
-	// finished.
-	runtime.LockOSThread()
-	err = cmd.Run()
-	runtime.UnlockOSThread()
+	err = child.Run(cmd)
 	w.Close()
 	<-read
 	if err != nil {

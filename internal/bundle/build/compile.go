@@ -11,11 +11,12 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/child"
 )
 
 // compileFlags are the same for all components, so that shared packages are compiled only once. They disable debug
@@ -133,15 +134,13 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 	args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout = dir, t.env(cgo), stdout
-	// Use a separate process group, so that Ctrl-C reaches the command only through ctx, which then stops its compilers
-	// too.
-	cmd.SysProcAttr = childAttributes()
+	// In its own process group, the command gets Ctrl-C only through ctx, which then stops its compilers too.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
+
 	stderr, w := io.Pipe()
 	cmd.Stderr = w
 	var last []string
-
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -156,10 +155,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 		_, _ = io.Copy(io.Discard, stderr)
 	}()
 
-	// The kernel sends Pdeathsig when the thread that started the command exits, so keep that thread alive.
-	runtime.LockOSThread()
-	err := cmd.Run()
-	runtime.UnlockOSThread()
+	err := child.Run(cmd)
 	_ = w.Close()
 	<-read
 	if ctx.Err() != nil {

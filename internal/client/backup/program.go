@@ -8,11 +8,12 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/child"
 )
 
 // programDir is the directory in which bundle binaries are installed on hosts.
@@ -25,8 +26,8 @@ const (
 	stopTimeout = 20 * time.Second
 )
 
-// command prepares a host binary to run as a child that is killed when this process exits. It also returns the buffer
-// that collects the output.
+// command prepares a host binary to run with child.Start or child.Run. It also returns the buffer that collects the
+// output.
 func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, *outputTail) {
 	output := &outputTail{}
 	c := exec.CommandContext(ctx, filepath.Join(programDir, name), args...)
@@ -34,40 +35,13 @@ func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, 
 	c.Stdout = output
 	c.Stderr = output
 	c.Env = []string{"PATH=" + programDir + ":/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + dir}
-	c.SysProcAttr = childAttributes()
 	return c, output
-}
-
-// startChild starts a command, and returns a channel for the result of its Wait. The kernel kills the child when the
-// thread that started it ends, and the agent ends threads that enter a Pod's network. So each child has its own thread.
-func startChild(c *exec.Cmd) (<-chan error, error) {
-	started := make(chan error)
-	exited := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		err := c.Start()
-		started <- err
-		if err == nil {
-			exited <- c.Wait()
-		}
-	}()
-	return exited, <-started
-}
-
-// runChild is like startChild, and waits for the command to exit.
-func runChild(c *exec.Cmd) error {
-	exited, err := startChild(c)
-	if err != nil {
-		return err
-	}
-	return <-exited
 }
 
 // runProgram runs a host binary and waits for it to exit.
 func runProgram(ctx context.Context, dir, name string, args ...string) error {
 	c, output := command(ctx, dir, name, args...)
-	if err := runChild(c); err != nil {
+	if err := child.Run(c); err != nil {
 		return output.explain(name, err)
 	}
 	return nil
@@ -82,7 +56,7 @@ type program struct {
 // start starts a server process in the background.
 func (p *Opened) start(name string, args ...string) error {
 	c, output := command(context.Background(), p.dir, name, args...)
-	exited, err := startChild(c)
+	exited, err := child.Start(c)
 	if err != nil {
 		return output.explain(name, err)
 	}

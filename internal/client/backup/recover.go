@@ -14,6 +14,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/base/child"
 )
 
 // Wanted identifies an object to recover from a backup.
@@ -178,7 +180,7 @@ func kubectl(ctx context.Context, dir, kubeconfig string, stdin []byte, args ...
 	var out bytes.Buffer
 	c.Stdin = bytes.NewReader(stdin)
 	c.Stdout = &out
-	if err := runChild(c); err != nil {
+	if err := child.Run(c); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}

@@ -1,8 +1,0 @@
-package build
-
-import "syscall"
-
-// childAttributes gives a child its own process group, and kills the child when this process exits.
-func childAttributes() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-}
