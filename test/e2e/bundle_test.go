@@ -119,7 +119,13 @@ func TestBundles(t *testing.T) {
 // TestBundleIsReadByOthers reads the store with skopeo, a generic OCI tool.
 func TestBundleIsReadByOthers(t *testing.T) {
 	from := store(t)
-	for i, v := range versions(t) {
+	all := versions(t)
+	if len(all) == 0 {
+		t.Fatal("the store has no bundles; want at least one")
+	}
+
+	for i, v := range all {
+		imagesRead := 0
 		for _, p := range showJSON(t, v).Parts {
 			if p.Kind != bundle.Image || (i > 0 && !strings.HasSuffix(p.Name, ":"+v)) {
 				continue
@@ -138,10 +144,16 @@ func TestBundleIsReadByOthers(t *testing.T) {
 
 			says := got.Labels["org.opencontainers.image.description"]
 			if got.Labels["org.opencontainers.image.version"] != p.Version || !strings.Contains(says, made) {
-				t.Errorf("%s: labels are %v", p.Name, got.Labels)
+				t.Errorf("%s: labels are %v; want version %s and a description with %q", p.Name, got.Labels,
+					p.Version, made)
 			}
 			// skopeo verifies the digest of every blob that it copies.
 			must(t, "skopeo", "copy", "--quiet", "oci:"+from+":"+p.Name, "dir:"+t.TempDir())
+			imagesRead++
+		}
+
+		if imagesRead == 0 {
+			t.Errorf("skopeo read no image of bundle %s; want at least one", v)
 		}
 	}
 }
