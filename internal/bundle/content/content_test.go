@@ -52,6 +52,8 @@ func newStore(t *testing.T) *bundle.Store {
 
 func TestParseReference(t *testing.T) {
 	digest := "@sha256:" + strings.Repeat("a", 64)
+	id := strings.Repeat("a", 64)
+	long := strings.Repeat("a", 300)
 	for image, want := range map[string]string{
 		"nginx":                       "docker.io/library/nginx:latest",
 		"bitnami/redis:7":             "docker.io/bitnami/redis:7",
@@ -60,6 +62,13 @@ func TestParseReference(t *testing.T) {
 		"192.0.2.1:5000/a/b__c-d:V_1": "192.0.2.1:5000/a/b__c-d:V_1",
 		"quay.io/a:1" + digest:        "quay.io/a" + digest,
 		"{{ .Image }}":                "", "a/../b": "", "Nginx": "", "a@sha256:12": "", "a:\x1b": "", "": "",
+
+		// ParseNormalizedNamed has other results for these.
+		id:                    "docker.io/library/" + id + ":latest",
+		"r.test/" + long:      "r.test/" + long + ":latest",
+		"r.test./a:1":         "r.test./a:1",
+		"my_r.test/a:1":       "",
+		"a@sha512:" + id + id: "",
 	} {
 		if ref, err := parseReference(image); (err != nil) != (want == "") || (err == nil && ref.String() != want) {
 			t.Errorf("%q: got %q, %v; want %q", image, ref, err, want)

@@ -4,14 +4,16 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	distribution "github.com/distribution/reference"
 )
 
-// The grammar of image references (reference.go in github.com/distribution/reference), with SHA-256 digests only.
 var (
-	hostPattern      = regexp.MustCompile(`^([a-zA-Z0-9][a-zA-Z0-9.-]*|\[[0-9a-fA-F:]+\])(:[0-9]+)?$`)
-	referencePattern = regexp.MustCompile(`^([a-z0-9]+(?:(?:[._/]|__|-+)[a-z0-9]+)*)` +
-		`(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
+	hostPattern   = regexp.MustCompile(`^([a-zA-Z0-9][a-zA-Z0-9.-]*|\[[0-9a-fA-F:]+\])(:[0-9]+)?$`)
+	digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`) // the store supports no other algorithm
 )
+
+const dockerHub = "docker.io"
 
 const maxReference = 512
 
@@ -22,28 +24,46 @@ type reference struct {
 	digest     string
 }
 
-// parseReference expands an image name from a Pod as container runtimes do.
+// parseReference expands an image name from a Pod as container runtimes do. It uses the grammar of their library, but
+// not ParseNormalizedNamed, which also rejects some host names, long paths and names that look like an image ID.
 func parseReference(image string) (reference, error) {
-	host, rest, nested := strings.Cut(image, "/")
-	if !nested || (!strings.ContainsAny(host, ".:") && host != "localhost" && host == strings.ToLower(host)) {
-		host = "docker.io"
-		rest = image
-	}
-	m := referencePattern.FindStringSubmatch(rest)
-	if m == nil || len(image) > maxReference || !hostPattern.MatchString(host) {
-		return reference{}, fmt.Errorf("%.100q is not a valid image name", image)
+	invalid := fmt.Errorf("%.100q is not a valid image name", image)
+	registry, rest := cutRegistry(image)
+	if len(image) > maxReference || !hostPattern.MatchString(registry) {
+		return reference{}, invalid
 	}
 
-	if host == "index.docker.io" {
-		host = "docker.io"
+	// With a registry in front, the grammar cannot mistake the start of the path for one.
+	match := distribution.ReferenceRegexp.FindStringSubmatch(dockerHub + "/" + rest)
+	if match == nil {
+		return reference{}, invalid
 	}
-	if host == "docker.io" && !strings.Contains(m[1], "/") {
-		m[1] = "library/" + m[1]
+	path := strings.TrimPrefix(match[1], dockerHub+"/")
+	if registry == dockerHub && !strings.Contains(path, "/") {
+		path = "library/" + path
 	}
-	if m[2]+m[3] == "" {
-		m[2] = "latest"
+
+	ref := reference{repository: registry + "/" + path, tag: match[2], digest: match[3]}
+	if ref.digest != "" && !digestPattern.MatchString(ref.digest) {
+		return reference{}, invalid
 	}
-	return reference{repository: host + "/" + m[1], tag: m[2], digest: m[3]}, nil
+	if ref.tag == "" && ref.digest == "" {
+		ref.tag = "latest"
+	}
+	return ref, nil
+}
+
+// cutRegistry splits an image name into its registry, which defaults to Docker Hub, and the rest.
+func cutRegistry(image string) (registry, rest string) {
+	first, rest, nested := strings.Cut(image, "/")
+	isHost := strings.ContainsAny(first, ".:") || first == "localhost" || first != strings.ToLower(first)
+	switch {
+	case !nested || !isHost:
+		return dockerHub, image
+	case first == "index.docker.io":
+		return dockerHub, rest
+	}
+	return first, rest
 }
 
 // String returns the name under which runtimes look the image up. They ignore the tag if there is a digest.

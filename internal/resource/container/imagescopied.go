@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distribution/reference"
+
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -89,7 +91,13 @@ func fullName(short string) string {
 	case first != "localhost" && !strings.ContainsAny(first, ".:"):
 		return "docker.io/" + short
 	}
-	return short
+
+	// Docker Hub has several spellings, such as index.docker.io.
+	named, err := reference.ParseNormalizedNamed(short)
+	if err != nil {
+		return short
+	}
+	return named.String()
 }
 
 // Diff does not list the images: nodes pull images all the time, which would make a saved plan stale.

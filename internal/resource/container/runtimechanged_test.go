@@ -86,3 +86,16 @@ func TestImagesThatContainerdLacks(t *testing.T) {
 		t.Errorf("missing images: %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestIndexDockerIOIsDockerHub(t *testing.T) {
+	const images = `[{"RepoTags":["index.docker.io/nginx:1"]},{"RepoTags":["index.docker.io/team/app:2"]}]`
+	m, env := podHost(t, nil)
+	m.SetProgram("docker", hosttest.Prints(images))
+	m.SetProgram("ctr", hosttest.Prints("docker.io/team/app:2\n"))
+
+	o, err := container.ImagesCopied{Ctr: "ctr"}.Observe(t.Context(), env)
+	want := []string{"docker.io/library/nginx:1"}
+	if got := slices.Sorted(maps.Keys(o.Values)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("missing images of %s: %q, %v; want %q", images, got, err, want)
+	}
+}

@@ -72,3 +72,19 @@ func TestSamplesHaveOneImageOfEachRepository(t *testing.T) {
 		}
 	}
 }
+
+func TestRegistryOf(t *testing.T) {
+	for repository, want := range map[string]string{
+		"nginx":                    "docker.io",
+		"Team/app":                 "docker.io",
+		"index.docker.io/team/app": "docker.io",
+		"localhost/app":            "localhost",
+		"r.test:5000/app":          "r.test:5000",
+		"r.test./app":              "r.test.",
+		"my_r.test/app":            "my_r.test",
+	} {
+		if got := registryOf(repository); got != want {
+			t.Errorf("registryOf(%q) = %q; want %q", repository, got, want)
+		}
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/distribution/reference"
+
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -56,16 +58,26 @@ func samplesOf(registry string, images []string) (samples []string) {
 	sampled := map[string]bool{}
 	for _, image := range images {
 		repository, _, _ := strings.Cut(image, "@")
-		host, _, hasPath := strings.Cut(repository, "/")
-		if !hasPath || (!strings.ContainsAny(host, ".:") && host != "localhost") { // Docker omits its default registry
-			host = "docker.io"
-		}
-		if host == registry && !sampled[repository] && len(samples) < maxRepositories {
+		if registryOf(repository) == registry && !sampled[repository] && len(samples) < maxRepositories {
 			sampled[repository] = true
 			samples = append(samples, image)
 		}
 	}
 	return samples
+}
+
+// registryOf returns the registry of a repository. Every spelling of Docker Hub becomes docker.io.
+func registryOf(repository string) string {
+	host, _, hasPath := strings.Cut(repository, "/")
+	if !hasPath || (!strings.ContainsAny(host, ".:") && host != "localhost") { // Docker omits its default registry
+		return "docker.io"
+	}
+
+	named, err := reference.ParseNormalizedNamed(repository)
+	if err != nil || reference.Domain(named) == "" {
+		return host
+	}
+	return reference.Domain(named)
 }
 
 // Pull pulls an image that Pullable found. Its result is true.
