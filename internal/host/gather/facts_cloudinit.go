@@ -20,46 +20,52 @@ var cloudConfigs = []string{
 // writesHosts returns the setting that makes cloud-init rewrite /etc/hosts at each boot, and the template that it uses.
 // Both are empty if cloud-init does not do that; the template is also empty if it is not found.
 func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
-	const dir = "/etc/cloud/cloud.cfg.d"
 	if !g.exists("/etc/cloud/cloud.cfg") || g.exists("/etc/cloud/cloud-init.disabled") {
 		return "", ""
 	}
-	files := []string{"/etc/cloud/cloud.cfg"}
-	more, err := resource.ListIfExists(g.env, dir)
-	if err != nil {
-		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
-	}
 
-	for _, name := range more {
-		if strings.HasSuffix(name, ".cfg") {
-			files = append(files, dir+"/"+name)
-		}
-	}
-
-	for _, file := range append(files, cloudConfigs...) {
-		for line := range strings.Lines(g.text(file)) {
-			value, ok := strings.CutPrefix(line, "manage_etc_hosts:")
-			if !ok {
-				continue
-			}
-			value, _, _ = strings.Cut(value, "#")
-			value = strings.ToLower(strings.Trim(strings.TrimSpace(value), `"'`))
-			source = ""
-			// With "localhost", cloud-init changes only the line for the host's own name.
-			if slices.Contains([]string{"true", "yes", "on", "1", "template"}, value) {
-				source = file + ": manage_etc_hosts: " + value
-			}
-		}
-	}
-
-	if source == "" {
+	file, value := g.manageEtcHosts()
+	// With "localhost", cloud-init changes only the line for the host's own name.
+	if !slices.Contains([]string{"true", "yes", "on", "1", "template"}, value) {
 		return "", ""
 	}
+
 	template = "/etc/cloud/templates/hosts." + family(os) + ".tmpl"
 	if !g.exists(template) {
 		template = ""
 	}
-	return source, template
+	return file + ": manage_etc_hosts: " + value, template
+}
+
+// manageEtcHosts returns the last cloud-init file that sets manage_etc_hosts, and the value in lower case.
+func (g *gatherer) manageEtcHosts() (setIn, value string) {
+	for _, file := range g.cloudInitFiles() {
+		for line := range strings.Lines(g.text(file)) {
+			if text, ok := strings.CutPrefix(line, "manage_etc_hosts:"); ok {
+				text, _, _ = strings.Cut(text, "#")
+				value = strings.ToLower(strings.Trim(strings.TrimSpace(text), `"'`))
+				setIn = file
+			}
+		}
+	}
+	return setIn, value
+}
+
+// cloudInitFiles returns cloud-init's configuration files. Later files override earlier ones.
+func (g *gatherer) cloudInitFiles() []string {
+	const dir = "/etc/cloud/cloud.cfg.d"
+	names, err := resource.ListIfExists(g.env, dir)
+	if err != nil {
+		g.recordError(fmt.Errorf("listing %s: %w", dir, err))
+	}
+
+	files := []string{"/etc/cloud/cloud.cfg"}
+	for _, name := range names {
+		if strings.HasSuffix(name, ".cfg") {
+			files = append(files, dir+"/"+name)
+		}
+	}
+	return append(files, cloudConfigs...)
 }
 
 // ownFamilies lists, by os-release(5) ID, the distributions that cloud-init treats as separate families although they

@@ -12,8 +12,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"path"
 	"strings"
 	"time"
@@ -22,7 +20,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
-	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -34,7 +31,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -43,10 +39,39 @@ import (
 func (g *gatherer) kubernetes() facts.Kubernetes {
 	k := facts.Kubernetes{CAs: map[string]facts.CA{}, Shared: map[string]string{}, Manifests: map[string]string{},
 		Settings: map[string]string{}}
+	g.addCredentials(&k)
+	g.addRecords(&k)
+	flagsOf := g.addManifests(&k)
+	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
+		k.Settings[facts.Endpoint] = server
+	}
+
+	runtimeConfig := g.addRuntime(&k)
+	k.Etcd = g.etcd(facts.MainEtcd, flagsOf[facts.MainEtcd+".yaml"])
+	k.Events = g.etcd(facts.EventsEtcd, flagsOf[facts.EventsEtcd+".yaml"])
+	g.addKubelet(&k)
+
+	var err error
+	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
+	g.recordError(err)
+	if k.Runtime != "" {
+		g.addRuntimeHealth(&k, runtimeConfig)
+	}
+
+	g.adoption(&k)
+	k.CollectedImages = collected.Recorded(g.env)
+	k.API = g.localAPIReady(flagsOf[apiServerManifest], k.CAs[pki.Kubernetes])
+	return k
+}
+
+const apiServerManifest = "kube-apiserver.yaml"
+
+// addCredentials adds the CAs, the digests of the files that control plane nodes share, and the state of key rotation.
+func (g *gatherer) addCredentials(k *facts.Kubernetes) {
 	for _, name := range pki.CAs() {
-		if certificate := g.content(credential.PKIDir + "/" + name + ".crt"); certificate != nil {
-			k.CAs[name] = facts.CA{Certificate: string(certificate), Key: g.exists(credential.PKIDir + "/" + name +
-				".key")}
+		stem := credential.PKIDir + "/" + name
+		if certificate := g.content(stem + ".crt"); certificate != nil {
+			k.CAs[name] = facts.CA{Certificate: string(certificate), Key: g.exists(stem + ".key")}
 		}
 	}
 
@@ -56,7 +81,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		case err == nil:
 			k.Shared[file] = resource.DigestOf(content)
 			if file == credential.EncryptionConfig {
-				encrypted(k.Settings, content)
+				addEncryption(k.Settings, content)
 			}
 		case !errors.Is(err, fs.ErrNotExist):
 			g.recordError(err)
@@ -65,10 +90,13 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 
 	record, err := rotation.Parse(g.content(rotation.RecordPath))
 	k.Keys = record.State
-	if err != nil {
-		g.recordError(err)
-	}
-	k.External, k.EventsFormed = g.external(), g.exists(facts.EventsFormedFile)
+	g.recordError(err)
+}
+
+// addRecords adds the state that earlier runs recorded in files on the host.
+func (g *gatherer) addRecords(k *facts.Kubernetes) {
+	k.External = g.external()
+	k.EventsFormed = g.exists(facts.EventsFormedFile)
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
 	k.Backups = g.exists(backup.SettingsPath)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
@@ -84,43 +112,41 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 			g.recordError(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
 		}
 	}
+}
 
+// addManifests adds the images and settings of the static Pods. It returns their flags by the manifest's file name.
+func (g *gatherer) addManifests(k *facts.Kubernetes) map[string]map[string]string {
 	names, err := resource.ListIfExists(g.env, manifests)
 	if err != nil {
 		g.recordError(fmt.Errorf("listing %s: %w", manifests, err))
 	}
-	port := ""
-	of := map[string]map[string]string{}
 
-	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
-	address := "127.0.0.1"
+	flagsOf := map[string]map[string]string{}
 	for _, name := range names {
 		if path.Ext(name) != ".yaml" || strings.HasPrefix(name, ".") {
 			continue // the kubelet ignores hidden files, and users keep copies with other extensions
 		}
+
 		image, flags := parseManifest(g.content(manifests + "/" + name))
 		k.Manifests[name] = image
+		flagsOf[name] = flags
 		for flag, setting := range settings[name] {
 			if value := flags[flag]; value != "" {
 				k.Settings[setting] = value
 			}
 		}
 
-		switch name {
-		case facts.MainEtcd + ".yaml", facts.EventsEtcd + ".yaml":
-			of[strings.TrimSuffix(name, ".yaml")] = flags
-		case "kube-apiserver.yaml":
-			if i, err := g.env.Files.Stat(manifests + "/" + name); err == nil {
-				k.Unchanged = max(0, g.env.Kernel.Now().Sub(i.ModTime))
+		if name == apiServerManifest {
+			if info, err := g.env.Files.Stat(manifests + "/" + name); err == nil {
+				k.Unchanged = max(0, g.env.Kernel.Now().Sub(info.ModTime))
 			}
-			port = flags["secure-port"]
-			address = cmp.Or(flags["advertise-address"], address)
 		}
 	}
+	return flagsOf
+}
 
-	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
-		k.Settings[facts.Endpoint] = server
-	}
+// addRuntime adds the container runtime and its data directory, and returns the runtime's configuration file.
+func (g *gatherer) addRuntime(k *facts.Kubernetes) (config []byte) {
 	k.Runtime = container.InUse(g.content)
 	if k.Runtime == "" {
 		names, _ := g.env.Files.List(facts.CNIDir) // the directory usually does not exist
@@ -129,48 +155,54 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		}
 	}
 
-	config := g.content(container.ConfigPath)
+	config = g.content(container.ConfigPath)
 	if k.Runtime == "cri-o" {
 		config = g.content(crio.ConfigPath)
 	}
-	if root, own := container.RootIn(config); own {
+	if root, ours := container.RootIn(config); ours {
 		k.RuntimeRoot = root
 	}
+	return config
+}
 
-	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
-	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
+// addKubelet adds whether the host has joined, and the kubelet's state. It must run after addManifests.
+func (g *gatherer) addKubelet(k *facts.Kubernetes) {
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
-	if root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags))); known &&
-		(k.Joined || g.exists(facts.KubeletVersionFile)) {
+	root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags)))
+	if known && (k.Joined || g.exists(facts.KubeletVersionFile)) {
 		k.KubeletRoot = root
 	}
 	k.Flannel = k.Joined && g.exists(facts.FlannelSubnetFile)
 
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
-		unhealthy, err := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}.Check(g.ctx,
-			g.env)
+		healthz := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}
+		unhealthy, err := healthz.Check(g.ctx, g.env)
 		k.Kubelet = !unhealthy.Failed() && err == nil
 	}
+}
 
-	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
-	g.recordError(err)
-	if k.Runtime != "" {
-		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
-		k.RuntimeDown = unhealthy.Failed() || err != nil
-		k.Store = g.runtimeStore(k)
-		if !k.RuntimeDown { // errors are ignored, because a broken runtime must not block its own repair
-			k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
-		}
+// addRuntimeHealth adds whether the runtime responds, the state of its store, and the handlers that Pods use.
+func (g *gatherer) addRuntimeHealth(k *facts.Kubernetes, config []byte) {
+	unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
+	k.RuntimeDown = unhealthy.Failed() || err != nil
+	k.Store = g.runtimeStore(*k)
+	if !k.RuntimeDown { // errors are ignored, because a broken runtime must not block its own repair
+		k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
+	}
+}
+
+// localAPIReady reports whether the host's API server is ready. The flags are nil if it has no manifest.
+func (g *gatherer) localAPIReady(flags map[string]string, ca facts.CA) bool {
+	port := flags["secure-port"]
+	if port == "" || ca.Certificate == "" {
+		return false
 	}
 
-	g.adoption(&k)
-	k.CollectedImages = collected.Recorded(g.env)
-	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
-		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))
-	}
-	return k
+	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
+	address := cmp.Or(flags["advertise-address"], "127.0.0.1")
+	return apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))
 }
 
 // kubeletPath repeats bundle.ProgramPath("kubelet"), so that the agent does not link the bundle package.
@@ -191,8 +223,8 @@ func (g *gatherer) kubeletVersion() string {
 	return version
 }
 
-// encrypted stores the provider and resources of an encryption configuration in settings. It does not store the keys.
-func encrypted(settings map[string]string, content []byte) {
+// addEncryption stores the provider and resources of an encryption configuration in settings, but not the keys.
+func addEncryption(settings map[string]string, content []byte) {
 	provider, resources, err := pki.Encryption(content)
 	if err != nil {
 		provider = ""
@@ -200,52 +232,6 @@ func encrypted(settings map[string]string, content []byte) {
 	}
 	settings[facts.EncryptionProvider] = provider
 	settings[facts.EncryptedResources] = strings.Join(resources, ",")
-}
-
-// etcd returns the state of the host's member of the named etcd cluster. The flags come from the member's manifest, and
-// are nil if it has none.
-func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
-	e := facts.Etcd{
-		DataDir: flags["data-dir"], ClientURL: flags["advertise-client-urls"],
-		PeerURL:        flags["initial-advertise-peer-urls"],
-		InitialCluster: flags["initial-cluster"], InitialClusterState: flags["initial-cluster-state"],
-		Forced: flags["force-new-cluster"] == "true",
-	}
-
-	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
-	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)
-	e.Log = g.hasEntries(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
-	e.Data = e.Log || g.hasEntries(dataDir+"/member")
-	e.Restored = string(g.content(dataDir + "/member/" + etcdmember.RestoredMark))
-	if flags != nil {
-		client := ""
-		if name == facts.EventsEtcd {
-			client = etcdmember.EventsClient
-		}
-		g.member(&e, flags["listen-client-urls"], client)
-	}
-
-	// A log that cannot be read is no evidence of stale data, and must not keep the host from being repaired.
-	if owner, err := etcdmember.DataOwner(g.env, dataDir); err == nil {
-		e.DataMember = owner.Member
-		e.DataCluster = owner.Cluster
-		e.RolledBack = !e.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
-	}
-	return e
-}
-
-// external returns the ID of the external etcd cluster that is recorded on the host, or "".
-func (g *gatherer) external() string {
-	content := g.content(facts.ExternalFile)
-	for line := range strings.Lines(string(content)) {
-		if id, is := strings.CutPrefix(line, facts.ExternalCluster); is {
-			return strings.TrimSpace(id)
-		}
-	}
-	if content != nil {
-		g.recordError(fmt.Errorf("%s does not contain an etcd cluster ID", facts.ExternalFile))
-	}
-	return ""
 }
 
 // hasEntries reports whether a directory exists and is not empty.
@@ -271,7 +257,7 @@ func kubeconfigServer(kubeconfig []byte) string {
 // settings maps, for each manifest, the flags that plans and status depend on to their keys in
 // facts.Kubernetes.Settings.
 var settings = map[string]map[string]string{
-	"kube-apiserver.yaml": {
+	apiServerManifest: {
 		"service-cluster-ip-range": facts.ServiceRanges, "service-account-issuer": facts.TokenIssuer,
 		"encryption-provider-config": facts.Encryption,
 		"etcd-servers":               facts.EtcdServers, "etcd-prefix": facts.EtcdPrefix,
@@ -352,47 +338,6 @@ func validAt(file []byte, now time.Time) bool {
 			return err == nil && now.Before(c.NotAfter)
 		}
 	}
-}
-
-// member queries the status of the local etcd member, at the loopback address among the client URLs from its manifest.
-func (g *gatherer) member(e *facts.Etcd, clients, client string) {
-	at := onLoopback(clients)
-	if at == "" {
-		e.Unhealthy = "its manifest has no loopback address in --listen-client-urls"
-		return
-	}
-
-	found, err := etcdmember.Report{URL: at, Client: client}.Look(g.ctx, g.env)
-	s, _ := found.(etcd.Status)
-	if err != nil {
-		s.Unhealthy = err.Error()
-	}
-	e.ID = s.ID
-	e.Leader = s.Leader
-	e.Learner = s.Learner
-	e.Unhealthy = s.Unhealthy
-	e.Alarms = s.Alarms
-	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
-
-	for _, m := range s.Members {
-		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,
-			PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
-	}
-}
-
-// onLoopback returns the first loopback URL in a comma-separated list, or "".
-func onLoopback(urls string) string {
-	for u := range strings.SplitSeq(urls, ",") {
-		parsed, err := url.Parse(u)
-		if err != nil {
-			continue
-		}
-		if a, err := netip.ParseAddr(parsed.Hostname()); (err == nil && a.IsLoopback()) ||
-			parsed.Hostname() == "localhost" {
-			return u
-		}
-	}
-	return ""
 }
 
 // apiTime is the timeout for the local API server's readiness check. A healthy server answers in milliseconds.

@@ -15,9 +15,10 @@ import (
 
 var firstClusterDNS = regexp.MustCompile(`clusterDNS"?:[\s\["'-]*([0-9a-fA-F.:]+)`)
 
+const kubeletConfigPath = "/var/lib/kubelet/config.yaml"
+
 // podSettings adds the settings of new Pods, and groups the Pods behind the veth interfaces by theirs.
 func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []netlink.Link) {
-	const kubelet = "/var/lib/kubelet/config.yaml"
 	unit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
 	_, limits, _ := strings.Cut(strings.ReplaceAll(g.settings(facts.ServiceLimitsFile), "Default", ""), "[Manager]")
 	limits = strings.TrimSpace(limits)
@@ -34,41 +35,49 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	}
 
 	pods := container.PodsByLink(g.env)
-	current := firstClusterDNS.FindStringSubmatch(g.settings(kubelet))
-	for _, l := range links {
-		pod, found := pods[l.Attrs().Name]
-		if !found || l.Type() != "veth" {
+	clusterDNS := firstClusterDNS.FindStringSubmatch(g.settings(kubeletConfigPath))
+	for _, link := range links {
+		pod, found := pods[link.Attrs().Name]
+		if !found || link.Type() != "veth" {
 			continue
 		}
 
-		var p facts.PodGroup
+		var group facts.PodGroup
 		if pod.OwnNetwork {
-			p.MTU = l.Attrs().MTU
+			group.MTU = link.Attrs().MTU
 		}
+
 		resolvConf := sandboxResolvConf(k, pod.Sandbox) // as old as the Pod
 		server := clusterNameServer(pod.Name, parseResolvConf(g.settings(resolvConf)))
-		if (current != nil && server == current[1]) || g.older(resolvConf, kubelet) {
-			p.NameServer = server
+		usesClusterDNS := clusterDNS != nil && server == clusterDNS[1]
+		if usesClusterDNS || g.older(resolvConf, kubeletConfigPath) {
+			group.NameServer = server
 		}
 
 		// A setting changes both of its files, whereas each alone has other causes. An adoption writes them all.
 		if !g.older(resolvConf, files.IdentityPath) {
-			p.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, unit)
-			p.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, config)
+			group.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, unit)
+			group.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, config)
 		}
+		addToGroup(n, group, pod.Name)
+	}
+}
 
-		i := slices.IndexFunc(n.Pods, func(o facts.PodGroup) bool {
-			return o.MTU == p.MTU && o.NameServer == p.NameServer && o.OldLimits == p.OldLimits &&
-				o.OldLabels == p.OldLabels
-		})
-		if i < 0 {
-			i = len(n.Pods)
-			n.Pods = append(n.Pods, p)
-		}
-		n.Pods[i].Count++
-		if n.Pods[i].Count <= facts.MaxNamedPods {
-			n.Pods[i].Names = append(n.Pods[i].Names, pod.Name)
-		}
+// addToGroup counts a Pod in the group that has the same settings, and creates that group if necessary.
+func addToGroup(n *facts.PodNetwork, like facts.PodGroup, pod string) {
+	i := slices.IndexFunc(n.Pods, func(other facts.PodGroup) bool {
+		return other.MTU == like.MTU && other.NameServer == like.NameServer &&
+			other.OldLimits == like.OldLimits && other.OldLabels == like.OldLabels
+	})
+	if i < 0 {
+		i = len(n.Pods)
+		n.Pods = append(n.Pods, like)
+	}
+
+	group := &n.Pods[i]
+	group.Count++
+	if group.Count <= facts.MaxNamedPods {
+		group.Names = append(group.Names, pod)
 	}
 }
 

@@ -29,8 +29,8 @@ func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error
 	begins, end := context.WithCancel(a.begins)
 	defer end()
 	defer context.AfterFunc(s.Context(), end)()
-
 	env.Interrupted = begins.Done()
+
 	boot, err := resource.BootID(env)
 	if err != nil {
 		return explainError(err)
@@ -111,29 +111,34 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	if err := a.owned.Unmark(r.ID()); err != nil {
 		return before, false, err
 	}
+	return before, true, a.verifyApplied(env, r)
+}
+
+// verifyApplied returns an error if a resource that was just applied still differs from the desired state.
+func (a *server) verifyApplied(env *resource.Env, r resource.Resource) error {
 	if v, ok := r.(resource.SelfVerifying); ok && v.VerifiesItself() {
-		return before, true, nil
+		return nil
 	}
 
 	now, err := r.Observe(a.work, env)
 	if err != nil {
-		return before, true, fmt.Errorf("verifying the result: %w", err)
+		return fmt.Errorf("verifying the result: %w", err)
 	}
 	if now.Blocked != "" {
-		return before, true, now.Refusal()
+		return now.Refusal()
+	}
+	remaining := r.Diff(now)
+	if len(remaining) == 0 {
+		return nil
 	}
 
-	if left := r.Diff(now); len(left) > 0 {
-		if e, ok := r.(resource.Explained); ok {
-			if why := e.WhyNot(a.work, env); why != "" {
-				return before, true, fmt.Errorf("applied, but the change does not persist: %s: %s", left[0], why)
-			}
+	if e, ok := r.(resource.Explained); ok {
+		if why := e.WhyNot(a.work, env); why != "" {
+			return fmt.Errorf("applied, but the change does not persist: %s: %s", remaining[0], why)
 		}
-		return before, true,
-			fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it",
-				left[0])
 	}
-	return before, true, nil
+	return fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it",
+		remaining[0])
 }
 
 // announce reports to the client that work on a resource starts, and forwards its progress messages until ended is

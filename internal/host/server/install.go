@@ -63,24 +63,35 @@ func install(ctx context.Context, program, content, home string) error {
 		if name, err = keep(ctx, content, dir); err != nil {
 			return err
 		}
-		// Remove only the upload directory, and only if it holds nothing else.
-		if up := filepath.Dir(program); strings.HasPrefix(filepath.Base(up), protocol.UploadPrefix) {
-			if err := errors.Join(os.Remove(program), os.Remove(up)); err != nil {
-				return err
-			}
+		if err := removeUpload(program); err != nil {
+			return err
 		}
 	}
+	return removeOtherEntries(dir, name)
+}
 
+// removeUpload removes a binary if it is in an upload directory, and then that directory if it holds nothing else.
+func removeUpload(program string) error {
+	dir := filepath.Dir(program)
+	if !strings.HasPrefix(filepath.Base(dir), protocol.UploadPrefix) {
+		return nil
+	}
+	return errors.Join(os.Remove(program), os.Remove(dir))
+}
+
+// removeOtherEntries removes everything in dir except the named entry.
+func removeOtherEntries(dir *os.File, name string) error {
 	entries, err := dir.ReadDir(-1)
 	if err != nil {
 		return err
 	}
 
-	for _, e := range entries {
-		if e.Name() != name {
-			if err := os.RemoveAll(filepath.Join(home, e.Name())); err != nil {
-				return err
-			}
+	for _, entry := range entries {
+		if entry.Name() == name {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(dir.Name(), entry.Name())); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -63,69 +64,52 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 	}
 
 	if r.All {
-		if err := env.Files.RemoveAll(resource.Dir); err != nil {
-			return explainError(fmt.Errorf("removing %s: %w", resource.Dir, err))
-		}
-		a.mu.Lock()
-		a.reset = true
-		a.mu.Unlock()
+		return a.finishReset(env)
 	}
 	return nil
 }
 
-// undo removes a resource that Kubewright installed, and deletes its record. During a reset (all is true), the records
-// of UndoFirst resources are kept until the end: if the reset is interrupted and the host is then repaired, they
-// would run again.
-func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
-	e, err := a.owned.Entry(id)
-	if err != nil || e == nil {
+// finishReset removes Kubewright's own directory, and marks the host as reset.
+func (a *server) finishReset(env *resource.Env) error {
+	if err := env.Files.RemoveAll(resource.Dir); err != nil {
+		return explainError(fmt.Errorf("removing %s: %w", resource.Dir, err))
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.reset = true
+	return nil
+}
+
+// undo removes a resource that Kubewright installed, and deletes its record. During a reset, the records of UndoFirst
+// resources are kept until the end: if the reset is interrupted and the host is then repaired, they would run again.
+func (a *server) undo(env *resource.Env, id resource.ID, resetting bool) error {
+	entry, err := a.owned.Entry(id)
+	if err != nil || entry == nil {
 		return err
 	}
-	r, err := kinds.Decode(e.Resource)
+	r, err := kinds.Decode(entry.Resource)
 	if err != nil {
 		return err
 	}
 
-	if f, ok := r.(resource.Filler); ok && e.Found {
-		if err := f.Empty(a.work, env, e.Previous); err != nil {
+	if filler, ok := r.(resource.Filler); ok && entry.Found {
+		if err := filler.Empty(a.work, env, entry.Previous); err != nil {
+			return err
+		}
+	}
+	if err := a.markReaders(env, id); err != nil {
+		return err
+	}
+
+	var nonEmptyDirs []string
+	if !entry.Found {
+		if nonEmptyDirs, err = a.restorePrevious(env, r, entry); err != nil {
 			return err
 		}
 	}
 
-	// Remaining services that read the resource must be restarted.
-	readers, err := a.owned.Resources()
-	if err != nil {
-		return err
-	}
-
-	boot, err := resource.BootID(env)
-	if err != nil {
-		return err
-	}
-	if err := a.owned.Mark(id, readers, boot); err != nil {
-		return err
-	}
-
-	var left []string // directories that are not empty
-	if !e.Found {
-		if u, ok := r.(resource.Undoer); ok {
-			if err := u.Undo(a.work, env, e.Previous); err != nil {
-				return err
-			}
-		}
-
-		for _, dir := range e.Directories {
-			empty, err := removeEmpty(env.Files, dir)
-			if err != nil {
-				return err
-			}
-			if !empty {
-				left = append(left, dir)
-			}
-		}
-	}
-
-	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(e.Previous) {
+	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(entry.Previous) {
 		if err := t.Refire(a.work, env); err != nil {
 			return err
 		}
@@ -133,10 +117,46 @@ func (a *server) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err := a.owned.Unmark(id); err != nil {
 		return err
 	}
-	if all && kinds.TraitsOf(id).UndoOrder == resource.UndoFirst {
+
+	if resetting && kinds.TraitsOf(id).UndoOrder == resource.UndoFirst {
 		return nil
 	}
-	return a.owned.Drop(id, left)
+	return a.owned.Drop(id, nonEmptyDirs)
+}
+
+// markReaders records that the remaining services that read a resource must be restarted.
+func (a *server) markReaders(env *resource.Env, id resource.ID) error {
+	readers, err := a.owned.Resources()
+	if err != nil {
+		return err
+	}
+	boot, err := resource.BootID(env)
+	if err != nil {
+		return err
+	}
+	return a.owned.Mark(id, readers, boot)
+}
+
+// restorePrevious returns a resource to its recorded state, and removes the directories that were created for it. It
+// keeps and returns those that are not empty.
+func (a *server) restorePrevious(env *resource.Env, r resource.Resource, entry *owned.Entry) ([]string, error) {
+	if undoer, ok := r.(resource.Undoer); ok {
+		if err := undoer.Undo(a.work, env, entry.Previous); err != nil {
+			return nil, err
+		}
+	}
+
+	var nonEmpty []string
+	for _, dir := range entry.Directories {
+		empty, err := removeEmpty(env.Files, dir)
+		if err != nil {
+			return nil, err
+		}
+		if !empty {
+			nonEmpty = append(nonEmpty, dir)
+		}
+	}
+	return nonEmpty, nil
 }
 
 // removeEmpty removes a directory if it is empty.

@@ -49,24 +49,13 @@ func (a *server) Session(s grpc.ServerStream) error {
 		a.mu.Unlock()
 		return status.Error(codes.AlreadyExists, "a session is already open")
 	}
-
 	a.down = down
 	a.mu.Unlock()
+
 	ctx, cancel := context.WithCancel(s.Context())
-	var speaking sync.WaitGroup
-	speaking.Go(func() {
-		for {
-			select {
-			case m := <-down:
-				if s.SendMsg(&m) != nil {
-					return
-				}
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	defer speaking.Wait()
+	var sender sync.WaitGroup
+	sender.Go(func() { forwardToClient(ctx, down, s) })
+	defer sender.Wait()
 	defer cancel()
 
 	for {
@@ -76,35 +65,60 @@ func (a *server) Session(s grpc.ServerStream) error {
 			return nil
 		}
 
+		// Every message counts as a heartbeat.
 		select {
 		case a.beat <- struct{}{}:
 		default:
 		}
-		switch {
-		case m.Finish:
-			a.finish()
-		case m.Lock != nil:
-			answer := a.lock(*m.Lock)
-			answer.Answer = m.Question
-			if !a.send(ctx, answer) {
-				return nil
-			}
-		case m.Given != nil:
-			a.mu.Lock()
-			answer := a.asked[m.Given.Number]
-			delete(a.asked, m.Given.Number)
-			a.mu.Unlock()
-			if answer != nil {
-				answer <- *m.Given // the channel is buffered
-			}
-		case m.Cached != 0:
-			a.answer(m.Cached, true)
-		case m.Unlock:
-			a.unlock()
-			if !a.send(ctx, protocol.SessionDown{Answer: m.Question}) {
-				return nil
-			}
+		if !a.handleMessage(ctx, m) {
+			return nil
 		}
+	}
+}
+
+// forwardToClient sends messages on a stream until that fails or ctx ends.
+func forwardToClient(ctx context.Context, messages <-chan protocol.SessionDown, s grpc.ServerStream) {
+	for {
+		select {
+		case m := <-messages:
+			if s.SendMsg(&m) != nil {
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// handleMessage acts on a message from the client. It returns false if a reply could not be sent.
+func (a *server) handleMessage(ctx context.Context, m protocol.SessionUp) bool {
+	switch {
+	case m.Finish:
+		a.finish()
+	case m.Lock != nil:
+		reply := a.lock(*m.Lock)
+		reply.Answer = m.Question
+		return a.send(ctx, reply)
+	case m.Given != nil:
+		a.deliverKey(*m.Given)
+	case m.Cached != 0:
+		a.answer(m.Cached, true)
+	case m.Unlock:
+		a.unlock()
+		return a.send(ctx, protocol.SessionDown{Answer: m.Question})
+	}
+	return true
+}
+
+// deliverKey passes a reply to the call of requestKey that waits for it, if there is one.
+func (a *server) deliverKey(reply protocol.KeyReply) {
+	a.mu.Lock()
+	waiting := a.asked[reply.Number]
+	delete(a.asked, reply.Number)
+	a.mu.Unlock()
+
+	if waiting != nil {
+		waiting <- reply // the channel is buffered
 	}
 }
 
