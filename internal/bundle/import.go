@@ -109,11 +109,11 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		}
 	}
 
-	t := tar.NewReader(z)
+	archive := tar.NewReader(z)
 	var index *v1.IndexManifest
 	blobs := map[v1.Hash]importedBlob{}
 	for first := true; ; first = false {
-		h, err := t.Next()
+		h, err := archive.Next()
 		if errors.Is(err, io.EOF) && !first {
 			break
 		}
@@ -126,23 +126,25 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		case err != nil:
 			return nil, nil, notAnExportError(err)
 		case h.Typeflag == tar.TypeDir:
+			continue
 		case h.Typeflag != tar.TypeReg:
 			return nil, nil, notAnExportError(fmt.Errorf("%q is not a regular file", h.Name))
 		case path.Clean(h.Name) == layoutFile:
+			continue
 		case path.Clean(h.Name) == indexFile:
-			if index, err = readIndex(t); err != nil {
+			if index, err = readIndex(archive); err != nil {
 				return nil, nil, notAnExportError(err)
 			}
-		default:
-			if index == nil {
-				return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", h.Name, indexFile))
-			}
-			digest, holder, err := s.importBlob(ctx, h, t, count)
-			if err != nil {
-				return nil, nil, err
-			}
-			blobs[digest] = importedBlob{size: h.Size, holder: holder}
+			continue
+		case index == nil:
+			return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", h.Name, indexFile))
 		}
+
+		digest, holder, err := s.importBlob(ctx, h, archive, count)
+		if err != nil {
+			return nil, nil, err
+		}
+		blobs[digest] = importedBlob{size: h.Size, holder: holder}
 	}
 
 	if index == nil || len(bundlesOf(index)) == 0 {

@@ -217,17 +217,6 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	if _, err := os.Stat(s.dir); errors.Is(err, fs.ErrNotExist) {
 		return &Unneeded{}, nil
 	}
-	var drop []BundleID
-	for _, d := range found.drop {
-		drop = append(drop, BundleID{Kubernetes: d.Annotations[VersionAnnotation],
-			Platform: d.Annotations[PlatformAnnotation]})
-	}
-
-	for _, title := range found.Collections {
-		if name, is := strings.CutPrefix(title, collectionPrefix); is {
-			drop = append(drop, BundleID{Collection: name})
-		}
-	}
 
 	release, err := s.lock(ctx, lockFile, false, "another command is using")
 	if err != nil {
@@ -235,36 +224,66 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	}
 	defer release()
 
-	u, err := s.Unneeded(drop...)
+	current, err := s.Unneeded(found.selected()...)
 	if err != nil {
 		return nil, err
 	}
-
-	for i, d := range u.drop {
-		if d.Digest != found.drop[i].Digest {
-			return nil, fmt.Errorf("nothing was removed: bundle %s has been rebuilt or imported again in the meantime",
-				u.Bundles[i])
-		}
+	if err := current.checkNotReplacedSince(found); err != nil {
+		return nil, err
 	}
-
-	for _, d := range found.dropCollected {
-		replaced := func(now v1.Descriptor) bool { return partName(now) == partName(d) && now.Digest != d.Digest }
-		if slices.ContainsFunc(u.dropCollected, replaced) {
-			return nil, fmt.Errorf("nothing was removed: %s has been replaced in the meantime", partName(d))
-		}
-	}
-
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
+	if err := s.removeUnneeded(ctx, current); err != nil {
+		return nil, err
+	}
+	return current, nil
+}
+
+// selected returns the bundles and collections that are to be removed.
+func (u *Unneeded) selected() []BundleID {
+	var ids []BundleID
+	for _, d := range u.drop {
+		ids = append(ids, BundleID{Kubernetes: d.Annotations[VersionAnnotation],
+			Platform: d.Annotations[PlatformAnnotation]})
+	}
+	for _, title := range u.Collections {
+		if name, ok := strings.CutPrefix(title, collectionPrefix); ok {
+			ids = append(ids, BundleID{Collection: name})
+		}
+	}
+	return ids
+}
+
+// checkNotReplacedSince returns an error if a bundle or collection has another digest than in an earlier result for the
+// same selection.
+func (u *Unneeded) checkNotReplacedSince(earlier *Unneeded) error {
+	for i, d := range u.drop {
+		if d.Digest != earlier.drop[i].Digest {
+			return fmt.Errorf("nothing was removed: bundle %s has been rebuilt or imported again in the meantime",
+				u.Bundles[i])
+		}
+	}
+
+	for _, d := range earlier.dropCollected {
+		replaced := func(now v1.Descriptor) bool { return partName(now) == partName(d) && now.Digest != d.Digest }
+		if slices.ContainsFunc(u.dropCollected, replaced) {
+			return fmt.Errorf("nothing was removed: %s has been replaced in the meantime", partName(d))
+		}
+	}
+	return nil
+}
+
+// removeUnneeded removes collections and bundles from the indexes, and then deletes the files.
+func (s *Store) removeUnneeded(ctx context.Context, u *Unneeded) error {
 	if len(u.dropCollected) > 0 {
 		err := s.replaceCollections(ctx, func(list []v1.Descriptor) []v1.Descriptor {
 			return slices.DeleteFunc(list,
 				func(d v1.Descriptor) bool { return slices.Contains(u.Collections, partName(d)) })
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
 
@@ -273,19 +292,19 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 			return slices.DeleteFunc(bundles, u.drops)
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
 
-	for _, f := range u.files {
+	for _, file := range u.files {
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return err
 		}
-		if err := os.RemoveAll(f); err != nil {
-			return nil, err
+		if err := os.RemoveAll(file); err != nil {
+			return err
 		}
 	}
-	return u, nil
+	return nil
 }
 
 // sizeOf returns the size in bytes of a file, or of all files below a directory.

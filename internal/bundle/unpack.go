@@ -2,12 +2,14 @@ package bundle
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
+	"slices"
 )
 
 // PackagesDir is the location of the package repository on a host. Files in the repository refer to this path.
@@ -39,35 +41,51 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 		if p.Kind != kind {
 			continue
 		}
-
-		pool := ""
-		for _, blob := range p.Blobs {
-			if err := s.Check(blob.Digest, blob.Size); err != nil {
-				return fmt.Errorf("%s, %s: blob %s is %w; run \"kubewright bundle verify\" for details", p.Name, blob.Title,
-					blob.Digest, err)
-			}
-
-			switch {
-			case kind == Packages && blob.MediaType != RepositoryLayer:
-				err = s.unpackFile(dir, path.Join(pool, path.Base(blob.Title)), blob)
-			default:
-				var names []string
-				names, err = s.unpackLayer(ctx, dir, blob)
-				for _, name := range names {
-					if blob.MediaType == RepositoryLayer && path.Base(name) == "Packages" {
-						pool = path.Join(path.Dir(name), "pool")
-					}
-				}
-				if err == nil && blob.MediaType == ProgramLayer {
-					err = linkCommands(dir, names, blob.Commands)
-				}
-			}
-			if err != nil {
-				return fmt.Errorf("unpacking %s, %s: %w", p.Name, blob.Title, err)
-			}
+		if err := s.unpackPart(ctx, dir, p); err != nil {
+			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// unpackPart verifies and extracts the blobs of a part in order.
+func (s *Store) unpackPart(ctx context.Context, dir *os.Root, p Part) error {
+	pool := "" // directory for package files; the repository layer that precedes them sets it
+	for _, blob := range p.Blobs {
+		err := s.Check(blob.Digest, blob.Size)
+		if err != nil {
+			return fmt.Errorf("%s, %s: blob %s is %w; run \"kubewright bundle verify\" for details", p.Name, blob.Title,
+				blob.Digest, err)
+		}
+
+		var names []string
+		switch {
+		case blob.MediaType == RepositoryLayer:
+			names, err = s.unpackLayer(ctx, dir, blob)
+			pool = cmp.Or(poolDir(names), pool)
+		case p.Kind == Packages:
+			err = s.unpackFile(dir, path.Join(pool, path.Base(blob.Title)), blob)
+		default:
+			names, err = s.unpackLayer(ctx, dir, blob)
+			if err == nil && blob.MediaType == ProgramLayer {
+				err = linkCommands(dir, names, blob.Commands)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("unpacking %s, %s: %w", p.Name, blob.Title, err)
+		}
+	}
+	return nil
+}
+
+// poolDir returns the pool directory next to the last package index among a repository's files, or "" if there is none.
+func poolDir(files []string) string {
+	for _, name := range slices.Backward(files) {
+		if path.Base(name) == "Packages" {
+			return path.Join(path.Dir(name), "pool")
+		}
+	}
+	return ""
 }
 
 // UnpackProgram verifies and extracts one binary of a bundle below root, and returns its path. The caller must hold the

@@ -58,61 +58,72 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		v.Bundles = append(v.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
 
-	seen := map[string]error{}    // by path
-	faults := map[string]*Fault{} // by path
-	in := s                       // the image layout that is being walked
-	check := func(d v1.Descriptor, what string) (bool, error) {
-		path := in.BlobPath(d.Digest)
-		if err := ctx.Err(); err != nil {
-			return false, err
-		}
-		wrong, known := seen[path]
-		if !known {
-			wrong = in.Check(d.Digest, d.Size)
-			seen[path] = wrong
-			v.Blobs++
-			v.Bytes += d.Size
-			progress(v.Bytes)
-		}
-		if wrong == nil {
-			return true, nil
-		}
+	checker := blobChecker{result: v, progress: progress, checked: map[string]error{}, faults: map[string]*Fault{}}
+	err = s.walk(index, checker.visitor(ctx, s))
 
-		f := faults[path]
-		if f == nil {
-			f = &Fault{Digest: d.Digest.String(), Wrong: wrong.Error(), Path: path}
-			faults[path] = f
-		}
-		f.Breaks = lists.AppendNew(f.Breaks, what)
-		return false, nil
-	}
-
-	err = s.walk(index, check)
-	in = s.Collected()
-	if collected, indexErr := in.index(); indexErr != nil {
+	collected := s.Collected()
+	collectedIndex, indexErr := collected.index()
+	if indexErr != nil {
 		err = errors.Join(err, indexErr)
 	} else if err == nil {
-		for _, d := range collectionsOf(collected) {
+		for _, d := range collectionsOf(collectedIndex) {
 			v.Collections = append(v.Collections, partName(d))
 		}
-		err = in.walkCollections(collectionsOf(collected), check)
+		err = collected.walkCollections(collectionsOf(collectedIndex), checker.visitor(ctx, collected))
 	}
 
 	for _, d := range s.foreign(index) {
-		f := faults[s.BlobPath(d.Digest)]
-		if f == nil {
-			f = &Fault{Digest: d.Digest.String(), Wrong: "listed in " + indexFile + ", but not part of any bundle",
-				Path: s.BlobPath(d.Digest)}
-			faults[f.Path] = f
-		}
+		f := checker.fault(s.BlobPath(d.Digest), d.Digest, "listed in "+indexFile+", but not part of any bundle")
 		f.Breaks = append(f.Breaks, "image "+partName(d))
 	}
 
-	for _, f := range faults {
+	for _, f := range checker.faults {
 		v.Faults = append(v.Faults, *f)
 	}
 	slices.SortFunc(v.Faults, func(a, b Fault) int { return strings.Compare(a.Digest, b.Digest) })
 	return v, err
+}
+
+// blobChecker checks each blob once, counts it in result, and collects the faults.
+type blobChecker struct {
+	result   *Verification
+	progress func(bytes int64)
+	checked  map[string]error  // by path; nil for an intact blob
+	faults   map[string]*Fault // by path
+}
+
+// visitor returns the function for a walk of an image layout. The function reports whether a blob is intact.
+func (c blobChecker) visitor(ctx context.Context, layout *Store) func(d v1.Descriptor, what string) (bool, error) {
+	return func(d v1.Descriptor, what string) (bool, error) {
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+
+		path := layout.BlobPath(d.Digest)
+		problem, known := c.checked[path]
+		if !known {
+			problem = layout.Check(d.Digest, d.Size)
+			c.checked[path] = problem
+			c.result.Blobs++
+			c.result.Bytes += d.Size
+			c.progress(c.result.Bytes)
+		}
+		if problem == nil {
+			return true, nil
+		}
+
+		f := c.fault(path, d.Digest, problem.Error())
+		f.Breaks = lists.AppendNew(f.Breaks, what)
+		return false, nil
+	}
+}
+
+// fault returns the fault of the blob at path. If the blob has none yet, it creates one with the given problem.
+func (c blobChecker) fault(path string, digest v1.Hash, problem string) *Fault {
+	if c.faults[path] == nil {
+		c.faults[path] = &Fault{Digest: digest.String(), Wrong: problem, Path: path}
+	}
+	return c.faults[path]
 }
 
 // walk calls visit for every descriptor reachable from the bundles in index, top down, with a description for messages.

@@ -394,54 +394,58 @@ func (b *builder) component(ctx context.Context, c Component, update bool, task 
 	}
 
 	again := update && len(c.sysrootPackages) > 0
-	say := task.say
-	unchanged, err = b.once(ctx, c.name, key, again, &r, say, func(dir string) error {
-		sum, err := c.sourceSum()
-		if err != nil {
-			return err
-		}
-
-		tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), say)
-		if err != nil {
-			return err
-		}
-		tools.temp = filepath.Join(dir, "tmp") // the go command leaves files there when interrupted
-		if err := os.Mkdir(tools.temp, 0o755); err != nil {
-			return err
-		}
-
-		say("resolving Go modules")
-		upstream, err := tools.download(ctx, c)
-		if err != nil {
-			return err
-		}
-		files, err := c.fileLayers(b.store, os.DirFS(upstream))
-		if err != nil {
-			return err
-		}
-
-		built, err := tools.compile(ctx, c, upstream, dir, task)
-		if err != nil {
-			return err
-		}
-		say("checking the versions of its binaries")
-		if err := tools.checkVersions(ctx, c, built, dir); err != nil {
-			return err
-		}
-
-		say("storing its binaries")
-		r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
-			Programs: map[string]programRecord{}, Files: files}
-		for _, prog := range c.Programs {
-			l, err := programLayer(b.store, prog, built[prog.Name])
-			if err != nil {
-				return err
-			}
-			r.Programs[prog.Name] = programRecord{Layer: l, Path: prog.Path}
-		}
-		return nil
+	unchanged, err = b.once(ctx, c.name, key, again, &r, task.say, func(dir string) error {
+		return b.compileAndStore(ctx, c, dir, task, &r)
 	})
 	return r, unchanged, err
+}
+
+// compileAndStore builds a component in the work directory dir, adds its layers to the store, and describes them in r.
+func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, task *taskRun, r *record) error {
+	sum, err := c.sourceSum()
+	if err != nil {
+		return err
+	}
+
+	tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), task.say)
+	if err != nil {
+		return err
+	}
+	tools.temp = filepath.Join(dir, "tmp") // the go command leaves files there when interrupted
+	if err := os.Mkdir(tools.temp, 0o755); err != nil {
+		return err
+	}
+
+	task.say("resolving Go modules")
+	upstream, err := tools.download(ctx, c)
+	if err != nil {
+		return err
+	}
+	files, err := c.fileLayers(b.store, os.DirFS(upstream))
+	if err != nil {
+		return err
+	}
+
+	built, err := tools.compile(ctx, c, upstream, dir, task)
+	if err != nil {
+		return err
+	}
+	task.say("checking the versions of its binaries")
+	if err := tools.checkVersions(ctx, c, built, dir); err != nil {
+		return err
+	}
+
+	task.say("storing its binaries")
+	*r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
+		Programs: map[string]programRecord{}, Files: files}
+	for _, prog := range c.Programs {
+		l, err := programLayer(b.store, prog, built[prog.Name])
+		if err != nil {
+			return err
+		}
+		r.Programs[prog.Name] = programRecord{Layer: l, Path: prog.Path}
+	}
+	return nil
 }
 
 func (b *builder) collect(ctx context.Context, d *Distribution, again bool, say func(string)) (got collection,

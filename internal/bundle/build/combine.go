@@ -31,26 +31,15 @@ func importable(name string, source []byte, pkg string, without []string) ([]byt
 	}
 
 	f.Name.Name = pkg
-	var found []string
-	for _, d := range f.Decls {
-		switch d := d.(type) {
+	var dropped []string
+	for _, decl := range f.Decls {
+		switch decl := decl.(type) {
 		case *ast.FuncDecl:
-			if d.Recv == nil && d.Name.Name == "main" {
-				d.Name.Name = "Main"
+			if decl.Recv == nil && decl.Name.Name == "main" {
+				decl.Name.Name = "Main"
 			}
 		case *ast.GenDecl:
-			d.Specs = slices.DeleteFunc(d.Specs, func(s ast.Spec) bool {
-				i, ok := s.(*ast.ImportSpec)
-				if !ok || i.Name == nil || i.Name.Name != "_" {
-					return false
-				}
-				p, err := strconv.Unquote(i.Path.Value)
-				if err != nil || !slices.Contains(without, p) {
-					return false
-				}
-				found = append(found, p)
-				return true
-			})
+			dropped = append(dropped, dropBlankImports(decl, without)...)
 		}
 	}
 
@@ -58,7 +47,24 @@ func importable(name string, source []byte, pkg string, without []string) ([]byt
 	if err := format.Node(&out, files, f); err != nil {
 		return nil, nil, err
 	}
-	return out.Bytes(), found, nil
+	return out.Bytes(), dropped, nil
+}
+
+// dropBlankImports removes the blank imports of the given packages from a declaration, and returns their paths.
+func dropBlankImports(decl *ast.GenDecl, packages []string) (dropped []string) {
+	decl.Specs = slices.DeleteFunc(decl.Specs, func(s ast.Spec) bool {
+		spec, ok := s.(*ast.ImportSpec)
+		if !ok || spec.Name == nil || spec.Name.Name != "_" {
+			return false
+		}
+		imported, err := strconv.Unquote(spec.Path.Value)
+		if err != nil || !slices.Contains(packages, imported) {
+			return false
+		}
+		dropped = append(dropped, imported)
+		return true
+	})
+	return dropped
 }
 
 // combinedMain is the template for the main package of a multi-call binary. Its data is the list of commands.

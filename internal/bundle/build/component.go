@@ -127,66 +127,81 @@ func readComponent(distro, name string, r Release) (Component, error) {
 
 var placeName = regexp.MustCompile(`^[a-zA-Z0-9._-]+(/[a-zA-Z0-9._-]+)*$`)
 
+// problems collects the errors in a recipe, so that all are reported at once.
+type problems []error
+
+func (p *problems) addf(format string, a ...any) { *p = append(*p, fmt.Errorf(format, a...)) }
+
+// check returns all errors in the component's recipe.
 func (c Component) check() error {
-	var wrong []error
-	addError := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
+	var errs problems
 	if c.Module == "" || c.Licence == "" || len(c.Programs) == 0 {
-		addError("expected module, licence and programs")
+		errs.addf("expected module, licence and programs")
 	}
-	if c.Declared == nil && (!strings.HasPrefix(c.version.Version, "v") || c.version.ModuleVersion != "") {
-		addError("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
+	isModuleVersion := strings.HasPrefix(c.version.Version, "v") && c.version.ModuleVersion == ""
+	if c.Declared == nil && !isModuleVersion {
+		errs.addf("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
 	}
 
-	names := map[string]bool{}
+	programs := map[string]bool{}
 	for _, p := range c.Programs {
-		kinds := 0
-		for _, set := range []bool{p.Package != "", len(p.Commands) > 0, p.C != ""} {
-			if set {
-				kinds++
-			}
+		p.check(&errs)
+		if p.Name == "" || programs[p.Name] {
+			errs.addf("program %q: expected a unique, non-empty name", p.Name)
 		}
-
-		if kinds != 1 {
-			addError("program %s: expected exactly one of package, commands and c", p.Name)
-		}
-		if !placeName.MatchString(p.Path) || slices.Contains(strings.Split(p.Path, "/"), "..") {
-			addError("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
-				p.Name, p.Path)
-		}
-
-		if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
-			addError("program %s: unknown capability %q", p.Name, p.Capability)
-		}
-		if p.Name == "" || names[p.Name] {
-			addError("program %q: expected a unique, non-empty name", p.Name)
-		}
-		names[p.Name] = true
+		programs[p.Name] = true
 	}
 
-	for _, i := range c.Images {
-		if i.Name == "" || i.Tag == "" {
-			addError("image %q: expected name and tag", i.Name)
-		}
-		for _, p := range i.Programs {
-			if !names[p] {
-				addError("image %s: unknown program %s", i.Name, p)
-			}
-		}
+	for _, image := range c.Images {
+		image.check(&errs, programs)
+	}
+	return errors.Join(errs...)
+}
 
-		for _, f := range i.Files {
-			if err := f.check(); err != nil {
-				addError("image %s: file %q: %w", i.Name, f.Path, err)
-			}
-		}
-
-		for link, to := range i.Links {
-			if !placeName.MatchString(link) || !slices.Contains(i.Programs, to) {
-				addError("image %s: link %s: expected a path relative to the root directory that points to one of the image's programs",
-					i.Name, link)
-			}
+// check adds the errors in a program's source, path and capability to errs.
+func (p Program) check(errs *problems) {
+	sources := 0
+	for _, isSet := range []bool{p.Package != "", len(p.Commands) > 0, p.C != ""} {
+		if isSet {
+			sources++
 		}
 	}
-	return errors.Join(wrong...)
+	if sources != 1 {
+		errs.addf("program %s: expected exactly one of package, commands and c", p.Name)
+	}
+
+	if !placeName.MatchString(p.Path) || slices.Contains(strings.Split(p.Path, "/"), "..") {
+		errs.addf("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
+			p.Name, p.Path)
+	}
+	if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
+		errs.addf("program %s: unknown capability %q", p.Name, p.Capability)
+	}
+}
+
+// check adds the errors in an image's recipe to errs. programs holds the names of the component's programs.
+func (i ImageRecipe) check(errs *problems, programs map[string]bool) {
+	if i.Name == "" || i.Tag == "" {
+		errs.addf("image %q: expected name and tag", i.Name)
+	}
+	for _, name := range i.Programs {
+		if !programs[name] {
+			errs.addf("image %s: unknown program %s", i.Name, name)
+		}
+	}
+
+	for _, f := range i.Files {
+		if err := f.check(); err != nil {
+			errs.addf("image %s: file %q: %w", i.Name, f.Path, err)
+		}
+	}
+
+	for link, target := range i.Links {
+		if !placeName.MatchString(link) || !slices.Contains(i.Programs, target) {
+			errs.addf("image %s: link %s: expected a path relative to the root directory that points to one of the "+
+				"image's programs", i.Name, link)
+		}
+	}
 }
 
 // checkLayers verifies that a distribution provides every layer that the component's images use.

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // checkRequirements checks, before anything is built, that the build requirements of components and the given tools are
@@ -16,39 +18,19 @@ import (
 // compilations.
 func checkRequirements(ctx context.Context, components []Component, tools []tool, dir string) error {
 	var missing, packages []string
-	lack := func(what, who string, from []string) {
-		what = "  " + what + ", needed for " + who
-		if !slices.Contains(missing, what) {
-			missing = append(missing, what)
-		}
-		for _, p := range from {
-			if !slices.Contains(packages, p) {
-				packages = append(packages, p)
-			}
-		}
+	addMissing := func(what, neededFor string, debianPackages ...string) {
+		missing = lists.AppendNew(missing, "  "+what+", needed for "+neededFor)
+		packages = lists.AppendNew(packages, debianPackages...)
 	}
 
 	for _, c := range components {
-		compiler := "gcc" // or the cross compiler
-		for _, p := range c.Requires.Programs {
-			if strings.HasSuffix(p, "gcc") {
-				compiler = p
-			}
-			if !installed(p) {
-				lack("the program "+p, c.name, c.Requires.Packages)
-			}
-		}
-
-		for _, l := range c.Requires.Libraries {
-			if installed(compiler) && !canLink(ctx, dir, compiler, l) {
-				lack("the static library "+l+" with its headers", c.name, c.Requires.Packages)
-			}
+		for _, what := range c.Requires.missing(ctx, dir) {
+			addMissing(what, c.name, c.Requires.Packages...)
 		}
 	}
-
 	for _, t := range tools {
 		if !installed(t.program) {
-			lack("the program "+t.program, "host packages", []string{t.debianPackage})
+			addMissing("the program "+t.program, "host packages", t.debianPackage)
 		}
 	}
 
@@ -63,6 +45,27 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 	return errors.New("missing build requirements on this machine:\n" + strings.Join(missing, "\n") +
 		"\nOn Debian: apt-get install --no-install-recommends " + strings.Join(packages, " ") +
 		"\nOn other distributions, install the equivalent packages, including their static libraries")
+}
+
+// missing describes the programs and libraries that are not installed. It cannot check libraries without a compiler.
+func (r Requirements) missing(ctx context.Context, dir string) []string {
+	var missing []string
+	compiler := "gcc" // or the cross compiler
+	for _, program := range r.Programs {
+		if strings.HasSuffix(program, "gcc") {
+			compiler = program
+		}
+		if !installed(program) {
+			missing = append(missing, "the program "+program)
+		}
+	}
+
+	for _, library := range r.Libraries {
+		if installed(compiler) && !canLink(ctx, dir, compiler, library) {
+			missing = append(missing, "the static library "+library+" with its headers")
+		}
+	}
+	return missing
 }
 
 // installed reports whether a program is in PATH.

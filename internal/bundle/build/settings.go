@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -285,7 +286,7 @@ type hidden map[string]map[string]string
 // hiddenFlags scans the source of a component's binaries for flags that are marked as deprecated or hidden.
 func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string) (hidden, error) {
 	var packages []string
-	commands := map[string]string{}
+	commands := map[string]string{} // by main package
 	for _, p := range c.Programs {
 		for _, cmd := range p.Commands {
 			if slices.Contains(queriedBinaries[c.name], cmd.Name) {
@@ -294,42 +295,61 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 			}
 		}
 	}
-
 	if len(packages) == 0 {
 		return nil, nil
 	}
-	var out strings.Builder
-	const format = `-f={{.ImportPath}}|{{.Dir}}|{{join .GoFiles " "}}|{{if eq .Name "main"}}{{join .Deps " "}}{{end}}`
-	args := slices.Concat([]string{"list", "-deps", format}, flags, packages)
-	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &out, nil, "go", args...); err != nil {
+
+	var listing strings.Builder
+	args := slices.Concat([]string{"list", "-deps", "-f=" + listingFormat}, flags, packages)
+	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &listing, nil, "go", args...); err != nil {
 		return nil, err
 	}
+	return scanListedPackages(listing.String(), commands)
+}
 
-	marked := map[string][][]string{} // by package
-	found := hidden{}
-	for line := range strings.Lines(out.String()) {
-		f := strings.Split(strings.TrimSpace(line), "|")
-		if len(f) != 4 || !strings.HasPrefix(f[0], "k8s.io/") {
+// listingFormat makes "go list" print a package's import path, directory, files and, for a command, dependencies.
+const listingFormat = `{{.ImportPath}}|{{.Dir}}|{{join .GoFiles " "}}|{{if eq .Name "main"}}{{join .Deps " "}}{{end}}`
+
+// scanListedPackages returns the flags that the Kubernetes packages in a listing hide, for each command that imports
+// them. commands maps main packages to command names.
+func scanListedPackages(listing string, commands map[string]string) (hidden, error) {
+	byPackage := map[string]map[string]string{}
+	byCommand := hidden{}
+	for line := range strings.Lines(listing) {
+		fields := strings.Split(strings.TrimSpace(line), "|")
+		if len(fields) != 4 || !strings.HasPrefix(fields[0], "k8s.io/") {
 			continue
 		}
 
-		for name := range strings.FieldsSeq(f[2]) {
-			source, err := os.ReadFile(filepath.Join(f[1], name))
-			if err != nil {
-				return nil, err
-			}
-			marked[f[0]] = append(marked[f[0]], markHiddenCall.FindAllStringSubmatch(string(source), -1)...)
+		importPath := fields[0]
+		flags, err := flagsHiddenIn(fields[1], strings.Fields(fields[2]))
+		if err != nil {
+			return nil, err
 		}
+		byPackage[importPath] = flags
 
 		// go list prints dependencies before the packages that import them.
-		if program := commands[f[0]]; program != "" {
-			found[program] = map[string]string{}
-			for dep := range strings.FieldsSeq(f[3]) {
-				for _, m := range marked[dep] {
-					found[program][m[1]] = m[2]
-				}
+		if command := commands[importPath]; command != "" {
+			byCommand[command] = map[string]string{}
+			for dependency := range strings.FieldsSeq(fields[3]) {
+				maps.Copy(byCommand[command], byPackage[dependency])
 			}
 		}
 	}
-	return found, nil
+	return byCommand, nil
+}
+
+// flagsHiddenIn returns the flags that source files in dir mark as deprecated or hidden, with their messages.
+func flagsHiddenIn(dir string, files []string) (map[string]string, error) {
+	flags := map[string]string{}
+	for _, name := range files {
+		source, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			return nil, err
+		}
+		for _, call := range markHiddenCall.FindAllStringSubmatch(string(source), -1) {
+			flags[call[1]] = call[2]
+		}
+	}
+	return flags, nil
 }

@@ -203,36 +203,40 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 
 	release := p.assembly.Release
 	for _, c := range p.assembly.Components {
-		s, known := sources[c.Name()]
-		if o, optional := release.Optional[c.Name()]; optional && (!known || !p.pulledInOtherVersion(ctx, c)) {
+		from, pullable := sources[c.Name()]
+		if o, optional := release.Optional[c.Name()]; optional && (!pullable || !p.pulledInOtherVersion(ctx, c)) {
 			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, o.Distributions...))
 			if err == nil {
 				kept = append(kept, parts...)
 				continue
 			}
-			if known && !slices.Contains(p.With, c.Name()) { // never silently replace a built component
+			if pullable && !slices.Contains(p.With, c.Name()) { // never silently replace a built component
 				return nil, nil, fmt.Errorf("%s is damaged in the store: %w; build it again, or pull the upstream release with --with %[1]s", c.Name(), err)
 			}
 		}
+		if !pullable {
+			return nil, nil, p.notPullableError(c.Name())
+		}
 
-		if !known && p.assembly.Untested() {
-			return nil, nil, build.Invalid("%s cannot be pulled, and the untested Kubernetes %s cannot be built: use "+
-				"a version that \"kubewright version\" lists", c.Name(), release.Kubernetes)
-		}
-		if !known {
-			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use %s",
-				c.Name(), p.buildRequest())
-		}
-		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
+		if from, err = from.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err
 		}
-
-		if c.Untested && c.Name() == "coredns" && len(s.Images) > 0 {
-			s.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
+		if c.Untested && c.Name() == "coredns" && len(from.Images) > 0 {
+			from.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
 		}
-		list = append(list, component{c, s, filepath.Join(temp, c.Name())})
+		list = append(list, component{c, from, filepath.Join(temp, c.Name())})
 	}
 	return list, kept, nil
+}
+
+// notPullableError returns the error for a component that upstream does not publish and the store does not have.
+func (p *puller) notPullableError(name string) error {
+	if p.assembly.Untested() {
+		return build.Invalid("%s cannot be pulled, and the untested Kubernetes %s cannot be built: use "+
+			"a version that \"kubewright version\" lists", name, p.assembly.Release.Kubernetes)
+	}
+	return build.Invalid("%s cannot be pulled, and the store has no intact build of it: use %s",
+		name, p.buildRequest())
 }
 
 // buildRequest returns the request that builds the bundle instead of pulling it.
@@ -278,32 +282,10 @@ func (p *puller) tasks(c component) (list []task) {
 		list = append(list, task{name, c.Name(), do})
 	}
 	for _, f := range c.from.Files {
-		add(path.Base(f.URL), func(ctx context.Context) (pulled, error) {
-			verified, err := p.file(ctx, f, c.dir)
-			if err != nil {
-				return pulled{}, err
-			}
-			if f.Cosign == nil && f.Provenance == nil && !f.OpenPGP {
-				verified += p.mirrors.note(f.URL)
-			}
-			return p.binaries(c, f.Binaries, f.URL, verified)
-		})
+		add(path.Base(f.URL), func(ctx context.Context) (pulled, error) { return p.pullFile(ctx, c, f) })
 	}
-
 	for _, i := range c.from.Images {
-		add(i.Name, func(ctx context.Context) (pulled, error) {
-			d, err := p.image(ctx, c.Component, i, c.dir)
-			if err != nil {
-				return pulled{}, err
-			}
-			for _, name := range i.Asked {
-				if err := p.inspect(c, path.Base(name)); err != nil {
-					return pulled{}, err
-				}
-			}
-			got, err := p.binaries(c, i.Binaries, i.Name, d.Annotations[bundle.VerifiedAnnotation])
-			return pulled{[]v1.Descriptor{d}, got.binaries}, err
-		})
+		add(i.Name, func(ctx context.Context) (pulled, error) { return p.pullImage(ctx, c, i) })
 	}
 
 	for _, name := range c.from.Own {
@@ -321,6 +303,36 @@ func (p *puller) tasks(c component) (list []task) {
 		}
 	}
 	return list
+}
+
+// pullFile downloads and verifies a file, and returns the binaries in it.
+func (p *puller) pullFile(ctx context.Context, c component, f file) (pulled, error) {
+	verified, err := p.file(ctx, f, c.dir)
+	if err != nil {
+		return pulled{}, err
+	}
+
+	signed := f.Cosign != nil || f.Provenance != nil || f.OpenPGP
+	if !signed {
+		verified += p.mirrors.note(f.URL)
+	}
+	return p.binaries(c, f.Binaries, f.URL, verified)
+}
+
+// pullImage downloads and verifies an image, and returns it with the host binaries in it.
+func (p *puller) pullImage(ctx context.Context, c component, i image) (pulled, error) {
+	d, err := p.image(ctx, c.Component, i, c.dir)
+	if err != nil {
+		return pulled{}, err
+	}
+	for _, name := range i.Asked {
+		if err := p.inspect(c, path.Base(name)); err != nil {
+			return pulled{}, err
+		}
+	}
+
+	got, err := p.binaries(c, i.Binaries, i.Name, d.Annotations[bundle.VerifiedAnnotation])
+	return pulled{[]v1.Descriptor{d}, got.binaries}, err
 }
 
 // runTasks runs tasks concurrently, stops at the first failure, and returns their results in task order.
