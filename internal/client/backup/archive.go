@@ -218,11 +218,8 @@ func (a *Archive) readFiles() error {
 			return err
 		}
 		if h.Name == stateEntry {
-			if a.Format == 0 {
-				return errors.New("it has no backup metadata")
-			}
-			if !validName(a.Name) {
-				return fmt.Errorf("%.80q is not a valid backup name", a.Name)
+			if err := a.checkInfo(); err != nil {
+				return err
 			}
 			a.State = h.Size
 			return nil
@@ -240,27 +237,48 @@ func (a *Archive) readFiles() error {
 		if total > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
 		}
-		if h.Name == signatureEntry {
-			a.signature = content
-			continue
-		}
-
-		hashEntry(a.signed, h.Name, h.Mode, content)
-		if at, is := strings.CutPrefix(h.Name, filesEntry); is && path.IsAbs(at) && path.Clean(at) == at {
-			a.Files[at] = File{Path: at, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
-			continue
-		}
-		if h.Name != infoEntry {
-			continue // unknown entry, added by a later release
-		}
-		if err := json.Unmarshal(content, &a.Info); err != nil {
+		if err := a.addEntry(h, content); err != nil {
 			return err
-		}
-		if a.Format > Format {
-			return newerFormatError(a.Format)
 		}
 	}
 	return errors.New("it has too many files")
+}
+
+// checkInfo returns an error if the entries so far had no valid backup metadata.
+func (a *Archive) checkInfo() error {
+	if a.Format == 0 {
+		return errors.New("it has no backup metadata")
+	}
+	if !validName(a.Name) {
+		return fmt.Errorf("%.80q is not a valid backup name", a.Name)
+	}
+	return nil
+}
+
+// addEntry stores the signature, a host file or the metadata. It hashes every entry but the signature.
+func (a *Archive) addEntry(h *tar.Header, content []byte) error {
+	if h.Name == signatureEntry {
+		a.signature = content
+		return nil
+	}
+	hashEntry(a.signed, h.Name, h.Mode, content)
+
+	hostPath, isFile := strings.CutPrefix(h.Name, filesEntry)
+	if isFile && path.IsAbs(hostPath) && path.Clean(hostPath) == hostPath {
+		a.Files[hostPath] = File{Path: hostPath, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
+		return nil
+	}
+	if h.Name != infoEntry {
+		return nil // unknown entry, added by a later release
+	}
+
+	if err := json.Unmarshal(content, &a.Info); err != nil {
+		return err
+	}
+	if a.Format > Format {
+		return newerFormatError(a.Format)
+	}
+	return nil
 }
 
 // WriteState writes etcd's snapshot, and fails if it is incomplete or does not match the signature. The output must

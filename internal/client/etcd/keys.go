@@ -22,35 +22,45 @@ const keysAtOnce = 5000
 // ends the iteration.
 func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
-		end := []byte(prefix)
-		end[len(end)-1]++
-		from := []byte(prefix)
-		at := int64(0)
-		going := true
 		err := withConnection(config, member, func(c *grpc.ClientConn) error {
-			for going {
-				page, err := call(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: from, RangeEnd: end,
-					KeysOnly: true, Serializable: true, Limit: keysAtOnce, Revision: at})
-				if err != nil {
-					return err
-				}
-				if at == 0 {
-					at = page.Header.Revision
-				}
-
-				for _, kv := range page.Kvs {
-					going = yield(Key{string(kv.Key), kv.ModRevision}, nil)
-					if !going {
-						return nil
-					}
-					from = append(kv.Key, 0)
-				}
-				going = page.More
-			}
-			return nil
+			return visitKeys(ctx, pb.NewKVClient(c), prefix, func(key Key) bool { return yield(key, nil) })
 		})
 		if err != nil {
 			yield(Key{}, err)
 		}
 	}
+}
+
+// visitKeys passes the keys with a prefix to visit, until it returns false. All pages have the revision of the first.
+func visitKeys(ctx context.Context, client pb.KVClient, prefix string, visit func(Key) bool) error {
+	from := []byte(prefix)
+	end := prefixEnd(prefix)
+	var revision int64 // 0 selects the latest
+	for {
+		page, err := call(ctx, client.Range, &pb.RangeRequest{Key: from, RangeEnd: end,
+			KeysOnly: true, Serializable: true, Limit: keysAtOnce, Revision: revision})
+		if err != nil {
+			return err
+		}
+		if revision == 0 {
+			revision = page.Header.Revision
+		}
+
+		for _, kv := range page.Kvs {
+			if !visit(Key{string(kv.Key), kv.ModRevision}) {
+				return nil
+			}
+			from = append(kv.Key, 0) // the smallest key after this one
+		}
+		if !page.More {
+			return nil
+		}
+	}
+}
+
+// prefixEnd returns the end of the range of keys with a prefix, which must not be empty or end in 0xff.
+func prefixEnd(prefix string) []byte {
+	end := []byte(prefix)
+	end[len(end)-1]++
+	return end
 }

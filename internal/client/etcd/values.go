@@ -17,42 +17,51 @@ const valuesAtOnce = 64
 func Values(ctx context.Context, config *tls.Config, member, prefix string,
 	each func(key string, value []byte) bool) error {
 	return withConnection(config, member, func(c *grpc.ClientConn) error {
-		large := func(ctx context.Context, r *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
-			return pb.NewKVClient(c).Range(ctx, r, grpc.MaxCallRecvMsgSize(math.MaxInt32))
-		}
-		from := []byte(prefix)
-		upTo := func(end []byte) (more bool, err error) {
-			page, err := read(ctx, large, &pb.RangeRequest{Key: from, RangeEnd: end})
-			if err != nil {
-				return false, err
-			}
-			for _, kv := range page.Kvs {
-				if !each(string(kv.Key), kv.Value) {
-					return false, nil
-				}
-			}
-			from = end
-			return true, nil
-		}
+		values := valueReader{client: pb.NewKVClient(c), next: []byte(prefix), each: each}
 
 		// For a request with a limit, etcd counts all the keys that follow, so split the range at known keys instead.
 		// The subranges leave no gaps even if the key list is out of date.
-		n := 0
+		count := 0
 		for key, err := range Keys(ctx, config, member, prefix) {
 			if err != nil {
 				return err
 			}
-			n++
-			if n%valuesAtOnce == 0 {
-				if more, err := upTo([]byte(key.Name)); !more {
-					return err
-				}
+			count++
+			if count%valuesAtOnce != 0 {
+				continue
+			}
+			if more, err := values.readUpTo(ctx, []byte(key.Name)); !more {
+				return err
 			}
 		}
 
-		end := []byte(prefix)
-		end[len(end)-1]++
-		_, err := upTo(end)
+		_, err := values.readUpTo(ctx, prefixEnd(prefix))
 		return err
 	})
+}
+
+// valueReader reads adjacent ranges of keys, and passes their values to each.
+type valueReader struct {
+	client pb.KVClient
+	next   []byte // start of the next range
+	each   func(key string, value []byte) bool
+}
+
+// readUpTo reads the next range, which excludes end. more is false after an error, or if each returned false.
+func (r *valueReader) readUpTo(ctx context.Context, end []byte) (more bool, err error) {
+	rangeOfAnySize := func(ctx context.Context, req *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
+		return r.client.Range(ctx, req, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+	}
+	page, err := read(ctx, rangeOfAnySize, &pb.RangeRequest{Key: r.next, RangeEnd: end})
+	if err != nil {
+		return false, err
+	}
+
+	for _, kv := range page.Kvs {
+		if !r.each(string(kv.Key), kv.Value) {
+			return false, nil
+		}
+	}
+	r.next = end
+	return true, nil
 }

@@ -40,19 +40,17 @@ var ErrTruncated = errors.New("too many objects")
 // of objects may have been visited, and nothing is known about the others.
 func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) error {
 	of.Name = ""
-	for next, visited := "", 0; ; {
-		size := cmp.Or(q.PageSize, pageSize)
-		if q.Limit > 0 {
-			size = min(size, q.Limit-visited)
-		}
+	token := "" // continue token of the next page
+	visited := 0
+	for {
 		request, err := c.request(ctx, of)
 		if err != nil {
 			return err
 		}
 
-		p, err := readPage[T](ctx, q.selectPage(request, size, next))
-		if resumed := resumeToken(err); resumed != "" && resumed != next {
-			next = resumed
+		p, err := readPage[T](ctx, q.selectPage(request, q.nextPageSize(visited), token))
+		if resumed := resumeToken(err); resumed != "" && resumed != token {
+			token = resumed
 			continue
 		}
 		if err != nil {
@@ -65,15 +63,24 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 			}
 		}
 
-		next = p.Metadata.Continue
+		token = p.Metadata.Continue
 		visited += len(p.Items)
-		if next == "" {
+		if token == "" {
 			return nil
 		}
 		if q.Limit > 0 && visited >= q.Limit {
 			return fmt.Errorf("%w: only the first %d were read", ErrTruncated, visited)
 		}
 	}
+}
+
+// nextPageSize returns the number of objects to request next, so that the list does not exceed its limit.
+func (q Query) nextPageSize(visited int) int {
+	size := cmp.Or(q.PageSize, pageSize)
+	if q.Limit > 0 {
+		return min(size, q.Limit-visited)
+	}
+	return size
 }
 
 // selectPage sets the parameters of the request for one page. The continue token is empty for the first page.

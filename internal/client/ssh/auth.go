@@ -64,49 +64,13 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	if r.agent != "" && i.agents[r.agent] == nil {
 		i.agents[r.agent] = i.newAgent(r.agent)
 	}
-
 	l := &login{agent: i.agents[r.agent], acceptedBefore: i.accepted[r.id()]}
 	i.mu.Unlock()
-	var held, keys []ssh.Signer
-	if l.agent != nil {
-		listed, err := l.agent.keys(ctx)
-		if err != nil {
-			l.tried = append(l.tried, "ssh-agent ("+err.Error()+")")
-		}
-		for _, key := range listed {
-			held = append(held, agentKey{key, l})
-			if note := expiryNote(key); note != "" {
-				l.tried = append(l.tried, "a certificate in ssh-agent"+note)
-			}
-		}
-	}
 
-	certificates := slices.Clone(r.certificates)
-	var named []ssh.PublicKey
-	for _, file := range r.keys {
-		if beside := strings.TrimSuffix(file, ".pub") + "-cert.pub"; len(r.certificates) == 0 && exists(beside) {
-			certificates = append(certificates, beside)
-		}
-
-		signer, public, err := i.readKey(file, &l.locked)
-		if public != nil {
-			named = append(named, public)
-			if s := findSigner(held, public); s != nil {
-				signer = s
-				file += " (via ssh-agent)"
-				err = nil
-			}
-		}
-		if err != nil {
-			l.tried = append(l.tried, file+" ("+err.Error()+")")
-			continue
-		}
-		keys = append(keys, signer)
-		l.tried = append(l.tried, file)
-	}
-
-	for _, file := range certificates {
-		signer, note := readCertificate(file, slices.Concat(keys, held))
+	inAgent := l.listAgentKeys(ctx)
+	fromFiles, configured := i.readKeyFiles(l, r.keys, inAgent)
+	for _, file := range r.certificateFiles() {
+		signer, note := readCertificate(file, slices.Concat(fromFiles, inAgent))
 		l.tried = append(l.tried, file+note)
 		if signer != nil {
 			l.signers = append(l.signers, signer)
@@ -114,22 +78,90 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	}
 
 	var others []ssh.Signer
-	before := len(l.signers)
-	for _, s := range held {
-		switch public := s.PublicKey(); {
-		case findSigner(keys, public) != nil || findSigner(l.signers, public) != nil:
-		case slices.ContainsFunc(named, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
+	addedFromAgent := 0
+	for _, s := range inAgent {
+		public := s.PublicKey()
+		if findSigner(fromFiles, public) != nil || findSigner(l.signers, public) != nil {
+			continue
+		}
+
+		switch {
+		case slices.ContainsFunc(configured, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
 			l.signers = append(l.signers, s) // a certificate for a configured key
+			addedFromAgent++
 		case !r.only:
 			others = append(others, s)
+			addedFromAgent++
 		}
 	}
-
-	if n := len(l.signers) - before + len(others); n > 0 {
-		l.tried = append(l.tried, fmt.Sprintf("%d from ssh-agent", n))
+	if addedFromAgent > 0 {
+		l.tried = append(l.tried, fmt.Sprintf("%d from ssh-agent", addedFromAgent))
 	}
-	l.signers = slices.Concat(l.signers, keys, others)
+
+	l.signers = slices.Concat(l.signers, fromFiles, others)
 	return l
+}
+
+// listAgentKeys returns the keys and certificates in the login's agent, if it has one. It notes problems in l.tried.
+func (l *login) listAgentKeys(ctx context.Context) []ssh.Signer {
+	if l.agent == nil {
+		return nil
+	}
+	listed, err := l.agent.keys(ctx)
+	if err != nil {
+		l.tried = append(l.tried, "ssh-agent ("+err.Error()+")")
+	}
+
+	var signers []ssh.Signer
+	for _, key := range listed {
+		signers = append(signers, agentKey{key, l})
+		if note := expiryNote(key); note != "" {
+			l.tried = append(l.tried, "a certificate in ssh-agent"+note)
+		}
+	}
+	return signers
+}
+
+// readKeyFiles returns a signer for each usable key file, and prefers the agent's copy of a key. It also returns the
+// public keys that it could read, even of unusable files. It notes every file in l.tried.
+func (i *identities) readKeyFiles(l *login, files []string, inAgent []ssh.Signer) ([]ssh.Signer, []ssh.PublicKey) {
+	var signers []ssh.Signer
+	var publicKeys []ssh.PublicKey
+	for _, file := range files {
+		signer, public, err := i.readKey(file, &l.locked)
+		var viaAgent ssh.Signer
+		if public != nil {
+			publicKeys = append(publicKeys, public)
+			viaAgent = findSigner(inAgent, public)
+		}
+
+		switch {
+		case viaAgent != nil:
+			signers = append(signers, viaAgent)
+			l.tried = append(l.tried, file+" (via ssh-agent)")
+		case err != nil:
+			l.tried = append(l.tried, file+" ("+err.Error()+")")
+		default:
+			signers = append(signers, signer)
+			l.tried = append(l.tried, file)
+		}
+	}
+	return signers, publicKeys
+}
+
+// certificateFiles returns the configured certificates or, if there are none, those next to the key files.
+func (r *route) certificateFiles() []string {
+	if len(r.certificates) > 0 {
+		return r.certificates
+	}
+
+	var files []string
+	for _, key := range r.keys {
+		if file := strings.TrimSuffix(key, ".pub") + "-cert.pub"; exists(file) {
+			files = append(files, file)
+		}
+	}
+	return files
 }
 
 // findSigner returns the signer for a public key, or nil if there is none.

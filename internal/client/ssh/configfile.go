@@ -81,27 +81,46 @@ func splitArguments(s string) ([]string, error) {
 			return args, nil
 		}
 
-		var arg []byte
-		var quote byte
-		for ; s != "" && (quote != 0 || (s[0] != ' ' && s[0] != '\t')); s = s[1:] {
-			switch c := s[0]; {
-			case c == '\\' && len(s) > 1 && (strings.Contains(`'"\`, s[1:2]) || (quote == 0 && s[1] == ' ')):
-				s = s[1:]
-				arg = append(arg, s[0])
-			case quote == 0 && (c == '"' || c == '\''):
-				quote = c
-			case c == quote:
-				quote = 0
-			default:
-				arg = append(arg, c)
-			}
+		arg, rest, err := cutArgument(s)
+		if err != nil {
+			return nil, err
 		}
-
-		if quote != 0 {
-			return nil, errors.New("unterminated quote")
-		}
-		args = append(args, string(arg))
+		args = append(args, arg)
+		s = rest
 	}
+}
+
+// cutArgument returns the argument at the start of s without its quotes and escapes, and the text after it.
+func cutArgument(s string) (arg, rest string, err error) {
+	var text []byte
+	var quote byte // the open quote, or 0
+	for ; s != ""; s = s[1:] {
+		c := s[0]
+		quoted := quote != 0
+		switch {
+		case !quoted && (c == ' ' || c == '\t'):
+			return string(text), s, nil
+		case c == '\\' && len(s) > 1 && canBeEscaped(s[1], quoted):
+			s = s[1:]
+			text = append(text, s[0])
+		case !quoted && (c == '"' || c == '\''):
+			quote = c
+		case c == quote:
+			quote = 0
+		default:
+			text = append(text, c)
+		}
+	}
+
+	if quote != 0 {
+		return "", "", errors.New("unterminated quote")
+	}
+	return string(text), "", nil
+}
+
+// canBeEscaped reports whether a backslash before c is an escape. Any other backslash is kept.
+func canBeEscaped(c byte, quoted bool) bool {
+	return c == '\'' || c == '"' || c == '\\' || (c == ' ' && !quoted)
 }
 
 func parseCriteria(args []string) ([]criterion, error) {
@@ -125,13 +144,21 @@ func parseCriteria(args []string) ([]criterion, error) {
 		}
 
 		if c.name == "localnetwork" {
-			for cidr := range strings.SplitSeq(c.arg, ",") {
-				if _, err := netip.ParsePrefix(cidr); err != nil {
-					return nil, fmt.Errorf("%q is not a CIDR", cidr)
-				}
+			if err := checkCIDRs(c.arg); err != nil {
+				return nil, err
 			}
 		}
 		list = append(list, c)
 	}
 	return list, nil
+}
+
+// checkCIDRs returns an error for the first invalid entry in a comma-separated list.
+func checkCIDRs(list string) error {
+	for cidr := range strings.SplitSeq(list, ",") {
+		if _, err := netip.ParsePrefix(cidr); err != nil {
+			return fmt.Errorf("%q is not a CIDR", cidr)
+		}
+	}
+	return nil
 }

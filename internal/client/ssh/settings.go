@@ -150,23 +150,28 @@ func (s *settings) skip(o option, why error, block ...option) {
 func (s *settings) apply(ctx context.Context, glob string, from source) {
 	from.within = append(slices.Clip(from.within), glob)
 	for _, file := range s.local.read(glob) {
+		inFile := from
+		inFile.foreign = from.foreign || file.foreign
 		for i := range file.blocks {
-			b := &file.blocks[i]
-			in := from
-			in.foreign = from.foreign || file.foreign
-			applies, err := s.applies(ctx, b, in)
-			if err != nil && ctx.Err() == nil {
-				s.skip(b.head, err, b.options...)
-			}
-			in.inactive = !applies
+			s.applyBlock(ctx, &file.blocks[i], inFile)
+		}
+	}
+}
 
-			for j := range b.options {
-				if o := &b.options[j]; applies || o.keyword == "include" {
-					if err := s.applyOption(ctx, *o, in); err != nil {
-						s.skip(*o, err)
-					}
-				}
-			}
+// applyBlock evaluates the options of a Host or Match block. If the block does not apply, only Include is evaluated.
+func (s *settings) applyBlock(ctx context.Context, b *block, from source) {
+	applies, err := s.applies(ctx, b, from)
+	if err != nil && ctx.Err() == nil {
+		s.skip(b.head, err, b.options...)
+	}
+
+	from.inactive = !applies
+	for _, o := range b.options {
+		if !applies && o.keyword != "include" {
+			continue
+		}
+		if err := s.applyOption(ctx, o, from); err != nil {
+			s.skip(o, err)
 		}
 	}
 }

@@ -70,16 +70,13 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	}
 
 	r.keys = slices.DeleteFunc(r.keys, func(file string) bool { return !exists(file) && !exists(file+".pub") })
-	key := w.expandHome(strings.ReplaceAll(t.Key, "%d", w.Home))
+	key := w.keyPath(t.Key)
 	if key != "" {
-		if beside := filepath.Join(w.Dir, key); !filepath.IsAbs(key) && exists(beside) {
-			key = beside
-		}
-		r.keys = []string{key}
-		r.only = true
 		if !exists(key) {
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
+		r.keys = []string{key}
+		r.only = true
 	}
 
 	if !s.enabled("proxyjump") {
@@ -92,22 +89,10 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 			return nil, fmt.Errorf("%s: %w", s.options["proxyjump"][0].place, err)
 		}
 	}
-	if depth == maxBastions {
-		return nil, fmt.Errorf("more than %d chained bastions; is %s configured as its own bastion?",
-			maxBastions, bastion)
-	}
-
-	// In the list "a,b", b is reached through a.
-	before, last := cutLast(bastion)
-	via := Target{Name: "bastion " + last, Bastion: before}
-	if via.User, via.Address, via.Port, err = splitBastion(last); err != nil {
-		return nil, err
-	}
-	if r.via, err = w.resolve(ctx, via, depth+1); err != nil {
+	if r.via, err = w.resolveBastion(ctx, bastion, depth); err != nil {
 		return nil, err
 	}
 
-	r.via.isBastion = true
 	for hop := r.via; hop != nil; hop = hop.via {
 		if hop.address == r.address && hop.user == r.user {
 			return nil, fmt.Errorf("the host is its own bastion (%s)", bastion)
@@ -117,6 +102,42 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 			hop.keys = append(hop.keys, key)
 		}
 	}
+	return r, nil
+}
+
+// keyPath expands the name of a target's key file. A relative name is looked up in w.Dir first.
+func (w *workstation) keyPath(name string) string {
+	key := w.expandHome(strings.ReplaceAll(name, "%d", w.Home))
+	if key == "" || filepath.IsAbs(key) {
+		return key
+	}
+	if inDir := filepath.Join(w.Dir, key); exists(inDir) {
+		return inDir
+	}
+	return key
+}
+
+// resolveBastion computes the route to the last bastion in a comma-separated list. depth is that of the target behind
+// the bastion.
+func (w *workstation) resolveBastion(ctx context.Context, list string, depth int) (*route, error) {
+	if depth == maxBastions {
+		return nil, fmt.Errorf("more than %d chained bastions; is %s configured as its own bastion?",
+			maxBastions, list)
+	}
+
+	// In the list "a,b", b is reached through a.
+	before, last := cutLast(list)
+	target := Target{Name: "bastion " + last, Bastion: before}
+	var err error
+	if target.User, target.Address, target.Port, err = splitBastion(last); err != nil {
+		return nil, err
+	}
+
+	r, err := w.resolve(ctx, target, depth+1)
+	if err != nil {
+		return nil, err
+	}
+	r.isBastion = true
 	return r, nil
 }
 
