@@ -307,30 +307,35 @@ func (g cgroup) removeBelow(ctx context.Context) error {
 	for _, h := range g.trees {
 		top := filepath.Join(h.mount, g.path)
 		err := Wait(ctx, "cgroup "+top+" to be released", func(context.Context) error {
-			var dirs []string
-			err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
-				if errors.Is(err, fs.ErrNotExist) {
-					return nil
-				}
-				if err == nil && d.IsDir() && path != top {
-					dirs = append(dirs, path)
-				}
-				return err
-			})
-			if err != nil {
-				return Fatal(err)
-			}
-
-			for _, d := range slices.Backward(dirs) {
-				// Removing a cgroup fails with EBUSY for a moment after its last process exits.
-				if err := unix.Rmdir(d); err != nil && !errors.Is(err, unix.ENOENT) {
-					return fmt.Errorf("%s: %w", d, err)
-				}
-			}
-			return nil
+			return removeCgroupsBelow(top)
 		})
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// removeCgroupsBelow makes one attempt to delete the cgroups below the directory top, for use with Wait.
+func removeCgroupsBelow(top string) error {
+	var dirs []string
+	err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err == nil && d.IsDir() && path != top {
+			dirs = append(dirs, path)
+		}
+		return err
+	})
+	if err != nil {
+		return Fatal(err)
+	}
+
+	for _, dir := range slices.Backward(dirs) {
+		// Removing a cgroup fails with EBUSY for a moment after its last process exits.
+		if err := unix.Rmdir(dir); err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("%s: %w", dir, err)
 		}
 	}
 	return nil

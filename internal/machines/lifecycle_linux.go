@@ -1,7 +1,6 @@
 package machines
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,132 +24,6 @@ const (
 	// killTimeout is how long the kernel may take to kill a machine's processes.
 	killTimeout = 30 * time.Second
 )
-
-// Up creates the missing machines, starts the stopped ones, and returns when all of them accept SSH connections.
-// Existing machines keep their settings unless SetCPUs or SetMemory is set; such changes apply to running machines
-// immediately.
-func (s *Set) Up(ctx context.Context, o UpOptions) error {
-	if o.Count < 1 || o.Count > maxMachines {
-		return invalid("invalid number of machines %d: expected 1 to %d per set", o.Count, maxMachines)
-	}
-	var names []string
-	for i := range o.Count {
-		names = append(names, fmt.Sprintf("%s%d", o.NamePrefix, i+1))
-	}
-
-	if err := checkName("machine", names[o.Count-1]); err != nil {
-		return err
-	}
-	if codeName(o.Debian) == "" {
-		return invalid("unsupported Debian version %d: expected 12 or 13", o.Debian)
-	}
-	if o.Disk < 1<<30 {
-		return invalid("invalid disk size of %d bytes: expected at least 1 GiB", o.Disk)
-	}
-	if o.CPUs != 0 && (o.CPUs < 0.01 || o.CPUs > 1e6) {
-		return invalid("invalid limit of %g CPUs: expected at least 0.01, or 0 for no limit", o.CPUs)
-	}
-
-	if o.Memory != 0 && o.Memory < 64<<20 {
-		return invalid("invalid memory limit of %d bytes: expected at least 64 MiB, or 0 for no limit", o.Memory)
-	}
-	if err := checkIPFamily(o.IPFamily); err != nil {
-		return err
-	}
-	if err := checkMirror(o.DebianMirror); err != nil {
-		return err
-	}
-	if err := s.checkRequirements(); err != nil {
-		return err
-	}
-
-	s.prepareKernel()
-	release, err := s.lock(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
-
-	rootfs, err := s.ensureRootFS(ctx, codeName(o.Debian), o.DebianMirror)
-	if err != nil {
-		return err
-	}
-
-	st, err := s.claimSubnet(ctx, o.IPFamily)
-	if err != nil {
-		return err
-	}
-	if family := cmp.Or(st.Family, IPv4); o.IPFamily != "" && o.IPFamily != family {
-		return invalid("cannot change the IP family of set %s from %s to %s; use another set (--set), or remove this "+
-			"one first: kubewright machines down --all --set %[1]s", s.config.Name, family, o.IPFamily)
-	}
-	if err := ensureKey(s.IdentityFile(), "machines-"+s.config.Name); err != nil {
-		return err
-	}
-
-	wanted, err := s.saveSpecs(names, o, rootfs)
-	if err != nil {
-		return err
-	}
-	if err := s.writeSSHFiles(st.network); err != nil {
-		return err
-	}
-	return s.start(ctx, st, wanted)
-}
-
-// saveSpecs stores the specification of each named machine and returns the specifications.
-func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, error) {
-	all, err := s.machines()
-	if err != nil {
-		return nil, err
-	}
-
-	var wanted []machine
-	for _, name := range names {
-		i := slices.IndexFunc(all, func(m machine) bool { return m.Name == name })
-		if i >= 0 {
-			m := all[i]
-			if o.SetCPUs {
-				m.CPUs = o.CPUs
-			}
-			if o.SetMemory {
-				m.Memory = o.Memory
-			}
-			if err := writeJSON(s.machineFile(name, "machine.json"), m); err != nil {
-				return nil, err
-			}
-			wanted = append(wanted, m)
-			continue
-		}
-
-		m := machine{Name: name, Hardware: o.Hardware, Debian: o.Debian, RootFS: rootfs}
-		for slices.ContainsFunc(all, func(other machine) bool { return other.Index == m.Index }) {
-			m.Index++
-		}
-
-		if m.Index >= maxMachines {
-			return nil,
-				fmt.Errorf("set %s has no free address for machine %s; remove some machines or use another set (--set)",
-					s.config.Name, name)
-		}
-
-		// Discard any files that a killed run left under this machine name.
-		if err := errors.Join(os.RemoveAll(s.machineDir(name)), os.MkdirAll(s.machineDir(name), 0o700)); err != nil {
-			return nil, err
-		}
-		if err := ensureKey(s.machineFile(name, hostKeyFile), "root@"+name); err != nil {
-			return nil, err
-		}
-
-		// Write machine.json last, because it marks the machine as existing.
-		if err := writeJSON(s.machineFile(name, "machine.json"), m); err != nil {
-			return nil, err
-		}
-		all = append(all, m)
-		wanted = append(wanted, m)
-	}
-	return wanted, nil
-}
 
 // forEachMachine calls do for all machines concurrently and returns their joined errors.
 func forEachMachine(ctx context.Context, machines []machine, do func(context.Context, machine) error) error {
@@ -555,36 +428,40 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 			if err := writeJSON(s.machineFile(m.Name, "machine.json"), m); err != nil {
 				return err
 			}
-
-			g, err := s.cgroup(m.Name)
-			if err != nil {
-				return err
-			}
-			if running, err := g.populated(); err != nil || !running {
-				return err // the machine is off; the limit applies from its next start
-			}
-
-			var pid int
-			err = Wait(ctx, "the machine to boot", func(context.Context) (err error) {
-				pid, err = g.initPID()
-				return err
-			})
-			if err != nil {
-				return err
-			}
-
-			set, err := netns.GetFromPath(s.netnsPath())
-			if err != nil {
-				return fmt.Errorf("opening the set's network namespace: %w", err)
-			}
-			defer set.Close()
-
-			own, err := netns.GetFromPath(filepath.Join("/proc", fmt.Sprint(pid), "ns/net"))
-			if err != nil {
-				return err
-			}
-			defer own.Close()
-			return s.shape(m, set, own)
+			return s.applyLinkRate(ctx, m)
 		})
 	})
+}
+
+// applyLinkRate limits the link of a running machine to its LinkRate. It waits for a machine that is booting.
+func (s *Set) applyLinkRate(ctx context.Context, m machine) error {
+	g, err := s.cgroup(m.Name)
+	if err != nil {
+		return err
+	}
+	if running, err := g.populated(); err != nil || !running {
+		return err // the machine is off; the limit applies from its next start
+	}
+
+	var pid int
+	err = Wait(ctx, "the machine to boot", func(context.Context) (err error) {
+		pid, err = g.initPID()
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	setNamespace, err := netns.GetFromPath(s.netnsPath())
+	if err != nil {
+		return fmt.Errorf("opening the set's network namespace: %w", err)
+	}
+	defer setNamespace.Close()
+
+	machineNamespace, err := netns.GetFromPath(filepath.Join("/proc", fmt.Sprint(pid), "ns/net"))
+	if err != nil {
+		return err
+	}
+	defer machineNamespace.Close()
+	return s.shape(m, setNamespace, machineNamespace)
 }
