@@ -102,6 +102,6 @@ func TestHugeManifestIsNotRead(t *testing.T) {
 	h, _ := put(t, s, "{}")
 	err := s.readJSON(v1.Descriptor{Digest: h, Size: maxIndex + 1}, &v1.Manifest{})
 	if err == nil || !strings.Contains(err.Error(), "too large") {
-		t.Errorf("got %v", err)
+		t.Errorf("readJSON() of %d bytes = %v; want an error with %q", maxIndex+1, err, "too large")
 	}
 }

@@ -46,7 +46,7 @@ func TestOtherPlatformsAreRequestedWithTheSamePatches(t *testing.T) {
 	for _, set := range []*Set{NewSet(patched), NewSet(patched, older)} {
 		_, why := set.For("linux/arm64")
 		if why == nil || !strings.Contains(why.Remedy, "--versions etcd=v3.7.5 --platform linux/arm64") {
-			t.Errorf("got %v", why)
+			t.Errorf("For(linux/arm64) fails with %v; want a remedy with --versions etcd=v3.7.5 and that platform", why)
 		}
 	}
 }

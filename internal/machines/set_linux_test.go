@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 		"ä": false, strings.Repeat("a", 33): false,
 	} {
 		if err := checkName("machine", name); (err == nil) != good {
-			t.Errorf("%q: %v", name, err)
+			t.Errorf("checkName(%q) = %v; want valid: %t", name, err, good)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 	}
 
 	if err := s.Down(t.Context()); err == nil || !strings.Contains(err.Error(), "precious") {
-		t.Error(err)
+		t.Errorf("Down() in an unrelated directory = %v; want an error that names %q", err, "precious")
 	}
 	if _, err := s.lock(t.Context()); err == nil {
 		t.Error("an unrelated directory was accepted as a set")
@@ -141,7 +141,7 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 
 	left, err := os.ReadDir(s.dir())
 	if err != nil || len(left) != 1 {
-		t.Errorf("%v, %v", left, err)
+		t.Errorf("the unrelated directory holds %v, %v; want only its own file", left, err)
 	}
 	if err := os.Remove(precious); err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestLockWaitsAndSurvivesTheRemovalOfTheSet(t *testing.T) {
 	}()
 
 	if m := <-told; !strings.Contains(m, "waiting for process") {
-		t.Error(m)
+		t.Errorf("the second lock reported %q; want %q", m, "waiting for process")
 	}
 	if err := os.RemoveAll(s.dir()); err != nil { // as Down does when it removes the last machine
 		t.Fatal(err)

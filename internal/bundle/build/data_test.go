@@ -80,8 +80,8 @@ func TestDeclared(t *testing.T) {
 	}
 
 	mods, err := filepath.Glob(filepath.Join(realDistro, "*", "*.mod"))
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || len(mods) == 0 {
+		t.Fatalf("module files in %s = %q, %v; want at least one", realDistro, mods, err)
 	}
 
 	if asked := goLine(t, filepath.Join(realDistro, "go.mod")); asked != newest {
@@ -191,11 +191,11 @@ func TestChoose(t *testing.T) {
 func TestExpand(t *testing.T) {
 	c := Component{version: Version{Version: "v3.7.3"}}
 	if got := c.expand("${version} ${number}-0 ${major}.${minor} ${commit}"); got != "v3.7.3 3.7.3-0 3.7 unknown" {
-		t.Error(got)
+		t.Errorf("expand() for v3.7.3 = %q; want %q", got, "v3.7.3 3.7.3-0 3.7 unknown")
 	}
 	c.version.Version = "3.10.2"
 	if got := c.expand("v${version} ${number}"); got != "v3.10.2 3.10.2" {
-		t.Error(got)
+		t.Errorf("expand() for 3.10.2 = %q; want %q", got, "v3.10.2 3.10.2")
 	}
 }
 

@@ -51,7 +51,7 @@ func TestEveryLayerHasADependencyList(t *testing.T) {
 func TestDependenciesOfOneArchitecture(t *testing.T) {
 	got := dependencyLists{"l": {"a", "b:arm64", "c:amd64"}}.of("l", "arm64")
 	if !slices.Equal(got, []string{"a", "b"}) {
-		t.Errorf("got %q", got)
+		t.Errorf("dependencies of a, b:arm64 and c:amd64 on arm64 = %q; want a and b", got)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestAptIsNotUsedOnOtherDistributions(t *testing.T) {
 		dir := t.TempDir()
 		a, err := openApt(t.Context(), toolchain{}, dir, osRelease, "bookworm")
 		if files, _ := os.ReadDir(dir); a != nil || err != nil || len(files) > 0 {
-			t.Errorf("with %q: %v, %v, %v", osRelease, a, err, files)
+			t.Errorf("openApt(%q) = %v, %v, and wrote %v; want nil, nil and no files", osRelease, a, err, files)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestAptFailureNamesTheAlternative(t *testing.T) {
 	}
 	_, err := a.fetchAlone(t.Context(), []string{"haproxy"})
 	if err == nil || !strings.Contains(err.Error(), "--mirror debian=URL") {
-		t.Errorf("got %v", err)
+		t.Errorf("fetchAlone() without sources = %v; want an error that suggests --mirror debian=URL", err)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestLinkCommands(t *testing.T) {
 	entries := map[string]entry{"usr/bin/box": {mode: 0o755}}
 	err := linkCommands(entries, map[string][]string{"usr/bin/box": {"sh", "["}})
 	if err != nil || len(entries) != 3 || entries["usr/bin/sh"].link != "box" || entries["usr/bin/["].link != "box" {
-		t.Errorf("got %+v, %v", entries, err)
+		t.Errorf("linkCommands() = %v, with entries %+v; want sh and [ as links to box", err, entries)
 	}
 	if err := linkCommands(entries, map[string][]string{"usr/sbin/box": {"sh"}}); err == nil {
 		t.Error("links to a missing binary were accepted")
@@ -109,6 +109,6 @@ func TestSysrootLinksStayInside(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(filepath.Join(dir, "lib/arch/libc.so")); string(got) != "target" {
-		t.Errorf("got %.20q, %v", got, err)
+		t.Errorf("reading lib/arch/libc.so = %.20q, %v; want %q", got, err, "target")
 	}
 }

@@ -56,6 +56,9 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 		t.Fatalf("the launcher printed %s: %v", out, err)
 	}
 
+	if !strings.Contains(string(out), ".so") {
+		t.Errorf("the binary's memory map is %s; want at least one library", out)
+	}
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, ".so") && !strings.Contains(line, root) {
 			t.Errorf("the binary loaded a library from the host: %s", line)

@@ -26,6 +26,9 @@ func TestOptional(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		if len(r.Built) == 0 {
+			t.Errorf("Build() reports no components; want a report in which %q are built", built)
+		}
 		for _, b := range r.Built {
 			if b.Unchanged == slices.Contains(built, b.Name) {
 				t.Errorf("%+v, expected only %q to be built", b, built)
@@ -82,7 +85,8 @@ func TestChooseOptional(t *testing.T) {
 		if strings.Join(got, " ") != c.want ||
 			(err == nil) != (c.says == "") ||
 			(err != nil && !strings.Contains(err.Error(), c.says)) {
-			t.Errorf("%+v: %q, %v", c, got, err)
+			t.Errorf("chooseOptional(%q, %q, %q) = %q, %v; want %q, error %q",
+				c.held, c.with, c.without, got, err, c.want, c.says)
 		}
 	}
 }

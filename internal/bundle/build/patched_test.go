@@ -39,9 +39,12 @@ func TestPatchRebuildsOnlyItsComponent(t *testing.T) {
 			t.Errorf("%+v: the bundle has %s, of which %s is untested", c, b.Versions(), b.UntestedVersions)
 		}
 
+		if len(r.Built) == 0 {
+			t.Errorf("with %s patched, the build reports no components; want %q rebuilt", c.patched, c.rebuilt)
+		}
 		for _, b := range r.Built {
 			if b.Unchanged == (b.Name == c.rebuilt) {
-				t.Errorf("%+v: got %+v", c, b)
+				t.Errorf("with %s patched, the build reports %+v; want only %q rebuilt", c.patched, b, c.rebuilt)
 			}
 		}
 	}

@@ -99,8 +99,8 @@ func TestGatesIn(t *testing.T) {
 func TestAsked(t *testing.T) {
 	const distro = "../../../distro"
 	releases, err := Releases(distro)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || len(releases) == 0 {
+		t.Fatalf("Releases(%q) = %d releases, %v; want at least one", distro, len(releases), err)
 	}
 
 	for _, r := range releases {

@@ -239,7 +239,8 @@ func TestChartsShareTheirIndex(t *testing.T) {
 			application.Chart{Chart: v1alpha1.Chart{Chart: "web", Repository: address, Version: version}})
 	}
 
-	Preparation{Store: newStore(t), Fetch: FetchTimeout, Warn: func(m string) { t.Error(m) }}.Prepare(t.Context(), c)
+	warn := func(m string) { t.Errorf("Prepare() warned %q; want no warning", m) }
+	Preparation{Store: newStore(t), Fetch: FetchTimeout, Warn: warn}.Prepare(t.Context(), c)
 	for _, chart := range c.Applications.Charts {
 		check(t, chart.Err)
 	}
@@ -311,7 +312,7 @@ func TestStalledDownload(t *testing.T) {
 		_ = response.Body.Close()
 	}
 	if !strings.Contains(fmt.Sprint(err), "no data for 100ms") {
-		t.Errorf("got %v", err)
+		t.Errorf("reading from a stalled server = %v; want an error with %q", err, "no data for 100ms")
 	}
 }
 
@@ -329,7 +330,7 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 		entry("changed", "x", nil), entry("broken", "", errors.New("typo")), entry("added", "e", nil)}})
 	if len(got.Images) != 3 || got.Images[2].Name != "broken" ||
 		!slices.Equal(got.Outdated, []string{"added", "changed"}) {
-		t.Errorf("got %+v", got)
+		t.Errorf("collected() = %+v; want 3 images, the last named broken, and added and changed outdated", got)
 	}
 }
 

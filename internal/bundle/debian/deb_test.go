@@ -40,7 +40,7 @@ func TestFiles(t *testing.T) {
 	p := debiantest.Package{Name: "a", Version: "1", Files: want}
 	content := p.Deb("amd64")
 	if got, err := readFiles(content, maxData); err != nil || !maps.Equal(got, want) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("readFiles() = %v, %v; want %v", got, err, want)
 	}
 	_, err := readFiles(content, 1024) // exactly the first file with its header
 	checkError(t, err, "larger than 1024 bytes")

@@ -24,7 +24,7 @@ func TestOnlyNewerPatchesAreChosen(t *testing.T) {
 		skipped := "<nil>"
 		got, err := choice.Untested("v1.37.3", tested)
 		if got.String() != c.chosen || !strings.Contains(fmt.Sprint(err), c.problem) {
-			t.Errorf("%s: got %q, %v", c.wanted, got, err)
+			t.Errorf("Untested() with etcd %s = %q, %v; want %q, error %q", c.wanted, got, err, c.chosen, c.problem)
 		}
 		choice.Skip = func(reason string) { skipped = reason }
 		got, err = choice.Untested("v1.37.3", tested)

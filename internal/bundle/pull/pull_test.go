@@ -77,6 +77,9 @@ func releases(t *testing.T) []build.Release {
 	t.Helper()
 	list, err := build.Releases("../../../distro")
 	checkError(t, err, "")
+	if len(list) == 0 {
+		t.Fatal("distro/ has no releases; want at least one")
+	}
 	return list
 }
 
@@ -157,7 +160,7 @@ func TestPull(t *testing.T) {
 		t.Errorf("the second pull produced a different bundle")
 	}
 	if v, err := store.Verify(t.Context(), nil); err != nil || len(v.Faults) > 0 {
-		t.Errorf("%v, %v", v, err)
+		t.Errorf("Verify() after the second pull = %v, %v; want no faults", v, err)
 	}
 
 	o.Agent += "changed"

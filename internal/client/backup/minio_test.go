@@ -71,7 +71,7 @@ func TestMinIO(t *testing.T) {
 	t.Run("multipart backup", func(t *testing.T) { storeAndDelete(t, s, partSize+100) })
 	t.Run("probe", func(t *testing.T) {
 		if result, err := s.Probe(t.Context()); err != nil || result != (ProbeResult{}) {
-			t.Errorf("got %+v, %v", result, err)
+			t.Errorf("Probe() = %+v, %v; want an empty result", result, err)
 		}
 	})
 
@@ -84,7 +84,7 @@ func TestMinIO(t *testing.T) {
 		v := noError(role.RetrieveWithCredContext(nil))
 		temporary := s.WithKeys(S3Keys{v.AccessKeyID, v.SecretAccessKey, v.SessionToken})
 		if result, err := temporary.Probe(t.Context()); err != nil || result.Undeleted == "" {
-			t.Errorf("got %+v, %v", result, err)
+			t.Errorf("Probe() without the right to delete = %+v, %v; want Undeleted to be set", result, err)
 		}
 		if all, err := temporary.List(t.Context()); err != nil || len(all) != 0 {
 			t.Errorf("with a leftover test object, List returned %+v, %v", all, err)

@@ -59,8 +59,8 @@ func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 	}
 
 	written, err := filepath.Glob(filepath.Join(p.dir, "*"))
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || len(written) == 0 {
+		t.Fatalf("writeAPIServerKeys() wrote %q, %v; want at least one file", written, err)
 	}
 
 	for _, name := range written {

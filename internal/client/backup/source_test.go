@@ -56,7 +56,8 @@ func TestCompareMembers(t *testing.T) {
 			(warning == "") != (c.warning == "") ||
 			(err == nil) != (c.err == "") ||
 			(err != nil && !strings.Contains(err.Error(), c.err)) {
-			t.Errorf("%s: %v, %q, %v", c.name, list, warning, err)
+			t.Errorf("%s: compare() = %v, %q, %v; want %d members, warning %q, error %q",
+				c.name, list, warning, err, c.agree, c.warning, c.err)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestSlowReader(t *testing.T) {
 		for range 3 {
 			time.Sleep(2 * stallTime)
 			if _, err := io.ReadFull(body, make([]byte, 1)); err != nil || r.Context().Err() != nil {
-				t.Fatalf("%v, %v", err, r.Context().Err())
+				t.Fatalf("reading after a pause: error %v, context error %v; want neither", err, r.Context().Err())
 			}
 		}
 

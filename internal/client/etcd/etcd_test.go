@@ -56,7 +56,7 @@ func TestAsk(t *testing.T) {
 			got, err := etcd.GetStatus(t.Context(), config, at)
 			if c.fails != "" {
 				if err == nil || err.Error() != c.fails || !reflect.DeepEqual(got, etcd.Status{}) {
-					t.Errorf("got %+v, %v", got, err)
+					t.Errorf("GetStatus() = %+v, %v; want an empty status and the error %q", got, err, c.fails)
 				}
 				return
 			}
@@ -75,6 +75,6 @@ func TestAskNobody(t *testing.T) {
 	stop()
 	if _, err := etcd.GetStatus(t.Context(), config, at); err == nil ||
 		!strings.HasSuffix(err.Error(), "connection refused") || strings.Contains(err.Error(), "desc") {
-		t.Errorf("got %v", err)
+		t.Errorf("GetStatus() of a stopped member = %v; want \"connection refused\" without gRPC's wrapping", err)
 	}
 }

@@ -162,7 +162,7 @@ func TestElection(t *testing.T) {
 
 		if s, err := etcd.GetStatus(t.Context(), config, c.URL("cp3")); err != nil || s.Unhealthy != "" ||
 			s.Leader != c.ID("cp2") {
-			t.Errorf("%s: got %+v, %v", message, s, err)
+			t.Errorf("GetStatus() after %q = %+v, %v; want a healthy member with leader cp2", message, s, err)
 		}
 		times = 0
 		if list, err := etcd.Members(t.Context(), config, c.URL("cp3")); err != nil || len(list) != 3 {

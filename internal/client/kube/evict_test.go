@@ -97,7 +97,7 @@ func TestEvictDoesNotWait(t *testing.T) {
 			Details: &metav1.StatusDetails{RetryAfterSeconds: 1}}
 	})
 	if err := open(t, a).Evict(t.Context(), pod("p", "u1")); err == nil || !strings.Contains(err.Error(), "later") {
-		t.Errorf("got %v", err)
+		t.Errorf("Evict() with status 429 = %v; want the server's message %q", err, "later")
 	}
 	if r := a.Requests(); len(r) != 1 {
 		t.Errorf("requests = %q", r)

@@ -13,7 +13,7 @@ func TestQuotesOmitAnErrorThatIsOnlyWrappedDifferently(t *testing.T) {
 		"MountVolume.SetUp failed: i/o timeout": true,
 	} {
 		if got := (Quotes{{message: message}}).AppendTo(why); (got != why) != quoted {
-			t.Errorf("with %q: got %q", message, got)
+			t.Errorf("AppendTo(%q) with the event %q = %q; want it quoted: %t", why, message, got, quoted)
 		}
 	}
 }

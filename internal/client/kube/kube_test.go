@@ -122,7 +122,7 @@ func TestKindsAndNamespaces(t *testing.T) {
 		{APIVersion: "v1", Kind: "ConfigMap", Name: "x"}, {APIVersion: "v1", Kind: "Node", Namespace: "a", Name: "x"},
 	} {
 		if _, err := c.Get(t.Context(), r); err == nil || kube.IsNotFound(err) || kube.IsTransient(err) {
-			t.Errorf("%s %v: %v", r.APIVersion, r, err)
+			t.Errorf("Get(%s %v) = %v; want a permanent error other than NotFound", r.APIVersion, r, err)
 		}
 	}
 	if r := a.Requests(); len(r) > 0 {
@@ -142,7 +142,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	} {
 		c, err := kube.Open(t.Context(), a.Kubeconfig, servers)
 		if err != nil || c.Server != a.Address {
-			t.Errorf("%s: %v, %v", name, c, err)
+			t.Errorf("%s: Open(%q) = %v, %v; want a client for %s", name, servers, c, err, a.Address)
 			continue
 		}
 		c.Close()
@@ -154,7 +154,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	_, err := kube.Open(t.Context(), a.Kubeconfig, []string{closed, a.Address, quiet, other.Address})
 	u, ok := errors.AsType[*kube.UnreachableError](err)
 	if !ok || len(u.Reasons) != 4 || !kube.IsTransient(err) {
-		t.Fatalf("error = %v", err)
+		t.Fatalf("Open() with 4 unusable servers = %v; want a transient UnreachableError with 4 reasons", err)
 	}
 
 	for i, want := range []string{closed + ": connect: connection refused",
@@ -288,7 +288,7 @@ func TestUnhealthy(t *testing.T) {
 		"[+]ping ok\n[-]etcd failed: reason withheld\n[-]poststarthook/x failed: not finished\nreadyz check failed\n": "etcd failed, poststarthook/x failed: not finished",
 	} {
 		if got := kube.Unhealthy("500 no", []byte(body)); got != want {
-			t.Errorf("%q: %q", body, got)
+			t.Errorf("Unhealthy(%q) = %q; want %q", body, got, want)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestFirst(t *testing.T) {
 	a.Put("{apiVersion: v1, kind: Node, metadata: {name: b}}")
 	c := open(t, a)
 	if n, err := kube.First[corev1.Node](t.Context(), c, kube.NodeRef(""), kube.Query{}); err != nil || n.Name != "a" {
-		t.Errorf("got %v, %v", n, err)
+		t.Errorf("First() of the Nodes a and b = %v, %v; want a", n, err)
 	}
 	none := kube.Query{Labels: "x"}
 	if n, err := kube.First[corev1.Node](t.Context(), c, kube.NodeRef(""), none); err != nil || n != nil {
@@ -138,6 +138,6 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 	var names []string
 	err = c.EachPod(t.Context(), "", func(p *corev1.Pod) { names = append(names, p.Name) })
 	if err != nil || !slices.Equal(names, []string{"a", "b"}) {
-		t.Errorf("got %q, %v", names, err)
+		t.Errorf("EachPod() visited %q and returned %v; want a and b", names, err)
 	}
 }

@@ -92,7 +92,8 @@ func TestAbsentUserFailsAllLoginsTogether(t *testing.T) {
 	d := p.dialer()
 	for _, err := range dialAll(t, d, s.target(), 6) {
 		if !FailedBeforeHost(err) || !errors.Is(err, errNotConfirmed) {
-			t.Errorf("got %v", err)
+			t.Errorf("a login without confirmation failed with %v; want %v, before reaching the host",
+				err, errNotConfirmed)
 		}
 	}
 

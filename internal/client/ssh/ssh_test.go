@@ -589,7 +589,7 @@ func TestCommands(t *testing.T) {
 	fmt.Fprint(proc, "ping")
 	b := make([]byte, 4)
 	if _, err := proc.Read(b); err != nil || string(b) != "ping" {
-		t.Errorf("got %q, %v", b, err)
+		t.Errorf("Read() after writing ping = %q, %v; want ping", b, err)
 	}
 	if err := proc.CloseWrite(); err != nil {
 		t.Error(err)

@@ -28,7 +28,7 @@ spec:
   volumes: [{name: enc, hostPath: {path: %s}}]
 `, c.annotations, c.mountPath, c.hostPath))
 		if got, err := SharedContent(env.Files, credential.EncryptionConfig); err != nil || string(got) != c.want {
-			t.Errorf("%+v: got %q, %v", c, got, err)
+			t.Errorf("SharedContent() for %+v = %q, %v; want %q", c, got, err, c.want)
 		}
 	}
 }

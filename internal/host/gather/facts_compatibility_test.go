@@ -56,7 +56,7 @@ func TestStackedAppArmorLabelsFollowTheSysctl(t *testing.T) {
 		f := gather(t, map[string]string{"/sys/module/apparmor/parameters/enabled": "Y\n",
 			"/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined": value})
 		if f.AppArmorStacks != want {
-			t.Errorf("%q: got %t", value, f.AppArmorStacks)
+			t.Errorf("AppArmorStacks with the sysctl at %q = %t; want %t", value, f.AppArmorStacks, want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestEtcdDataOwner(t *testing.T) {
 			"/data/etcd/" + etcdtest.SegmentPath: etcdtest.Segment("a3", "c1", 1),
 		}).Kubernetes.Etcd
 		if !e.Log || e.DataMember != "a3" || e.DataCluster != "c1" || e.RolledBack {
-			t.Errorf("with %s: got %+v", manifest, e)
+			t.Errorf("Etcd with %s = %+v; want a log of member a3 in cluster c1, not rolled back", manifest, e)
 		}
 	}
 }

@@ -297,7 +297,7 @@ func TestJoined(t *testing.T) {
 			current: "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n"}, false},
 	} {
 		if got := gather(t, tt.files).Kubernetes.Joined; got != tt.want {
-			t.Errorf("%s: %t", tt.name, got)
+			t.Errorf("%s: Joined = %t; want %t", tt.name, got, tt.want)
 		}
 	}
 }

@@ -51,7 +51,8 @@ func TestNetworks(t *testing.T) {
 	want := []string{"{10.0.0.5/24 eth0 true false invalid IP}", "{10.244.0.1/24 lxcbr0 false false invalid IP}",
 		"{fd00::/48 eth0 true true invalid IP}", "{10.0.0.0/8 eth0 true true 10.0.0.1}"}
 	if len(got) != len(want)+maxSimilarNetworks || !slices.Equal(slices.Concat(got[:3], got[len(got)-1:]), want) {
-		t.Errorf("got %q", got)
+		t.Errorf("networks() = %q; want %d networks, with %q as the first three and the last",
+			got, len(want)+maxSimilarNetworks, want)
 	}
 }
 

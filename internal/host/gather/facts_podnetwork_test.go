@@ -39,7 +39,7 @@ func TestPodNetworkFacts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("sh", "-ec", podNetworkScript).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("setting up the Pod network: %v: %s", err, out)
 	}
 	g := gatherer{ctx: t.Context(), env: hosttest.New("m", nil).Env(nil)}
 	const cached = `{"containerId": "a", "ifName": "eth0", "networkName": "cbr0",

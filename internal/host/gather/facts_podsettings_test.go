@@ -69,7 +69,7 @@ func TestPodSettings(t *testing.T) {
 		c.want.Count = 1
 		c.want.Names = []string{"shop/web"}
 		if fmt.Sprint(n.Pods) != fmt.Sprintf("[%v]", c.want) || n.Limits != "LimitNOFILE=1:2" || !*n.Confines {
-			t.Errorf("%+v: got %+v", c, n)
+			t.Errorf("podSettings() for %+v = %+v; want the group %+v, LimitNOFILE=1:2 and Confines", c, n, c.want)
 		}
 	}
 }

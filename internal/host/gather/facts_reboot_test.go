@@ -30,7 +30,7 @@ func TestNeedsReboot(t *testing.T) {
 		resourcetest.WriteFile(t, env, c.file, "")
 		g := gatherer{ctx: t.Context(), env: env}
 		if got := g.needsReboot(facts.Host{Kernel: c.running, Container: c.container}); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
+			t.Errorf("needsReboot() for %+v = %t; want %t", c, got, c.want)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestInstalledSinceBoot(t *testing.T) {
 		"1600000000\n1700000001\n":                         true,
 	} {
 		if got := installedSinceBoot(installed, stat); got != want {
-			t.Errorf("%q: got %t", installed, got)
+			t.Errorf("installedSinceBoot(%q) = %t; want %t", installed, got, want)
 		}
 	}
 }

@@ -72,6 +72,6 @@ func TestMissingModules(t *testing.T) {
 	m.DeclareModule(facts.IPSet, resource.ModuleAvailable)
 	g := gatherer{ctx: t.Context(), env: m.Env(nil)}
 	if got := g.missingModules(); !slices.Equal(got, []string{facts.NftCompat}) {
-		t.Errorf("got %q", got)
+		t.Errorf("missingModules() with only %s available = %q; want only %s", facts.IPSet, got, facts.NftCompat)
 	}
 }

@@ -100,7 +100,7 @@ func TestCacheLeavesDiskSpace(t *testing.T) {
 		{size: 1, free: 5},
 	} {
 		if got := (Space{Free: c.free, Total: 100}).fits(c.size, c.used); got != c.want {
-			t.Errorf("%+v: got %t", c, got)
+			t.Errorf("fits(%v, %v) with %v of 100 free = %t; want %t", c.size, c.used, c.free, got, c.want)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func TestFailedLoginsAreLoggedWithoutSecrets(t *testing.T) {
 		status         int
 	}{{"admin", "wrong", 401}, {"secret", "admin", 401}, {"admin", "secret", 200}, {"admin", "wrong", 401}} {
 		if got := logIn(t.Context(), s, address, "127.0.0.2", c.user, c.password); got != c.status {
-			t.Errorf("%+v: %d", c, got)
+			t.Errorf("logIn(%q, %q) = %d; want %d", c.user, c.password, got, c.status)
 		}
 	}
 

@@ -23,7 +23,7 @@ func TestOnlyListedPeersWrite(t *testing.T) {
 		r := httptest.NewRequest(c.method, "https://"+PeerName+c.path, strings.NewReader("{}"))
 		r.TLS.PeerCertificates = []*x509.Certificate{{Subject: pkix.Name{CommonName: c.host}}}
 		if err := s.servePeer(t.Context(), httptest.NewRecorder(), r); (err == nil) != c.allowed {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("servePeer(%s %s) from %s = %v; want allowed: %t", c.method, c.path, c.host, err, c.allowed)
 		}
 	}
 }

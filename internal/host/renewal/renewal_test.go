@@ -289,9 +289,9 @@ func TestSignerRefuses(t *testing.T) {
 		got, err := requestCertificate(t.Context(), config, nil, h.Signers[1],
 			signRequest{member(c.file, "").ID(), csr})
 		if (err != nil) != c.refused {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: requestCertificate() = %v; want refused: %t", name, err, c.refused)
 		} else if why := pki.Problem(got, []byte(key), ours.Certificate, e1, time.Now()); err == nil && why != "" {
-			t.Errorf("%s: %s", name, why)
+			t.Errorf("%s: the certificate has the problem %q; want none", name, why)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestAskingWithoutKeys(t *testing.T) {
 	c := h.session(t)
 	if _, _, err := applied(t, c, step(secretFile("x"))); err == nil ||
 		!strings.Contains(err.Error(), "this run has no keys") {
-		t.Errorf("%v", err)
+		t.Errorf("applying a secret file = %v; want an error with %q", err, "this run has no keys")
 	}
 }
 

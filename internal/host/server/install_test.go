@@ -39,7 +39,7 @@ func TestInstall(t *testing.T) {
 
 		info, err := entries[0].Info()
 		if err != nil || info.Mode() != 0o755 {
-			t.Errorf("%s: %v, %v", what, info, err)
+			t.Errorf("%s: the cached binary is %v, %v; want mode 0755", what, info, err)
 		}
 		if b, err := os.ReadFile(filepath.Join(home, digest)); err != nil || string(b) != string(content) {
 			t.Errorf("%s: the cached binary contains %q, %v", what, b, err)

@@ -549,7 +549,8 @@ func TestDamagedListIsLeftAlone(t *testing.T) {
 	_, _, err := applied(t, h.session(t), step(h.file("/etc/a", "a\n")))
 	if err == nil || !strings.Contains(err.Error(), "cannot parse "+resource.Dir+"/owned.json") ||
 		len(differences(before, h.State())) > 0 {
-		t.Errorf("%v: %q", err, differences(before, h.State()))
+		t.Errorf("applying with a damaged owned.json = %v, and changed %q; want a parse error and no change",
+			err, differences(before, h.State()))
 	}
 }
 
@@ -1049,7 +1050,7 @@ func TestWhatCannotBeFoundOutIsUnknown(t *testing.T) {
 	o := observe(t, c, step(files.Block{Path: "/etc/loop", Name: "x", Text: "x\n"}, h.file("/etc/a", "a\n")))
 	if got := o.Resources["block /etc/loop x"]; len(o.Resources) != 2 ||
 		o.Resources["file /etc/a"].State != resource.Absent {
-		t.Errorf("%+v: %+v", got, o)
+		t.Errorf("observed %+v, with the block as %+v; want 2 resources, and /etc/a absent", o, got)
 	}
 
 	unknown := 0
@@ -1060,7 +1061,7 @@ func TestWhatCannotBeFoundOutIsUnknown(t *testing.T) {
 	}
 
 	if unknown != 1 {
-		t.Errorf("%+v", o.Resources)
+		t.Errorf("%d of %+v are unknown with a reason; want 1", unknown, o.Resources)
 	}
 }
 
@@ -1073,7 +1074,7 @@ func TestCheck(t *testing.T) {
 		systemd.UnitActive{Name: "off.service"}})
 	if err != nil || len(unhealthy) != 1 || unhealthy["unit-active off.service"] !=
 		condition.New(condition.Inactive, "off.service", "off.service is inactive") {
-		t.Errorf("%q, %v", unhealthy, err)
+		t.Errorf("Check(on.service, off.service) = %q, %v; want only off.service inactive", unhealthy, err)
 	}
 	if _, err := c.Check(t.Context(), []resource.Probe{systemd.UnitActive{Name: "none.service"}}); err == nil ||
 		!strings.Contains(err.Error(), "systemd unit none.service not found") {
@@ -1087,7 +1088,7 @@ func TestHello(t *testing.T) {
 	c, _ := h.connect(t)
 	f, err := c.Hello(t.Context(), nil)
 	if err != nil || f.Hostname != "m1" || f.ClockOffset.Abs() > f.ClockError || f.ClockError <= 0 {
-		t.Errorf("%+v, %v", f, err)
+		t.Errorf("Hello() = %+v, %v; want host m1, and a clock offset within a positive ClockError", f, err)
 	}
 }
 

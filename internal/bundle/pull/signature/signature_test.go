@@ -116,7 +116,7 @@ func FuzzProvenance(f *testing.F) {
 		err := root.Provenance(v1.Hash{Algorithm: "sha256", Hex: "00"}, attestation,
 			Signer{pulltest.Promoter, pulltest.Google})
 		if err == nil || strings.ContainsFunc(err.Error(), unicode.IsControl) {
-			t.Errorf("got %q", err)
+			t.Errorf("Provenance(%q) = %q; want an error without control characters", attestation, err)
 		}
 	})
 }
