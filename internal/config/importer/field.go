@@ -157,35 +157,55 @@ func (f *field) take(n *node) {
 	case n.withheld() != "":
 		n.refuse("%s", n.withheld())
 	case n.kind == mapping && !f.isList && (kind == reflect.Map || kind == reflect.Interface):
-		for _, k := range n.children() {
-			if !k.empty() || f.name == "labels" {
-				f.child(k.name).take(k)
-			}
-		}
+		f.takeMapping(n)
 	case n.kind == mapping:
 		n.refuse("expected a value or a list, not a map")
 	case kind == reflect.Map:
-		for _, item := range n.items() {
-			text, ok := item.text()
-			if i := strings.IndexAny(text, "=<"); i > 0 {
-				item.quoted = false // the quotes enclosed the whole name=value pair
-				f.child(text[:i]).set(text[i+1:], item)
-			} else if ok && text != "" {
-				item.refuse("expected name=value")
-			}
-		}
-	case f.isList || (n.kind == list && f.value == nil && (kind == reflect.Interface || f.parent.name == "extraArgs")):
-		f.isList = true // a string field gets the items joined by commas
-		for _, item := range n.items() {
-			if item.kind == mapping && kind == reflect.Interface {
-				f.next().take(item)
-			} else if text, ok := item.text(); ok && text != "" {
-				f.set(text, item)
-			}
-		}
+		f.takePairs(n)
+	case f.isList || (n.kind == list && f.canBecomeList()):
+		f.takeItems(n)
 	default:
 		if text, ok := n.text(); ok {
 			f.set(text, n)
+		}
+	}
+}
+
+// canBecomeList reports whether a field that is not a list accepts one: it is unset, and is free-form or a flag.
+func (f *field) canBecomeList() bool {
+	return f.value == nil && (f.typ.Kind() == reflect.Interface || f.parent.name == "extraArgs")
+}
+
+// takeMapping copies the keys of a mapping. It skips keys without a value, except in labels.
+func (f *field) takeMapping(n *node) {
+	for _, k := range n.children() {
+		if !k.empty() || f.name == "labels" {
+			f.child(k.name).take(k)
+		}
+	}
+}
+
+// takePairs copies items such as "a=1" and "b<2" into a map.
+func (f *field) takePairs(n *node) {
+	for _, item := range n.items() {
+		text, ok := item.text()
+		if i := strings.IndexAny(text, "=<"); i > 0 {
+			item.quoted = false // the quotes enclosed the whole name=value pair
+			f.child(text[:i]).set(text[i+1:], item)
+		} else if ok && text != "" {
+			item.refuse("expected name=value")
+		}
+	}
+}
+
+// takeItems makes the field a list and adds the items of n. A string field gets the items joined by commas.
+func (f *field) takeItems(n *node) {
+	f.isList = true
+	for _, item := range n.items() {
+		if item.kind == mapping && f.typ.Kind() == reflect.Interface {
+			f.next().take(item)
+		} else if text, ok := item.text(); ok && text != "" {
+			f.set(text, item)
 		}
 	}
 }

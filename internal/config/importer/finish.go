@@ -186,8 +186,8 @@ func (c *conversion) noteRequirements() {
 // noteFlags adds notes about the copied values that the importer cannot check.
 func (c *conversion) noteFlags() {
 	for _, p := range programs {
-		for _, flag := range c.file.at(p[0] + ".extraArgs").kids {
-			path := p[0] + ".extraArgs." + flag.name
+		for _, flag := range c.file.at(p.section + ".extraArgs").kids {
+			path := p.section + ".extraArgs." + flag.name
 			if strings.HasPrefix(flag.String(), "/") {
 				flag.note = path + " refers to a path on the hosts: if it is a file, list it under files; if it is " +
 					"a directory, list it in extraMounts."
@@ -207,7 +207,7 @@ func (c *conversion) noteFlags() {
 }
 
 // programs maps the sections of the cluster file that have extraArgs to their programs.
-var programs = [][2]string{{"etcd", "etcd"}, {"apiServer", "kube-apiserver"},
+var programs = []struct{ section, name string }{{"etcd", "etcd"}, {"apiServer", "kube-apiserver"},
 	{"controllerManager", "kube-controller-manager"}, {"scheduler", "kube-scheduler"}}
 
 // removeObsolete removes the flags and feature gates that would keep a program of the chosen version from starting.
@@ -220,26 +220,7 @@ func (c *conversion) removeObsolete() {
 	}
 
 	for _, p := range programs {
-		section := p[0]
-		program := p[1]
-		gates := upstream.KubernetesGates
-		if program == "etcd" {
-			gates = upstream.EtcdGates
-		}
-
-		args := c.file.at(section + ".extraArgs")
-		for _, flag := range args.kids {
-			if problem := v.FlagProblem(program, flag.name); problem != "" {
-				flag.remove(problem)
-			}
-		}
-
-		for _, gate := range args.child("feature-gates").kids {
-			name, value, _ := strings.Cut(strings.TrimPrefix(gate.String(), "kube:"), "=")
-			if problem := v.GateProblem(gates, strings.TrimSpace(name), strings.TrimSpace(value)); problem != "" {
-				gate.remove(problem)
-			}
-		}
+		removeObsoleteArgs(c.file.at(p.section+".extraArgs"), p.name, v)
 	}
 
 	for _, section := range []string{"kubelet", "kubeProxy"} {
@@ -247,6 +228,26 @@ func (c *conversion) removeObsolete() {
 			if problem := v.GateProblem(upstream.KubernetesGates, gate.name, fmt.Sprint(gate.value)); problem != "" {
 				gate.remove(problem)
 			}
+		}
+	}
+}
+
+// removeObsoleteArgs removes the flags and feature gates in args that the given version of a program rejects.
+func removeObsoleteArgs(args *field, program string, version upstream.Minor) {
+	for _, flag := range args.kids {
+		if problem := version.FlagProblem(program, flag.name); problem != "" {
+			flag.remove(problem)
+		}
+	}
+
+	gates := upstream.KubernetesGates
+	if program == "etcd" {
+		gates = upstream.EtcdGates
+	}
+	for _, gate := range args.child("feature-gates").kids {
+		name, value, _ := strings.Cut(strings.TrimPrefix(gate.String(), "kube:"), "=")
+		if problem := version.GateProblem(gates, strings.TrimSpace(name), strings.TrimSpace(value)); problem != "" {
+			gate.remove(problem)
 		}
 	}
 }

@@ -72,7 +72,9 @@ func nameFlag(item *node) {
 		if quoted, ok := words(text); ok && len(quoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
 			text = quoted[0]
 		}
-		item.kind, item.raw, item.kids = mapping, "", []*node{{place: item.place, name: m[1], raw: text}}
+		item.kind = mapping
+		item.raw = ""
+		item.kids = []*node{{place: item.place, name: m[1], raw: text}}
 	case len(item.kids) == 2 && name.peek() != "" && value != nil:
 		value.moveInto(name.raw, name.place)
 		item.kids = []*node{value}

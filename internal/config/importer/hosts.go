@@ -33,7 +33,8 @@ func hostName(h *field, n *node) {
 	case nodeName(text) == "":
 		n.refuse("not a valid host name, so the host is named after its address or role")
 	default:
-		if h.at("name").set(nodeName(text), n); nodeName(text) != text {
+		h.at("name").set(nodeName(text), n)
+		if nodeName(text) != text {
 			h.at("name").note = renamedHosts
 		}
 	}
@@ -94,52 +95,82 @@ func bastionSection(f *field, n *node) {
 	apply(f, n, rule{"ssh_* keyPath", notCarried(bastionKey)})
 }
 
+// roleGroup maps a group of hosts in the source to a role in the cluster file.
+type roleGroup struct{ group, role string }
+
 func hasRole(h *field, role string) bool { return h.at("roles").child(role).isSet() }
 
-// shared chooses the cluster-wide value of a per-host setting. of holds each host's definition, or nil. The setting
-// must be defined for all hosts of at least one role, and the most common value wins. shared returns the definitions
-// that have the winning value and calls lose for the others.
-func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why string)) []*node {
-	var all []*node
+// chooseClusterWide chooses the cluster-wide value of a per-host setting. perHost holds each host's definition, or nil.
+// The setting must be defined for all hosts of at least one role, and the most common value wins. chooseClusterWide
+// returns the definitions that have the winning value and calls lose for the others.
+func (c *conversion) chooseClusterWide(hosts []*field, perHost []*node, lose func(n *node, why string)) []*node {
+	var definitions []*node // hosts may share one
 	values := map[*node]string{}
 	votes := map[string]int{}
-	has := map[string]bool{}
-	lacks := map[string]bool{}
-	for i, n := range of {
-		for _, role := range hosts[i].at("roles").kids {
-			if role.isSet() {
-				has[role.name] = true
-				lacks[role.name] = lacks[role.name] || n == nil
-			}
+	for _, n := range perHost {
+		if n == nil {
+			continue
 		}
-
-		if _, seen := values[n]; n != nil && !seen {
+		if _, known := values[n]; !known {
 			values[n] = n.fingerprint()
-			all = append(all, n)
+			definitions = append(definitions, n)
 		}
-		if n != nil {
-			votes[values[n]]++
-		}
+		votes[values[n]]++
 	}
 
-	whole := slices.ContainsFunc([]string{"control-plane", "worker", "etcd"},
-		func(role string) bool { return has[role] && !lacks[role] })
-	winner := slices.MaxFunc(all, func(a, b *node) int { return votes[values[a]] - votes[values[b]] })
-	return slices.DeleteFunc(all, func(n *node) bool {
-		switch {
-		case !whole:
+	winner := slices.MaxFunc(definitions, func(a, b *node) int { return votes[values[a]] - votes[values[b]] })
+	coverage := coverageOf(hosts, perHost)
+	return slices.DeleteFunc(definitions, func(n *node) bool {
+		if !coverage.coversAnyRole() {
 			lose(n, "set for only some hosts, but this setting is cluster-wide in the cluster file")
-		case values[n] != values[winner]:
-			lose(n, "other hosts have a different value, but this setting is cluster-wide in the cluster file")
-		default:
-			if (lacks["control-plane"] && !strings.HasPrefix(n.name, "etcd")) ||
-				(lacks["worker"] && strings.Contains(n.name, "kubelet")) {
-				c.note("%s is set only for hosts with some roles; the imported value applies to all hosts.", n.name)
-			}
-			return false
+			return true
 		}
-		return true
+		if values[n] != values[winner] {
+			lose(n, "other hosts have a different value, but this setting is cluster-wide in the cluster file")
+			return true
+		}
+
+		if coverage.missesAffectedHosts(n.name) {
+			c.note("%s is set only for hosts with some roles; the imported value applies to all hosts.", n.name)
+		}
+		return false
 	})
+}
+
+// roleCoverage records for which roles a per-host setting is defined.
+type roleCoverage struct {
+	exists     map[string]bool // a host has the role
+	incomplete map[string]bool // a host with the role lacks the setting
+}
+
+// coverageOf returns the coverage of a setting. perHost holds each host's definition, or nil.
+func coverageOf(hosts []*field, perHost []*node) roleCoverage {
+	coverage := roleCoverage{exists: map[string]bool{}, incomplete: map[string]bool{}}
+	for i, n := range perHost {
+		for _, role := range hosts[i].at("roles").kids {
+			if !role.isSet() {
+				continue
+			}
+			coverage.exists[role.name] = true
+			if n == nil {
+				coverage.incomplete[role.name] = true
+			}
+		}
+	}
+	return coverage
+}
+
+// coversAnyRole reports whether all hosts of at least one role have the setting.
+func (r roleCoverage) coversAnyRole() bool {
+	return slices.ContainsFunc([]string{"control-plane", "worker", "etcd"},
+		func(role string) bool { return r.exists[role] && !r.incomplete[role] })
+}
+
+// missesAffectedHosts reports whether a host lacks a setting that would affect it, judging by the setting's name.
+func (r roleCoverage) missesAffectedHosts(setting string) bool {
+	affectsControlPlane := !strings.HasPrefix(setting, "etcd")
+	affectsWorkers := strings.Contains(setting, "kubelet")
+	return (affectsControlPlane && r.incomplete["control-plane"]) || (affectsWorkers && r.incomplete["worker"])
 }
 
 // fingerprint returns a string that is equal for nodes with equal content.
@@ -157,16 +188,17 @@ func (n *node) fingerprint() string {
 func (c *conversion) hostsFromFlags() {
 	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
 		h := c.file.at("hosts").child(given.Address)
-		if h.at("address").set(given.Address); given.Name != "" {
+		h.at("address").set(given.Address)
+		if given.Name != "" {
 			h.at("name").set(given.Name)
 		}
 		if given.User != "" {
 			h.at("ssh.user").set(given.User)
 		}
-
 		if given.Port != 0 {
 			h.at("ssh.port").set(strconv.Itoa(given.Port))
 		}
+
 		if i < len(c.ControlPlanes) {
 			h.setAll("roles=control-plane")
 		} else {
@@ -178,59 +210,84 @@ func (c *conversion) hostsFromFlags() {
 // finishHosts names the hosts that have no name, and moves SSH settings that all hosts share to the top level.
 func (c *conversion) finishHosts() {
 	hosts := c.hosts()
-	taken := map[string]bool{}
-	numbers := map[string]int{}
 	for _, h := range hosts {
-		taken[h.at("name").String()] = true
-	}
-
-	for _, h := range hosts {
-		name := h.at("name")
 		address := h.at("address")
-		internal := h.at("internalAddresses")
-		if len(internal.kids) == 1 && internal.kids[0].value == address.value {
-			address.absorb(internal.kids[0])
+		internal := h.at("internalAddresses").kids
+		if len(internal) == 1 && internal[0].value == address.value {
+			address.absorb(internal[0])
 		}
 		if c.User != "" && len(h.at("ssh.user").from) > 0 { // keep a user that a flag set for this host
 			h.at("ssh.user").remove("overridden on the command line")
 		}
-		if !name.isSet() && nodeName(address.String()) != "" {
-			name.set(nodeName(address.String()))
+	}
+	nameUnnamedHosts(hosts)
+
+	if c.User != "" {
+		c.file.at("ssh.user").set(c.User)
+	}
+	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
+		c.moveToTopLevel(hosts, path)
+	}
+
+	for _, section := range append(hosts, c.file) {
+		if key := section.at("ssh.key"); strings.IndexAny(key.String(), "/~") != 0 {
+			key.note = "An SSH key path is relative. Kubewright resolves it relative to the cluster file."
+		}
+	}
+}
+
+// nameUnnamedHosts names each host without a name after its address if that is a valid name, or else after its role.
+func nameUnnamedHosts(hosts []*field) {
+	taken := map[string]bool{}
+	for _, h := range hosts {
+		taken[h.at("name").String()] = true
+	}
+
+	lastNumber := map[string]int{} // by prefix
+	for _, h := range hosts {
+		name := h.at("name")
+		if fromAddress := nodeName(h.at("address").String()); !name.isSet() && fromAddress != "" {
+			name.set(fromAddress)
 		}
 
 		for !name.isSet() {
-			role := "worker"
-			if hasRole(h, "control-plane") {
-				role = "cp"
-			} else if hasRole(h, "etcd") {
-				role = "etcd"
-			}
-			numbers[role]++
-			if !taken[role+strconv.Itoa(numbers[role])] {
-				name.set(role + strconv.Itoa(numbers[role]))
+			prefix := namePrefix(h)
+			lastNumber[prefix]++
+			if candidate := prefix + strconv.Itoa(lastNumber[prefix]); !taken[candidate] {
+				name.set(candidate)
 				name.note = "Hosts without a name were named after their role. The name becomes the machine's host " +
 					"name and its Node name, so change it now if it matters."
 			}
 		}
 	}
+}
 
-	if c.User != "" {
-		c.file.at("ssh.user").set(c.User)
+// namePrefix returns the prefix for a host that is named after its role.
+func namePrefix(h *field) string {
+	switch {
+	case hasRole(h, "control-plane"):
+		return "cp"
+	case hasRole(h, "etcd"):
+		return "etcd"
+	}
+	return "worker"
+}
+
+// moveToTopLevel moves the hosts' setting at path to the top level, if all hosts have the same value and the top level
+// has no other.
+func (c *conversion) moveToTopLevel(hosts []*field, path string) {
+	top := c.file.at(path)
+	differs := func(h *field) bool {
+		value := h.at(path).value
+		return value != hosts[0].at(path).value || (top.isSet() && value != top.value)
+	}
+	if slices.ContainsFunc(hosts, differs) {
+		return
 	}
 
-	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
-		all := c.file.at(path)
-		same := !slices.ContainsFunc(hosts, func(h *field) bool {
-			return h.at(path).value != hosts[0].at(path).value || (all.isSet() && h.at(path).value != all.value)
-		})
-		for _, h := range append(hosts, c.file) {
-			f := h.at(path)
-			if same && h != c.file && f.isSet() {
-				all.absorb(f)
-			}
-			if path == "ssh.key" && strings.IndexAny(f.String(), "/~") != 0 {
-				f.note = "An SSH key path is relative. Kubewright resolves it relative to the cluster file."
-			}
+	for _, h := range hosts {
+		if setting := h.at(path); setting.isSet() {
+			top.absorb(setting)
 		}
 	}
 }

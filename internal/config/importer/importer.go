@@ -61,8 +61,8 @@ func Convert(in Input) (*Report, error) {
 		c.file.at("name").set(c.Name)
 	}
 	c.hostsFromFlags()
-	var err error
 
+	var err error
 	switch c.Format {
 	case "rke":
 		c.rke(c.roots[0])
@@ -78,6 +78,31 @@ func Convert(in Input) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.finish()
-	return c.report()
+	output, err := c.finalize()
+	if err != nil {
+		return nil, err
+	}
+	return c.report(output), nil
+}
+
+// finalize makes the last changes to the cluster file and returns it as YAML. The validation warnings that remain
+// become notes.
+func (c *conversion) finalize() (*written, error) {
+	output, err := c.removeInvalid()
+	if err != nil {
+		return nil, err
+	}
+	if c.choseCilium() {
+		if err := c.addCilium(output); err != nil {
+			return nil, err
+		}
+	}
+
+	_, warnings := validate(c.Output, output.text)
+	for _, warning := range warnings {
+		c.note("\"kubewright validate\" warns about %s.", withoutPosition(warning))
+	}
+	return output, nil
 }

@@ -54,32 +54,40 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 		if section == nil {
 			begin("ungrouped", "hosts")
 		}
-
-		into := section
-		assignments := []string{line}
-		if section.name != "vars" {
-			all, ok := words(line)
-			if !ok || len(all) == 0 {
-				return nil, at.errorf("unclosed quote")
-			}
-			if strings.Contains(all[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
-				return nil, at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
-			}
-			into = &node{place: at, name: all[0], kind: mapping}
-			assignments = all[1:]
-			section.kids = append(section.kids, into)
-		}
-
-		for _, assignment := range assignments {
-			at.column++
-			v, err := r.iniVariable(at, assignment)
-			if err != nil {
-				return nil, err
-			}
-			into.kids = append(into.kids, v)
+		if err := r.iniEntry(section, &at, line); err != nil {
+			return nil, err
 		}
 	}
 	return []*node{root}, nil
+}
+
+// iniEntry adds a line to its section: a variable in a vars section, or else a host or group with its variables. It
+// advances at.column for each variable, which gives each a distinct place.
+func (r *reader) iniEntry(section *node, at *place, line string) error {
+	owner := section
+	assignments := []string{line}
+	if section.name != "vars" {
+		all, ok := words(line)
+		if !ok || len(all) == 0 {
+			return at.errorf("unclosed quote")
+		}
+		if strings.Contains(all[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
+			return at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
+		}
+		owner = &node{place: *at, name: all[0], kind: mapping}
+		assignments = all[1:]
+		section.kids = append(section.kids, owner)
+	}
+
+	for _, assignment := range assignments {
+		at.column++
+		v, err := r.iniVariable(*at, assignment)
+		if err != nil {
+			return err
+		}
+		owner.kids = append(owner.kids, v)
+	}
+	return nil
 }
 
 func (r *reader) iniVariable(at place, assignment string) (*node, error) {
@@ -106,7 +114,8 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 
 // moveInto sets the name and source position of a node that was parsed separately.
 func (n *node) moveInto(name string, at place) {
-	n.name, n.place = name, at
+	n.name = name
+	n.place = at
 	for _, k := range n.kids {
 		if n.kind == mapping {
 			name = k.name

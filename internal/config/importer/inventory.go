@@ -29,6 +29,55 @@ type ansibleHost struct {
 	vars     []*node            // variables defined in the inventory file
 }
 
+// allMentions returns the keys that list the host, ordered by group.
+func (h *ansibleHost) allMentions() []*node {
+	var mentions []*node
+	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
+		mentions = append(mentions, h.mentions[name]...)
+	}
+	return mentions
+}
+
+// allVariables returns every definition of a variable, whether or not it applies to a host.
+func (inv *inventory) allVariables() []*node {
+	var all []*node
+	for _, vars := range inv.vars {
+		all = append(all, vars...)
+	}
+	for _, vars := range inv.files {
+		all = append(all, vars...)
+	}
+	for _, h := range inv.hosts {
+		all = append(all, h.vars...)
+	}
+	return all
+}
+
+// readInventory reads the groups in doc, and the group_vars and host_vars directories next to it.
+func (c *conversion) readInventory(doc *node) (*inventory, error) {
+	inv := &inventory{
+		byName: map[string]*ansibleHost{},
+		vars:   map[string][]*node{},
+		files:  map[string][]*node{},
+		// kubespray creates the k8s_cluster group itself if the inventory lacks it.
+		parents: map[string][]string{"kube_control_plane": {"k8s_cluster"}, "kube_node": {"k8s_cluster"}},
+	}
+	for _, g := range doc.children() {
+		if err := c.readGroup(inv, g, "all"); err != nil {
+			return nil, err
+		}
+	}
+
+	for _, dir := range []string{"group_vars", "host_vars"} {
+		if c.Beside == nil {
+			c.note("%s was not read: the inventory came from standard input.", dir)
+		} else if err := c.readVariables(inv, dir, ""); err != nil {
+			return nil, err
+		}
+	}
+	return inv, nil
+}
+
 // groupName maps the group names of kubespray before v2.16 to the current names.
 func groupName(name string) string {
 	return cmp.Or(cases{"kube-master": "kube_control_plane", "kube-node": "kube_node", "k8s-cluster": "k8s_cluster",
@@ -50,46 +99,56 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 		}
 	}
 
-	for _, n := range g.get("hosts").children() {
-		if g.get("hosts").kind != mapping {
-			return n.errorf("expected hosts as keys (\"node1:\"), as Ansible does, not as a list")
+	hosts := g.get("hosts")
+	for _, entry := range hosts.children() {
+		if hosts.kind != mapping {
+			return entry.errorf("expected hosts as keys (\"node1:\"), as Ansible does, not as a list")
 		}
-		if template().MatchString(n.name) || n.secretKey() {
-			n.refuse("the host name is a template or looks like a secret: add the host manually")
-			continue
-		}
-
-		pattern := n.name
-		port := ""
-		if m := hostAndPort().FindStringSubmatch(pattern); m != nil {
-			pattern = m[1]
-			port = m[2]
-		}
-
-		names, err := expand(pattern)
-		if err != nil {
-			return n.errorf("%v", err)
-		}
-		if err := c.spend(n.place, len(names)*(1+len(n.kids)+len(pattern)/32)); err != nil {
+		if err := c.readHostEntry(inv, entry, name); err != nil {
 			return err
 		}
+	}
+	return nil
+}
 
-		for _, host := range names {
-			h := inv.byName[host]
-			if h == nil {
-				h = &ansibleHost{name: host, mentions: map[string][]*node{}}
-				inv.byName[host] = h
-				inv.hosts = append(inv.hosts, h)
-				if port != "" {
-					h.vars = []*node{{place: n.place, name: "ansible_port", raw: port}}
-				}
+// readHostEntry adds the hosts of an entry such as node[1:3]:2222 to a group.
+func (c *conversion) readHostEntry(inv *inventory, entry *node, group string) error {
+	if template().MatchString(entry.name) || entry.secretKey() {
+		entry.refuse("the host name is a template or looks like a secret: add the host manually")
+		return nil
+	}
+
+	pattern := entry.name
+	port := ""
+	if m := hostAndPort().FindStringSubmatch(pattern); m != nil {
+		pattern = m[1]
+		port = m[2]
+	}
+
+	names, err := expand(pattern)
+	if err != nil {
+		return entry.errorf("%v", err)
+	}
+	if err := c.spend(entry.place, len(names)*(1+len(entry.kids)+len(pattern)/32)); err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		h := inv.byName[name]
+		if h == nil {
+			h = &ansibleHost{name: name, mentions: map[string][]*node{}}
+			inv.byName[name] = h
+			inv.hosts = append(inv.hosts, h)
+			if port != "" {
+				h.vars = []*node{{place: entry.place, name: "ansible_port", raw: port}}
 			}
-			h.mentions[name], h.vars = append(h.mentions[name], n), append(h.vars, variables(n)...)
 		}
+		h.mentions[group] = append(h.mentions[group], entry)
+		h.vars = append(h.vars, variables(entry)...)
+	}
 
-		if len(inv.hosts) > maxHosts {
-			return n.errorf("more than %d hosts", maxHosts)
-		}
+	if len(inv.hosts) > maxHosts {
+		return entry.errorf("more than %d hosts", maxHosts)
 	}
 	return nil
 }
@@ -154,55 +213,82 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 	entries, err := fs.ReadDir(c.Beside, dir)
 	if owner == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 
-	// Ansible reads only the first of NAME, NAME.yml, NAME.yaml and NAME.json that exists.
-	extensions := []string{"", ".yml", ".yaml", ".json"}
-	first := map[string]string{}
-	for _, ext := range slices.Backward(extensions) {
-		for _, e := range entries {
-			if name, ok := strings.CutSuffix(e.Name(), ext); ok {
-				first[name] = e.Name()
-			}
-		}
-	}
-
+	preferred := preferredEntries(entries)
 	for _, e := range entries {
-		name := e.Name()
-		ext := path.Ext(e.Name())
-		at := place{file: filepath.Join(filepath.Dir(c.File), dir, name), line: 1}
-		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") {
+		if strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), "~") {
 			continue
 		}
 
-		whose := owner
-		known := slices.Contains(extensions, ext)
+		entry := variableEntry{dir: dir, name: e.Name(), owner: owner}
+		stem, supported := cutVariableExtension(e.Name())
+		entry.used = supported
 		if owner == "" {
-			if known {
-				name = strings.TrimSuffix(name, ext)
-			}
-			whose = dir + "/" + groupName(name)
-			known = first[name] == e.Name() && (known || inv.byName[name] != nil)
+			// The entry is named after its owner. In a host name, a dot does not start an extension.
+			entry.owner = dir + "/" + groupName(stem)
+			entry.used = preferred[stem] == e.Name() && (supported || inv.byName[stem] != nil)
 		}
-
-		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
-		err = cmp.Or(err, c.spend(at, 10))
-		switch {
-		case err != nil:
-			return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
-		case known && info.IsDir() && strings.Count(dir, "/") < 8:
-			err = c.readVariables(inv, dir+"/"+e.Name(), whose)
-		case known && info.Mode().IsRegular():
-			err = c.readVariableFile(inv, dir+"/"+e.Name(), whose, at)
-		default:
-			c.roots = append(c.roots, &node{place: at, outcome: NotNeeded, reason: "Ansible ignores this file"})
-		}
-		if err != nil {
+		if err := c.readVariableEntry(inv, entry); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// variableExtensions lists the extensions of variable files, in Ansible's order of preference.
+var variableExtensions = []string{"", ".yml", ".yaml", ".json"}
+
+// cutVariableExtension returns name without its extension and true, or name and false if the extension is not one of
+// variableExtensions.
+func cutVariableExtension(name string) (stem string, supported bool) {
+	ext := path.Ext(name)
+	if !slices.Contains(variableExtensions, ext) {
+		return name, false
+	}
+	return strings.TrimSuffix(name, ext), true
+}
+
+// preferredEntries maps each NAME to the first of NAME, NAME.yml, NAME.yaml and NAME.json that exists. Ansible reads
+// only that entry.
+func preferredEntries(entries []fs.DirEntry) map[string]string {
+	preferred := map[string]string{}
+	for _, ext := range slices.Backward(variableExtensions) {
+		for _, e := range entries {
+			if stem, ok := strings.CutSuffix(e.Name(), ext); ok {
+				preferred[stem] = e.Name()
+			}
+		}
+	}
+	return preferred
+}
+
+// variableEntry is a file or directory below group_vars or host_vars.
+type variableEntry struct {
+	dir, name string
+	owner     string // group_vars/NAME or host_vars/NAME
+	used      bool   // Ansible reads an entry with this name
+}
+
+// readVariableEntry reads a file or directory of variables, or reports that Ansible ignores it.
+func (c *conversion) readVariableEntry(inv *inventory, e variableEntry) error {
+	name := e.dir + "/" + e.name
+	at := place{file: filepath.Join(filepath.Dir(c.File), e.dir, e.name), line: 1}
+	info, err := fs.Stat(c.Beside, name)
+	if err := cmp.Or(err, c.spend(at, 10)); err != nil {
+		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
+	}
+
+	switch {
+	case e.used && info.IsDir() && strings.Count(e.dir, "/") < 8:
+		return c.readVariables(inv, name, e.owner)
+	case e.used && info.Mode().IsRegular():
+		return c.readVariableFile(inv, name, e.owner, at)
+	}
+	c.roots = append(c.roots, &node{place: at, outcome: NotNeeded, reason: "Ansible ignores this file"})
 	return nil
 }
 
@@ -226,7 +312,8 @@ func (c *conversion) readVariableFile(inv *inventory, name, owner string, at pla
 	}
 	docs, err := c.yaml(at.file, text)
 	for _, doc := range docs {
-		c.roots, inv.files[owner] = append(c.roots, doc), append(inv.files[owner], variables(doc)...)
+		c.roots = append(c.roots, doc)
+		inv.files[owner] = append(inv.files[owner], variables(doc)...)
 	}
 	return err
 }

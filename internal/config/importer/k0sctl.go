@@ -78,14 +78,16 @@ func (c *conversion) k0sHosts(all []*node) {
 		kubelets = append(kubelets, withoutNodeFlags(kubelet))
 	}
 
-	if slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
-		for _, args := range c.shared(hosts, kubelets, func(n *node, why string) {
-			for _, flag := range n.kids {
-				flag.refuse("%s", why)
-			}
-		}) {
-			kubeletFlags()(c.file, args)
+	if !slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
+		return
+	}
+	refuseFlags := func(args *node, why string) {
+		for _, flag := range args.kids {
+			flag.refuse("%s", why)
 		}
+	}
+	for _, args := range c.chooseClusterWide(hosts, kubelets, refuseFlags) {
+		kubeletFlags()(c.file, args)
 	}
 }
 

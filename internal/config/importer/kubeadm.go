@@ -1,6 +1,11 @@
 package importer
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/config/draft"
+)
 
 // kubeadm converts kubeadm.k8s.io/v1beta2 to v1beta4 documents, and the kubelet and kube-proxy configurations.
 func (c *conversion) kubeadm() {
@@ -38,66 +43,100 @@ func (c *conversion) kubeadm() {
 // kubeadmHost converts the host-specific settings of an InitConfiguration or JoinConfiguration. If flags list the hosts
 // of that role, it adds no new host and only extends the one with the same name or address.
 func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
-	name := doc.get("nodeRegistration.name")
-	address := doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
-	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" {
-		if isIP(text) {
-			address.explain(NotNeeded, "this is a placeholder, not a real host address")
-		} else if !address.empty() {
-			address.refuse("expected an IP address")
-		}
-		address = nil
-	}
-
-	hosts := c.file.at("hosts")
-	role := "worker"
-	flagged := c.Workers
+	host := kubeadmIdentity{name: doc.get("nodeRegistration.name"), address: advertiseAddress(doc)}
+	host.role = "worker"
+	host.fromFlags = c.Workers
 	if controlPlane {
-		role = "control-plane"
-		flagged = c.ControlPlanes
+		host.role = "control-plane"
+		host.fromFlags = c.ControlPlanes
 	}
 
-	h := hosts.byName[address.peek()]
-	for i := 0; h == nil && nodeName(name.peek()) != "" && i < len(hosts.kids); i++ {
-		if hosts.kids[i].at("name").String() == nodeName(name.peek()) {
-			h = hosts.kids[i]
-		}
-	}
-
-	if h == nil && address != nil && len(flagged) == 0 {
-		h = hosts.child(address.peek())
-		h.at("address").take(address)
-	}
-
-	// A document without an address belongs to the host that ran "kubeadm init", or to the only host of its role.
-	if isInit := doc.get("kind").peek() == "InitConfiguration"; h == nil && address == nil &&
-		(len(flagged) == 1 || (isInit && len(flagged) > 0)) && (name.empty() || flagged[0].Name == "") {
-		h = hosts.byName[flagged[0].Address]
-		c.note("The %s was applied to %s, the first host in --%s.", doc.get("kind").peek(), flagged[0].Address, role)
-	}
-
+	h := c.findOrAddKubeadmHost(host, doc.get("kind").peek())
 	if h == nil {
-		advice := "import again with --" + role + " NAME=ADDRESS, using this document's name or advertiseAddress"
-		if name.empty() && address == nil {
-			advice = "set the roles, labels and taints in hosts manually"
-			if len(flagged) == 0 {
-				advice = "import again with --" + role + " ADDRESS"
-			}
-		}
-		for _, n := range append(doc.find("nodeRegistration.name nodeRegistration.taints"), address) {
-			n.explain(NotCarried, "no host matches this document: "+advice)
+		for _, n := range append(doc.find("nodeRegistration.name nodeRegistration.taints"), host.address) {
+			n.explain(NotCarried, "no host matches this document: "+host.adviceIfUnmatched())
 		}
 		return
 	}
 
-	h.setAll("roles=" + role)
-	internalAddresses(h, address)
+	h.setAll("roles=" + host.role)
+	internalAddresses(h, host.address)
 	apply(h, doc.get("nodeRegistration"), rule{"name", hostName}, rule{"kubeletExtraArgs", nodeFlags()})
 	if list := doc.get("nodeRegistration.taints"); list != nil && list.kind != scalar && controlPlane {
 		kubeadmTaints(h, list)
 	} else {
 		taints(h, list)
 	}
+}
+
+// kubeadmIdentity identifies the host that an InitConfiguration or JoinConfiguration describes.
+type kubeadmIdentity struct {
+	name, address *node // either may be nil
+	role          string
+	fromFlags     []draft.Host // the hosts that the command line lists for the role
+}
+
+// advertiseAddress returns the address in a document, or nil if it is missing, invalid or a placeholder.
+func advertiseAddress(doc *node) *node {
+	address := doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
+	text, _ := address.text()
+	switch {
+	case text == "1.2.3.4" || text == "0.0.0.0":
+		address.explain(NotNeeded, "this is a placeholder, not a real host address")
+	case isIP(text):
+		return address
+	case !address.empty():
+		address.refuse("expected an IP address")
+	}
+	return nil
+}
+
+// findOrAddKubeadmHost returns the host that a document of the given kind describes, or nil if no host matches.
+func (c *conversion) findOrAddKubeadmHost(host kubeadmIdentity, kind string) *field {
+	hosts := c.file.at("hosts")
+	if h := hosts.byName[host.address.peek()]; h != nil {
+		return h
+	}
+	if name := nodeName(host.name.peek()); name != "" {
+		if i := slices.IndexFunc(hosts.kids, func(h *field) bool { return h.at("name").String() == name }); i >= 0 {
+			return hosts.kids[i]
+		}
+	}
+
+	if host.address != nil && len(host.fromFlags) == 0 {
+		h := hosts.child(host.address.peek())
+		h.at("address").take(host.address)
+		return h
+	}
+	if host.isFirstFromFlags(kind) {
+		first := host.fromFlags[0].Address
+		c.note("The %s was applied to %s, the first host in --%s.", kind, first, host.role)
+		return hosts.byName[first]
+	}
+	return nil
+}
+
+// isFirstFromFlags reports whether a document of the given kind describes the first host on the command line. A
+// document without an address belongs to the host that ran "kubeadm init", or to the only host of its role.
+func (k kubeadmIdentity) isFirstFromFlags(kind string) bool {
+	if k.address != nil || len(k.fromFlags) == 0 {
+		return false
+	}
+	if !k.name.empty() && k.fromFlags[0].Name != "" {
+		return false // both have a name, and the names did not match
+	}
+	return kind == "InitConfiguration" || len(k.fromFlags) == 1
+}
+
+// adviceIfUnmatched returns what the user can do if no host matches the document.
+func (k kubeadmIdentity) adviceIfUnmatched() string {
+	switch {
+	case !k.name.empty() || k.address != nil:
+		return "import again with --" + k.role + " NAME=ADDRESS, using this document's name or advertiseAddress"
+	case len(k.fromFlags) == 0:
+		return "import again with --" + k.role + " ADDRESS"
+	}
+	return "set the roles, labels and taints in hosts manually"
 }
 
 // kubeadmTaints converts the taints of a control plane node. A node without the standard control plane taint also gets
@@ -107,11 +146,14 @@ func kubeadmTaints(h *field, list *node) {
 	for _, t := range list.children() {
 		if key := t.get("key").peek(); key == "node-role.kubernetes.io/control-plane" ||
 			key == "node-role.kubernetes.io/master" {
-			t.ignored, tainted = true, tainted || t.get("effect").peek() == "NoSchedule"
+			t.ignored = true
+			tainted = tainted || t.get("effect").peek() == "NoSchedule"
 			t.explain(NotNeeded, "the host's roles determine this taint")
 		}
 	}
-	if taints(h, list); !tainted {
+
+	taints(h, list)
+	if !tainted {
 		h.setAll("roles=worker", list)
 	}
 }

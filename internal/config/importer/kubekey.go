@@ -18,7 +18,8 @@ func (c *conversion) kubekey() error {
 			"The Inventory and Config of KubeKey 4 cannot be imported; %s", c.File, startAfresh)
 	}
 
-	doc, spec := c.roots[i], c.roots[i].get("spec")
+	doc := c.roots[i]
+	spec := doc.get("spec")
 	for _, other := range slices.Delete(slices.Clone(c.roots), i, i+1) {
 		if apiGroup(other) == "installer.kubesphere.io" {
 			other.explain(NotCarried, "Kubewright does not install KubeSphere: install it once the cluster is running")
@@ -63,30 +64,10 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 			byName[n.get("name").peek()] = h
 		}
 	}
-
 	delete(byName, "")
-	if etcd := spec.get("etcd.type").peek(); etcd == "kubeadm" || etcd == "external" {
-		for _, n := range spec.find("roleGroups.etcd") {
-			n.ignored = true
-			n.explain(NotNeeded, "KubeKey ignores this group with this etcd.type")
-		}
-	}
 
-	for _, r := range [][2]string{{"control-plane", "control-plane"}, {"master", "control-plane"}, {"etcd", "etcd"},
-		{"worker", "worker"}} {
-		for _, item := range spec.get("roleGroups." + r[0]).items() {
-			names := kubekeyRange(item, byName)
-			if err := c.spend(item.place, len(names)); err != nil {
-				return err
-			}
-			for _, name := range names {
-				if h := byName[name]; h != nil {
-					h.at("roles").set(r[1], item)
-				} else {
-					item.refuse("it names a host that is not in spec.hosts")
-				}
-			}
-		}
+	if err := c.kubekeyRoles(spec, byName); err != nil {
+		return err
 	}
 
 	for i, n := range spec.get("hosts").children() {
@@ -98,6 +79,44 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 		apply(hosts[i], n, kubekeyHost()...)
 		if internal := hosts[i].at("internalAddresses").kids; n.get("address").empty() && len(internal) > 0 {
 			hosts[i].at("address").set(internal[0].String(), internal[0].from...)
+		}
+	}
+	return nil
+}
+
+// kubekeyRoles gives each host the roles of the role groups that list it.
+func (c *conversion) kubekeyRoles(spec *node, hosts map[string]*field) error {
+	if etcd := spec.get("etcd.type").peek(); etcd == "kubeadm" || etcd == "external" {
+		for _, n := range spec.find("roleGroups.etcd") {
+			n.ignored = true
+			n.explain(NotNeeded, "KubeKey ignores this group with this etcd.type")
+		}
+	}
+
+	for _, r := range []roleGroup{
+		{"control-plane", "control-plane"}, {"master", "control-plane"}, {"etcd", "etcd"}, {"worker", "worker"},
+	} {
+		for _, item := range spec.get("roleGroups." + r.group).items() {
+			if err := c.kubekeyAssignRole(item, r.role, hosts); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// kubekeyAssignRole gives a role to the host, or range of hosts, that an entry of a role group names.
+func (c *conversion) kubekeyAssignRole(item *node, role string, hosts map[string]*field) error {
+	names := kubekeyRange(item, hosts)
+	if err := c.spend(item.place, len(names)); err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		if h := hosts[name]; h != nil {
+			h.at("roles").set(role, item)
+		} else {
+			item.refuse("it names a host that is not in spec.hosts")
 		}
 	}
 	return nil

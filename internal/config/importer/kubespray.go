@@ -15,33 +15,64 @@ const maxLookups = 5_000_000
 
 // kubespray converts an inventory together with the group_vars and host_vars in its directory.
 func (c *conversion) kubespray(doc *node) error {
-	inv := &inventory{byName: map[string]*ansibleHost{}, vars: map[string][]*node{}, files: map[string][]*node{},
-		// kubespray creates the k8s_cluster group itself if the inventory lacks it.
-		parents: map[string][]string{"kube_control_plane": {"k8s_cluster"}, "kube_node": {"k8s_cluster"}}}
-	for _, g := range doc.children() {
-		if err := c.readGroup(inv, g, "all"); err != nil {
-			return err
+	inv, err := c.readInventory(doc)
+	if err != nil {
+		return err
+	}
+	resolved, err := c.kubesprayHosts(inv)
+	if err != nil {
+		return err
+	}
+
+	var clusterWide []*node
+	refuse := func(n *node, why string) { n.refuse("%s", why) }
+	for _, name := range slices.Sorted(maps.Keys(resolved.byName)) {
+		clusterWide = append(clusterWide, c.chooseClusterWide(resolved.hosts, resolved.perHost(name), refuse)...)
+	}
+
+	for _, v := range inv.allVariables() {
+		if !resolved.applies[v] {
+			v.explain(NotNeeded, "it applies to no host in the cluster: it is overridden, or is meant for other hosts")
 		}
 	}
 
-	for _, dir := range []string{"group_vars", "host_vars"} {
-		if c.Beside == nil {
-			c.note("%s was not read: the inventory came from standard input.", dir)
-		} else if err := c.readVariables(inv, dir, ""); err != nil {
-			return err
-		}
-	}
+	c.kubesprayCluster(group(clusterWide))
+	return nil
+}
 
-	var hosts []*field
-	byName := map[string][]*node{}
-	counts := map[*node]bool{}
+// resolvedVariables holds the variables that are in effect on the cluster's hosts.
+type resolvedVariables struct {
+	hosts   []*field
+	byName  map[string][]*node // variables that are not host-specific; read them with perHost
+	applies map[*node]bool     // the definitions that are in effect on at least one host
+}
+
+// perHost returns a variable's definition for each of the hosts, with nil for a host that lacks it.
+func (r *resolvedVariables) perHost(name string) []*node {
+	missing := len(r.hosts) - len(r.byName[name])
+	return append(r.byName[name], make([]*node, missing)...)
+}
+
+// addHost records a host and those of its variables that are not host-specific.
+func (r *resolvedVariables) addHost(host *field, vars map[string]*node) {
+	for name, v := range vars {
+		r.applies[v] = true
+		r.byName[name] = append(r.perHost(name), v)
+	}
+	r.hosts = append(r.hosts, host)
+}
+
+// kubesprayHosts adds the hosts that have a role, and returns their variables.
+func (c *conversion) kubesprayHosts(inv *inventory) (*resolvedVariables, error) {
+	resolved := &resolvedVariables{byName: map[string][]*node{}, applies: map[*node]bool{}}
 	lookups := 0
 	for _, h := range inv.hosts {
 		groups := inv.groups(h)
 		layers := inv.layers(h, groups)
-		lookups += len(layers) + len(groups) + len(byName)
+		lookups += len(layers) + len(groups) + len(resolved.byName)
 		if lookups > maxLookups {
-			return fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it", c.File, maxLookups)
+			return nil, fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it",
+				c.File, maxLookups)
 		}
 
 		vars := map[string]*node{}
@@ -49,88 +80,43 @@ func (c *conversion) kubespray(doc *node) error {
 			vars[v.name] = v
 		}
 
-		f, own := c.kubesprayHost(inv, h, vars)
-		for _, v := range own {
-			if err := c.spend(v.place, 1+len(v.kids)); err != nil {
-				return err
-			}
-			counts[v] = true
-			delete(vars, v.name)
-		}
-
-		if f == nil {
+		host, hostVars := c.kubesprayHost(inv, h, vars)
+		if host == nil {
 			continue
 		}
 
-		for name, v := range vars {
-			counts[v] = true
-			byName[name] = append(append(byName[name], make([]*node, len(hosts)-len(byName[name]))...), v)
+		for _, v := range hostVars {
+			if err := c.spend(v.place, 1+len(v.kids)); err != nil {
+				return nil, err
+			}
+			resolved.applies[v] = true
+			delete(vars, v.name)
 		}
-		hosts = append(hosts, f)
+		resolved.addHost(host, vars)
 	}
-
-	var common []*node
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		of := append(byName[name], make([]*node, len(hosts)-len(byName[name]))...)
-		common = append(common, c.shared(hosts, of, func(n *node, why string) { n.refuse("%s", why) })...)
-	}
-
-	all := slices.Concat(slices.Concat(slices.Collect(maps.Values(inv.vars))...),
-		slices.Concat(slices.Collect(maps.Values(inv.files))...))
-	for _, h := range inv.hosts {
-		all = append(all, h.vars...)
-	}
-
-	for _, v := range all {
-		if !counts[v] {
-			v.explain(NotNeeded, "it applies to no host in the cluster: it is overridden, or is meant for other hosts")
-		}
-	}
-	c.kubesprayCluster(group(common))
-	return nil
+	return resolved, nil
 }
 
 // kubesprayHost adds a host if it has a role. It returns the host's field and the variables that are specific to that
-// host.
+// host, or nil for both if the host has no role.
 func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[string]*node) (*field, []*node) {
-	var hostVars, mentions []*node
-	for name, v := range vars {
-		if strings.HasPrefix(name, "ansible_") || slices.Contains([]string{"ip", "ip6", "access_ip", "access_ip6",
-			"etcd_member_name", "node_labels", "node_taints"}, name) {
-			hostVars = append(hostVars, v)
-		}
-	}
-
+	hostVars := hostSpecificVariables(vars)
 	f := c.file.at("hosts").next()
-	v := group(hostVars)
-	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
-		mentions = append(mentions, h.mentions[name]...)
-	}
-
 	groups := inv.groups(h)
-	for _, r := range [][2]string{{"kube_control_plane", "control-plane"}, {"etcd", "etcd"}, {"kube_node", "worker"}} {
-		if _, member := groups[r[0]]; member {
-			f.at("roles").set(r[1], h.mentions[r[0]]...)
+	for _, r := range []roleGroup{{"kube_control_plane", "control-plane"}, {"etcd", "etcd"}, {"kube_node", "worker"}} {
+		if _, member := groups[r.group]; member {
+			f.at("roles").set(r.role, h.mentions[r.group]...)
 		}
-	}
-
-	address := v.get("ansible_host ansible_ssh_host")
-	if h.name == "bastion" && !f.isSet() {
-		bastion(c.file, address, v.get("ansible_user ansible_ssh_user"), v.get("ansible_port ansible_ssh_port"))
-		for _, n := range slices.Concat(mentions, h.vars) {
-			n.explain(NotCarried, "ssh.bastion accepts only [user@]address[:port]; put other options in ~/.ssh/config")
-		}
-		return nil, nil
 	}
 	if !f.isSet() {
-		for _, n := range slices.Concat(mentions, h.vars) {
-			n.explain(NotCarried, "the host is not in the group kube_control_plane, kube_node or etcd")
-		}
+		c.kubesprayHostWithoutRole(h, group(hostVars))
 		return nil, nil
 	}
 
+	mentions := h.allMentions()
 	if name := nodeName(h.name); name != "" {
-		if f.at("name").set(name, mentions...); name != h.name {
+		f.at("name").set(name, mentions...)
+		if name != h.name {
 			f.at("name").note = renamedHosts
 		}
 	}
@@ -138,7 +124,39 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		f.at("address").set(h.name, mentions...)
 	}
 
-	apply(f, v, []rule{
+	apply(f, group(hostVars), kubesprayHostRules(vars)...)
+	return f, hostVars
+}
+
+// hostSpecificVariables returns the variables that describe one host rather than the cluster.
+func hostSpecificVariables(vars map[string]*node) []*node {
+	names := []string{"ip", "ip6", "access_ip", "access_ip6", "etcd_member_name", "node_labels", "node_taints"}
+	var specific []*node
+	for name, v := range vars {
+		if strings.HasPrefix(name, "ansible_") || slices.Contains(names, name) {
+			specific = append(specific, v)
+		}
+	}
+	return specific
+}
+
+// kubesprayHostWithoutRole reports a host as not carried over. The host named bastion becomes ssh.bastion.
+func (c *conversion) kubesprayHostWithoutRole(h *ansibleHost, vars *node) {
+	reason := "the host is not in the group kube_control_plane, kube_node or etcd"
+	if h.name == "bastion" {
+		bastion(c.file, vars.get("ansible_host ansible_ssh_host"), vars.get("ansible_user ansible_ssh_user"),
+			vars.get("ansible_port ansible_ssh_port"))
+		reason = "ssh.bastion accepts only [user@]address[:port]; put other options in ~/.ssh/config"
+	}
+
+	for _, n := range slices.Concat(h.allMentions(), h.vars) {
+		n.explain(NotCarried, reason)
+	}
+}
+
+// kubesprayHostRules returns the rules for host-specific variables. vars holds all variables of the host.
+func kubesprayHostRules(vars map[string]*node) []rule {
+	return []rule{
 		{"ansible_host ansible_ssh_host", to("address")},
 		{"ansible_user ansible_ssh_user", to("ssh.user")},
 		{"ansible_port ansible_ssh_port", to("ssh.port")},
@@ -155,8 +173,8 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 			internalAddresses(f, n)
 		}},
 		{"access_ip access_ip6", func(f *field, n *node) {
-			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil ||
-				(!inside.isSet() && n.peek() == f.at("address").String()) {
+			internal := f.at("internalAddresses")
+			if internal.byName[n.peek()] != nil || (!internal.isSet() && n.peek() == f.at("address").String()) {
 				internalAddresses(f, n)
 			}
 			n.explain(NotCarried, "hosts connect to each other directly at their internalAddresses, without NAT")
@@ -169,8 +187,7 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		{"ansible_connection", only("ssh", "Kubewright connects to all hosts over SSH")},
 		{"ansible_group_priority", notCarried("the importer ignores group priorities: check variables that are set in several groups")},
 		{"ansible_become* ansible_python_interpreter", notNeeded("Kubewright uses sudo automatically and does not need Python")},
-	}...)
-	return f, hostVars
+	}
 }
 
 func (c *conversion) kubesprayCluster(vars *node) {

@@ -161,6 +161,7 @@ func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	return nil
 }
 
+// fillMapping adds the keys of a YAML mapping to n, followed by the keys that it merges.
 func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 	n.kind = mapping
 	var merged []*node
@@ -192,15 +193,21 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 		}
 	}
 
+	n.addMerged(merged, byName)
+	return nil
+}
+
+// addMerged appends the keys that came from merge keys (<<). The mapping's own keys, which are in byName, override
+// them, and so do keys that were merged earlier.
+func (n *node) addMerged(merged []*node, byName map[string]*node) {
 	for _, k := range merged {
-		if own := byName[k.name]; own != nil {
-			k.overriddenBy(own)
+		if earlier := byName[k.name]; earlier != nil {
+			k.overriddenBy(earlier)
 		} else if !k.ignored || k.refused {
 			byName[k.name] = k
 		}
 		n.kids = append(n.kids, k)
 	}
-	return nil
 }
 
 func (n *node) overriddenBy(other *node) {

@@ -58,7 +58,8 @@ func (w *written) node(f *field, path string) *yaml.Node {
 		case f.typ.Kind() == reflect.String:
 			joined = append(joined, w.node(k, path).Value)
 		case f.isList:
-			y.Kind, y.Content = yaml.SequenceNode, append(y.Content, w.node(k, fmt.Sprintf("%s[%d]", path, i)))
+			y.Kind = yaml.SequenceNode
+			y.Content = append(y.Content, w.node(k, fmt.Sprintf("%s[%d]", path, i)))
 		default:
 			y.Content = append(y.Content, scalarNode(k.name), w.node(k, strings.TrimPrefix(path+"."+k.name, ".")))
 		}
@@ -69,9 +70,8 @@ func (w *written) node(f *field, path string) *yaml.Node {
 		return scalarNode(strings.Join(joined, ","))
 	}
 
-	if short := width(y) <= 90; short && ((f.parent != nil && f.parent.isList) ||
-		(f.isList && kids[0].value != nil) ||
-		f.name == "ssh") {
+	isListItem := f.parent != nil && f.parent.isList
+	if width(y) <= 90 && (isListItem || (f.isList && kids[0].value != nil) || f.name == "ssh") {
 		y.Style = yaml.FlowStyle
 	}
 	return y
@@ -118,33 +118,42 @@ func (c *conversion) removeInvalid() (*written, error) {
 		if err != nil {
 			return nil, err
 		}
+		if round == maxRounds {
+			return w, nil
+		}
+
 		problems, warnings := validate(c.Output, w.text)
 		removed := false
 		for _, p := range append(problems, slices.DeleteFunc(warnings, isDeliberate)...) {
-			f, cause := w.culprit(p.Field)
-			if f == nil || !f.isSet() || round == maxRounds {
-				continue
-			}
-
-			reason := withoutPosition(p)
-			if p.Ignored() {
-				cause = cmp.Or(cause, f.ifUnknown)
-			}
-			reason = cmp.Or(cause, reason)
-			if f.parent.parent != nil && f.parent.parent.name == "taints" {
-				f = f.parent // remove the whole taint, because a partial one has another meaning
-			}
-
-			removed = true
-			if !f.remove(reason) {
-				c.note("A value implied by %s was omitted: %s.", c.Format, reason)
+			if c.removeCulprit(w, p) {
+				removed = true
 			}
 		}
-
 		if !removed {
 			return w, nil
 		}
 	}
+}
+
+// removeCulprit removes the field that causes a problem, and reports whether there was such a field.
+func (c *conversion) removeCulprit(w *written, p v1alpha1.Problem) bool {
+	f, cause := w.culprit(p.Field)
+	if f == nil || !f.isSet() {
+		return false
+	}
+
+	if p.Ignored() {
+		cause = cmp.Or(cause, f.ifUnknown)
+	}
+	reason := cmp.Or(cause, withoutPosition(p))
+	if f.parent.parent != nil && f.parent.parent.name == "taints" {
+		f = f.parent // remove the whole taint, because a partial one has another meaning
+	}
+
+	if fromSource := f.remove(reason); !fromSource {
+		c.note("A value implied by %s was omitted: %s.", c.Format, reason)
+	}
+	return true
 }
 
 func withoutPosition(p v1alpha1.Problem) string {
