@@ -11,32 +11,13 @@ import (
 // warnAboutAPINames warns about workers that share a name or address with the API. The same CA signs kubelet and API
 // server certificates, so such a worker gets no serving certificate: it could use one to impersonate the API.
 func (v *validation) warnAboutAPINames(c *Cluster) {
-	canonical := func(san string) string {
-		if a, err := netip.ParseAddr(san); err == nil {
-			return a.Unmap().String()
-		}
-		return strings.TrimSuffix(strings.ToLower(san), ".")
-	}
-
-	names := []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
-		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")}
-	for _, h := range v.hosts {
-		if slices.Contains(h.Roles, ControlPlane) {
-			names = append(names, h.Address)
-		}
-	}
-
-	reserved := map[string]bool{}
-	for _, name := range names {
-		reserved[canonical(name)] = name != ""
-	}
-
+	reserved := v.apiNames(c)
 	for i, h := range v.hosts {
 		if !slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) {
 			continue
 		}
 		check := func(field, san string) {
-			if reserved[canonical(san)] {
+			if reserved[canonicalSAN(san)] {
 				v.warn(v.fields[i]+"."+field, "a name or address that the API does not use", fmt.Sprintf("%s also identifies the "+
 					"API, so this worker's kubelet gets no serving certificate: logs, exec and metrics fail on it", san))
 			}
@@ -51,4 +32,29 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 			check("address", h.Address)
 		}
 	}
+}
+
+// apiNames returns the set of names and addresses that identify the API, in canonical form.
+func (v *validation) apiNames(c *Cluster) map[string]bool {
+	names := []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
+		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")}
+	for _, h := range v.hosts {
+		if slices.Contains(h.Roles, ControlPlane) {
+			names = append(names, h.Address)
+		}
+	}
+
+	set := map[string]bool{}
+	for _, name := range names {
+		set[canonicalSAN(name)] = name != ""
+	}
+	return set
+}
+
+// canonicalSAN returns the same string for all spellings of a DNS name or IP address.
+func canonicalSAN(san string) string {
+	if a, err := netip.ParseAddr(san); err == nil {
+		return a.Unmap().String()
+	}
+	return strings.TrimSuffix(strings.ToLower(san), ".")
 }

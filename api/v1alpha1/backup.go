@@ -120,12 +120,9 @@ var (
 
 // checkBackup validates the backup section.
 func (v *validation) checkBackup(b Backup) {
-	if b.Schedule != "" {
-		_, err := cron.ParseStandard(b.Schedule)
-		if err != nil || strings.ContainsAny(b.Schedule, "=") || strings.HasPrefix(b.Schedule, "@every") {
-			v.reject("backup.schedule", `minute, hour, day of the month, month and day of the week, such as "0 */6 * * *"`,
-				"%q is invalid", b.Schedule)
-		}
+	if b.Schedule != "" && !isCronSchedule(b.Schedule) {
+		v.reject("backup.schedule", `minute, hour, day of the month, month and day of the week, such as "0 */6 * * *"`,
+			"%q is invalid", b.Schedule)
 	}
 
 	v.between("backup.retention.hourly", b.Retention.Hourly, 0, 1000)
@@ -135,45 +132,66 @@ func (v *validation) checkBackup(b Backup) {
 		v.checkDedicatedDirectory("backup.directory", b.Directory, DefaultBackups)
 	}
 
-	for i, r := range b.Recipients {
-		if _, err := age.ParseX25519Recipient(r); err != nil {
-			what := "%q is not an age public key"
-			if strings.HasPrefix(strings.ToUpper(r), "AGE-SECRET-KEY") {
-				r = "AGE-SECRET-KEY-…"
-				what = "%s is a secret key, which must not be in the cluster file"
-			}
-			v.reject(fmt.Sprintf("backup.recipients[%d]", i),
-				"an age public key, which starts with age1; create one with \"kubewright backup key\"", what, r)
-		}
+	for i, recipient := range b.Recipients {
+		v.checkRecipient(fmt.Sprintf("backup.recipients[%d]", i), recipient)
+	}
+	for i, store := range b.S3 {
+		v.checkStore(fmt.Sprintf("backup.s3[%d]", i), store, b.S3[:i])
+	}
+}
+
+// isCronSchedule reports whether s is a cron schedule without a time zone (TZ=) or an interval (@every).
+func isCronSchedule(s string) bool {
+	_, err := cron.ParseStandard(s)
+	return err == nil && !strings.Contains(s, "=") && !strings.HasPrefix(s, "@every")
+}
+
+// checkRecipient validates an age public key. The message does not repeat a secret key.
+func (v *validation) checkRecipient(field, recipient string) {
+	if _, err := age.ParseX25519Recipient(recipient); err == nil {
+		return
 	}
 
-	for i, s := range b.S3 {
-		field := fmt.Sprintf("backup.s3[%d]", i)
-		if !bucketName().MatchString(s.Bucket) {
-			v.wrongOrMissing(field+".bucket", s.Bucket, "the name of a bucket")
-		}
-		if u, err := url.Parse(s.Endpoint); s.Endpoint != "" && (err != nil || (u.Scheme != "https" &&
-			u.Scheme != "http") || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" ||
-			u.RawQuery != "" || u.Fragment != "") {
-			v.reject(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
-				withoutSecrets(s.Endpoint))
-		}
+	const want = "an age public key, which starts with age1; create one with \"kubewright backup key\""
+	if strings.HasPrefix(strings.ToUpper(recipient), "AGE-SECRET-KEY") {
+		v.reject(field, want, "%s is a secret key, which must not be in the cluster file", "AGE-SECRET-KEY-…")
+		return
+	}
+	v.reject(field, want, "%q is not an age public key", recipient)
+}
 
-		v.matches(field+".prefix", s.Prefix, objectPrefix, "letters, digits, and any of - _ . and / between them")
-		name := cmp.Or(s.Name, s.Bucket)
-		if slices.ContainsFunc(b.S3[:i],
-			func(o S3Store) bool { return cmp.Or(o.Name, o.Bucket) == name && name != "" }) {
-			v.reject(field+".name", "a unique name", "%s is given twice", name)
-		}
+// checkStore validates an S3 store. Its name must differ from those of the earlier stores.
+func (v *validation) checkStore(field string, s S3Store, earlier []S3Store) {
+	if !bucketName().MatchString(s.Bucket) {
+		v.wrongOrMissing(field+".bucket", s.Bucket, "the name of a bucket")
+	}
+	if s.Endpoint != "" && !isStoreEndpoint(s.Endpoint) {
+		v.reject(field+".endpoint", "https://host[:port], or http://, without credentials", "%q is invalid",
+			withoutSecrets(s.Endpoint))
+	}
+	v.matches(field+".prefix", s.Prefix, objectPrefix, "letters, digits, and any of - _ . and / between them")
 
-		v.checkStoreLogin(field, s)
-		if s.Proxy != nil {
-			v.checkProxyURL(field+".proxy", s.Proxy.URL)
-			if s.Proxy.Credentials != nil {
-				v.checkCredentials(field+".proxy.credentials", *s.Proxy.Credentials)
-			}
+	name := cmp.Or(s.Name, s.Bucket)
+	if name != "" && slices.ContainsFunc(earlier, func(o S3Store) bool { return cmp.Or(o.Name, o.Bucket) == name }) {
+		v.reject(field+".name", "a unique name", "%s is given twice", name)
+	}
+
+	v.checkStoreLogin(field, s)
+	if s.Proxy != nil {
+		v.checkProxyURL(field+".proxy", s.Proxy.URL)
+		if s.Proxy.Credentials != nil {
+			v.checkCredentials(field+".proxy.credentials", *s.Proxy.Credentials)
 		}
 	}
+}
+
+// isStoreEndpoint reports whether s is an http or https URL with a host, an optional port and nothing else.
+func isStoreEndpoint(s string) bool {
+	u, err := url.Parse(s)
+	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" {
+		return false
+	}
+	return u.User == nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.Fragment == ""
 }
 
 // checkStoreLogin validates that a store has exactly one source of credentials.

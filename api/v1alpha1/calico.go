@@ -72,32 +72,47 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	if o.Typha > c.nodes() && !v.hasProblem(field+".typha") {
 		v.reject(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
 	}
-	if n.Plugin != Calico {
+
+	switch {
+	case n.Plugin == Calico:
+		v.checkCalicoRouting(c, pods)
+	case n.Policy:
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
-			if n.Policy && v.isSet(field+name) {
-				v.reject(field+name, "network.plugin calico, or remove this field", "with network.plugin %s, Calico only enforces NetworkPolicies",
-					n.Plugin)
+			if v.isSet(field + name) {
+				v.reject(field+name, "network.plugin calico, or remove this field",
+					"with network.plugin %s, Calico only enforces NetworkPolicies", n.Plugin)
 			}
 		}
-		return
 	}
+}
 
+// checkCalicoRouting validates the options that apply only if Calico is the network plugin.
+func (v *validation) checkCalicoRouting(c *Cluster, pods []netip.Prefix) {
+	const field = "network.calico"
+	o := c.Network.Calico
 	oneOf(v, field+".encapsulation", o.Encapsulation, VXLAN, "vxlan-cross-subnet", IPIP, "ipip-cross-subnet", "none")
 	v.between(field+".blockSize", o.BlockSize, 20, 32)
 	v.between(field+".blockSizeIPv6", o.BlockSizeIPv6, 116, 128)
 
 	for _, p := range pods {
-		size := o.BlockSize
-		at := field + ".blockSize"
-		if p.Addr().Is6() {
-			size = o.BlockSizeIPv6
-			at += "IPv6"
-			if kind, _ := o.Tunnel(); kind == IPIP {
-				v.reject(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
-			}
+		if !p.Addr().Is6() {
+			v.checkBlocksFit(field+".blockSize", o.BlockSize, p, c.nodes())
+			continue
 		}
-		if bits := size - p.Bits(); p.IsValid() && !v.hasProblem(at) && (bits < 0 || 1<<min(bits, 20) < c.nodes()) {
-			v.reject(at, "a longer prefix, or a larger Pod CIDR", "%s is too small to give a /%d block to each of %d nodes", p, size, c.nodes())
+		if kind, _ := o.Tunnel(); kind == IPIP {
+			v.reject(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
 		}
+		v.checkBlocksFit(field+".blockSizeIPv6", o.BlockSizeIPv6, p, c.nodes())
+	}
+}
+
+// checkBlocksFit checks that a Pod CIDR has a block with the given prefix length for each node.
+func (v *validation) checkBlocksFit(field string, blockSize int, pods netip.Prefix, nodes int) {
+	if !pods.IsValid() || v.hasProblem(field) {
+		return
+	}
+	if bits := blockSize - pods.Bits(); bits < 0 || 1<<min(bits, 20) < nodes {
+		v.reject(field, "a longer prefix, or a larger Pod CIDR",
+			"%s is too small to give a /%d block to each of %d nodes", pods, blockSize, nodes)
 	}
 }

@@ -169,7 +169,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 // precedence.
 func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.Node, values map[string]*yaml.Node) {
 	values = map[string]*yaml.Node{}
-	var merges []*yaml.Node
+	var merged []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k := n.Content[i]
 		value := n.Content[i+1]
@@ -178,55 +178,54 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 		}
 
 		switch {
+		case k.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
+			merged = append(merged, value.Content...)
 		case k.Tag == "!!merge":
-			merges = append(merges, value)
+			merged = append(merged, value)
 		case k.Kind != yaml.ScalarNode:
 			d.positions[field] = position{k.Line, k.Column}
 			d.reject(field, "a string", "a key is %s", kindOf(k))
-		case values[k.Value] != nil:
-			if depth == 0 {
-				d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-				d.reject(join(field, k.Value), "", "it is given twice")
-			}
-		default:
+		case values[k.Value] == nil:
 			keys = append(keys, k)
 			values[k.Value] = value
+		case depth == 0:
+			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
+			d.reject(join(field, k.Value), "", "it is given twice")
 		}
 	}
+	return append(keys, d.mergeInto(values, merged, field, depth)...), values
+}
 
-	for _, m := range merges {
-		list := []*yaml.Node{m}
-		if m.Kind == yaml.SequenceNode {
-			list = m.Content
+// mergeInto adds the entries of the merged mappings that values lacks, and returns their keys. Earlier mappings take
+// precedence.
+func (d *document) mergeInto(values map[string]*yaml.Node, merged []*yaml.Node, field string, depth int) []*yaml.Node {
+	var added []*yaml.Node
+	for _, source := range merged {
+		if !d.visit(source) {
+			return added
 		}
 
-		for _, from := range list {
-			if !d.visit(from) {
-				return keys, values
-			}
+		if source.Kind == yaml.AliasNode {
+			source = source.Alias
+		}
+		if source.Kind != yaml.MappingNode {
+			d.reject(field, "an alias of a map", "<< merges %s", kindOf(source))
+			continue
+		}
+		if depth >= maxMerges {
+			d.reject(field, "", "merge keys (<<) are nested too deeply")
+			return added
+		}
 
-			if from.Kind == yaml.AliasNode {
-				from = from.Alias
-			}
-			if from.Kind != yaml.MappingNode {
-				d.reject(field, "an alias of a map", "<< merges %s", kindOf(from))
-				continue
-			}
-			if depth >= maxMerges {
-				d.reject(field, "", "merge keys (<<) are nested too deeply")
-				return keys, values
-			}
-
-			more, of := d.pairs(from, field, depth+1)
-			for _, k := range more {
-				if values[k.Value] == nil {
-					keys = append(keys, k)
-					values[k.Value] = of[k.Value]
-				}
+		sourceKeys, sourceValues := d.pairs(source, field, depth+1)
+		for _, k := range sourceKeys {
+			if values[k.Value] == nil {
+				added = append(added, k)
+				values[k.Value] = sourceValues[k.Value]
 			}
 		}
 	}
-	return keys, values
+	return added
 }
 
 func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {

@@ -101,18 +101,7 @@ func (v *validation) checkPreparation(p HostPreparation) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(p.Sysctls)) {
-		at := join(field+".sysctls", name)
-		v.matches(at, name, sysctlName, "a name such as net.ipv4.ip_forward")
-		if strings.ContainsAny(p.Sysctls[name], "\n\r") {
-			v.reject(at, "one line", "the value has several lines")
-		}
-		if value := strings.TrimSpace(p.Sysctls[name]); value != "" && (name == "fs.nr_open" || name == "fs/nr_open") {
-			least := cmp.Or(p.OpenFiles, defaultOpenFiles)
-			if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(least, 0)) {
-				v.reject(at, fmt.Sprintf("at least %d, the value of hostPreparation.openFiles", least),
-					"%q is below the open file limit", value)
-			}
-		}
+		v.checkSysctl(name, p.Sysctls[name], cmp.Or(p.OpenFiles, defaultOpenFiles))
 	}
 
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
@@ -124,4 +113,22 @@ func (v *validation) checkPreparation(p HostPreparation) {
 		}
 	}
 	v.matches(field+".journalSize", p.JournalSize, journalBytes, "a size such as 500M or 1G")
+}
+
+// checkSysctl validates one kernel parameter. fs.nr_open must not be below openFiles, the open file limit.
+func (v *validation) checkSysctl(name, value string, openFiles int) {
+	field := join("hostPreparation.sysctls", name)
+	v.matches(field, name, sysctlName, "a name such as net.ipv4.ip_forward")
+	if strings.ContainsAny(value, "\n\r") {
+		v.reject(field, "one line", "the value has several lines")
+	}
+
+	value = strings.TrimSpace(value)
+	if value == "" || (name != "fs.nr_open" && name != "fs/nr_open") {
+		return
+	}
+	if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(openFiles, 0)) {
+		v.reject(field, fmt.Sprintf("at least %d, the value of hostPreparation.openFiles", openFiles),
+			"%q is below the open file limit", value)
+	}
 }

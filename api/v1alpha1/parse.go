@@ -70,34 +70,54 @@ func (d *document) read(content []byte) *yaml.Node {
 	}
 
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
-	var n, more yaml.Node
-	err := decoder.Decode(&n)
-	if errors.Is(err, io.EOF) || (err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null")) {
+	first, err := nextDocument(decoder)
+	if err != nil {
+		d.rejectSyntax(err)
+		return nil
+	}
+	if first == nil {
 		if !d.included { // checkComplete has better advice
 			d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
 		}
 		return nil
 	}
-	if err == nil && (d.rejectWrongOutput(n.Content[0]) || d.foreign(n.Content[0])) {
+
+	root := first.Content[0]
+	if d.rejectWrongOutput(root) || d.foreign(root) {
 		return nil
 	}
-	if err == nil {
-		err = decoder.Decode(&more)
-		if errors.Is(err, io.EOF) || (err == nil && (len(more.Content) == 0 || more.Content[0].Tag == "!!null")) {
-			return n.Content[0] // a file may end with ---
-		}
-		if err == nil {
-			d.positions[""] = position{max(1, more.Line), max(1, more.Column)}
-			d.reject("", "one document", "the file contains several YAML documents, separated by ---")
-			return nil
-		}
-	}
 
+	second, err := nextDocument(decoder)
+	if err != nil {
+		d.rejectSyntax(err)
+		return nil
+	}
+	if second != nil {
+		d.positions[""] = position{max(1, second.Line), max(1, second.Column)}
+		d.reject("", "one document", "the file contains several YAML documents, separated by ---")
+		return nil
+	}
+	return root
+}
+
+// nextDocument returns the next YAML document, or nil if there is none or it is empty, as after a final ---.
+func nextDocument(decoder *yaml.Decoder) (*yaml.Node, error) {
+	var n yaml.Node
+	if err := decoder.Decode(&n); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if len(n.Content) == 0 || n.Content[0].Tag == "!!null" {
+		return nil, nil
+	}
+	return &n, nil
+}
+
+// rejectSyntax records an error of the YAML parser.
+func (d *document) rejectSyntax(err error) {
 	line, wrong := kubeyaml.SplitError(err)
 	if line > 0 {
 		d.positions[""] = position{line, 1}
 	}
 	d.notYAML = true
 	d.reject("", syntaxHint(wrong), "invalid YAML: %s", wrong)
-	return nil
 }

@@ -51,32 +51,36 @@ func (v *validation) checkPatches(list []Patch) {
 	}
 
 	for i, p := range list {
-		at := fmt.Sprintf("patches[%d]", i)
-		if v.faulty[at] {
-			continue
+		if field := fmt.Sprintf("patches[%d]", i); !v.faulty[field] {
+			v.checkPatch(field, p)
 		}
-		if p.Target.Kind == "" {
-			v.wrongOrMissing(at+".target.kind", "", "a kind such as Deployment")
-		}
+	}
+}
 
-		if p.Target.Name == "" {
-			v.wrongOrMissing(at+".target.name", "", "an object's name, such as coredns")
-		}
-		if len(p.Patch)+len(p.JSONPatch)+len(p.Ignore) == 0 {
-			v.reject(at, "patch, jsonPatch or ignore", "it changes nothing")
-		}
-		v.checkCount(at+".jsonPatch", len(p.JSONPatch), maxPatchItems)
-		for j, operation := range p.JSONPatch {
-			v.checkOperation(fmt.Sprintf("%s.jsonPatch[%d]", at, j), operation)
-		}
+func (v *validation) checkPatch(field string, p Patch) {
+	if p.Target.Kind == "" {
+		v.wrongOrMissing(field+".target.kind", "", "a kind such as Deployment")
+	}
+	if p.Target.Name == "" {
+		v.wrongOrMissing(field+".target.name", "", "an object's name, such as coredns")
+	}
+	if len(p.Patch)+len(p.JSONPatch)+len(p.Ignore) == 0 {
+		v.reject(field, "patch, jsonPatch or ignore", "it changes nothing")
+	}
 
-		v.checkCount(at+".ignore", len(p.Ignore), maxPatchItems)
-		for j, pointer := range p.Ignore {
-			if field := fmt.Sprintf("%s.ignore[%d]", at, j); !jsonPointer().MatchString(pointer) {
-				v.wrongOrMissing(field, pointer, wantPointer)
-			} else if itemPointer().MatchString(pointer) {
-				v.wrongOrMissing(field, pointer, "a whole list, or a field of one item")
-			}
+	v.checkCount(field+".jsonPatch", len(p.JSONPatch), maxPatchItems)
+	for i, operation := range p.JSONPatch {
+		v.checkOperation(fmt.Sprintf("%s.jsonPatch[%d]", field, i), operation)
+	}
+
+	v.checkCount(field+".ignore", len(p.Ignore), maxPatchItems)
+	for i, pointer := range p.Ignore {
+		item := fmt.Sprintf("%s.ignore[%d]", field, i)
+		switch {
+		case !jsonPointer().MatchString(pointer):
+			v.wrongOrMissing(item, pointer, wantPointer)
+		case itemPointer().MatchString(pointer):
+			v.wrongOrMissing(item, pointer, "a whole list, or a field of one item")
 		}
 	}
 }

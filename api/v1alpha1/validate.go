@@ -188,8 +188,7 @@ func (v *validation) checkHosts(c *Cluster) {
 		return
 	}
 
-	names := map[string]string{}
-	addresses := map[string]string{}
+	taken := takenByHosts{names: map[string]string{}, addresses: map[string]string{}}
 	roles := map[Role]int{}
 	for i, h := range c.Hosts {
 		field := fmt.Sprintf("hosts[%d]", i)
@@ -199,19 +198,7 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.checkTaints(field+".taints", h.Taints)
 
 		for _, one := range v.expandHost(field, h) {
-			if other, taken := names[one.Name]; taken {
-				v.reject(field+".name", "a unique name", "%s is already the name of %s", one.Name, other)
-			}
-			names[one.Name] = field
-
-			for at, a := range one.contacts(c.SSH) {
-				if other, taken := addresses[a]; taken && other != one.Name {
-					v.reject(field+"."+at, "a unique address", "%s has address %s, which %s also uses", one.Name,
-						strings.Fields(a)[0], other)
-				}
-				addresses[a] = one.Name
-			}
-
+			v.checkHostIsUnique(field, one, c.SSH, taken)
 			for _, r := range one.Roles {
 				roles[r]++
 			}
@@ -224,6 +211,28 @@ func (v *validation) checkHosts(c *Cluster) {
 
 	v.checkMembers(c)
 	v.checkStandalone(c, roles)
+}
+
+// takenByHosts holds the names and addresses of the hosts that were checked so far.
+type takenByHosts struct {
+	names     map[string]string // the field that defines the host, by host name
+	addresses map[string]string // the host's name, by address
+}
+
+// checkHostIsUnique rejects a name or address that an earlier host has, and adds those of h to taken.
+func (v *validation) checkHostIsUnique(field string, h Host, ssh SSH, taken takenByHosts) {
+	if other, exists := taken.names[h.Name]; exists {
+		v.reject(field+".name", "a unique name", "%s is already the name of %s", h.Name, other)
+	}
+	taken.names[h.Name] = field
+
+	for subfield, address := range h.contacts(ssh) {
+		if other, exists := taken.addresses[address]; exists && other != h.Name {
+			v.reject(field+"."+subfield, "a unique address", "%s has address %s, which %s also uses", h.Name,
+				strings.Fields(address)[0], other)
+		}
+		taken.addresses[address] = h.Name
+	}
 }
 
 // contacts iterates over the addresses that must be unique to this host, with the field that sets each: its SSH target

@@ -105,8 +105,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
 	}
 
-	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > time.Second ||
-		t%(10*time.Millisecond) != 0 {
+	if !isVRRPInterval(k.Interval) {
 		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 1s", "%q is invalid", k.Interval)
 	}
 
@@ -121,6 +120,12 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	}
 
 	v.checkLoadBalancerPorts(c)
+}
+
+// isVRRPInterval reports whether s is a multiple of 10ms, from 100ms to 1s.
+func isVRRPInterval(s string) bool {
+	d, err := time.ParseDuration(s)
+	return err == nil && d >= 100*time.Millisecond && d <= time.Second && d%(10*time.Millisecond) == 0
 }
 
 // checkLoadBalancerPorts checks that the load balancer's ports do not conflict with other ports.

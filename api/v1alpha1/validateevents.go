@@ -50,11 +50,11 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 		}
 
 		for _, one := range list {
-			h, is := known[one]
+			h, exists := known[one]
 			switch {
-			case !is && !v.hostsIncomplete:
+			case !exists && !v.hostsIncomplete:
 				v.reject(at, "the name of a host in this file", "there is no host %q", one)
-			case is && !slices.Contains(h.Roles, ControlPlane) && !slices.Contains(h.Roles, Etcd):
+			case exists && !slices.Contains(h.Roles, ControlPlane) && !slices.Contains(h.Roles, Etcd):
 				v.reject(at, "hosts with the role control-plane or etcd", "%s has neither of these roles", one)
 			case slices.Contains(named, one):
 				v.reject(at, "", "%s is given twice", one)

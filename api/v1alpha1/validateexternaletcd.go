@@ -21,20 +21,7 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		return
 	}
 
-	all := slices.Concat(e.Endpoints, e.EventsEndpoints)
-	for i, u := range all {
-		at := fmt.Sprintf("%s.endpoints[%d]", field, i)
-		if n := i - len(e.Endpoints); n >= 0 {
-			at = fmt.Sprintf("%s.eventsEndpoints[%d]", field, n)
-		}
-		switch {
-		case !isEndpoint(u):
-			v.wrongOrMissing(at, u, "a client URL such as https://etcd1.example.com:2379")
-		case slices.Contains(all[:i], u):
-			v.reject(at, "", "%s is given twice", u)
-		}
-	}
-
+	v.checkExternalEndpoints(e.Endpoints, e.EventsEndpoints)
 	for _, f := range []struct{ name, value, want string }{
 		{"ca", e.CA, "a file with etcd's CA certificates"},
 		{"certificate", e.Certificate, "a file with the client certificate for API servers"},
@@ -45,10 +32,32 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		}
 	}
 
-	if p := e.Prefix; p != "" && (!strings.HasPrefix(p, "/") || p == "/" || strings.HasSuffix(p, "/") ||
-		strings.ContainsFunc(p, notInPrefix)) {
-		v.reject(field+".prefix", "a path such as /registry", "%q is invalid", p)
+	if e.Prefix != "" && !isKeyPrefix(e.Prefix) {
+		v.reject(field+".prefix", "a path such as /registry", "%q is invalid", e.Prefix)
 	}
+	v.rejectManagedEtcd(c)
+}
+
+// checkExternalEndpoints checks that the client URLs of an external etcd are valid and distinct.
+func (v *validation) checkExternalEndpoints(endpoints, eventsEndpoints []string) {
+	all := slices.Concat(endpoints, eventsEndpoints)
+	for i, endpoint := range all {
+		field := fmt.Sprintf("etcd.external.endpoints[%d]", i)
+		if i >= len(endpoints) {
+			field = fmt.Sprintf("etcd.external.eventsEndpoints[%d]", i-len(endpoints))
+		}
+
+		switch {
+		case !isEndpoint(endpoint):
+			v.wrongOrMissing(field, endpoint, "a client URL such as https://etcd1.example.com:2379")
+		case slices.Contains(all[:i], endpoint):
+			v.reject(field, "", "%s is given twice", endpoint)
+		}
+	}
+}
+
+// rejectManagedEtcd rejects the roles and fields that apply only to an etcd that Kubewright runs.
+func (v *validation) rejectManagedEtcd(c *Cluster) {
 	for i, h := range v.hosts {
 		if at := v.fields[i] + ".roles"; slices.Contains(h.Roles, Etcd) && !v.hasProblem(at) {
 			v.reject(at, "no host with the role etcd, or no etcd.external",
@@ -81,9 +90,13 @@ func isEndpoint(s string) bool {
 	return err == nil && port > 0 && isAddressOrName(u.Hostname())
 }
 
+// isKeyPrefix reports whether s is a valid etcd key prefix: an absolute path that does not end in a slash.
+func isKeyPrefix(s string) bool {
+	return strings.HasPrefix(s, "/") && !strings.HasSuffix(s, "/") && !strings.ContainsFunc(s, notInPrefix)
+}
+
 // notInPrefix reports whether a character is invalid in an etcd key prefix.
 func notInPrefix(r rune) bool {
-	return !(r == '/' || r == '-' || r == '_' || r == '.' || (r >= '0' && r <= '9') || (r >= 'a' && r <= 'z') ||
-		(r >= 'A' &&
-			r <= 'Z'))
+	isAlphanumeric := (r >= '0' && r <= '9') || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+	return !isAlphanumeric && !strings.ContainsRune("/-_.", r)
 }

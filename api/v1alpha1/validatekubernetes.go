@@ -399,22 +399,28 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 			continue
 		}
 
-		inside := false
-		for _, r := range serviceRanges {
-			p, err := netip.ParsePrefix(r)
-			if err != nil || !p.Contains(a) {
-				continue
-			}
-			inside = true
-			if first := p.Masked().Addr(); a == first || a == first.Next() {
-				v.reject(at, "another address, such as the tenth in the Service CIDR", "%s is the network address or the API's Service IP", a)
-			}
-		}
-
-		if !inside {
+		ranges := rangesContaining(serviceRanges, a)
+		if len(ranges) == 0 {
 			v.reject(at, want, "%s is outside the Service CIDRs", a)
 		}
+		for _, r := range ranges {
+			if first := r.Masked().Addr(); a == first || a == first.Next() {
+				v.reject(at, "another address, such as the tenth in the Service CIDR",
+					"%s is the network address or the API's Service IP", a)
+			}
+		}
 	}
+}
+
+// rangesContaining returns the valid CIDRs that contain an address.
+func rangesContaining(cidrs []string, address netip.Addr) []netip.Prefix {
+	var ranges []netip.Prefix
+	for _, cidr := range cidrs {
+		if p, err := netip.ParsePrefix(cidr); err == nil && p.Contains(address) {
+			ranges = append(ranges, p)
+		}
+	}
+	return ranges
 }
 
 // maxValidity is the upper limit for certificate lifetimes and similar durations: 100 years.

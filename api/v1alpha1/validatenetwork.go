@@ -40,6 +40,27 @@ func (v *validation) checkNetwork(c *Cluster) {
 			families(services), families(pods))
 	}
 
+	v.checkServiceRanges(services, pods)
+	for i, p := range pods {
+		if p.IsValid() {
+			v.checkCapacity(c, fmt.Sprintf("network.podRanges[%d]", i), p)
+		}
+	}
+
+	v.checkHostAddresses(append(slices.Clone(pods), services...))
+	if podsOK && !v.observed {
+		v.checkHostFamilies(c, pods)
+	}
+	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
+	if len(n.DNSDomain) > 128 {
+		v.reject("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
+	}
+	v.checkPlugin(n, slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() }))
+	v.checkCalico(c, pods)
+}
+
+// checkServiceRanges checks that the Service CIDRs overlap no Pod CIDR, and are neither too large nor too small.
+func (v *validation) checkServiceRanges(services, pods []netip.Prefix) {
 	for i, p := range pods {
 		for j, s := range services {
 			if p.IsValid() && s.IsValid() && p.Overlaps(s) {
@@ -61,23 +82,6 @@ func (v *validation) checkNetwork(c *Cluster) {
 				"%s is too small for the API's Service IP and the cluster DNS IP (the tenth address)", s)
 		}
 	}
-
-	for i, p := range pods {
-		if p.IsValid() {
-			v.checkCapacity(c, fmt.Sprintf("network.podRanges[%d]", i), p)
-		}
-	}
-
-	v.checkHostAddresses(append(slices.Clone(pods), services...))
-	if podsOK && !v.observed {
-		v.checkHostFamilies(c, pods)
-	}
-	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
-	if len(n.DNSDomain) > 128 {
-		v.reject("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
-	}
-	v.checkPlugin(n, slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() }))
-	v.checkCalico(c, pods)
 }
 
 func (v *validation) checkPlugin(n Network, ipv6 bool) {
@@ -263,36 +267,34 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 	done := map[string]bool{}
 	for i, h := range v.hosts {
 		field := v.fields[i]
-		if done[field] ||
-			(!c.isNode(h) && !slices.Contains(h.Roles, ControlPlane)) ||
-			v.hasProblem(field+".address") ||
-			v.hasProblem(field+".internalAddresses") {
+		needsPodFamilies := c.isNode(h) || slices.Contains(h.Roles, ControlPlane)
+		alreadyRejected := v.hasProblem(field+".address") || v.hasProblem(field+".internalAddresses")
+		if done[field] || !needsPodFamilies || alreadyRejected {
 			continue
 		}
-		done[field] = true
+		done[field] = true // check only the first host of a range
+
 		internal := h.InternalAddresses
 		if len(internal) == 0 {
 			internal = []string{h.Address}
 		}
-
-		var has []bool // true for each IPv4 address
+		var isIPv4 []bool // for each internal address
 		for _, text := range internal {
 			if a, err := netip.ParseAddr(text); err == nil {
-				has = append(has, a.Is4())
+				isIPv4 = append(isIPv4, a.Is4())
 			}
 		}
-
-		if len(has) == 0 {
+		if len(isIPv4) == 0 {
 			continue // the addresses are detected on the host
 		}
 
 		at := field + ".internalAddresses"
-		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(has, p.Addr().Is4()) })
+		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(isIPv4, p.Addr().Is4()) })
 		switch {
 		case missing >= 0:
 			v.reject(at, "an address for each IP family in network.podRanges",
 				"%s has no %s address, which its Pods need", h.Name, family(pods[missing].Addr()))
-		case has[0] != pods[0].Addr().Is4():
+		case isIPv4[0] != pods[0].Addr().Is4():
 			v.reject(at, "the same order of IP families as in network.podRanges", "the first address of %s is not %s",
 				h.Name, family(pods[0].Addr()))
 		}

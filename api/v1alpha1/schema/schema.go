@@ -217,41 +217,57 @@ func (g generator) read(dir string) error {
 	return nil
 }
 
+// collectDeclarations records the types and constants that d declares.
 func (g generator) collectDeclarations(d *ast.GenDecl) {
-	for _, s := range d.Specs {
-		switch s := s.(type) {
+	for _, spec := range d.Specs {
+		switch spec := spec.(type) {
 		case *ast.TypeSpec:
-			switch t := s.Type.(type) {
-			case *ast.StructType:
-				g.structs[s.Name.Name] = s
-				g.docs[s.Name.Name] = commentText(d.Doc)
-			case *ast.Ident:
-				if t.Name == "string" && g.stringTypes[s.Name.Name] == nil {
-					g.stringTypes[s.Name.Name] = []string{}
-				}
-				g.docs[s.Name.Name] = commentText(d.Doc)
-			}
-
+			g.collectType(spec, commentText(d.Doc))
 		case *ast.ValueSpec:
-			for i, v := range s.Values {
-				l, ok := v.(*ast.BasicLit)
-				if !ok || d.Tok != token.CONST || l.Kind != token.STRING {
-					if ok && d.Tok == token.CONST && l.Kind == token.INT {
-						g.consts[s.Names[i].Name] = l.Value
-					}
-					continue
-				}
-				value, err := strconv.Unquote(l.Value)
-				if err != nil {
-					continue
-				}
+			if d.Tok == token.CONST {
+				g.collectConstants(spec)
+			}
+		}
+	}
+}
 
-				if t, typed := s.Type.(*ast.Ident); typed {
-					g.stringTypes[t.Name] = append(g.stringTypes[t.Name], value)
-					g.typed[s.Names[i].Name] = value
-				} else {
-					g.consts[s.Names[i].Name] = value
-				}
+// collectType records a struct type, or a type that is defined as another named type.
+func (g generator) collectType(spec *ast.TypeSpec, doc string) {
+	name := spec.Name.Name
+	switch t := spec.Type.(type) {
+	case *ast.StructType:
+		g.structs[name] = spec
+		g.docs[name] = doc
+	case *ast.Ident:
+		if t.Name == "string" && g.stringTypes[name] == nil {
+			g.stringTypes[name] = []string{}
+		}
+		g.docs[name] = doc
+	}
+}
+
+// collectConstants records the constants whose value is an integer or string literal.
+func (g generator) collectConstants(spec *ast.ValueSpec) {
+	for i, v := range spec.Values {
+		literal, ok := v.(*ast.BasicLit)
+		if !ok {
+			continue
+		}
+
+		name := spec.Names[i].Name
+		switch literal.Kind {
+		case token.INT:
+			g.consts[name] = literal.Value
+		case token.STRING:
+			value, err := strconv.Unquote(literal.Value)
+			if err != nil {
+				continue
+			}
+			if t, typed := spec.Type.(*ast.Ident); typed {
+				g.stringTypes[t.Name] = append(g.stringTypes[t.Name], value)
+				g.typed[name] = value
+			} else {
+				g.consts[name] = value
 			}
 		}
 	}
@@ -438,57 +454,65 @@ func (g generator) define(name string) error {
 	}
 	g.defs[name] = n
 
-	var wrong []error
+	var problems []error
 	for _, f := range spec.Type.(*ast.StructType).Fields.List {
-		tag := ""
-		if f.Tag != nil {
-			unquoted, err := strconv.Unquote(f.Tag.Value)
-			if err != nil {
-				return err
-			}
-			tag = reflect.StructTag(unquoted).Get("json")
-		}
-		key, options, _ := strings.Cut(tag, ",")
-		if key == "" || key == "-" || len(f.Names) != 1 {
-			wrong = append(wrong, fmt.Errorf("%s: a field has no JSON name", name))
-			continue
-		}
-
-		field, err := g.schemaFor(f.Type)
+		tag, err := jsonTag(f)
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("%s.%s: %w", name, key, err))
-			continue
+			return err
 		}
+		problems = append(problems, g.addProperty(n, name, f, tag))
+	}
+	return errors.Join(problems...)
+}
 
-		// A top-level field named like a constant, such as Kind, must have that constant's value.
-		if value, ok := g.consts[f.Names[0].Name]; ok && name == "Cluster" && field.Type == "string" &&
-			field.Enum == nil {
-			field.Const = value
-			field.alsoTypes = nil
-		}
-		if key == "value" || key == "passwordCommand" || key == "command" ||
-			key == "beforeDrain" || key == "afterReady" {
-			field.acceptBooleans()
-		}
+// jsonTag returns the json key of a field's tag, or "" if there is none.
+func jsonTag(f *ast.Field) (string, error) {
+	if f.Tag == nil {
+		return "", nil
+	}
+	tag, err := strconv.Unquote(f.Tag.Value)
+	return reflect.StructTag(tag).Get("json"), err
+}
 
-		if key == "include" || key == "patch" { // see expandShorthand
-			field.alsoTypes = []string{"string"}
-		}
-		field.Description = lowerFirst(commentText(f.Doc), f.Names[0].Name, key)
-		if field.Description == "" {
-			wrong = append(wrong, fmt.Errorf("%s.%s: missing doc comment", name, key))
-		}
+// addProperty adds a field with the given JSON tag to object, the definition of the named struct type.
+func (g generator) addProperty(object *Node, typeName string, f *ast.Field, tag string) error {
+	key, options, _ := strings.Cut(tag, ",")
+	if key == "" || key == "-" || len(f.Names) != 1 {
+		return fmt.Errorf("%s: a field has no JSON name", typeName)
+	}
+	goName := f.Names[0].Name
 
-		n.Properties[key] = field
-		n.order = append(n.order, key)
-		if !strings.HasPrefix(options, "omitempty") {
-			n.Required = append(n.Required, key)
-			if field.Type == "array" {
-				field.MinItems = 1
-			}
+	property, err := g.schemaFor(f.Type)
+	if err != nil {
+		return fmt.Errorf("%s.%s: %w", typeName, key, err)
+	}
+
+	// A top-level field named like a constant, such as Kind, must have that constant's value.
+	if value, ok := g.consts[goName]; ok && typeName == "Cluster" && property.Type == "string" && property.Enum == nil {
+		property.Const = value
+		property.alsoTypes = nil
+	}
+	switch key {
+	case "value", "passwordCommand", "command", "beforeDrain", "afterReady":
+		property.acceptBooleans()
+	case "include", "patch": // see expandShorthand
+		property.alsoTypes = []string{"string"}
+	}
+
+	object.Properties[key] = property
+	object.order = append(object.order, key)
+	if !strings.HasPrefix(options, "omitempty") {
+		object.Required = append(object.Required, key)
+		if property.Type == "array" {
+			property.MinItems = 1
 		}
 	}
-	return errors.Join(wrong...)
+
+	property.Description = lowerFirst(commentText(f.Doc), goName, key)
+	if property.Description == "" {
+		return fmt.Errorf("%s.%s: missing doc comment", typeName, key)
+	}
+	return nil
 }
 
 // schemaFor returns the schema for a Go type.
