@@ -28,12 +28,12 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 		return nil, err
 	}
 	want := maps.Clone(f.hosts)
-	behind := len(f.items) - 1
+	previous := len(f.items) - 1
 	for i, it := range f.items {
 		if slices.ContainsFunc(f.hosts[it.names[0]].Roles, func(r v1alpha1.Role) bool {
 			return slices.Contains(roles, r)
 		}) {
-			behind = i
+			previous = i
 		}
 	}
 
@@ -48,7 +48,7 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 			}
 			want[name] = v1alpha1.Host{Name: name}
 		}
-		f.items[behind].after = append(f.items[behind].after, f.formatHost(f.items[behind], h, roles)...)
+		f.items[previous].after = append(f.items[previous].after, f.formatHost(f.items[previous], h, roles)...)
 	}
 	return f.assemble(want)
 }
@@ -67,37 +67,44 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 		delete(want, name)
 	}
 
-	isPlane := func(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(want)), isPlane) {
-		return nil,
-			fmt.Errorf(
-				"cannot remove %s: a cluster needs at least one control plane node; to delete the whole cluster, "+
-					"run \"kubewright reset --all\"", strings.Join(names, ", "))
+	isControlPlane := func(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(want)), isControlPlane) {
+		return nil, fmt.Errorf("cannot remove %s: a cluster needs at least one control plane node; to delete the "+
+			"whole cluster, run \"kubewright reset --all\"", strings.Join(names, ", "))
 	}
 
 	for _, it := range f.items {
-		var kept []string
-		begin := 0
-		for i := range len(it.names) + 1 {
-			if i < len(it.names) && !slices.Contains(names, it.names[i]) {
-				continue
-			}
-			if begin < i {
-				lines, err := f.part(it, begin, i, nil)
-				if err != nil {
-					return nil, err
-				}
-				kept = append(kept, lines...)
-			}
-			begin = i + 1
+		kept, err := f.linesWithout(it, names)
+		if err != nil {
+			return nil, err
 		}
-
 		if len(kept) == 0 {
 			f.dropComment(it)
 		}
 		it.lines = kept
 	}
 	return f.assemble(want)
+}
+
+// linesWithout returns the lines of an entry without the removed hosts. Each run of remaining hosts in a range becomes
+// an entry of its own.
+func (f *text) linesWithout(it *item, removed []string) ([]string, error) {
+	var kept []string
+	begin := 0
+	for end := range len(it.names) + 1 {
+		if end < len(it.names) && !slices.Contains(removed, it.names[end]) {
+			continue // the run goes on
+		}
+		if begin < end {
+			lines, err := f.part(it, begin, end, nil)
+			if err != nil {
+				return nil, err
+			}
+			kept = append(kept, lines...)
+		}
+		begin = end + 1
+	}
+	return kept, nil
 }
 
 // Replace changes the address of a host and, if as is not empty, its name. The host's other settings are kept.
@@ -172,8 +179,8 @@ type item struct {
 	after       []string // lines to insert after the entry
 }
 
-// errByHand reports that the hosts list uses YAML syntax that this package cannot edit.
-var errByHand = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
+// errUnsupportedSyntax reports that the hosts list uses YAML syntax that this package cannot edit.
+var errUnsupportedSyntax = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
 
 // read prepares a file for editing. changed names the existing hosts that the edit affects.
 func read(file string, content []byte, changed ...string) (*text, error) {
@@ -201,59 +208,83 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	root := document.Content[0]
-	end := len(f.lines)
-	if i := slices.IndexFunc(f.lines[root.Line:],
-		func(l string) bool { return strings.HasPrefix(l, "---") || strings.HasPrefix(l, "...") }); i >= 0 {
-		end = root.Line + i // end-of-document marker
-	}
-
-	var list *yaml.Node
-	for i := 0; i+1 < len(root.Content); i += 2 {
-		switch {
-		case root.Content[i].Value == "hosts":
-			list = root.Content[i+1]
-		case list != nil:
-			end = min(end, root.Content[i].Line-1)
-		}
-	}
-
+	list, end := f.findHosts(root)
 	if list == nil || len(list.Content) == 0 {
 		if err := refuseIncluded(content, func(string) bool { return true }); err != nil {
 			return nil, fmt.Errorf("%s lists no hosts itself: %w", file, err)
 		}
 	}
-	if root.Style&yaml.FlowStyle != 0 || list == nil || list.Kind != yaml.SequenceNode ||
-		list.Style&yaml.FlowStyle != 0 {
-		return nil, fmt.Errorf("%s: %w", file, errByHand)
+	if root.Style&yaml.FlowStyle != 0 || !isBlockList(list) {
+		return nil, fmt.Errorf("%s: %w", file, errUnsupportedSyntax)
 	}
 
 	for i, n := range list.Content {
-		it := &item{node: n, first: n.Line - 1, last: end}
+		limit := end
 		if i+1 < len(list.Content) {
-			it.last = list.Content[i+1].Line - 1
+			limit = list.Content[i+1].Line - 1
 		}
-		name := it.value("name")
-		dash := strings.Index(f.lines[it.first], "-")
-		if n.Kind != yaml.MappingNode || dash < 0 || strings.TrimSpace(f.lines[it.first][:dash]) != "" {
-			return nil, fmt.Errorf("%s, line %d: %w", file, n.Line, errByHand)
-		}
-		if it.names, err = v1alpha1.Names(name.Value); err != nil {
+		it, err := f.readItem(n, limit)
+		if err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", file, n.Line, err)
 		}
-
-		// Trailing blank lines, and comments that are not indented more than the dash, do not belong to the entry.
-		for it.last-1 > it.first {
-			line := f.lines[it.last-1]
-			inside := strings.TrimLeft(line, " ")
-			if strings.TrimSpace(line) != "" && (!strings.HasPrefix(inside, "#") || len(line)-len(inside) > dash) {
-				break
-			}
-			it.last--
-		}
-		it.lines = f.lines[it.first:it.last]
 		f.items = append(f.items, it)
 	}
 	return f, nil
+}
+
+func isBlockList(n *yaml.Node) bool {
+	return n != nil && n.Kind == yaml.SequenceNode && n.Style&yaml.FlowStyle == 0
+}
+
+// findHosts returns the value of the hosts field, or nil, and the index of the line where the next field starts or the
+// document ends.
+func (f *text) findHosts(root *yaml.Node) (list *yaml.Node, end int) {
+	end = len(f.lines)
+	endsDocument := func(line string) bool { return strings.HasPrefix(line, "---") || strings.HasPrefix(line, "...") }
+	if i := slices.IndexFunc(f.lines[root.Line:], endsDocument); i >= 0 {
+		end = root.Line + i
+	}
+
+	for i := 0; i+1 < len(root.Content); i += 2 {
+		switch key := root.Content[i]; {
+		case key.Value == "hosts":
+			list = root.Content[i+1]
+		case list != nil:
+			end = min(end, key.Line-1)
+		}
+	}
+	return list, end
+}
+
+// readItem returns the entry for a node of the hosts list. The entry ends before the line with the index limit.
+func (f *text) readItem(n *yaml.Node, limit int) (*item, error) {
+	it := &item{node: n, first: n.Line - 1, last: limit}
+	indent, _, hasDash := strings.Cut(f.lines[it.first], "-")
+	if n.Kind != yaml.MappingNode || !hasDash || strings.TrimSpace(indent) != "" {
+		return nil, errUnsupportedSyntax
+	}
+
+	names, err := v1alpha1.Names(it.value("name").Value)
+	if err != nil {
+		return nil, err
+	}
+	it.names = names
+
+	for it.last-1 > it.first && separatesItems(f.lines[it.last-1], len(indent)) {
+		it.last--
+	}
+	it.lines = f.lines[it.first:it.last]
+	return it, nil
+}
+
+// separatesItems reports whether a line at the end of an entry does not belong to it: the line is blank, or is a
+// comment that is not indented more than the entry's dash.
+func separatesItems(line string, dashIndent int) bool {
+	if strings.TrimSpace(line) == "" {
+		return true
+	}
+	unindented := strings.TrimLeft(line, " ")
+	return strings.HasPrefix(unindented, "#") && len(line)-len(unindented) <= dashIndent
 }
 
 // addressLists returns the host fields that list additional addresses of the machine.
@@ -285,13 +316,13 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 	if i == 0 && j == len(it.names) && overrides == nil {
 		return f.lines[it.first:it.last], nil
 	}
+
 	type change struct {
 		node *yaml.Node
 		to   string
 	}
-
 	var changes []change
-	of := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
+	narrow := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
 		to, err := part(n.Value, i, j)
 		if value, ok := overrides[key]; ok {
 			to = value
@@ -300,11 +331,11 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		return err
 	}
 
-	err := errors.Join(of(it.value("name"), "name", v1alpha1.PartOfNames), of(it.value("address"), "address",
-		v1alpha1.PartOfAddresses))
+	err := errors.Join(narrow(it.value("name"), "name", v1alpha1.PartOfNames),
+		narrow(it.value("address"), "address", v1alpha1.PartOfAddresses))
 	for _, key := range addressLists() {
 		for _, n := range it.value(key).Content {
-			err = errors.Join(err, of(n, key, v1alpha1.PartOfAddresses))
+			err = errors.Join(err, narrow(n, key, v1alpha1.PartOfAddresses))
 		}
 	}
 	if err != nil {
@@ -323,11 +354,11 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 	for _, c := range changes {
 		at := c.node.Line - 1 - it.first
 		if at < 0 || at >= len(lines) {
-			return nil, fmt.Errorf("%s, line %d: %w", f.file, it.node.Line, errByHand)
+			return nil, fmt.Errorf("%s, line %d: %w", f.file, it.node.Line, errUnsupportedSyntax)
 		}
 		line, ok := withScalar(lines[at], c.node, c.to)
 		if !ok {
-			return nil, fmt.Errorf("%s, line %d: %w", f.file, c.node.Line, errByHand)
+			return nil, fmt.Errorf("%s, line %d: %w", f.file, c.node.Line, errUnsupportedSyntax)
 		}
 		lines[at] = line
 	}
@@ -430,7 +461,7 @@ func (f *text) dropComment(it *item) {
 func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	var b strings.Builder
 	at := 0
-	piece := func(lines []string) {
+	write := func(lines []string) {
 		for _, l := range lines {
 			if b.Len() > 0 && !strings.HasSuffix(b.String(), "\n") {
 				b.WriteString(lineEnd(f.lines[0]))
@@ -440,30 +471,30 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	}
 
 	for _, it := range f.items {
-		piece(f.lines[at:it.first])
-		piece(it.lines)
-		piece(it.after)
+		write(f.lines[at:it.first])
+		write(it.lines)
+		write(it.after)
 		at = it.last
 	}
 
-	piece(f.lines[at:])
-	made := f.save(b.String())
-	spec, err := v1alpha1.Parse(f.file, made)
+	write(f.lines[at:])
+	edited := f.save(b.String())
+	spec, err := v1alpha1.Parse(f.file, edited)
 	if err != nil {
 		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", f.file, err)
 	}
 
-	is := map[string]v1alpha1.Host{}
+	got := map[string]v1alpha1.Host{}
 	for _, h := range spec.Hosts {
-		is[h.Name] = h
+		got[h.Name] = h
 		was, before := f.hosts[h.Name]
 		if _, wanted := want[h.Name]; !wanted || (before && want[h.Name].Address != "" && !reflect.DeepEqual(h, was)) {
-			return nil, fmt.Errorf("%s: %w", f.file, errByHand)
+			return nil, fmt.Errorf("%s: %w", f.file, errUnsupportedSyntax)
 		}
 	}
 
-	if len(is) != len(want) {
-		return nil, fmt.Errorf("%s: %w", f.file, errByHand)
+	if len(got) != len(want) {
+		return nil, fmt.Errorf("%s: %w", f.file, errUnsupportedSyntax)
 	}
-	return made, nil
+	return edited, nil
 }

@@ -6,7 +6,6 @@ package draft
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
-	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
@@ -80,145 +78,112 @@ func Split(hosts int) (controlPlanes int, alsoWorkers bool) {
 // File generates a cluster file. For inspected hosts it adds a comment that describes them, and internalAddresses where
 // necessary. The result is validated, and invalid input is reported as a v1alpha1.InvalidError.
 func File(in Input) (string, error) {
-	if len(in.Hosts) == 0 {
-		return "", errors.New("a cluster needs at least one host")
+	layout, err := newHostLayout(in)
+	if err != nil {
+		return "", err
 	}
 
-	planes, workers := Split(len(in.Hosts))
-	if in.ControlPlanes != 0 {
-		planes = in.ControlPlanes
-		workers = in.ControlPlanes == len(in.Hosts)
-	}
-	if planes < 0 || planes > len(in.Hosts) {
-		return "", tooMany(len(in.Hosts), planes)
-	}
+	var out fileBuilder
+	out.header(in)
+	out.commonSSH(layout.commonSSH)
+	out.hosts(layout)
 
-	hosts := orderHosts(in.Hosts)
-	assignNames(hosts, planes)
-	inside := internalAddresses(hosts)
-	var b strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("# Kubewright cluster file. \"kubewright explain\" describes all fields,")
-	line("# \"kubewright validate\" checks this file, \"kubewright plan\" previews changes.")
-	line("apiVersion: %s\nkind: %s", v1alpha1.APIVersion, v1alpha1.Kind)
-	line("# endpoint.name defaults to api.NAME.internal and is fixed at creation.")
-	line("name: %s", quoted(in.Name))
-	if in.Version != "" {
-		line("# To upgrade, change this version and apply.")
-		line("kubernetesVersion: %s", in.Version)
-	}
-
-	common := commonLogin(in)
-	if common != (v1alpha1.SSH{}) {
-		line("ssh: %s", login(common))
-	} else {
-		line("# SSH logins use the settings in ~/.ssh/config, or the user root. Any user with")
-		line("# sudo rights also works.")
-		line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
-	}
-
-	line("hosts:")
-	switch n := CountMachines(hosts[:planes]); {
-	case in.EtcdHosts > 0:
-		line("# With etcd on other hosts, %d control plane nodes tolerate the loss of %d.", n, n-1)
-	case n == 1:
-		line("# One control plane node: while it is down, the cluster cannot be changed.")
-		line("# Three control plane nodes tolerate the loss of one.")
-	case n == 2:
-		line("# Two control plane nodes are worse than one: losing either breaks etcd quorum.")
-	default:
-		line("# %d control plane nodes tolerate the loss of %d.", n, quorum.Tolerance(n))
-	}
-
-	if workers {
-		line("# The control plane also runs your workloads, as there are no other hosts.")
-	}
-
-	for i, h := range hosts {
-		carriesEtcd := i >= planes && i < planes+in.EtcdHosts
-		switch {
-		case carriesEtcd && i == planes:
-			n := CountMachines(hosts[planes : planes+in.EtcdHosts])
-			line("# %d etcd members tolerate the loss of %d.", n, quorum.Tolerance(n))
-		case i == planes && CountMachines(hosts) == len(hosts):
-			line("# Ranges work too: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
-		}
-
-		moved := i >= planes && slices.ContainsFunc(in.Hosts[:planes],
-			func(o Host) bool { return o.Address == h.Address })
-		for _, r := range h.remarks(inside[i], i < planes, moved) {
-			line("# %s", r)
-		}
-
-		roles := "worker"
-		more := ""
-		switch {
-		case i < planes && workers:
-			roles = "control-plane, worker"
-		case i < planes:
-			roles = "control-plane"
-		case carriesEtcd:
-			roles = "etcd"
-		}
-
-		if inside[i] != "" {
-			more = ", internalAddresses: [" + quoted(inside[i]) + "]"
-		}
-		if own := h.ownLogin(common); own != (v1alpha1.SSH{}) {
-			more += ", ssh: " + login(own)
-		}
-		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), more, roles)
-	}
-
-	if len(in.Network.PodRanges) == 0 && usesIPv6(hosts, inside) {
-		line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
+	if len(in.Network.PodRanges) == 0 && usesIPv6(layout.hosts, layout.internal) {
+		out.line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
 		in.Network.PodRanges = []string{"fd00:10:244::/56"}
 		in.Network.ServiceRanges = []string{"fd00:10:96::/112"}
 	}
+	sections, err := out.settings(in)
+	if err != nil {
+		return "", err
+	}
 
-	settings, err := toJSONObject(struct {
+	c, err := v1alpha1.Parse("cluster.yaml", []byte(out.String()))
+	if err != nil {
+		return "", err
+	}
+
+	present := append([]string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}, sections...)
+	if err := out.optionalSections(in, c, present); err != nil {
+		return "", err
+	}
+	return out.String(), nil
+}
+
+// fileBuilder accumulates the text of a cluster file.
+type fileBuilder struct{ strings.Builder }
+
+func (b *fileBuilder) line(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
+
+// header writes the opening comment, the cluster's name and its version.
+func (b *fileBuilder) header(in Input) {
+	b.line("# Kubewright cluster file. \"kubewright explain\" describes all fields,")
+	b.line("# \"kubewright validate\" checks this file, \"kubewright plan\" previews changes.")
+	b.line("apiVersion: %s\nkind: %s", v1alpha1.APIVersion, v1alpha1.Kind)
+	b.line("# endpoint.name defaults to api.NAME.internal and is fixed at creation.")
+	b.line("name: %s", quoted(in.Name))
+	if in.Version != "" {
+		b.line("# To upgrade, change this version and apply.")
+		b.line("kubernetesVersion: %s", in.Version)
+	}
+}
+
+// commonSSH writes the SSH settings of all hosts, or an example if there are none.
+func (b *fileBuilder) commonSSH(ssh v1alpha1.SSH) {
+	if ssh != (v1alpha1.SSH{}) {
+		b.line("ssh: %s", login(ssh))
+		return
+	}
+	b.line("# SSH logins use the settings in ~/.ssh/config, or the user root. Any user with")
+	b.line("# sudo rights also works.")
+	b.line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
+}
+
+// settings writes the network and kubelet sections unless they are empty, and returns the names of those it wrote.
+func (b *fileBuilder) settings(in Input) (written []string, err error) {
+	sections, err := toJSONObject(struct {
 		Network v1alpha1.Network `json:"network"`
 		Kubelet v1alpha1.Kubelet `json:"kubelet"`
 	}{in.Network, in.Kubelet})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 
-	present := []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if text := InLine(settings[name]); text != "" {
-			line("%s: %s", name, text)
-			present = append(present, name)
+	for _, name := range slices.Sorted(maps.Keys(sections)) {
+		if text := InLine(sections[name]); text != "" {
+			b.line("%s: %s", name, text)
+			written = append(written, name)
 		}
 	}
+	return written, nil
+}
 
-	c, err := v1alpha1.Parse("cluster.yaml", []byte(b.String()))
-	if err != nil {
-		return "", err
-	}
-
+// optionalSections writes the network plugin's chart, followed by the comments that in.Full or in.Examples ask for. c
+// is the cluster that the text so far describes, and present lists its top-level fields.
+func (b *fileBuilder) optionalSections(in Input, c *v1alpha1.Cluster, present []string) error {
 	if in.networkChart != "" {
 		section, err := in.networkChart.Section(c)
 		if err != nil {
-			return "", err
+			return err
 		}
 		b.WriteString(section)
 		present = append(present, "charts")
 	}
 
-	if in.Full {
+	switch {
+	case in.Full:
 		rest, err := remainingFields(c, present)
 		if err != nil {
-			return "", err
+			return err
 		}
 		b.WriteString("\n" + rest)
-	} else if in.Examples {
+	case in.Examples:
 		b.WriteString("\n" + examples(c))
 		if in.networkChart == "" {
 			b.WriteString(chartExample)
 		}
 	}
-	return b.String(), nil
+	return nil
 }
 
 // usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host with a known IP address.

@@ -305,43 +305,59 @@ func (c *conversion) carry(r rendered) {
 		c.try("", e)
 	}
 
-	needs := make([][]edit, len(r.Hosts))
-	demand := map[string]int{}
-	planes := 0
+	needs := make([][]edit, len(r.Hosts)) // by host
+	controlPlanes := 0
 	for i, h := range r.Hosts {
 		current, surveyed := c.hosts[h.Name]
 		if !surveyed {
 			continue
 		}
+
 		lost := current.settings.lostIn(r.onto(nil, h, current).settings)
 		if isControlPlane(h) {
-			planes++
+			controlPlanes++
 		} else { // a worker's files must not configure the control plane
 			lost = lists.Filter(lost, func(s setting) bool {
 				return sections[s.area] == "" && s.area != apiCertificate && s.area != auditPolicy
 			})
 		}
 		needs[i] = editsFor(lost, current.facts.Packages)
-		for _, id := range lists.AppendNew(nil, lists.Map(needs[i], edit.id)...) {
-			demand[id]++
+	}
+
+	remaining := c.tryCommonEdits(needs, controlPlanes)
+	c.assignPools(remaining)
+	c.draft = c.draft.with("", hostsEdit(c.listed, c.First.SSH))
+}
+
+// tryCommonEdits tries, at the top level, each edit that all affected hosts need. needs holds the edits of each host.
+// It returns, for each host, the other edits that a pool can hold.
+func (c *conversion) tryCommonEdits(needs [][]edit, controlPlanes int) (remaining [][]edit) {
+	neededBy := map[string]int{} // number of hosts, by edit
+	for _, edits := range needs {
+		for _, id := range lists.AppendNew(nil, lists.Map(edits, edit.id)...) {
+			neededBy[id]++
 		}
 	}
 
+	remaining = make([][]edit, len(needs))
 	tried := map[string]bool{}
-	pools := map[string]string{}
 	for i, edits := range needs {
-		needs[i] = nil
 		for _, e := range edits {
-			switch common := demand[e.id()] >= e.requiredHosts(planes, len(c.hosts)); {
+			switch common := neededBy[e.id()] >= e.requiredHosts(controlPlanes, len(c.hosts)); {
 			case common && !tried[e.id()]:
 				tried[e.id()] = true
 				c.try("", e)
 			case !common && e.perPool():
-				needs[i] = append(needs[i], e)
+				remaining[i] = append(remaining[i], e)
 			}
 		}
 	}
+	return remaining
+}
 
+// assignPools puts hosts that need the same edits into the same new pool. needs holds the edits of each host.
+func (c *conversion) assignPools(needs [][]edit) {
+	pools := map[string]string{} // pool names, by list of edits
 	for i, edits := range needs {
 		id := encode(lists.Map(edits, edit.id))
 		if _, exists := pools[id]; !exists {
@@ -349,7 +365,6 @@ func (c *conversion) carry(r rendered) {
 		}
 		c.listed[i].Pool = pools[id]
 	}
-	c.draft = c.draft.with("", hostsEdit(c.listed, c.First.SSH))
 }
 
 // requiredHosts returns the number of hosts that must need an edit for it to go to the top level.

@@ -22,12 +22,13 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	current := c.hosts[h.Name]
 	adopted := c.file.onto(current.files, h, current)
 	replacement := c.file.onto(nil, h, current)
+
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
 	}
 
-	if (current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == "") ||
-		!current.settings.has(kubeletConfig, "kind") {
+	containerdUnknown := current.runtime() == v1alpha1.Containerd && current.ContainerdDefaults == ""
+	if containerdUnknown || !current.settings.has(kubeletConfig, "kind") {
 		c.refuse(h.Name, "cannot find the configuration of the kubelet or of containerd",
 			"Start their binaries directly from kubelet.service and containerd.service, as kubeadm's packages do")
 	}
@@ -42,6 +43,7 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	c.checkDropIns(h, adopted)
 	c.checkStaticPods(h, replacement)
 	c.checkOperatingSystem(h)
+
 	for _, s := range current.settings.sorted() {
 		switch {
 		case !adopted.keeps(s), !replacement.keeps(s) && overridesKubewright(s):
@@ -58,10 +60,13 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 		}
 	}
 
-	if !isControlPlane(h) {
-		return
+	if isControlPlane(h) {
+		c.warnAboutRequiredFiles(h)
 	}
+}
 
+// warnAboutRequiredFiles warns about the files that the control plane's flags refer to, and that are not managed.
+func (c *checker) warnAboutRequiredFiles(h v1alpha1.Host) {
 	for _, options := range component.AllOptions(c.file.Cluster) {
 		for _, required := range options.Required(c.file.Cluster, h, options.Program) {
 			c.warn(h.Name, required.(files.Required).Path+unmanaged, "To manage it, add it to files")

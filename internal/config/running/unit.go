@@ -71,22 +71,11 @@ func (r *reader) unit(name string) {
 
 // directives returns the values of each directive in a unit and its drop-ins. No list is empty.
 func (r *reader) directives(unit string) map[string][]string {
-	files := map[string]string{} // by the drop-in's name; the unit itself sorts first
-	for _, dir := range strings.Fields(unitDirs) {
-		file := path.Join(dir, "systemd/system", unit)
-		if r.file(file) != "" {
-			files[""] = file
-		}
-		for _, dropIn := range r.glob(file + ".d/*.conf") {
-			files[path.Base(dropIn)] = dropIn
-		}
-	}
-
 	all := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		for _, a := range assignments(r.files[files[name]]) {
+	for _, file := range r.unitFiles(unit) {
+		for _, a := range assignments(r.files[file]) {
 			if a.name == "ExecStart" {
-				r.startedBy[unit] = files[name]
+				r.startedBy[unit] = file
 			}
 			if a.value == "" || strings.HasPrefix(a.name, "Limit") {
 				delete(all, a.name)
@@ -97,6 +86,27 @@ func (r *reader) directives(unit string) map[string][]string {
 		}
 	}
 	return all
+}
+
+// unitFiles returns the paths of a unit and its drop-ins in the order that systemd reads them. A file replaces one of
+// the same name in an earlier directory.
+func (r *reader) unitFiles(unit string) []string {
+	byName := map[string]string{} // by the drop-in's name; the unit itself sorts first
+	for _, dir := range strings.Fields(unitDirs) {
+		file := path.Join(dir, "systemd/system", unit)
+		if r.file(file) != "" {
+			byName[""] = file
+		}
+		for _, dropIn := range r.glob(file + ".d/*.conf") {
+			byName[path.Base(dropIn)] = dropIn
+		}
+	}
+
+	var paths []string
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		paths = append(paths, byName[name])
+	}
+	return paths
 }
 
 type assignment struct{ name, value string }

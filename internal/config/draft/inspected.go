@@ -73,25 +73,27 @@ func assignNames(hosts []Host, planes int) {
 		}
 	}
 
-	role := "cp"
-	number := 1
-	for i, h := range hosts {
-		if i == planes {
-			role = "w"
-			number = 1
-		}
+	planes = min(planes, len(hosts))
+	nameByRole(hosts[:planes], "cp", taken)
+	nameByRole(hosts[planes:], "w", taken)
+}
 
-		for n := number; hosts[i].Name == ""; n++ {
-			name, names := byRole(role, n, h.size())
-			if !slices.ContainsFunc(names, func(name string) bool { return taken[name] }) {
-				hosts[i].Name = name
-				for _, name := range names {
-					taken[name] = true
-				}
+// nameByRole gives each unnamed host the prefix and its position as a name, or the next number whose name is not taken.
+// It adds the new names to taken.
+func nameByRole(hosts []Host, prefix string, taken map[string]bool) {
+	position := 1
+	for i, h := range hosts {
+		for number := position; hosts[i].Name == ""; number++ {
+			pattern, names := byRole(prefix, number, h.size())
+			if slices.ContainsFunc(names, func(name string) bool { return taken[name] }) {
+				continue
+			}
+			hosts[i].Name = pattern
+			for _, name := range names {
+				taken[name] = true
 			}
 		}
-
-		number += h.size()
+		position += h.size()
 	}
 }
 
