@@ -141,55 +141,60 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 // details returns up to the given number of extra rows that explain why hosts are stalled. It covers hosts whose own
 // row was truncated or shows a different running step.
 func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
-	const indent, most = "  ", 3 // Each explanation may take at most this many rows.
-	type detail struct {
-		text string
-		red  bool
-	}
+	const (
+		indent      = "  "
+		maxRowsEach = 3
+	)
+	explanations, hosts := b.explainStalls(lines, rows)
 
-	names := map[detail][]string{} // the hosts that each explanation applies to
-	var all []detail
-	add := func(host, what, text string, red bool) {
-		d := detail{what + ": " + text, red}
-		if names[d] == nil {
-			all = append(all, d)
-		}
-		names[d] = append(names[d], host)
-	}
-
-	for i, l := range lines {
-		if l.stuck && strings.HasSuffix(rows[i].Text, ellipsis) {
-			add(l.name, l.what, l.text, l.red)
-		}
-		for k, s := range b.hosts[l.name].running {
-			if k > 0 && s.waits && !l.red {
-				add(l.name, stepname.Display(s.name), s.text(), false)
-			}
-		}
-	}
-
-	slices.SortStableFunc(all, func(x, y detail) int {
-		switch {
-		case x.red == y.red:
-			return 0
-		case x.red:
-			return -1
-		}
-		return 1
-	})
-
-	more := []Row{{}}
-	for _, d := range all {
-		for i, part := range Fold(strings.Join(names[d], ", ")+": "+d.text, width-2*len(indent), most) {
+	extra := []Row{{}} // a blank row separates the details from the hosts
+	for _, e := range explanations {
+		for i, part := range Fold(strings.Join(hosts[e], ", ")+": "+e.text, width-2*len(indent), maxRowsEach) {
 			if i > 0 {
 				part = indent + part
 			}
-			more = append(more, Row{Cut(indent+part, width), d.red})
+			extra = append(extra, Row{Cut(indent+part, width), e.red})
 		}
 	}
 
-	if room < 2 || len(more) == 1 {
+	if room < 2 || len(extra) == 1 {
 		return nil
 	}
-	return more[:min(len(more), room)]
+	return extra[:min(len(extra), room)]
+}
+
+// stallExplanation is the reason why a step makes no progress.
+type stallExplanation struct {
+	text string
+	red  bool
+}
+
+// explainStalls returns the distinct explanations that the hosts' own rows do not show in full, with the red ones
+// first, and the hosts that each applies to.
+func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation, map[stallExplanation][]string) {
+	var problems, waits []stallExplanation
+	hosts := map[stallExplanation][]string{}
+	add := func(host, step, text string, red bool) {
+		e := stallExplanation{step + ": " + text, red}
+		switch {
+		case hosts[e] != nil: // already listed
+		case red:
+			problems = append(problems, e)
+		default:
+			waits = append(waits, e)
+		}
+		hosts[e] = append(hosts[e], host)
+	}
+
+	for i, line := range lines {
+		if line.stuck && strings.HasSuffix(rows[i].Text, ellipsis) {
+			add(line.name, line.what, line.text, line.red)
+		}
+		for k, step := range b.hosts[line.name].running {
+			if k > 0 && step.waits && !line.red {
+				add(line.name, stepname.Display(step.name), step.text(), false)
+			}
+		}
+	}
+	return slices.Concat(problems, waits), hosts
 }

@@ -47,10 +47,10 @@ type region struct {
 // frame returns the bytes that print new permanent lines and then redraw the live rows below them, or nil if nothing
 // changed. The live rows must be narrower and fewer than the terminal's; permanent lines may have any length.
 // Optionally, the cursor is left below the live rows, where the next program would write if this program is killed.
-func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte {
+func (r *region) frame(permanent, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
-	if (!resized && len(stays) == 0 && below == r.below && slices.Equal(rows, r.rows)) ||
-		len(stays)+len(rows)+len(r.rows) == 0 {
+	unchanged := !resized && len(permanent) == 0 && below == r.below && slices.Equal(rows, r.rows)
+	if unchanged || len(permanent)+len(rows)+len(r.rows) == 0 {
 		return nil
 	}
 
@@ -66,37 +66,22 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	}
 
 	b.WriteString("\r")
-	if resized || len(stays) > 0 || len(old) == 0 || len(rows) == 0 {
+	if resized || len(permanent) > 0 || len(old) == 0 || len(rows) == 0 {
 		// Clear after a space, because tmux copies the screen to its history when it is cleared from the top left
 		// corner.
 		b.WriteString(" " + clearBelow + "\r")
 		old = nil
 	}
 
-	for _, row := range stays {
+	for _, row := range permanent {
 		r.write(&b, row)
 		b.WriteString("\r\n")
 	}
 
 	b.WriteString(noWrap)
-	for i, row := range rows {
-		if i > 0 {
-			b.WriteString("\r\n")
-		}
-		last := i == len(rows)-1
-		if i < len(old) && old[i] == row && !last {
-			continue
-		}
-
-		r.write(&b, row)
-		if last {
-			b.WriteString(clearBelow)
-		} else {
-			b.WriteString(clearRight)
-		}
-	}
-
+	r.redraw(&b, old, rows)
 	b.WriteString(wrap)
+
 	switch {
 	case len(rows) > 0 && below:
 		b.WriteString("\r\n")
@@ -110,6 +95,27 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	r.height = height
 	r.below = below && len(rows) > 0
 	return b.Bytes()
+}
+
+// redraw writes rows over the old ones, and skips those that have not changed. It always writes the last row, in order
+// to clear the screen below it.
+func (r *region) redraw(b *bytes.Buffer, old, rows []Row) {
+	for i, row := range rows {
+		if i > 0 {
+			b.WriteString("\r\n")
+		}
+		last := i == len(rows)-1
+		if i < len(old) && old[i] == row && !last {
+			continue
+		}
+
+		r.write(b, row)
+		if last {
+			b.WriteString(clearBelow)
+		} else {
+			b.WriteString(clearRight)
+		}
+	}
 }
 
 // leave returns the bytes that move the cursor below the live display, which stays on screen.

@@ -89,33 +89,19 @@ func showVerified(w io.Writer, b *bundle.Bundle) {
 func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), ui.Bytes(b.Size), b.Toolchain, b.Digest)
 	showUntested(w, b)
+
 	var images, binaries, repositories [][]string
 	for _, p := range b.Parts {
-		var bytes int64
-		for _, blob := range p.Blobs {
-			bytes += blob.Size
-		}
-
 		switch p.Kind {
 		case bundle.Image:
-			name := p.Name
-			if p.Test {
-				name += " (for tests)"
-			}
-			images = append(images, []string{name, p.Version, ui.Bytes(bytes), p.Licences, p.Source})
+			images = append(images, imageRow(p))
 		case bundle.Programs:
-			for _, blob := range p.Blobs {
-				binaries = append(binaries, []string{blob.Title, blob.Version, ui.Bytes(blob.Size), blob.Licences,
-					blob.Source, strings.Join(blob.Commands, " ")})
-			}
+			binaries = append(binaries, programRows(p)...)
 		case bundle.Packages:
 			repositories = append(repositories,
-				[]string{p.Name, fmt.Sprint(len(p.Blobs) - 1), ui.Bytes(bytes), p.Source, p.Choice})
-			for _, blob := range p.Blobs {
-				if packages && blob.MediaType != bundle.RepositoryLayer {
-					repositories = append(repositories, []string{"  " + blob.Title, blob.Version, ui.Bytes(blob.Size),
-						blob.Source, blob.Licences})
-				}
+				[]string{p.Name, fmt.Sprint(len(p.Blobs) - 1), partSize(p), p.Source, p.Choice})
+			if packages {
+				repositories = append(repositories, packageRows(p)...)
 			}
 		}
 	}
@@ -135,6 +121,42 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 		"\nParts share content, so their sizes add up to more than the bundle's size. Use --packages to list "+
 			"packages, or --output json for all details.")
 	return err
+}
+
+func imageRow(image bundle.Part) []string {
+	name := image.Name
+	if image.Test {
+		name += " (for tests)"
+	}
+	return []string{name, image.Version, partSize(image), image.Licences, image.Source}
+}
+
+func programRows(programs bundle.Part) (rows [][]string) {
+	for _, blob := range programs.Blobs {
+		rows = append(rows, []string{blob.Title, blob.Version, ui.Bytes(blob.Size), blob.Licences, blob.Source,
+			strings.Join(blob.Commands, " ")})
+	}
+	return rows
+}
+
+// packageRows returns an indented row for each package of a repository.
+func packageRows(repository bundle.Part) (rows [][]string) {
+	for _, blob := range repository.Blobs {
+		if blob.MediaType != bundle.RepositoryLayer {
+			rows = append(rows,
+				[]string{"  " + blob.Title, blob.Version, ui.Bytes(blob.Size), blob.Source, blob.Licences})
+		}
+	}
+	return rows
+}
+
+// partSize formats the total size of a part's blobs.
+func partSize(p bundle.Part) string {
+	var bytes int64
+	for _, blob := range p.Blobs {
+		bytes += blob.Size
+	}
+	return ui.Bytes(bytes)
 }
 
 // table prints rows under a header. Spaces in header separate the columns, and hyphens are printed as spaces.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
@@ -24,9 +25,44 @@ func titleOf(name string) string { return cmp.Or(titles[name], name) }
 // Checks prints one row for each check, followed by the details of checks that did not pass. Failures come last,
 // where users look first.
 func Checks(out io.Writer, s doctor.Checks) error {
+	if err := checksTable(out, s.Checks); err != nil {
+		return err
+	}
+
+	allPassed := true
+	for _, group := range []struct {
+		outcome doctor.Outcome
+		title   string
+	}{{doctor.Warn, "Warnings:"}, {doctor.NotChecked, "Unknown:"}, {doctor.Fail, "Failed:"}} {
+		findings := groupChecks(s.Checks, group.outcome)
+		if len(findings) == 0 {
+			continue
+		}
+
+		allPassed = false
+		fmt.Fprintf(out, "\n%s\n", group.title)
+		for _, f := range findings {
+			if err := showFinding(out, s.Cluster, f); err != nil {
+				return err
+			}
+		}
+	}
+
+	var err error
+	switch {
+	case allPassed:
+		_, err = fmt.Fprintf(out, "\nAll checks of %s passed.\n", s.Cluster)
+	case s.Ready:
+		_, err = fmt.Fprintf(out, "\nNo check of %s failed, but there are warnings.\n", s.Cluster)
+	}
+	return err
+}
+
+// checksTable prints one row for each check name, with its worst outcome on any host.
+func checksTable(out io.Writer, all []doctor.Check) error {
 	byName := map[string][]doctor.Check{}
 	var names []string
-	for _, c := range s.Checks {
+	for _, c := range all {
 		if byName[c.Name] == nil {
 			names = append(names, c.Name)
 		}
@@ -36,58 +72,19 @@ func Checks(out io.Writer, s doctor.Checks) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "CHECK\tOUTCOME\tHOSTS\tFOUND")
 	for _, name := range names {
-		list := byName[name]
-		n := map[doctor.Outcome]int{}
-		var values []doctor.Check
-		for _, c := range list {
-			n[c.Outcome]++
-		}
-
-		for _, c := range list {
-			// Show only the values from hosts that have the check's worst outcome.
-			if c.Value != "" && c.Outcome == worstOutcome(n) {
-				values = append(values, c)
-			}
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", titleOf(name), worstOutcome(n), hostsColumn(list), measuredValue(values))
+		checks := byName[name]
+		worst := worstOutcome(checks)
+		// Show only the values from hosts that have the check's worst outcome.
+		values := lists.Filter(checks, func(c doctor.Check) bool { return c.Value != "" && c.Outcome == worst })
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", titleOf(name), worst, hostsColumn(checks), measuredValue(values))
 	}
-
-	if err := t.Flush(); err != nil {
-		return err
-	}
-
-	bad := 0
-	for _, group := range []struct {
-		outcome doctor.Outcome
-		title   string
-	}{{doctor.Warn, "Warnings:"}, {doctor.NotChecked, "Unknown:"}, {doctor.Fail, "Failed:"}} {
-		list := groupChecks(s.Checks, group.outcome)
-		if len(list) == 0 {
-			continue
-		}
-		bad += len(list)
-		fmt.Fprintf(out, "\n%s\n", group.title)
-		for _, f := range list {
-			if err := showFinding(out, s.Cluster, f); err != nil {
-				return err
-			}
-		}
-	}
-
-	var err error
-	switch {
-	case bad == 0:
-		_, err = fmt.Fprintf(out, "\nAll checks of %s passed.\n", s.Cluster)
-	case s.Ready:
-		_, err = fmt.Fprintf(out, "\nNo check of %s failed, but there are warnings.\n", s.Cluster)
-	}
-	return err
+	return t.Flush()
 }
 
-// worstOutcome returns the worst outcome that has a nonzero count.
-func worstOutcome(n map[doctor.Outcome]int) doctor.Outcome {
+// worstOutcome returns the worst outcome among the checks.
+func worstOutcome(checks []doctor.Check) doctor.Outcome {
 	for _, o := range []doctor.Outcome{doctor.Fail, doctor.NotChecked, doctor.Warn} {
-		if n[o] > 0 {
+		if slices.ContainsFunc(checks, func(c doctor.Check) bool { return c.Outcome == o }) {
 			return o
 		}
 	}
@@ -162,9 +159,8 @@ func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 			}
 		}
 
-		if others := slices.DeleteFunc(slices.Clone(checks), func(c doctor.Check) bool {
-			return c.Host == worst.Host
-		}); len(others) > 0 {
+		others := lists.Filter(checks, func(c doctor.Check) bool { return c.Host != worst.Host })
+		if len(others) > 0 {
 			list[len(list)-1].Message += ". Also affected, less severely: " + checkedHostNames(others)
 		}
 	}

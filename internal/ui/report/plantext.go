@@ -157,15 +157,7 @@ func (t *planWriter) change(r plan.ResourceChange) {
 	switch r.Action {
 	case plan.Create:
 		if t.o.Lines > 0 {
-			n := 0
-			for _, c := range r.Changes {
-				n += len(c.Lines)
-			}
-			lines := ""
-			if n > 0 {
-				lines = " (" + words.Count(n, "line") + ")"
-			}
-			t.printf(green, "    + %s%s\n", r.Resource, lines)
+			t.printf(green, "    + %s%s\n", r.Resource, lineCountSuffix(r))
 			return
 		}
 		t.printf(green, "    + %s\n", r.Resource)
@@ -178,7 +170,8 @@ func (t *planWriter) change(r plan.ResourceChange) {
 
 	for _, c := range r.Changes {
 		// The "+" prefix already shows that a resource is new, so omit details that say only that.
-		if r.Action != plan.Create || (c.What != resource.WhatPresent && len(c.Lines) == 0) || c.Why != "" {
+		onlySaysNew := r.Action == plan.Create && c.Why == "" && (c.What == resource.WhatPresent || len(c.Lines) > 0)
+		if !onlySaysNew {
 			color := ""
 			if c.Disturbs {
 				color = colorOf(r.Impact())
@@ -187,6 +180,18 @@ func (t *planWriter) change(r plan.ResourceChange) {
 		}
 		t.lines(c)
 	}
+}
+
+// lineCountSuffix returns a suffix such as " (3 lines)" for the lines in a change, or "" if there are none.
+func lineCountSuffix(r plan.ResourceChange) string {
+	n := 0
+	for _, c := range r.Changes {
+		n += len(c.Lines)
+	}
+	if n == 0 {
+		return ""
+	}
+	return " (" + words.Count(n, "line") + ")"
 }
 
 func (t *planWriter) lines(c resource.Change) {
