@@ -36,7 +36,7 @@ func TestPool(t *testing.T) {
 	const want = "[192.0.2.1-192.0.2.1 192.0.2.5-192.0.3.9 198.51.96.0-198.51.103.255 fd00::1-fd00::f " +
 		"fd00:1::-fd00:1::fff 192.0.2.2-192.0.2.2]"
 	if got := fmt.Sprint(l.Pool()); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("Pool() of %q = %s; want %s", l.Addresses, got, want)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestAddonProblems(t *testing.T) {
 func TestIngressWithoutWorkersSparesAPIPort(t *testing.T) {
 	file := strings.Replace(small, ", worker", "", 1) + "addons: {ingress: {enabled: true}}\napiServer: {port: 443}"
 	if _, err := Parse("f", []byte(file)); !strings.Contains(fmt.Sprint(err), "port 443 is taken") {
-		t.Errorf("got %v", err)
+		t.Errorf("Parse() of an ingress and an API server on port 443 = %v; want \"port 443 is taken\"", err)
 	}
 }
 

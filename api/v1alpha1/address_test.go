@@ -8,7 +8,7 @@ func TestAddressMayBeAnSSHAlias(t *testing.T) {
 		_, _, err := ParseWithWarnings("cluster.yaml", []byte("apiVersion: "+APIVersion+"\nkind: Cluster\nname: c\n"+
 			"hosts: [{name: a, address: '"+address+"', roles: [control-plane, etcd, worker]}]\n"))
 		if (err == nil) != valid {
-			t.Errorf("%s: %v", address, err)
+			t.Errorf("parsing a host with the address %q = %v; want valid: %t", address, err, valid)
 		}
 	}
 }

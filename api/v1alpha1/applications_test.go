@@ -68,9 +68,12 @@ func TestChartValuesKeepHelmsTypes(t *testing.T) {
 - {name: b, chart: a, values: *shared}
 `)
 	const want = `{"a":true,"b":3,"c":"3","d":null,"e":true,"f":"yes","g":[null],"h":{},"i":"1\n2"}`
+	if len(c.Charts) != 2 {
+		t.Fatalf("the file has %d charts; want 2", len(c.Charts))
+	}
 	for _, chart := range c.Charts {
 		if got, err := json.Marshal(chart.Values); err != nil || string(got) != want {
-			t.Errorf("%s: got %s, %v", chart.Name, got, err)
+			t.Errorf("values of chart %s = %s, %v; want %s", chart.Name, got, err, want)
 		}
 	}
 }

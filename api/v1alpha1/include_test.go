@@ -109,7 +109,7 @@ func TestTruncatedHostListIsRefused(t *testing.T) {
 	const list = `{"hosts":[{"address":"198.18.0.12","name":"w1","pool":null,"roles":["worker"]}]}`
 	for n := range len(list) + 1 {
 		if _, err := (includable{"a": list[:n]}).parse(small + "include: [a]"); (err == nil) != (n == len(list)) {
-			t.Errorf("%s: %v", list[:n], err)
+			t.Errorf("including %q = %v; want an error unless the list is complete", list[:n], err)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestIncludesAsPeopleSaveThem(t *testing.T) {
 	} {
 		c, err := includable{"a": save(list)}.parse(save(small + "include: [a]\n"))
 		if err != nil || len(c.Hosts) != 2 || c.Hosts[0].Name != "w1" {
-			t.Errorf("%s: got %+v, %v", name, c, err)
+			t.Errorf("parsing files saved with %s = %+v, %v; want two hosts, starting with w1", name, c, err)
 		}
 		single := save(small + "# include: [a]\n")
 		if packed, err := Pack("", []byte(single), nil); err != nil || string(packed) != single {
@@ -140,7 +140,7 @@ func TestIncludesAsPeopleSaveThem(t *testing.T) {
 func TestPackedFormatIsStable(t *testing.T) {
 	const want = "include: [../a]\n--- # kubewright include: \"../a\"\nname: a\n"
 	if got, err := Pack("", []byte("include: [../a]"), includable{"../a": "name: a"}.read); string(got) != want {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("Pack() of a file that includes ../a = %q, %v; want %q", got, err, want)
 	}
 }
 

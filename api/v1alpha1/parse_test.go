@@ -171,7 +171,7 @@ func TestAnyValues(t *testing.T) {
     merged: {<<: *shared, a: 2}
 `)), "", reflect.ValueOf(c).Elem())
 	if len(d.problems) > 0 {
-		t.Fatal(d.problems)
+		t.Fatalf("decoding valid free-form values reported %v; want no problems", d.problems)
 	}
 
 	shared := map[string]any{"a": int64(1), "b": map[string]any{"c": "d"}}
@@ -212,7 +212,7 @@ func TestDataDirOfEtcd(t *testing.T) {
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"runtime: {root: /data/containerd}\netcd:\n  dataDir: "+dir+"\n"))
 		if (err == nil) != ok || (err != nil && !strings.Contains(err.Error(), "cluster.yaml:10:12: etcd.dataDir: ")) {
-			t.Errorf("%s: %v", dir, err)
+			t.Errorf("Parse() with etcd.dataDir %s = %v; want valid: %t, and any error at that field", dir, err, ok)
 		}
 	}
 
@@ -241,6 +241,9 @@ func TestOwned(t *testing.T) {
 	settings["kubelet"] = kubeletFields
 	settings["kube-proxy"] = kubeProxyFields
 	for name, list := range settings {
+		if len(list) == 0 {
+			t.Errorf("%s has no managed settings; want at least one", name)
+		}
 		for i, o := range list {
 			if (o.instead == "") == (o.why == "") {
 				t.Errorf("%s: %s needs a field or a reason", name, o.name)
@@ -313,12 +316,13 @@ func TestExpand(t *testing.T) {
 		got, err := expandAddress(c.in)
 		if c.says != "" {
 			if err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%s: %v", c.in, err)
+				t.Errorf("expandAddress(%q) = %v; want an error with %q", c.in, err, c.says)
 			}
 			continue
 		}
 		if err != nil || len(got) != c.n || got[0] != c.first || got[len(got)-1] != c.last {
-			t.Errorf("%s: %q, %v", c.in, got, err)
+			t.Errorf("expandAddress(%q) = %q, %v; want %d addresses from %s to %s",
+				c.in, got, err, c.n, c.first, c.last)
 		}
 	}
 }
@@ -451,7 +455,7 @@ func TestRuntimeRoot(t *testing.T) {
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"runtime:\n  root: "+root+"\n"))
 		if (err == nil) != ok || (err != nil && !strings.Contains(err.Error(), "cluster.yaml:9:9: runtime.root: ")) {
-			t.Errorf("%s: %v", root, err)
+			t.Errorf("Parse() with runtime.root %s = %v; want valid: %t, and any error at that field", root, err, ok)
 		}
 	}
 }

@@ -25,7 +25,7 @@ runtime: {%s}, hosts: [{name: a, address: 10.0.0.1, roles: [control-plane], runt
 			got = r.Name + " in " + r.Root
 		}
 		if !strings.Contains(got, c.want) {
-			t.Errorf("%+v: %s", c, got)
+			t.Errorf("cluster runtime {%s} with host runtime {%s} gives %q; want %q", c.cluster, c.host, got, c.want)
 		}
 	}
 }

@@ -56,13 +56,15 @@ func TestSavedAlike(t *testing.T) {
 	want, err := Parse("f", []byte(typed))
 	if err != nil || want.KubernetesVersion != "v1.37.3" || len(want.Hosts) != 23 || !*want.HostPreparation.Swap ||
 		want.Hosts[22].Address != "198.51.100.20" || want.Hosts[22].SSH != (SSH{User: "admin", Port: 2222}) {
-		t.Fatalf("%+v, %v", want, err)
+		t.Fatalf("Parse(typed) = %+v, %v; want v1.37.3, swap, and 23 hosts ending in admin@198.51.100.20:2222",
+			want, err)
 	}
 
 	for _, c := range equivalentFiles() {
 		got, warnings, err := ParseWithWarnings("f", []byte(c.file))
 		if err != nil || len(warnings) > 0 || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: %v, %v, %+v", c.name, err, warnings, got)
+			t.Errorf("%s: ParseWithWarnings() = %+v, %v, %v; want %+v without warnings",
+				c.name, got, warnings, err, want)
 		}
 		if text, save := Text([]byte(c.file)); string(save(text)) != c.file || !strings.Contains(text, "\nhosts:") {
 			t.Errorf("%s: Text returned %q, which is saved as %q", c.name, text, save(text))

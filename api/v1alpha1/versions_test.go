@@ -25,7 +25,7 @@ func TestVersionsAcceptsOnlyReleases(t *testing.T) {
 	for _, version := range []string{"latest", "v3.7", "3.7.5-0", "v3.7.5-rc.1", "v3.7.05", "v3.7.12345", "v3.7.5/x"} {
 		_, err := Parse("cluster.yaml", []byte(small+"versions: {etcd: "+version+"}"))
 		if !strings.Contains(fmt.Sprint(err), "versions.etcd") {
-			t.Errorf("%s: got %v", version, err)
+			t.Errorf("Parse() with etcd version %s = %v; want an error about versions.etcd", version, err)
 		}
 	}
 }

@@ -137,10 +137,11 @@ etcd: {quota: 2Gi, extraArgs: {quota-backend-bytes: 2147483648}}
 scheduler: {extraArgs: {leader-elect: True}}
 `))
 	if err != nil || len(warnings) > 0 {
-		t.Fatal(err, warnings)
+		t.Fatalf("parsing settings that repeat their fields = %v, %v; want no error or warning", err, warnings)
 	}
 	if len(c.Kubelet.Config) != 1 || len(c.KubeProxy.Config)+len(c.Etcd.ExtraArgs)+len(c.Scheduler.ExtraArgs) > 0 {
-		t.Errorf("got %v, %v, %v, %v", c.Kubelet.Config, c.KubeProxy.Config, c.Etcd.ExtraArgs, c.Scheduler.ExtraArgs)
+		t.Errorf("kubelet config = %v, kube-proxy config = %v, etcd args = %v, scheduler args = %v; want only one "+
+			"kubelet entry", c.Kubelet.Config, c.KubeProxy.Config, c.Etcd.ExtraArgs, c.Scheduler.ExtraArgs)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 		got, err := Load(t.Context(), spec, dir)
 		switch {
 		case len(c.says) == 0 && err != nil:
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("Load() with policy %q and Corefile %q = %v; want no error", c.policy, c.corefile, err)
 		case len(c.says) == 0 && ((c.policy != "" && string(got.AuditPolicy) != policy) ||
 			(c.policy == "" && got.AuditPolicy != nil) ||
 			(c.corefile != "") != (len(got.Corefile) > 0)):

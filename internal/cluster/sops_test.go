@@ -44,7 +44,7 @@ openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=c
   -addext keyUsage=critical,digitalSignature,keyCertSign
 for f in s/values.yaml login a.env a.ini ca.key; do sops -e -i $f; done
 sops -e -i --encrypted-regex '^(data|stringData)$' m/a.yaml`).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("encrypting the test files with sops: %v\n%s", err, out)
 	}
 
 	c, err := loadErrors(t, spec)

@@ -48,7 +48,7 @@ func TestFold(t *testing.T) {
 	}
 
 	if got := Fold("one two three four", 7, 2); !slices.Equal(got, []string{"one two", "three …"}) {
-		t.Errorf("%q", got)
+		t.Errorf("Fold(\"one two three four\", 7, 2) = %q; want \"one two\" and \"three …\"", got)
 	}
 }
 

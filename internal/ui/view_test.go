@@ -119,6 +119,6 @@ func TestLateCauseOfASkipIsInThePastTense(t *testing.T) {
 	var h heldCauses
 	h.filter(event.Event{Kind: event.StepSkipped, Host: "m1", Step: "a", Message: "the API is down"})
 	if got := Line(h.filter(event.Event{Kind: event.RunDone})[0]); got != "m1: a was skipped earlier: the API is down" {
-		t.Errorf("got %q", got)
+		t.Errorf("the line for a held skip = %q; want \"m1: a was skipped earlier: the API is down\"", got)
 	}
 }

@@ -175,7 +175,7 @@ func (w *workloadWatch) checkAttempts(t *testing.T, attempts []agentAttempt, pla
 		mayBeStarting := slices.Contains(planes, a.node) &&
 			strings.Contains(failure, "Forbidden (user=kube-apiserver-kubelet-client")
 		if (distrust.MatchString(failure) && !mayBeStarting) || a.at.Sub(failingSince[a.node]) > longestRestart {
-			t.Error(failure)
+			t.Errorf("%s; want no trust error, and no outage longer than %v", failure, longestRestart)
 		} else {
 			testlog.Print(t, failure)
 		}

@@ -160,7 +160,7 @@ func (o operator) cost(b *testing.B, cmd *exec.Cmd) cost {
 	err := cmd.Run()
 	c := cost{wall: time.Since(start)}
 	if err != nil {
-		b.Fatalf("%s: %v\n%s", cmd, err, said.String())
+		b.Fatalf("running %s: %v\n%s", cmd, err, said.String())
 	}
 
 	c.operator = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
@@ -252,7 +252,7 @@ func (o operator) remains(b *testing.B) string {
 	b.Helper()
 	out, err := o.prepare("plan").CombinedOutput()
 	if err != nil {
-		b.Fatalf("%v\n%s", err, out)
+		b.Fatalf("kubewright plan failed: %v\n%s", err, out)
 	}
 	return string(out)
 }

@@ -42,7 +42,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 	build.Dir = "../../tools/s3"
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("building versitygw: %v\n%s", err, out)
 	}
 
 	must(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", noDWARF, "-ldflags=-s -w", "-o", filepath.Dir(program),
@@ -87,7 +87,7 @@ func (o operator) checkStores(t *testing.T, machine, backupSection string) {
 	r := o.run(t, "check", "--output", "json")
 	var result doctor.Checks
 	if err := json.Unmarshal([]byte(r.stdout), &result); err != nil {
-		t.Fatalf("%v:\n%s%s", err, r.stdout, r.stderr)
+		t.Fatalf("decoding the output of check: %v:\n%s%s", err, r.stdout, r.stderr)
 	}
 
 	var outcomes, messages []string

@@ -178,7 +178,7 @@ func (o operator) inject(t *testing.T, x turn) (said string, well bool) {
 	r := o.run(t, "apply", "--yes")
 	said += fmt.Sprintf("; apply: exit code %d, %.0f s", r.code, time.Since(start).Seconds())
 	if r.code != 0 {
-		t.Errorf("%s\n%s%s", said, r.stdout, r.stderr)
+		t.Errorf("%s; want the last apply to succeed:\n%s%s", said, r.stdout, r.stderr)
 	}
 	return said, r.code == 0
 }

@@ -81,7 +81,7 @@ func (o operator) checkBenchmark(t *testing.T, page cisPage, hardened bool) {
 
 		out := o.on(t, machine, "cd /root/bench && ./kube-bench run --json --benchmark cis-1.12 --targets "+targets)
 		if err := json.Unmarshal([]byte(out), &report); err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("decoding the report of kube-bench on %s: %v\n%s", machine, err, out)
 		}
 
 		count := map[string]int{}

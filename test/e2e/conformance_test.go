@@ -38,8 +38,8 @@ func TestConformance(t *testing.T) {
 			testlog.Printf(t, "%5.1fs  passed: %s", c.RunTime.Seconds(), c.name())
 			passed++
 		} else {
-			t.Errorf("%5.1fs  %s: %s\n%s\n%s", c.RunTime.Seconds(), strings.ToUpper(c.State), c.name(),
-				c.Failure.Message, c.CapturedGinkgoWriterOutput)
+			t.Errorf("%5.1fs  %s, want passed: %s\n%s\n%s", c.RunTime.Seconds(), strings.ToUpper(c.State),
+				c.name(), c.Failure.Message, c.CapturedGinkgoWriterOutput)
 		}
 	}
 	testlog.Printf(t, "%d of %d cases passed", passed, suite.cases)

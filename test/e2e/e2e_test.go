@@ -153,7 +153,7 @@ func runWith(t testing.TB, stdin, name string, args ...string) output {
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		t.Fatalf("%s %s: %v", name, strings.Join(args, " "), err)
+		t.Fatalf("running %s %s: %v", name, strings.Join(args, " "), err)
 	}
 	return output{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }

@@ -105,7 +105,7 @@ func TestNoPacketReachesUplink(t *testing.T) {
 	script.WriteString(
 		"ping -q -c 1 -W 0.2 2001:db8::1 >/dev/null 2>&1; ping -q -c 1 -W 0.2 ff02::1%eth0 >/dev/null 2>&1; true\n")
 	if o := on("m1", script.String()); o.code != 0 {
-		t.Fatalf("%+v", o)
+		t.Fatalf("the script that sends packets from m1 = %+v; want exit code 0", o)
 	}
 
 	// Positive control: allowed traffic must get through.

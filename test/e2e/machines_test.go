@@ -61,7 +61,7 @@ func TestMachines(t *testing.T) {
 		t.Errorf("the container host's sysctls changed.\nbefore:\n%s\nafter:\n%s", outside, after)
 	}
 	if out := f.machines(t, "list"); !strings.Contains(out, "No machines") {
-		t.Error(out)
+		t.Errorf("machines list after down --all = %q; want \"No machines\"", out)
 	}
 	f.machines(t, "down", "--all") // a second down must succeed too
 }
@@ -109,19 +109,19 @@ func testList(t *testing.T, f fixture) {
 		t.Fatal(err)
 	}
 	if len(list.Machines) != fleetSize() || list.Set != f.Name() {
-		t.Fatalf("%+v", list)
+		t.Fatalf("machines list = %+v; want %d machines in the set %s", list, fleetSize(), f.Name())
 	}
 
 	for i, m := range list.Machines {
 		if m.Name != fmt.Sprintf("m%d", i+1) || m.State != machines.Running || m.Memory != 1<<30 || m.CPUs != 2 ||
 			m.DiskUsed == 0 {
-			t.Errorf("%+v", m)
+			t.Errorf("machines list has %+v; want m%d, running, with 1 GiB, 2 CPUs and some disk in use", m, i+1)
 		}
 	}
 
 	if table := f.machines(t, "list"); strings.Count(table, "running") != fleetSize() ||
 		!strings.HasPrefix(table, "NAME") {
-		t.Error(table)
+		t.Errorf("machines list prints\n%s\nwant a header and %d running machines", table, fleetSize())
 	}
 }
 
@@ -205,7 +205,7 @@ func testLimits(t *testing.T, f fixture) {
 	busy := f.on(t, "m1", `bash -c "time -p timeout 2 sh -c 'while :; do :; done'" 2>&1 || true`)
 	var real, user, system float64
 	if _, err := fmt.Sscanf(busy, "real %f\nuser %f\nsys %f", &real, &user, &system); err != nil {
-		t.Errorf("%v: %q", err, busy)
+		t.Errorf("parsing the output of time, %q: %v", busy, err)
 	}
 	if share := (user + system) / real; share > 0.5 || share == 0 {
 		t.Errorf("a busy loop in a machine with 0.2 CPUs used %.2f CPUs", share)
@@ -396,7 +396,7 @@ func testCut(t *testing.T, f fixture) {
 	expect("m1 and m2 cut", "m1", m3, true)
 	expect("m1 and m2 cut", "m3", m2, true)
 	if table := f.machines(t, "list"); !strings.Contains(table, "cut from m2") {
-		t.Error(table)
+		t.Errorf("machines list after cut m1 m2 prints\n%s\nwant \"cut from m2\"", table)
 	}
 
 	f.machines(t, "cut", "m3")
@@ -496,7 +496,7 @@ systemctl --quiet enable --now words`)
 	f.machines(t, "kill", "m2")
 	if o := run(t, kubewright, "machines", "--set", f.Name(), "ssh", "m2", "--", "true"); o.code == 0 ||
 		!strings.Contains(o.stderr, "machines start m2") {
-		t.Errorf("%+v", o)
+		t.Errorf("ssh to the killed m2 = %+v; want a failure that suggests \"machines start m2\"", o)
 	}
 	f.machines(t, "start", "m2")
 	if got := read("m2"); got != "in-time\nin-time" {
@@ -508,7 +508,7 @@ systemctl --quiet enable --now words`)
 
 	f.machines(t, "stop", "m2")
 	if table := f.machines(t, "list"); !strings.Contains(table, "stopped") {
-		t.Error(table)
+		t.Errorf("machines list after stop m2 prints\n%s\nwant a stopped machine", table)
 	}
 	f.machines(t, "start", "m2")
 	if got := f.on(t, "m2", "cat /root/words"); got != "bye" {
@@ -602,7 +602,7 @@ func testReset(t *testing.T, f fixture) {
 		t.Error("a reset machine kept its machine ID")
 	}
 	if table := f.machines(t, "list"); strings.Contains(table, "cut") || strings.Contains(table, "mbit") {
-		t.Error(table)
+		t.Errorf("machines list after a reset prints\n%s\nwant no cut or bandwidth limit", table)
 	}
 	testFresh(t, f)
 }
@@ -613,7 +613,7 @@ func testDownOne(t *testing.T, f fixture) {
 	f.machines(t, "down", "m2")
 	if table := f.machines(t, "list"); strings.Contains(table, "m2") ||
 		strings.Count(table, "running") != fleetSize()-1 {
-		t.Error(table)
+		t.Errorf("machines list after down m2 prints\n%s\nwant %d running machines and no m2", table, fleetSize()-1)
 	}
 
 	f.machines(t, "up", "--count", "2", "--memory", "1G")
@@ -632,12 +632,12 @@ func TestDiskIsFull(t *testing.T) {
 	for _, file := range []string{"/big", "/var/lib/big"} {
 		if r := f.try(t, "m1", "dd if=/dev/zero bs=1M of="+file); r.ExitCode == 0 ||
 			!strings.Contains(r.Stderr, "No space left") {
-			t.Fatalf("%s: %+v", file, r)
+			t.Fatalf("filling %s = %+v; want \"No space left\"", file, r)
 		}
 	}
 
 	if used := f.machines(t, "list"); !strings.Contains(used, "of 1G") {
-		t.Error(used)
+		t.Errorf("machines list prints\n%s\nwant the disk usage \"of 1G\"", used)
 	}
 	f.machines(t, "restart", "m1")
 	f.on(t, "m1", "rm /big /var/lib/big && systemctl is-system-running --wait")
@@ -664,7 +664,7 @@ func testTwoSets(t *testing.T, family string) {
 
 	for range 2 {
 		if o := <-done; o.code != 0 {
-			t.Fatalf("%+v", o)
+			t.Fatalf("one of two concurrent runs of machines up = %+v; want exit code 0", o)
 		}
 	}
 

@@ -81,7 +81,8 @@ func (o operator) refusesOutsiders(t *testing.T) {
 		{"DELETE", "m1", "/metrics/kube-scheduler", metricsPassword, 405},
 	} {
 		if got, said := o.scrape(t, c.method, c.machine, c.path, c.password); got != c.want {
-			t.Errorf("%+v: %d %.200s", c, got, said)
+			t.Errorf("%s %s on %s with password %q = %d %.200s; want %d",
+				c.method, c.path, c.machine, c.password, got, said, c.want)
 		}
 	}
 

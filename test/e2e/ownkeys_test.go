@@ -30,7 +30,7 @@ func (s small) applyWith(t *testing.T, more string) {
 	t.Helper()
 	s.write(t, filepath.Join(s.dir, "cluster.yaml"), s.fileOf(t, "m1", "m2")+more+"\n")
 	if waits := s.applyRotation(t, 0); waits != "" {
-		t.Fatal(waits)
+		t.Fatalf("apply with %q reported waits; want none:\n%s", more, waits)
 	}
 	s.kube(t, "-n kube-system logs deployment/coredns --tail=1")
 	s.planEmpty(t)

@@ -52,7 +52,7 @@ setenforce 1`)
 		expectTypes(t, when, "net_conf_t", "/etc/hosts")
 		for _, line := range mislabelled(t) {
 			if !slices.Contains(before, line) {
-				t.Errorf("%s: %s", when, line)
+				t.Errorf("%s: a file is newly mislabelled: %s", when, line)
 			}
 		}
 	}

@@ -315,7 +315,7 @@ func TestRegistryIsKept(t *testing.T) {
 	byStdin := o.command(append(other, "--username", "admin", "--password-stdin")...)
 	byStdin.Stdin = strings.NewReader(registryPassword + "\n")
 	if said, err := byStdin.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, said)
+		t.Errorf("bundle push with --password-stdin failed: %v\n%s", err, said)
 	}
 	must(t, "mkdir", filepath.Join(o.home, ".docker"))
 	o.write(t, filepath.Join(o.home, ".docker", "config.json"),

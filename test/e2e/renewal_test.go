@@ -203,7 +203,8 @@ func (o operator) healthyAgain(t *testing.T) {
 		}
 		return nil
 	}); err != nil {
-		t.Fatalf("%v\n%s\n%s", err, o.run(t, "status").stdout, o.on(t, "m1", "journalctl -qn 40 -u kubewright-renewal"))
+		t.Fatalf("the cluster did not become healthy again: %v\n%s\n%s",
+			err, o.run(t, "status").stdout, o.on(t, "m1", "journalctl -qn 40 -u kubewright-renewal"))
 	}
 	testlog.Printf(t, "%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
 }
@@ -235,7 +236,7 @@ func (o operator) leafFiles(t *testing.T, machine, patterns string) (list []leaf
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			t.Fatalf("%s %s: %v", machine, path, err)
+			t.Fatalf("parsing the certificate in %s on %s: %v", path, machine, err)
 		}
 
 		if !c.IsCA {

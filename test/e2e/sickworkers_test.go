@@ -128,7 +128,7 @@ func (f *sickFleet) follow(t *testing.T, handle func(event.Event), args ...strin
 		listed = listed || listsSickWorkers(object)
 		var v event.Event
 		if err := json.Unmarshal(object, &v); err != nil {
-			t.Errorf("%v: %s", err, object)
+			t.Errorf("decoding the event %s: %v", object, err)
 		}
 		switch timeline(t, v); v.Kind {
 		case event.Note, event.Warning, event.StepRetried, event.LockWaiting:

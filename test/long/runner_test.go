@@ -150,7 +150,8 @@ func TestFailureKeepsTheDuration(t *testing.T) {
 		}
 	}
 	if rows, err := readRecord(path); err != nil || rows["a"] != (row{failedMark, time.Minute}) {
-		t.Errorf("got %v, %v", rows, err)
+		t.Errorf("readRecord() after a pass and a failure = %v, %v; want a failed row with the duration of the pass",
+			rows, err)
 	}
 }
 

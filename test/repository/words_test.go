@@ -27,7 +27,7 @@ func TestWords(t *testing.T) {
 			}
 			for pattern, fix := range advice {
 				if found := pattern.FindString(line); found != "" {
-					t.Errorf("%s:%d: %q: %s", file, i+1, strings.TrimSpace(found), fix)
+					t.Errorf("%s:%d: %q is hard to read: %s", file, i+1, strings.TrimSpace(found), fix)
 				}
 			}
 		}

@@ -107,7 +107,7 @@ func runScenario(t *testing.T, plane *controlPlane, s scenario) {
 
 	h := w.runCommands()
 	for _, v := range judge(s, h) {
-		t.Error(v)
+		t.Errorf("the run violates an invariant: %s", v)
 	}
 }
 

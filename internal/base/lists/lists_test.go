@@ -43,7 +43,7 @@ func TestFindTellsAZeroItemFromNone(t *testing.T) {
 
 func TestTryMapStopsAtTheFirstError(t *testing.T) {
 	if got, err := TryMap([]string{"2", "1"}, strconv.Atoi); err != nil || !slices.Equal(got, []int{2, 1}) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("TryMap([2 1], Atoi) = %v, %v; want [2 1]", got, err)
 	}
 	got, err := TryMap([]string{"1", "x", "99999999999999999999"}, strconv.Atoi)
 	if got != nil || !errors.Is(err, strconv.ErrSyntax) {

@@ -62,7 +62,7 @@ func TestPack(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if info, err := InspectChart(archive); err != nil || info != (ChartInfo{"shop", "1.2.3", ""}) {
-		t.Errorf("got %v, %v", info, err)
+		t.Errorf("InspectChart() = %v, %v; want shop 1.2.3", info, err)
 	}
 
 	elsewhere := files.write(t)
@@ -136,7 +136,8 @@ func TestMergedValues(t *testing.T) {
 	const want = `{"gone":null,"image":{"name":"shop","pull":true,"tag":"3"},"list":[3],"map":0,"probe":null,` +
 		`"scalar":{"a":1}}`
 	if c := loadChart(remote, files.write(t)); string(c.MergedValues) != want || c.Err != nil || c.Archive != nil {
-		t.Errorf("got %s, %v", c.MergedValues, c.Err)
+		t.Errorf("merging %q and inline values = %s, %v; want %s and no archive",
+			remote.ValuesFiles, c.MergedValues, c.Err, want)
 	}
 
 	for content, want := range map[string]string{"\ntiger": "b:2: expected a map", "-> gone": "b: no such file"} {

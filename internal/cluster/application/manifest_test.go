@@ -91,7 +91,7 @@ func TestIdenticalCopiesCountOnce(t *testing.T) {
 	files := tree{"web/a.yaml": secret("a"), "web/b.yaml": "# copy\n" + secret("'a'")}
 	m := Load(webManifest(), files.write(t), nil, nil).Manifests[0]
 	if m.Err != nil || len(m.Objects) != 1 || len(m.EmptyFiles) > 0 {
-		t.Errorf("got %+v", m)
+		t.Errorf("Load() of two copies of a Secret = %+v; want one object and no empty files", m)
 	}
 }
 
@@ -179,7 +179,8 @@ func FuzzManifest(f *testing.F) {
 		p := newManifestParser("default")
 		if err := p.parse(file{name: "f"}, content); err != nil {
 			if !strings.HasPrefix(err.Error(), "f:") || strings.ContainsFunc(err.Error(), unicode.IsControl) {
-				t.Errorf("error %q", err)
+				t.Errorf("parse(%q) = %q; want an error that names the file and has no control characters",
+					content, err)
 			}
 			return
 		}
@@ -190,7 +191,7 @@ func FuzzManifest(f *testing.F) {
 				t.Fatalf("line %d: %v", o.Line, err)
 			}
 			if _, problem := identify(object); problem != "" {
-				t.Errorf("%s: %s", o.JSON, problem)
+				t.Errorf("identify(%s) reports %q; want no problem for a parsed object", o.JSON, problem)
 			}
 		}
 	})

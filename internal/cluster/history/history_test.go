@@ -90,7 +90,8 @@ func TestRestoreKeepsTheNewestHistory(t *testing.T) {
 		l := c.log.Restore(c.backup)
 		if len(l.Revisions) != c.revisions || l.DeletionProtection != c.protected ||
 			(l.Inherited == FileName(file)) != c.inherited {
-			t.Errorf("%s: got %+v", name, l)
+			t.Errorf("%s: Restore() = %+v; want %d revisions, protected %t, inherited %t",
+				name, l, c.revisions, c.protected, c.inherited)
 		}
 	}
 }

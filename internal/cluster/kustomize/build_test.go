@@ -96,7 +96,8 @@ configMapGenerator: [{name: settings, literals: ["url=https://shop.test"], files
 		`"configMapRef":{"name":"prod-settings-`, `"logo":"[not YAML"`, "https://shop.test")
 	if len(m.Objects) != 2 || m.Objects[0].Source() != top || m.Objects[0].EncryptedSum != nil ||
 		fmt.Sprint(m.EmptyFiles) != "[web/empty.yaml]" {
-		t.Errorf("got %+v", m)
+		t.Errorf("loaded %+v; want two objects from %s without an encrypted sum, and the empty file web/empty.yaml",
+			m, top)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestNewEncryption(t *testing.T) {
 		if c.APIVersion != "apiserver.config.k8s.io/v1" || c.Kind != "EncryptionConfiguration" ||
 			len(c.Resources) != 1 || !slices.Equal(c.Resources[0].Resources, resources) ||
 			len(c.Resources[0].Providers) != 2 {
-			t.Fatalf("%s: got %+v", provider, c)
+			t.Fatalf("NewEncryption(%q) = %+v; want one entry for %q with two providers", provider, c, resources)
 		}
 
 		first := c.Resources[0].Providers[0]
@@ -80,10 +80,11 @@ func TestEncryption(t *testing.T) {
 	} {
 		provider, resources, err := Encryption([]byte(c.content))
 		if provider != c.provider || !slices.Equal(resources, c.resources) || (err == nil) != (c.says == "") {
-			t.Errorf("%s: got %q, %q, %v", c.name, provider, resources, err)
+			t.Errorf("%s: Encryption() = %q, %q, %v; want %q, %q, error %q",
+				c.name, provider, resources, err, c.provider, c.resources, c.says)
 		}
 		if err != nil && (!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "tiger")) {
-			t.Errorf("%s: got error %v", c.name, err)
+			t.Errorf("%s: Encryption() = %v; want an error with %q and without the key", c.name, err, c.says)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestMergeEncryption(t *testing.T) {
 		}
 
 		if got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("MergeEncryption(writes %q, reads %q) = %q; want %q", c.writes, c.reads, got, c.want)
 		}
 	}
 }

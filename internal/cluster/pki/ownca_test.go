@@ -72,7 +72,7 @@ func TestAdoptTrustsNoRoot(t *testing.T) {
 	}{"adopted": {adopted, 0, true}, "may not sign CAs": {own, 0, false}, "expired": {adopted, 2 * time.Hour, false}} {
 		cross, err := CrossSign(c.by, root.Certificate, time.Now().Add(c.in))
 		if err != nil || (cross != nil) != c.bridges {
-			t.Errorf("%s: %v, %s", name, err, cross)
+			t.Errorf("%s: CrossSign() = %q, %v; want a certificate: %t", name, cross, err, c.bridges)
 		}
 	}
 }

@@ -149,7 +149,7 @@ aH+sfuxT8xeTPb3kjzF9eJTlnEquUDLM
 	other := testCA(t, "kubernetes", 10*year, now).Certificate
 	if got, err := Pins([]byte(certificate + string(other))); err != nil || len(got) != 2 || got[0] != want ||
 		got[1] == want {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Pins() of two certificates = %q, %v; want %q and a different pin", got, err, want)
 	}
 	if got, err := Pins(nil); err == nil {
 		t.Errorf("Pins(nil) succeeded with %q", got)

@@ -23,7 +23,8 @@ func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
 		reads := regexp.MustCompile(`old|new`).FindAllString(string(files[EncryptionConfig]), -1)
 		if err != nil || errFiles != nil || string(files[ServiceAccountKey]) != "new.key" ||
 			string(files[ServiceAccountPublic]) != public || strings.Join(reads, " ") != providers {
-			t.Fatalf("%v, %v: %s", err, errFiles, files)
+			t.Fatalf("Contents() = %s, %v (earlier error: %v); want the key new.key, public keys %q and providers %q",
+				files, errFiles, err, public, providers)
 		}
 		return files
 	}
@@ -44,7 +45,7 @@ func TestParseRefuses(t *testing.T) {
 		strings.Replace(recorded, "issued", "lost", 1): "corrupt",
 	} {
 		if _, err := Parse([]byte(content)); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.20q: %v", content, err)
+			t.Errorf("Parse(%.20q) = %v; want an error with %q", content, err, says)
 		}
 	}
 }

@@ -218,7 +218,7 @@ func TestAddPutsAHostInAnExistingPool(t *testing.T) {
 		got, err := Add("cluster.yaml", []byte(flow+"\npools: [{name: gpu}]\n"), []v1alpha1.Role{v1alpha1.Worker},
 			v1alpha1.Host{Name: "m6", Address: "10.0.0.16", Pool: pool})
 		if (err == nil) != exists || (exists && !strings.Contains(string(got), "roles: [worker], pool: gpu}")) {
-			t.Errorf("%s: %v\n%s", pool, err, got)
+			t.Errorf("Add() to pool %s = %v; want the host to be added: %t\n%s", pool, err, exists, got)
 		}
 	}
 }

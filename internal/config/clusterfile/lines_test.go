@@ -43,10 +43,10 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 				text = "# 生产：Größe\nkubernetesVersion: 1.37.1\nssh: {port: \"22\"}\n" + text
 				want, err := edit([]byte(text))
 				if err != nil || !strings.HasPrefix(string(want), text[:strings.Index(text, "hosts:")]) {
-					t.Fatalf("%s: %v\n%s", name, err, want)
+					t.Fatalf("%s of a plain file = %v; want the text before hosts to be kept:\n%s", name, err, want)
 				}
 				if got, err := edit([]byte(save(text))); err != nil || string(got) != save(string(want)) {
-					t.Errorf("%s, %s: %v; got\n%q", form, name, err, got)
+					t.Errorf("%s of a file saved with %s = %q, %v; want %q", name, form, got, err, save(string(want)))
 				}
 			}
 		}

@@ -10,7 +10,7 @@ func TestValues(t *testing.T) {
 	got, err := Values([]byte("a: &a {mode: 0600, version: 1.10, switch: on, count: 25, 7: true}\nb: {<<: *a}\n"))
 	each := map[string]any{"mode": "0600", "version": "1.10", "switch": "on", "count": 25, "7": true}
 	if err != nil || !reflect.DeepEqual(got, map[string]any{"a": each, "b": each}) {
-		t.Errorf("got %#v, %v", got, err)
+		t.Errorf("Values() = %#v, %v; want %#v under both a and b", got, err, each)
 	}
 }
 

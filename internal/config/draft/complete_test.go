@@ -29,7 +29,8 @@ func TestComplete(t *testing.T) {
 		if err != nil || !strings.HasPrefix(text, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\n") ||
 			!strings.Contains(text, "\n  dnsDomain: ") || strings.Contains(text, "ssh: {}") ||
 			strings.Contains(text, `username: ""`) {
-			t.Errorf("%s: %v\n%s", file, err, text)
+			t.Errorf("Complete(%s) = %v; want a header, defaults and no empty SSH settings or user names:\n%s",
+				file, err, text)
 		}
 		if c, err = v1alpha1.Parse("printed", []byte(text)); err != nil {
 			t.Errorf("%s: %v", file, err)
@@ -61,7 +62,7 @@ pools: [{name: a, runtime: {proxy: {}}, rollout: {oneZoneAtATime: false, beforeD
 		c, err = v1alpha1.Parse("printed", []byte(text))
 	}
 	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
+		t.Fatalf("printing the complete file and parsing it again: %v\n%s", err, text)
 	}
 
 	if r := c.Pools[0].Rollout; r.OneZoneAtATime || len(r.BeforeDrain) > 0 || r.CanaryPause != "" ||

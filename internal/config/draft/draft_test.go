@@ -62,7 +62,7 @@ func sameFile(t *testing.T, name string, in Input) {
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || got != string(want) {
-		t.Errorf("%v; got\n%s", err, got)
+		t.Errorf("File() differs from %s (read error: %v); got\n%s\nwant\n%s", file, err, got, want)
 	}
 	if _, err := v1alpha1.Parse(file, []byte(got)); err != nil {
 		t.Error(err)
@@ -118,7 +118,7 @@ func TestFileRefuses(t *testing.T) {
 		"invalid host name":  {Name: "prod", Hosts: []Host{{Name: "A b", Address: "10.0.0.1"}}},
 	} {
 		if got, err := File(in); !errors.As(err, &invalid) {
-			t.Errorf("%s: %v\n%s", what, err, got)
+			t.Errorf("%s: File() = %v; want an InvalidError\n%s", what, err, got)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func TestExamplesAreValidWhenUncommented(t *testing.T) {
 		text = head + "\n" + regexp.MustCompile(`(?m)^#(\S|  )`).ReplaceAllString(rest, "$1")
 		c, warnings, err := v1alpha1.ParseWithWarnings("cluster.yaml", []byte(text))
 		if err != nil || len(warnings) > 0 {
-			t.Fatalf("%v, %v\n%s", err, warnings, text)
+			t.Fatalf("parsing the uncommented examples = %v, %v; want no error or warning:\n%s", err, warnings, text)
 		}
 
 		if a := c.Addons; !a.LocalStorage.Enabled || !a.LoadBalancer.Enabled() || !a.Ingress.Enabled ||
@@ -45,6 +45,6 @@ func TestCompleteKeepsChartValues(t *testing.T) {
 
 	after, err := v1alpha1.Parse("printed", []byte(text))
 	if err != nil || !reflect.DeepEqual(before.Charts, after.Charts) {
-		t.Errorf("%v\n%s", err, text)
+		t.Errorf("parsing the complete file = %v; want the charts %+v:\n%s", err, before.Charts, text)
 	}
 }

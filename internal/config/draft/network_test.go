@@ -13,7 +13,8 @@ func parseWithNetwork(t *testing.T, text string) *v1alpha1.Cluster {
 	t.Helper()
 	c, warnings, err := v1alpha1.ParseWithWarnings("cluster.yaml", []byte(text))
 	if err != nil || len(warnings) > 0 || !c.Provided(v1alpha1.ProvidesNetwork) {
-		t.Fatalf("%v, %v\n%s", err, warnings, text)
+		t.Fatalf("ParseWithWarnings() = %v, %v; want no error or warning, and a chart that provides the network:\n%s",
+			err, warnings, text)
 	}
 	return c
 }

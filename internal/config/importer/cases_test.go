@@ -280,7 +280,7 @@ func checkWorks(t *testing.T, r *Report) {
 	version := upstream.MinorOf(c.KubernetesVersion)
 	for flag := range c.APIServer.ExtraArgs {
 		if problem := version.FlagProblem("kube-apiserver", flag); problem != "" {
-			t.Errorf("%s: %s:\n%s", flag, problem, r.Content)
+			t.Errorf("the imported file keeps the unusable API server flag %s: %s:\n%s", flag, problem, r.Content)
 		}
 	}
 }

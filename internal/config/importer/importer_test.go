@@ -54,7 +54,7 @@ func convert(t *testing.T, in Input) *Report {
 	t.Helper()
 	r, err := Convert(in)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, in.Content)
+		t.Fatalf("Convert() = %v; want no error for:\n%s", err, in.Content)
 	}
 	return r
 }
@@ -116,7 +116,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		} {
 			in.Content = []byte(saved)
 			if got := convert(t, in).Content; got != want {
-				t.Errorf("%s with %s:\n%s", name, how, udiff.Unified("plain", how, want, got))
+				t.Errorf("%s saved with %s converts differently from the plain file:\n%s",
+					name, how, udiff.Unified("plain", how, want, got))
 			}
 		}
 	}
@@ -200,7 +201,7 @@ func TestPrecedenceOfVariables(t *testing.T) {
 func TestPortOfAHostOverridesThatOfItsGroup(t *testing.T) {
 	r := convert(t, input("[kube_control_plane]\na:2201\n[all:vars]\nansible_port=3"))
 	if !strings.Contains(r.Content, "{port: 2201}") {
-		t.Error(r.Content)
+		t.Errorf("a:2201 in a group with ansible_port=3 was imported without port 2201:\n%s", r.Content)
 	}
 }
 
@@ -235,7 +236,7 @@ func TestRanges(t *testing.T) {
 	for pattern, want := range map[string]string{"a": "a", "a[08:10]": "a08 a09 a10", "a[:1]": "a0 a1",
 		"[a:b]-[1:5:4]": "a-1 a-5 b-1 b-5"} {
 		if got, err := expand(pattern); err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%s: %q, %v", pattern, got, err)
+			t.Errorf("expand(%q) = %q, %v; want %s", pattern, got, err, want)
 		}
 	}
 }

@@ -83,6 +83,7 @@ func checkReport(t *testing.T, r *Report) {
 
 // mutations changes each value in each YAML sample in turn, converts the sample and passes the result to check.
 func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Report, path string, keys []Key)) {
+	checked := 0
 	for _, in := range samples(t) {
 		files := fstest.MapFS{}
 		if err := fs.WalkDir(in.Beside, ".", func(name string, e fs.DirEntry, err error) error {
@@ -131,12 +132,17 @@ func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Repor
 						if len(keys) == 0 {
 							t.Errorf("%s:%d: %s is not in the report", name, line, leaf)
 						} else if strings.Contains(leaf, canary) || strings.Contains(y.Value, canary) {
+							checked++
 							check(r, name+": "+leaf, keys)
 						}
 					})
 				})
 			}
 		}
+	}
+
+	if checked == 0 {
+		t.Errorf("no changed sample contains %q, so nothing was checked", canary)
 	}
 }
 
@@ -218,7 +224,8 @@ func TestTextStaysText(t *testing.T) {
 	const text = "canary\ninjected: 1\u2028injected: 2\u0085---\n\x1b[2J #'\""
 	mutations(t, replaceBy(text), func(r *Report, path string, _ []Key) {
 		if strings.ContainsAny(r.Content, "\x1b\u2028\u0085") || strings.Contains(r.Content, "\ninjected") {
-			t.Errorf("%s:\n%s", path, r.Content)
+			t.Errorf("control characters or a line break in %s reached the cluster file unescaped:\n%s",
+				path, r.Content)
 		}
 	})
 

@@ -39,7 +39,7 @@ func TestMergeKubeconfigAfterRotation(t *testing.T) {
 		got, err := merge(New("prod", "jane", "", c.known, nil, nil),
 			New("prod", "jane", "", c.now, nil, nil), c.former)
 		if (err == nil) != c.same || (c.same && !bytes.Equal(got.Clusters["prod"].CertificateAuthorityData, c.now)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: merge() = %v; want success with the current CA: %t", name, err, c.same)
 		}
 	}
 }

@@ -116,7 +116,7 @@ func TestFollowingARemedyRemovesTheObstacle(t *testing.T) {
 	r := f.imported()
 	r.Content += `scheduler: {extraArgs: {v: "4"}}`
 	if obstacles := describe(f.check(r, "v1.34.4"), true); obstacles != "" {
-		t.Error(obstacles)
+		t.Errorf("obstacles after adding the scheduler's flag to the file = %q; want none", obstacles)
 	}
 }
 

@@ -248,7 +248,7 @@ func TestCiliumsPoolIsValidOnlyInAnAdoptedCluster(t *testing.T) {
 	r := f.imported()
 	r.Content = f.replaced(r.Content, "10.0.0.0/16", "10.0.0.0/8")
 	if obstacles := describe(f.check(r, "v1.34.4"), true); obstacles != "" {
-		t.Error(obstacles)
+		t.Errorf("obstacles to adopting Cilium's pool 10.0.0.0/8 = %q; want none", obstacles)
 	}
 	rules := []string{"overlaps with network.podRanges", "is within 10.0.0.0/8"}
 	expect(t, describe(validationFindings(r.File, r.Content), false), rules...)

@@ -55,7 +55,8 @@ func TestAllocatable(t *testing.T) {
 		EvictionMemory: q("500Mi"), EvictionDisk: q("10Gi")}
 	cpu, memory, disk, err := n.Allocatable()
 	if err != nil || cpu.Cmp(q("30")) != 0 || disk.Cmp(q("88Gi")) != 0 || memory.Cmp(q("61964Mi")) != 0 { // 60.5 GiB
-		t.Errorf("%s, %s, %s, %v", cpu.String(), memory.String(), disk.String(), err)
+		t.Errorf("Allocatable() = %s, %s, %s, %v; want 30, 61964Mi, 88Gi",
+			cpu.String(), memory.String(), disk.String(), err)
 	}
 
 	n.Memory = q("3Gi")

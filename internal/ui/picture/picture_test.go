@@ -461,7 +461,7 @@ func TestNames(t *testing.T) {
 		for j := range sorted {
 			if got, want := ui.CompareNames(sorted[i], sorted[j]), i-j; (got < 0) != (want < 0) ||
 				(got > 0) != (want > 0) {
-				t.Errorf("%q and %q: %d", sorted[i], sorted[j], got)
+				t.Errorf("CompareNames(%q, %q) = %d; want the sign of %d", sorted[i], sorted[j], got, want)
 			}
 		}
 	}

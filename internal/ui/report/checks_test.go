@@ -54,7 +54,7 @@ func TestWorstIsTold(t *testing.T) {
 	got := groupChecks(rooms, doctor.Fail)
 	if len(got) != 2 || got[0].Host != "b" || got[0].Message != "nothing is free in /" ||
 		got[1].Message != "little is free in /var/log. Also affected, less severely: a" {
-		t.Errorf("%+v", got)
+		t.Errorf("groupChecks() of full disks = %+v; want both findings of b, the last naming a", got)
 	}
 	if got := groupChecks(rooms[1:], doctor.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
 		t.Errorf("with one host: %+v", got)
@@ -71,7 +71,7 @@ func TestAlike(t *testing.T) {
 	}
 	got := groupChecks(all, doctor.Warn)
 	if len(got) != 1 || got[0].Host != "a, b, c, d, e, 2 more" || got[0].Message != "odd" {
-		t.Errorf("%+v", got)
+		t.Errorf("groupChecks() of one warning on seven hosts = %+v; want one finding for five hosts and 2 more", got)
 	}
 }
 

@@ -77,7 +77,7 @@ cluster
         cordoned: no → yes
 `
 	if got := planText(t, p, planOptions{}); !strings.Contains(got, want) {
-		t.Errorf("got\n%s", got)
+		t.Errorf("the plan is\n%s\nwant it to contain\n%s", got, want)
 	}
 }
 
@@ -253,7 +253,8 @@ func TestPlanShowsEscalations(t *testing.T) {
 		encoded, err := json.Marshal(p)
 		if got := planText(t, p, planOptions{}); err != nil || !strings.Contains(got, c.text) ||
 			!strings.Contains(string(encoded), c.json) || (c.text == "") != (len(p.Steps[0].Escalations) == 0) {
-			t.Errorf("%s: %v\n%s\n%s", name, err, got, encoded)
+			t.Errorf("%s: the plan is\n%s\n%s (%v)\nwant the text %q and the JSON %q, with escalations only if there "+
+				"is text", name, got, encoded, err, c.text, c.json)
 		}
 	}
 }

@@ -24,7 +24,7 @@ Unreachable: cp3, cp4. These hosts must not come back with their old data, becau
 	} {
 		var out bytes.Buffer
 		if err := RecoveryPreview(&out, c.r); err != nil || out.String() != c.want {
-			t.Errorf("%v\n%s", err, out.String())
+			t.Errorf("RecoveryPreview(%+v) = %v and prints\n%s\nwant\n%s", c.r, err, out.String(), c.want)
 		}
 	}
 }

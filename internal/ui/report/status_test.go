@@ -70,6 +70,6 @@ func TestManyIdleWorkersShareOneHint(t *testing.T) {
 	}
 	got := mergeIdleHints(hints)
 	if len(got) != 2 || got[0].Reason != condition.TooFewWorkers || got[1].Host != "w[1-4]" {
-		t.Errorf("got %+v", got)
+		t.Errorf("mergeIdleHints() of four idle workers = %+v; want TooFewWorkers and one hint for w[1-4]", got)
 	}
 }
