@@ -167,7 +167,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane))
 	for _, h := range w.cluster.Hosts {
 		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
-			Unreachable: strings.TrimPrefix(missing[h.Name], h.Name+": ")}
+			Unreachable: missing[h.Name].Cause()}
 		if found, answered := hosts[h.Name]; answered {
 			host.Found = &found
 			if warning := host.Warning(); warning != "" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -68,12 +67,12 @@ func ReadyControlPlanes(c *cluster.Cluster, hosts map[string]facts.Host) []v1alp
 }
 
 // NotReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.
-func NotReadyReasons(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
+func NotReadyReasons(c *cluster.Cluster, hosts map[string]facts.Host, missing facts.UnreachableHosts) []string {
 	var reasons []string
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		why := "the API server is not ready (/readyz)"
 		if _, answered := hosts[h.Name]; !answered {
-			why = "the host is unreachable: " + strings.TrimPrefix(missing[h.Name], h.Name+": ")
+			why = "the host is unreachable: " + missing[h.Name].Cause()
 		} else if hosts[h.Name].Kubernetes.Manifests["kube-apiserver.yaml"] == "" {
 			why = "no API server is installed"
 		}

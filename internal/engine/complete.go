@@ -220,9 +220,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	in.Hosts = c.Hosts
 	in.Untested = c.Untested
 	in.NotReady = c.NotReady
-	in.Missing = map[string]string{}
-	maps.Copy(in.Missing, next.Missing)
-	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), func(name string) bool { return in.Missing[name] != "" })
+	in.Missing = next.Missing.Messages()
+	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), next.Missing.Has)
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })
 	var failed map[string]error
 	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {

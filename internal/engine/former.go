@@ -55,11 +55,11 @@ func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 
 // FileHosts returns the facts of the reachable hosts in the cluster file, and the reason why each of the others is
 // unreachable.
-func (s *Session) FileHosts() (hosts map[string]facts.Host, missing map[string]string) {
+func (s *Session) FileHosts() (hosts map[string]facts.Host, missing facts.UnreachableHosts) {
 	hosts, missing = s.Facts()
-	of := func(name string) bool { return s.o.Cluster.Host(name) == nil }
-	maps.DeleteFunc(hosts, func(name string, _ facts.Host) bool { return of(name) })
-	maps.DeleteFunc(missing, func(name, _ string) bool { return of(name) })
+	notInFile := func(name string) bool { return s.o.Cluster.Host(name) == nil }
+	maps.DeleteFunc(hosts, func(name string, _ facts.Host) bool { return notInFile(name) })
+	maps.DeleteFunc(missing, func(name string, _ facts.Unreachable) bool { return notInFile(name) })
 	return hosts, missing
 }
 
@@ -82,7 +82,7 @@ func (s *Session) leavers(id string) []facts.Leaver {
 		f, answered := hosts[name]
 		switch {
 		case !answered:
-			l.Unreachable = missing[name]
+			l.Unreachable = missing[name].String()
 		case l.Machine != "" && f.Identity.Machine != l.Machine:
 			l.Unreachable = "a different machine responds at " + l.Address
 		case staying[f.Identity.Machine] != "":

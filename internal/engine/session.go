@@ -131,7 +131,7 @@ func (s *Session) Keyring() Keyring { return s.keys }
 func (s *Session) OfferFile(digest, path string) { s.blobs.AddFile(digest, path) }
 
 // Facts returns the facts of the reachable hosts, and the reason why each of the others is unreachable.
-func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]string) {
+func (s *Session) Facts() (hosts map[string]facts.Host, missing facts.UnreachableHosts) {
 	hosts, missing = s.fleet.Facts()
 	return s.credible(hosts), missing
 }

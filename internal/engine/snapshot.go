@@ -49,7 +49,7 @@ type Snapshot struct {
 	// Hosts holds the facts of the reachable hosts in the cluster file, and Former those of the other connected hosts.
 	Hosts, Former map[string]facts.Host
 	// Missing holds the reason for each host in the cluster file that is unreachable, and FormerMissing for the others.
-	Missing, FormerMissing map[string]string
+	Missing, FormerMissing facts.UnreachableHosts
 	// Skipped lists the workers that the run leaves out. They are also in Missing.
 	Skipped facts.Skipped
 	// Leaving lists the hosts that were removed from the cluster file, sorted by name.

@@ -49,7 +49,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 		}
 		// Unreachable hosts are already listed.
 		findings = append(findings,
-			lists.Filter(found, func(f plan.Finding) bool { return v.Missing[f.Host] == "" })...)
+			lists.Filter(found, func(f plan.Finding) bool { return !v.Missing.Has(f.Host) })...)
 	}
 	if !plannable {
 		return nil, adopt.Refusal(findings)

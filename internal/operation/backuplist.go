@@ -94,7 +94,7 @@ func backupReports(ctx context.Context, s *engine.Session) (reports []backupRepo
 	hosts, missing := s.FileHosts()
 	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
 		if _, answered := hosts[h.Name]; !answered {
-			unreachable = append(unreachable, missing[h.Name])
+			unreachable = append(unreachable, missing[h.Name].String())
 			continue
 		}
 

@@ -114,7 +114,7 @@ func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
 		return
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		if w.round.missing[h.Name] != "" {
+		if w.round.missing.Has(h.Name) {
 			w.violation("%s upgrades to %s while %s is unreachable", step, to, h.Name)
 		}
 	}

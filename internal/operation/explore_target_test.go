@@ -27,7 +27,7 @@ type round struct {
 	*build
 	op engine.Operation
 	// missing holds the hosts that were unreachable when the plan was made.
-	missing map[string]string
+	missing facts.UnreachableHosts
 	// The failed field holds the steps that failed or were skipped, and done those that succeeded. The repairs field
 	// holds the steps whose health probes failed during planning.
 	failed, done, repairs map[plan.StepID]bool
@@ -188,13 +188,13 @@ func (w *clusterModel) Snapshot(ctx context.Context, needs engine.Needs) (engine
 func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	c := w.input.Cluster
 	v := engine.Snapshot{Time: time.Now(), Cluster: c, Skipped: w.skipped,
-		Hosts: map[string]facts.Host{}, Missing: map[string]string{},
-		Former: map[string]facts.Host{}, FormerMissing: map[string]string{}}
-	connect := func(name string, hosts map[string]facts.Host, missing map[string]string) {
+		Hosts: map[string]facts.Host{}, Missing: facts.UnreachableHosts{},
+		Former: map[string]facts.Host{}, FormerMissing: facts.UnreachableHosts{}}
+	connect := func(name string, hosts map[string]facts.Host, missing facts.UnreachableHosts) {
 		if f, reachable := w.gathered[name]; reachable {
 			hosts[name] = f
 		} else {
-			missing[name] = name + ": no route to host"
+			missing[name] = facts.Unreachable{Host: name, Detail: "no route to host"}
 		}
 	}
 
@@ -213,7 +213,7 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 		left := inventory.HostsToRemove(c, v.Hosts, needs.Forget)
 		for _, name := range slices.Sorted(maps.Keys(left)) {
 			connect(name, v.Former, v.FormerMissing)
-			l := facts.Leaver{InventoryHost: left[name], Unreachable: v.FormerMissing[name]}
+			l := facts.Leaver{InventoryHost: left[name], Unreachable: v.FormerMissing[name].String()}
 			if f, reachable := v.Former[name]; reachable {
 				l.Host = &f
 			}

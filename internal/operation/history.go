@@ -30,7 +30,7 @@ func ReadHistory(ctx context.Context, s *engine.Session) (History, error) {
 		return History{}, err
 	case len(v.Hosts) == 0:
 		return History{}, fmt.Errorf("cannot read the history, because no control plane node is reachable:\n  %s",
-			strings.Join(slices.Sorted(maps.Values(v.Missing)), "\n  "))
+			strings.Join(slices.Sorted(maps.Values(v.Missing.Messages())), "\n  "))
 	case v.ID == "":
 		return History{}, fmt.Errorf("cannot read the history: %s", v.Conflicts[0])
 	case len(v.History.Revisions) == 0:

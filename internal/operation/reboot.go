@@ -157,7 +157,7 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 			if rollout.IsPureWorker(*v.Cluster.Host(name)) {
 				down = append(down, name)
 			}
-			add(v.Missing[name] + ". Bring the host back, or remove it from the cluster file")
+			add(v.Missing[name].String() + ". Bring the host back, or remove it from the cluster file")
 		case f.Reboot.UnderWay:
 			add(name + " is still shutting down. Run the command again when it has booted")
 		case r.Indispensable[name] != "" && !request.Rebooted(name, f):

@@ -101,7 +101,7 @@ func (e endCanceledTurns) Next(v engine.Snapshot) (engine.Round, error) {
 	pending := proof.Stored(v.Cluster, v.Hosts).Pending
 	rollout.Pace(&r, v, func(host string) bool {
 		notReady := slices.ContainsFunc(v.Nodes, func(n kubenode.NodeFound) bool { return n.Name == host && !n.Ready })
-		return !e.request.Includes(host) || notReady || v.Missing[host] != "" || pending[host].Failure.Failed()
+		return !e.request.Includes(host) || notReady || v.Missing.Has(host) || pending[host].Failure.Failed()
 	})
 	return r, nil
 }

@@ -88,7 +88,7 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 		hosts, missing := s.FileHosts()
 		awaited := r.awaited(s.Cluster(), hosts, s.Fleet().Skipped())
 		// The only host that stores the request may be the one that reboots. While it boots, logins can be refused.
-		if core := s.Cluster().CoreHosts(); len(core) == 1 && missing[core[0].Name] != "" &&
+		if core := s.Cluster().CoreHosts(); len(core) == 1 && missing.Has(core[0].Name) &&
 			(reported || isDown(ctx, s, core[0].Name)) {
 			awaited = map[string]bool{core[0].Name: true}
 		}

@@ -180,8 +180,8 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 		return recovery{}, EtcdRecovery{},
 			errors.New("nothing to recover: no reachable host belongs to a Kubewright cluster")
 	}
-	if why := missing[host]; why != "" {
-		return recovery{}, EtcdRecovery{}, errors.New(why)
+	if why, unreachable := missing[host]; unreachable {
+		return recovery{}, EtcdRecovery{}, errors.New(why.String())
 	}
 
 	every := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()

@@ -59,7 +59,7 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]
 	if !answered {
-		return StoredConfig{}, errors.New(missing[host])
+		return StoredConfig{}, errors.New(missing[host].String())
 	}
 
 	client, err := s.Fleet().Connected(ctx, host)

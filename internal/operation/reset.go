@@ -62,7 +62,7 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	for _, name := range scope.named {
 		id := plan.StepID{Host: name, Name: resetStep}
 		// The identity of an unreachable host is unknown, so it is not reset even if it comes back.
-		err := errors.New(cmp.Or(v.Missing[name], v.FormerMissing[name]))
+		err := errors.New(cmp.Or(v.Missing[name], v.FormerMissing[name]).String())
 		if f, answered := scope.hosts[name]; answered {
 			err = scope.mayReset(name, f.Identity)
 		}

@@ -138,7 +138,7 @@ func checkRestorable(s *engine.Session) error {
 
 	_, missing := s.FileHosts()
 	for _, h := range s.Cluster().CoreHosts() {
-		if why := missing[h.Name]; why != "" {
+		if why, unreachable := missing[h.Name]; unreachable {
 			return fmt.Errorf(
 				"a restore needs all control-plane and etcd hosts to be reachable: %s. Bring the host back, or "+
 					"remove it from the cluster file and add it again after the restore", why)

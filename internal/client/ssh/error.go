@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // Reason classifies a connection failure.
@@ -43,17 +45,24 @@ func (r *route) newError(reason Reason, err error, fix string) *Error {
 	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, onTheWay: r.isBastion}
 }
 
-func (e *Error) Error() string {
-	var s strings.Builder
-	fmt.Fprintf(&s, "%s", e.Host)
-	if e.Address != "" && !strings.HasPrefix(e.Host, e.Address) {
-		fmt.Fprintf(&s, " (%s)", e.Address)
+func (e *Error) Error() string { return e.parts().String() }
+
+// parts returns the parts of the message. It omits an address that the host's name already shows.
+func (e *Error) parts() facts.Unreachable {
+	u := facts.Unreachable{Host: e.Host, Reason: string(e.Reason), Detail: fmt.Sprint(e.Err), Remedy: e.Remedy}
+	if !strings.HasPrefix(e.Host, e.Address) {
+		u.Address = e.Address
 	}
-	fmt.Fprintf(&s, ": %s: %v", e.Reason, e.Err)
-	if e.Remedy != "" {
-		fmt.Fprintf(&s, ". %s", e.Remedy)
+	return u
+}
+
+// WhyUnreachable converts any error of a connection to a host. The result's String method returns the error's text.
+func WhyUnreachable(host string, err error) facts.Unreachable {
+	// The name of a bastion, and the text that a wrapping error adds, are part of the cause.
+	if e, ok := errors.AsType[*Error](err); ok && e.Host == host && e.Error() == err.Error() {
+		return e.parts()
 	}
-	return s.String()
+	return facts.NewUnreachable(host, err.Error())
 }
 
 func (e *Error) Unwrap() error { return e.Err }

@@ -130,7 +130,9 @@ func newFixture(t *testing.T, names string) *fixture {
 
 func (f *fixture) Add(context.Context, []v1alpha1.Host) error { return nil }
 
-func (f *fixture) Facts() (map[string]facts.Host, map[string]string) { return maps.Clone(f.facts), nil }
+func (f *fixture) Facts() (map[string]facts.Host, facts.UnreachableHosts) {
+	return maps.Clone(f.facts), nil
+}
 
 func (f *fixture) Query(ctx context.Context, host string, r resource.Report, result any) error {
 	var found resource.Found

@@ -14,7 +14,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,7 +46,7 @@ type Querier interface {
 type Fleet interface {
 	Querier
 	Add(ctx context.Context, hosts []v1alpha1.Host) error
-	Facts() (hosts map[string]facts.Host, missing map[string]string)
+	Facts() (hosts map[string]facts.Host, missing facts.UnreachableHosts)
 }
 
 // observed is the state of a running cluster.
@@ -152,7 +151,7 @@ func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 
 // readHosts surveys the reachable hosts. It fails only if ctx is done.
 func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Host, reachable map[string]facts.Host,
-	missing map[string]string) error {
+	missing facts.UnreachableHosts) error {
 	results := make([]host, len(hosts))
 	errs := make([]error, len(hosts))
 	var group errgroup.Group
@@ -160,7 +159,7 @@ func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Ho
 	for i, h := range hosts {
 		f, connected := reachable[h.Name]
 		if !connected {
-			errs[i] = errors.New(cmp.Or(strings.TrimPrefix(missing[h.Name], h.Name+": "), "it is unreachable"))
+			errs[i] = errors.New(cmp.Or(missing[h.Name].Cause(), "it is unreachable"))
 			continue
 		}
 		group.Go(func() error {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -403,17 +404,17 @@ func (f *Fleet) Close() {
 
 // Facts returns the facts of the reachable hosts as they reported them, and the reason why each of the others is
 // unreachable.
-func (f *Fleet) Facts() (hosts map[string]facts.Host, missing map[string]string) {
+func (f *Fleet) Facts() (hosts map[string]facts.Host, missing facts.UnreachableHosts) {
 	hosts = map[string]facts.Host{}
-	missing = map[string]string{}
+	missing = facts.UnreachableHosts{}
 	for name, m := range f.members {
 		_ = m.acquire(context.Background()) // a pending connection attempt ends with its own context
 		if m.client != nil && m.err == nil {
 			hosts[name] = m.facts.WithAddresses(append([]string{m.host.Address}, m.host.InternalAddresses...))
 		} else if m.err != nil {
-			missing[name] = m.err.Error()
+			missing[name] = ssh.WhyUnreachable(name, m.err)
 		} else {
-			missing[name] = "no connection was attempted"
+			missing[name] = facts.Unreachable{Detail: "no connection was attempted"}
 		}
 		m.release()
 	}

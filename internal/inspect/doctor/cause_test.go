@@ -60,7 +60,7 @@ func TestDiagnosis(t *testing.T) {
 		}},
 		{"many", "many", func(m *measured) {
 			delete(m.hosts, "cp3")
-			m.missing["cp3"] = "cp3: dialling 10.0.0.1:22: no route to host"
+			m.missing["cp3"] = facts.Unreachable{Host: "cp3", Detail: "dialling 10.0.0.1:22: no route to host"}
 			m.change("cp2", "control plane", manifest)
 			m.change("w1", "host", plan.ResourceChange{Resource: kernel.Swap{}.ID(), Action: plan.Update,
 				Changes: []resource.Change{{What: "active", Old: "/swap", New: "off"}}})

@@ -75,7 +75,7 @@ type surveyResult struct {
 	cluster *cluster.Cluster
 	now     time.Time
 	hosts   map[string]facts.Host
-	missing map[string]string         // why each unreachable host could not be reached
+	missing facts.UnreachableHosts    // why each unreachable host could not be reached
 	found   map[string]resource.Found // reports, by host
 	lost    map[string]string         // errors of hosts that failed after they had connected
 	plan    *plan.Plan                // nil if planning was not possible

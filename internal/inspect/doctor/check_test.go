@@ -41,7 +41,7 @@ func newMeasured(t *testing.T) *measured {
 	c := inspecttest.Cluster(t, "")
 	m := &measured{
 		surveyResult: surveyResult{cluster: c, now: inspecttest.Now(), hosts: inspecttest.Hosts(c),
-			missing: map[string]string{}, all: all.Declared(),
+			missing: facts.UnreachableHosts{}, all: all.Declared(),
 			found: map[string]resource.Found{}, lost: map[string]string{}, plan: &plan.Plan{}},
 		syncs: map[string]measure.Syncs{}, rooms: map[string][]measure.Room{},
 		listeners: map[string][]measure.Listener{}, servers: map[string][]measure.NameServer{},
@@ -160,7 +160,7 @@ func TestChecks(t *testing.T) {
 		}, true},
 		{"failures", func(m *measured) {
 			delete(m.hosts, "cp3")
-			m.missing["cp3"] = "cp3: dialling 10.0.0.13:22: no route to host"
+			m.missing["cp3"] = facts.Unreachable{Host: "cp3", Detail: "dialling 10.0.0.13:22: no route to host"}
 			m.syncs["cp1"] = measure.Syncs{Dir: "/var/lib", Count: 20, P99: 200 * time.Millisecond}
 			m.syncs["cp2"] = measure.Syncs{Dir: "/var/lib", Count: 200, P99: 150 * time.Millisecond}
 			m.rooms["w1"] = []measure.Room{{Dir: "/", Size: 20 << 30}, {Dir: "/var/lib", Size: 20 << 30},
@@ -455,12 +455,12 @@ func TestAskedForTheFloatingAddress(t *testing.T) {
 	for _, c := range []struct {
 		name, endpoint, host string
 		hosts                map[string]facts.Host
-		missing              map[string]string
+		missing              facts.UnreachableHosts
 		asked                int
 	}{
 		{"no host holds it", vipEndpoint, "cp1", all, nil, 1},
 		{"a host holds it", vipEndpoint, "cp1", held, nil, 0},
-		{"a host is unreachable", vipEndpoint, "cp1", all, map[string]string{"cp2": "x"}, 0},
+		{"a host is unreachable", vipEndpoint, "cp1", all, facts.UnreachableHosts{"cp2": {Detail: "x"}}, 0},
 		{"not a VRRP host", vipEndpoint, "w1", all, nil, 0},
 		{"another kind", external, "cp1", all, nil, 0},
 	} {

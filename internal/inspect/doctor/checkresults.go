@@ -107,7 +107,7 @@ func (v *surveyResult) reachability() []Check {
 	for _, h := range v.cluster.Hosts {
 		c := pass("SSH works and the agent runs as root", 0)
 		if why, missing := v.missing[h.Name]; missing {
-			c = fail(condition.HostUnreachable, "", 0, strings.TrimPrefix(why, h.Name+": "),
+			c = fail(condition.HostUnreachable, "", 0, why.Cause(),
 				"Make the host reachable over SSH. Until then it is neither checked nor changed")
 		} else if why := v.lost[h.Name]; why != "" {
 			c = notChecked(strings.TrimPrefix(why, h.Name+": "))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -123,7 +124,7 @@ func TestLinksNeedEvidence(t *testing.T) {
 			[]string{"observed: " + byHand + " [w1]", "1 unknown"}},
 		{"unreachable members cost the quorum", func(m *measured) {
 			delete(m.hosts, "cp3")
-			m.missing["cp3"] = "no route to host"
+			m.missing["cp3"] = facts.Unreachable{Detail: "no route to host"}
 		}, []plan.Finding{failure(condition.NoQuorum, "", "etcd", "etcd: no quorum: 1 of 3 members are healthy")},
 			[]string{"hosts do not answer [cp3] explains 1", "0 unknown"}},
 		{"lost packets", func(*measured) {}, lost, []string{"4 unknown"}},

@@ -94,7 +94,7 @@ func WithoutKey(c *v1alpha1.Cluster, name rotation.Name) string {
 	return ""
 }
 
-func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) error {
+func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing facts.UnreachableHosts) error {
 	var unreachable []string
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		f, answered := hosts[h.Name]
@@ -102,7 +102,7 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing map[stri
 			return nil
 		}
 		if !answered {
-			unreachable = append(unreachable, h.Name+": "+strings.TrimPrefix(missing[h.Name], h.Name+": "))
+			unreachable = append(unreachable, h.Name+": "+missing[h.Name].Cause())
 		}
 	}
 

@@ -1,9 +1,11 @@
 package status
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
@@ -44,5 +46,19 @@ func TestWhyNoKeys(t *testing.T) {
 		if err := whyNoKeys(w.cluster, w.hosts, w.missing); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%v; want %s", err, c[1])
 		}
+	}
+}
+
+func TestWhyNoKeysNamesAnUnreachableHostOnce(t *testing.T) {
+	w := newWorld(t)
+	w.makeUnreachable("cp1")
+	failure := &ssh.Error{Host: "cp1", Address: "10.0.0.1:22", Reason: ssh.Unreachable, Err: errors.New("no route")}
+	w.missing["cp1"] = ssh.WhyUnreachable("cp1", failure)
+	w.hosts["cp2"] = facts.Host{}
+	w.hosts["cp3"] = facts.Host{}
+
+	const want = "no control plane that has the keys is reachable: cp1: 10.0.0.1:22: unreachable: no route"
+	if err := whyNoKeys(w.cluster, w.hosts, w.missing); err == nil || err.Error() != want {
+		t.Errorf("after the failure %q, whyNoKeys() = %v; want %s", failure, err, want)
 	}
 }

@@ -38,7 +38,7 @@ type statusData struct {
 	cluster   *cluster.Cluster
 	now       time.Time
 	hosts     map[string]facts.Host
-	missing   map[string]string         // why each unreachable host could not be reached
+	missing   facts.UnreachableHosts    // why each unreachable host could not be reached
 	found     map[string]resource.Found // reports, by host
 	unhealthy map[string]condition.Set
 	lost      map[string]string // errors of hosts that failed after they had connected
@@ -189,7 +189,7 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 // unreachable returns the reason why a host's state could not be read, or "" if it could.
 func (v *statusData) unreachable(host string) string {
 	if _, answered := v.hosts[host]; !answered {
-		return "the host is unreachable: " + strings.TrimPrefix(v.missing[host], host+": ")
+		return "the host is unreachable: " + v.missing[host].Cause()
 	}
 	if why := v.lost[host]; why != "" {
 		return "the connection to the host was lost: " + strings.TrimPrefix(why, host+": ")

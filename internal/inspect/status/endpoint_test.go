@@ -76,8 +76,8 @@ func TestVRRPHosts(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := inspecttest.Cluster(t, "endpoint: "+vipEndpoint)
-			v := statusData{cluster: model, hosts: c.hosts, missing: map[string]string{"cp3": "no route to host"},
-				apiHost: "cp1"}
+			v := statusData{cluster: model, hosts: c.hosts, apiHost: "cp1",
+				missing: facts.UnreachableHosts{"cp3": {Detail: "no route to host"}}}
 			e := v.endpoint()
 			if !slices.Equal(e.Holders, c.holders) || len(e.Balancers) != 3 || len(e.Paths) != 2 ||
 				e.Public != "10.0.0.10:6443" {

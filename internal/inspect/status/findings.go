@@ -67,8 +67,8 @@ func (c *checker) addUnreachableFindings() {
 		if why := c.unreachable(h.Name); why != "" {
 			c.fail(condition.HostUnreachable, h.Name, why,
 				"Check that the host is running and reachable over SSH. Its services may still be healthy")
-			if cause := c.missing[h.Name]; cause != "" {
-				c.list[len(c.list)-1].Brief = hostrange.About(h.Name, cause).Text
+			if cause, missing := c.missing[h.Name]; missing {
+				c.list[len(c.list)-1].Brief = hostrange.About(h.Name, cause.String()).Text
 			}
 		}
 	}

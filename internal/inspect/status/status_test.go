@@ -332,12 +332,14 @@ func TestStatusOfOneMoreComponent(t *testing.T) {
 	}
 }
 
-func TestUnreachableHostHasABriefLineAndKeepsItsMessage(t *testing.T) {
+func TestFindingNamesAnUnreachableHostOnce(t *testing.T) {
 	w := newWorld(t)
 	w.makeUnreachable("w1")
-	const cause = "w1 (10.0.0.1:22): unreachable: no route to host"
-	w.missing["w1"] = cause
-	if f := w.look().Findings[0]; f.Brief != cause || f.Message != "the host is unreachable: "+cause {
-		t.Errorf("got %+v", f)
+	w.missing["w1"] = facts.Unreachable{Host: "w1", Address: "10.0.0.1:22", Reason: "unreachable", Detail: "no route"}
+
+	const brief = "w1 (10.0.0.1:22): unreachable: no route"
+	const message = "the host is unreachable: 10.0.0.1:22: unreachable: no route"
+	if f := w.look().Findings[0]; f.Host != "w1" || f.Brief != brief || f.Message != message {
+		t.Errorf("the first finding is %#v; want one on w1 with Brief %q and Message %q", f, brief, message)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
@@ -44,7 +45,7 @@ func newWorld(t *testing.T) *world {
 	w := &world{
 		statusData: statusData{
 			cluster: c, now: statusNow, hosts: inspecttest.Hosts(c),
-			missing: map[string]string{}, found: map[string]resource.Found{},
+			missing: facts.UnreachableHosts{}, found: map[string]resource.Found{},
 			unhealthy: map[string]condition.Set{}, lost: map[string]string{}, apiHost: "cp1",
 			addons: condition.Set{}, all: all.Declared(),
 		},
@@ -93,7 +94,7 @@ func newWorld(t *testing.T) *world {
 // makeUnreachable makes a host unreachable.
 func (w *world) makeUnreachable(host string) {
 	delete(w.hosts, host)
-	w.missing[host] = host + ": dialling 10.0.0.1:22: no route to host"
+	w.missing[host] = facts.Unreachable{Host: host, Detail: "dialling 10.0.0.1:22: no route to host"}
 }
 
 // stopAPI makes all API servers unready, so that no data from the API is available.

@@ -47,7 +47,7 @@ func (a *Archive) AddHosts(ctx context.Context, s *engine.Session, all []v1alpha
 		dir := path.Join("hosts", h.Name)
 		facts, answered := hosts[h.Name]
 		if !answered {
-			a.add(dir+"/missing.txt", []byte(missing[h.Name]))
+			a.add(dir+"/missing.txt", []byte(missing[h.Name].String()))
 			continue
 		}
 		a.AddJSON(dir+"/facts.json", facts)

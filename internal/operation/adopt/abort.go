@@ -19,7 +19,7 @@ func (Abort) Needs() engine.Needs { return engine.Needs{} }
 
 // Next returns no steps if no host is claimed.
 func (Abort) Next(v engine.Snapshot) (engine.Round, error) {
-	switch findings := slices.Concat(unreachable(v), v.Conflicts); {
+	switch findings := slices.Concat(unreachable(v.Missing), v.Conflicts); {
 	case len(findings) > 0:
 		return engine.Round{}, listError("cannot abort the adoption", findings)
 	case Managed(v):

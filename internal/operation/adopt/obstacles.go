@@ -35,7 +35,7 @@ func (o *obstacles) addIf(applies bool, host, message, remedy string) {
 // Obstacles returns the reasons why no stage can run with this cluster file and these hosts.
 func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	c := v.Cluster
-	list := obstacles(unreachable(v))
+	list := obstacles(unreachable(v.Missing))
 	if len(list) == 0 {
 		list = slices.Clone(v.Conflicts)
 	}
@@ -90,10 +90,10 @@ func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 	return list
 }
 
-func unreachable(v engine.Snapshot) []plan.Finding {
-	return lists.Map(slices.Sorted(maps.Keys(v.Missing)), func(name string) plan.Finding {
+func unreachable(missing facts.UnreachableHosts) []plan.Finding {
+	return lists.Map(slices.Sorted(maps.Keys(missing)), func(name string) plan.Finding {
 		return plan.Finding{Blocks: true, Host: name,
-			Message: "the host is unreachable: " + strings.TrimPrefix(v.Missing[name], name+": "),
+			Message: "the host is unreachable: " + missing[name].Cause(),
 			Remedy:  "Bring it back or, if it is permanently lost, remove it from the cluster file"}
 	})
 }
@@ -142,7 +142,12 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 			list = append(list, plan.Finding{Blocks: true, Host: s.Host, Message: r.Resource.String() + ": " + r.Text})
 		}
 	}
-	return append(list, unreachable(engine.Snapshot{Missing: p.Missing})...)
+
+	lost := facts.UnreachableHosts{}
+	for host, message := range p.Missing {
+		lost[host] = facts.NewUnreachable(host, message)
+	}
+	return append(list, unreachable(lost)...)
 }
 
 // Refusal returns an error that lists the blocking findings, or nil if there are none.

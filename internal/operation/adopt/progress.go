@@ -16,7 +16,7 @@ import (
 // Managed reports whether Kubewright manages the cluster, and no adoption is unfinished.
 func Managed(v engine.Snapshot) bool {
 	claimed := func(h v1alpha1.Host) bool { return v.Hosts[h.Name].Identity.Cluster != "" }
-	reachable := func(h v1alpha1.Host) bool { return v.Missing[h.Name] == "" }
+	reachable := func(h v1alpha1.Host) bool { return !v.Missing.Has(h.Name) }
 	core := v.Cluster.CoreHosts()
 	return slices.ContainsFunc(core, claimed) && lists.Count(core, reachable) == len(core) &&
 		len(preflight.UnfinishedAdoption(v.Cluster, v.Hosts)) == 0

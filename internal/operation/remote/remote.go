@@ -7,9 +7,9 @@ import (
 	"context"
 	"io"
 	"io/fs"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 )
@@ -28,4 +28,4 @@ type noBlobs struct{}
 func (noBlobs) Open(string) (io.ReadCloser, error) { return nil, fs.ErrNotExist }
 
 // describe returns the text of an error without the host's name in front.
-func describe(h v1alpha1.Host, err error) string { return strings.TrimPrefix(err.Error(), h.Name+": ") }
+func describe(h v1alpha1.Host, err error) string { return ssh.WhyUnreachable(h.Name, err).Cause() }

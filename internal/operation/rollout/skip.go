@@ -64,7 +64,7 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 		switch n, registered := nodes[h.Name]; {
 		case !skippable[h.Name], v.Skipped.Has(h.Name), reboot.Includes(h.Name) && n.Cordoned:
 		case members[h.Name].Machine == "": // it was never reached, so its address or login may be wrong
-		case v.Missing[h.Name] != "":
+		case v.Missing.Has(h.Name):
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipUnreachable})
 		case registered && !n.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined: // else it was reinstalled
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipNotReady})
