@@ -49,24 +49,43 @@ type Apply struct {
 	// LiftsHolds is true if File is also the last healthy one, and earlier failures must not hold the run up.
 	LiftsHolds bool
 
-	inputs *history.Inputs
-
-	// A restore sets clusterID and backup, and restoring until the API servers run again, then restored.
-	clusterID string
-	restoring *component.Restore
-	restored  *component.Restored
-	backup    history.Backup
+	inputs  *history.Inputs
+	restore restoreState
 }
+
+// applyStage tells an ordinary apply from the two parts of a restore that plan with an Apply.
+type applyStage int
+
+const (
+	ordinaryApply applyStage = iota
+	// startingFromBackup plans the cluster that starts from a backup. It lasts until the API servers run again.
+	startingFromBackup
+	// finishingRestore is the apply that ends a restore.
+	finishingRestore
+)
+
+// restoreState is what a restore passes to its Apply. In an ordinary apply, it is the zero value.
+type restoreState struct {
+	stage     applyStage
+	clusterID string
+	backup    history.Backup
+	starting  *component.Restore  // set only in the stage startingFromBackup
+	finishing *component.Restored // set only in the stage finishingRestore
+}
+
+// isRestore reports whether the apply is part of a restore.
+func (a Apply) isRestore() bool { return a.restore.stage != ordinaryApply }
 
 // Needs implements Operation.
 func (a Apply) Needs() engine.Needs {
-	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.clusterID, Details: a.observe, Sick: a.findSick}
+	return engine.Needs{Renames: true, Leaving: true, ClusterID: a.restore.clusterID, Details: a.observe,
+		Sick: a.findSick}
 }
 
 // findSick implements engine.Needs.Sick.
 func (a Apply) findSick(v engine.Snapshot) engine.Sick {
 	d, _ := v.Details.(details)
-	if rollout.MaxSkipped(v.Cluster) == 0 || a.restoring != nil || a.restored != nil || d.keys.Compromised {
+	if rollout.MaxSkipped(v.Cluster) == 0 || a.isRestore() || d.keys.Compromised {
 		return engine.Sick{}
 	}
 	v.Nodes = d.nodes
@@ -80,96 +99,160 @@ func (a Apply) findSick(v engine.Snapshot) engine.Sick {
 
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
-	c := v.Cluster
 	d, _ := v.Details.(details)
-	var renamed, interrupted, undone []plan.Finding
-	if a.restoring == nil && a.restored == nil {
-		renamed = inventory.FindForeignCore(c, v.Hosts).Findings()
-		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
-			preflight.UnfinishedAdoption(c, v.Hosts))
-		undone = slices.Concat(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
-			preflight.NothingAdopted(c, v.Hosts), preflight.OutgrownPodRanges(c, v.Hosts))
-		for _, warning := range v.History.Review(a.File, c.Cluster) {
-			undone = append(undone, plan.Finding{Warning: true, Message: warning})
-		}
-	} else if a.backup.MayLackOwnership() {
-		v.Stored.Inherited, _ = v1alpha1.Parse("", a.backup.ClusterFile) // an invalid file proves no ownership
+	if a.isRestore() && a.restore.backup.MayLackOwnership() {
+		v.Stored.Inherited, _ = v1alpha1.Parse("", a.restore.backup.ClusterFile) // an invalid file proves no ownership
 	}
 
+	planned, err := a.planSteps(v, d)
+	if err != nil {
+		return engine.Round{}, err
+	}
+	r := engine.Round{Steps: all.AddPlaceholders(planned.steps, v.Hosts), Groups: all.Groups(v.Cluster),
+		Complete: a.complete(v, d, planned.hosts)}
+	if !a.isRestore() {
+		r.Backup = removalBackup(v)
+	}
+
+	var versionFindings []plan.Finding
+	r.Complete.Versions, versionFindings = a.checkVersions(v)
+	r.Findings = a.findings(v, d, planned, versionFindings)
+	r.Complete.Reminders = rotationReminders(r.Findings)
+
+	a.pace(&r, v, d)
+	return r, nil
+}
+
+// plannedSteps holds the steps of an apply, and the findings that arose while they were planned.
+type plannedSteps struct {
+	steps []plan.Step
+	// hosts names the hosts that the apply covers.
+	hosts []string
+
+	massRemoval, componentFindings, inventoryFindings, fileConflicts []plan.Finding
+}
+
+// planSteps returns the steps that write the cluster's ID, the components, the inventory and the cluster file.
+func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
+	c := v.Cluster
+	var p plannedSteps
 	steps := inventory.IdentitySteps(c, v.Hosts, v.ID)
-	var ofComponents []plan.Finding
 	if a.Components != nil {
 		var more []plan.Step
-		more, ofComponents = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
-			External: d.external, Bundles: a.Bundles, Restore: a.restoring, Restored: a.restored,
+		more, p.componentFindings = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
+			External: d.external, Bundles: a.Bundles, Restore: a.restore.starting, Restored: a.restore.finishing,
 			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack})
 		steps = append(steps, more...)
 	}
 
-	if a.restored != nil && len(a.backup.ClusterFile) == 0 { // the backup may precede an adoption
-		if err := adopt.TransferFields(v, engine.Round{Steps: steps, Findings: ofComponents}); err != nil {
-			return engine.Round{}, err
+	// A backup without a cluster file may precede an adoption.
+	if a.restore.stage == finishingRestore && len(a.restore.backup.ClusterFile) == 0 {
+		if err := adopt.TransferFields(v, engine.Round{Steps: steps, Findings: p.componentFindings}); err != nil {
+			return plannedSteps{}, err
 		}
 	}
 
-	massRemoval := inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
-	if a.Limit != nil {
-		massRemoval = nil
+	if a.Limit == nil { // a limited apply removes nothing
+		p.massRemoval = inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
 	}
-	known, ofInventory := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
+	known, inventoryFindings := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
+	p.inventoryFindings = inventoryFindings
 	records, err := inventory.Steps(c, v.Hosts, v.Leaving, known, steps)
 	if err != nil {
-		return engine.Round{}, err
+		return plannedSteps{}, err
 	}
 
 	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
-	whole := &engine.Complete{Hosts: coveredHosts(v, steps), NotReady: rollout.NotReady(d.nodes),
-		File: a.File, Inputs: a.inputs, Restored: a.backup}
-	whole.Untested = slices.Collect(maps.Keys(proof.Stored(c, v.Hosts).Pending))
-	var ofVersions []plan.Finding
-	whole.Versions, ofVersions = a.checkVersions(v)
+	p.hosts = coveredHosts(v, steps)
+	p.steps, p.fileConflicts = all.DropConflictingFiles(c, steps)
+	return p, nil
+}
+
+// complete returns the settings of a round that covers the given hosts, except for its versions and reminders.
+func (a Apply) complete(v engine.Snapshot, d details, hosts []string) *engine.Complete {
+	whole := &engine.Complete{Hosts: hosts, NotReady: rollout.NotReady(d.nodes), File: a.File, Inputs: a.inputs,
+		Restored: a.restore.backup, Untested: slices.Collect(maps.Keys(proof.Stored(v.Cluster, v.Hosts).Pending))}
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.OnlyKeys = true
-	} else if a.restored == nil {
+	} else if a.restore.stage != finishingRestore {
 		whole.Applications = true
 	}
+	return whole
+}
 
-	steps, ofFiles := all.DropConflictingFiles(c, steps)
-	r := engine.Round{Steps: all.AddPlaceholders(steps, v.Hosts), Groups: all.Groups(c), Complete: whole}
-	if a.restoring == nil && a.restored == nil {
-		r.Backup = removalBackup(v)
+// findings returns the findings of a round, except for those of pace, in the order in which the user reads them.
+func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFindings []plan.Finding) []plan.Finding {
+	c := v.Cluster
+	var foreign, interrupted, fileFindings []plan.Finding
+	if !a.isRestore() {
+		foreign = inventory.FindForeignCore(c, v.Hosts).Findings()
+		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
+			preflight.UnfinishedAdoption(c, v.Hosts))
+		fileFindings = a.reviewFile(v)
 	}
 
-	// The warning about removing many hosts comes early, so that it is not overlooked.
-	r.Findings = slices.Concat(v.RefusedRenames, massRemoval, v.Conflicts, interrupted, d.externalErrors, ofComponents,
-		ofInventory, ofFiles, d.preflight, preflight.UnfinishedReboot(c, v.Hosts), preflight.NeededReboots(c, v.Hosts))
-	r.Findings = slices.Concat(renamed, r.Findings, ofVersions, undone, proof.Findings(c, v.Hosts),
-		preflight.PendingSettings(c, v.Hosts), rollout.GuardAPIServers(v, steps),
+	return slices.Concat(
+		foreign,
+		v.RefusedRenames,
+		p.massRemoval, // comes early, so that it is not overlooked
+		v.Conflicts,
+		interrupted,
+		d.externalErrors,
+		p.componentFindings,
+		p.inventoryFindings,
+		p.fileConflicts,
+		d.preflight,
+		preflight.UnfinishedReboot(c, v.Hosts),
+		preflight.NeededReboots(c, v.Hosts),
+		versionFindings,
+		fileFindings,
+		proof.Findings(c, v.Hosts),
+		preflight.PendingSettings(c, v.Hosts),
+		rollout.GuardAPIServers(v, p.steps),
 		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
-			"name only it in --limit"))
-	for _, f := range r.Findings {
+			"name only it in --limit"),
+	)
+}
+
+// reviewFile compares the cluster file with the cluster's history and with what the hosts already run.
+func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
+	c := v.Cluster
+	findings := slices.Concat(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
+		preflight.NothingAdopted(c, v.Hosts), preflight.OutgrownPodRanges(c, v.Hosts))
+	for _, warning := range v.History.Review(a.File, c.Cluster) {
+		findings = append(findings, plan.Finding{Warning: true, Message: warning})
+	}
+	return findings
+}
+
+// rotationReminders returns the text of each finding about a key rotation that is waiting.
+func rotationReminders(findings []plan.Finding) (reminders []string) {
+	for _, f := range findings {
 		if f.Reason == condition.RotationWaiting {
-			whole.Reminders = append(whole.Reminders, f.String())
+			reminders = append(reminders, f.String())
 		}
 	}
+	return reminders
+}
 
+// pace decides how fast a round proceeds and which hosts it changes, and adds the findings about both.
+func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 	v.Nodes = d.nodes
 	if d.keys.Compromised {
-		hurryRotation(r, v)
+		hurryRotation(*r, v)
 		if len(v.Skipped) > 0 {
 			r.Findings = append(r.Findings, plan.Finding{Blocks: true, Remedy: "Apply without --exclude",
 				Message: "no host can be skipped while a compromised key is replaced"})
 		}
-	} else if a.restoring == nil && a.restored == nil {
-		rollout.Pace(&r, v, a.leavesOut)
+	} else if !a.isRestore() {
+		rollout.Pace(r, v, a.leavesOut)
 	}
 
 	if a.Limit != nil {
-		rollout.Limit(&r, v, a.Limit, a.Kubernetes, d.keys)
+		rollout.Limit(r, v, a.Limit, a.Kubernetes, d.keys)
 	} else { // a limited apply changes no add-on
 		r.Findings = append(r.Findings, rollout.GuardImages(v, a.Kubernetes, a.RollingBack)...)
 	}
-	return r, nil
 }
 
 func (a Apply) leavesOut(host string) bool { return a.Limit != nil && !slices.Contains(a.Limit, host) }
@@ -179,8 +262,7 @@ func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Findin
 	if a.Reference == nil {
 		return history.Versions{}, nil
 	}
-	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles,
-		Restoring: a.restoring != nil || a.restored != nil}
+	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles, Restoring: a.isRestore()}
 	return state.CheckVersions(a.Reference, v.History.Versions)
 }
 

@@ -105,7 +105,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
 	}
 
-	if a.Components != nil && a.restoring == nil && a.restored == nil {
+	if a.Components != nil && !a.isRestore() {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
 		d.untainted = o.untaintedNodes(ctx)
 		if !confirmed {

@@ -102,8 +102,8 @@ func (s *scenario) build(t *testing.T, op engine.Operation, v engine.Snapshot) *
 func componentsVariant(op engine.Operation) string {
 	switch op := op.(type) {
 	case Apply:
-		if op.restored != nil {
-			return "apply after " + op.restored.ID
+		if op.restore.stage == finishingRestore {
+			return "apply after " + op.restore.finishing.ID
 		}
 		return fmt.Sprint("apply", op.Limit, string(op.File))
 	case adopt.Stage:

@@ -229,8 +229,8 @@ func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoratio
 		Backup: etcdmember.BackupFetched{Name: a.Name, Digest: a.Digest, Size: a.Size, State: a.State,
 			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},
 	}}
-	op.apply.clusterID = a.ClusterID
-	op.apply.backup = history.Backup{Log: a.Files[protocol.HistoryLogFile].Content,
+	op.apply.restore.clusterID = a.ClusterID
+	op.apply.restore.backup = history.Backup{Log: a.Files[protocol.HistoryLogFile].Content,
 		ClusterFile: a.Files[files.ClusterFilePath].Content, Time: a.Time}
 
 	preview := RestorePreview{Backup: a.Info}

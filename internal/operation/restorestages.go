@@ -65,7 +65,7 @@ func (r restoration) at(stage restoreStage) restoration {
 
 // Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
 func (r restoration) Needs() engine.Needs {
-	needs := engine.Needs{Leaving: true, ClusterID: r.apply.clusterID, Nodes: r.stage == pruneStaleState}
+	needs := engine.Needs{Leaving: true, ClusterID: r.apply.restore.clusterID, Nodes: r.stage == pruneStaleState}
 	if r.stage == fetchBackup || r.stage == startAPI {
 		needs.Details = r.observe
 	}
@@ -124,7 +124,8 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 
 	case startRest:
 		rest := r.apply
-		rest.restored = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
+		rest.restore.stage = finishingRestore
+		rest.restore.finishing = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
 		round.Then = rest
 	}
 	return round, nil
@@ -133,7 +134,8 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 // restoredCluster returns all steps of the cluster that starts from the backup, or an error if any finding blocks them.
 func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 	apply := r.apply
-	apply.restoring = &r.Restore
+	apply.restore.stage = startingFromBackup
+	apply.restore.starting = &r.Restore
 	whole, err := apply.Next(v)
 
 	// A restore leaves manifests and charts as they are in the backup.
