@@ -129,50 +129,73 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 ) ([]string, error) {
 	x := r.x
 	p := r.shown
-	ended := r.ended
-
-	// After a failure, only a new plan shows which of the cluster's steps are done.
-	replan := clusterErr != nil && x.stale
 	r.observed = true
-	for hostChanges := 0; ; {
-		if replan { // this also moves applications away from a lost host
-			if err := x.replan(ctx); err != nil {
-				return nil, err
-			}
+	if clusterErr != nil && x.stale { // after a failure, only a new plan shows which of the cluster's steps are done
+		if err := x.replan(ctx); err != nil {
+			return nil, err
 		}
+	}
 
+	for hostChanges := 0; ; {
 		mayMove := hostChanges < maxHostChanges
 		lost := false
 		if outdated {
-			p, lost = x.observeApplications(ctx, held(), ended)
+			p, lost = x.observeApplications(ctx, held(), r.ended)
 			x.restrict(p)
 			x.reportWarnings(p)
 		}
 		if ctx.Err() != nil {
-			return describeFailures(p, ended), ErrInterrupted
+			return describeFailures(p, r.ended), ErrInterrupted
 		}
 
-		if !lost || !mayMove {
-			r.blocked = p.Blocked()
-			maps.Copy(ended, blockedSteps(p, x.latest.plan))
-			next, err := r.nextRound(p)
-			if next == nil {
-				return describeFailures(p, ended), err
+		mustMove := lost && mayMove
+		if !mustMove {
+			round, err := r.runNextRound(ctx, p, mayMove)
+			if err != nil || round == noRoundLeft {
+				return describeFailures(p, r.ended), err
 			}
-			result, err := x.runRound(ctx, next)
-			lost = r.recordEnded(next, result, mayMove)
-			outdated = result.Done > 0
-			if err != nil {
-				return describeFailures(p, ended), err
-			}
+			mustMove = round == roundLostHost
+			outdated = round == roundProgressed
 		}
 
-		replan = lost && mayMove
-		if replan {
+		if mustMove { // a new plan moves the applications away from the lost host
 			hostChanges++
 			outdated = true
+			if err := x.replan(ctx); err != nil {
+				return nil, err
+			}
 		}
 	}
+}
+
+// roundOutcome is the outcome of one round of applications.
+type roundOutcome int
+
+const (
+	noRoundLeft     roundOutcome = iota // no step could run
+	roundLostHost                       // steps were left out, so that they can move away from a lost host
+	roundProgressed                     // a step made a change or saw a probe recover, which outdates the plan
+	roundIdle                           // no step made progress, so the plan is still current
+)
+
+// runNextRound runs the steps of p that can run now.
+func (r *applicationRun) runNextRound(ctx context.Context, p *plan.Plan, mayMove bool) (roundOutcome, error) {
+	r.blocked = p.Blocked()
+	maps.Copy(r.ended, blockedSteps(p, r.x.latest.plan))
+	next, err := r.nextRound(p)
+	if next == nil {
+		return noRoundLeft, err
+	}
+
+	result, err := r.x.runRound(ctx, next)
+	lost := r.recordEnded(next, result, mayMove)
+	switch {
+	case lost:
+		return roundLostHost, err
+	case result.Done > 0:
+		return roundProgressed, err
+	}
+	return roundIdle, err
 }
 
 // recordEnded adds the steps of a plan that ran to ended, and reports whether it left out steps so that they can move
