@@ -32,21 +32,36 @@ const (
 func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime time.Duration,
 ) map[string][]resource.Report {
 	reports := map[string][]resource.Report{}
-	users := map[string][]string{}
 	etcd := c.EtcdClusters()
 	for _, h := range c.Hosts {
-		f, reachable := hosts[h.Name]
-		if f.Identity.Cluster != "" && c.HasKubelet(h) {
-			paths := kubenode.PathsReport{Dirs: []string{f.Kubernetes.RuntimeRoot}}
-			for _, e := range etcd {
-				if e.HasHost(h.Name) {
-					paths.Dirs = append(paths.Dirs, e.DataDir)
-				}
-			}
-			reports[h.Name] = []resource.Report{paths}
+		if f := hosts[h.Name]; f.Identity.Cluster != "" && c.HasKubelet(h) {
+			reports[h.Name] = []resource.Report{pathsReport(h.Name, f, etcd)}
 		}
+	}
 
-		if reachable && c.IsNode(h) {
+	for node, servers := range nameServerQueries(c, hosts) {
+		reports[node] = append(reports[node],
+			kernel.NameServersReport{Servers: servers, Name: localName, Limit: dnsTime})
+	}
+	return reports
+}
+
+// pathsReport returns the report on a host's paths, which includes the data directories of its runtime and of etcd.
+func pathsReport(host string, f facts.Host, etcd []cluster.EtcdCluster) kubenode.PathsReport {
+	paths := kubenode.PathsReport{Dirs: []string{f.Kubernetes.RuntimeRoot}}
+	for _, e := range etcd {
+		if e.HasHost(host) {
+			paths.Dirs = append(paths.Dirs, e.DataDir)
+		}
+	}
+	return paths
+}
+
+// nameServerQueries returns the name servers that each node queries. Only a few of a server's users query it.
+func nameServerQueries(c *cluster.Cluster, hosts map[string]facts.Host) map[string][]string {
+	users := map[string][]string{}
+	for _, h := range c.Hosts {
+		if f, reachable := hosts[h.Name]; reachable && c.IsNode(h) {
 			for _, server := range lists.AppendNew(f.DNS.Reachable(), upstreams(c)...) {
 				users[server] = append(users[server], h.Name)
 			}
@@ -61,12 +76,7 @@ func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime
 			queries[node] = append(queries[node], server)
 		}
 	}
-
-	for node, servers := range queries {
-		reports[node] = append(reports[node],
-			kernel.NameServersReport{Servers: servers, Name: localName, Limit: dnsTime})
-	}
-	return reports
+	return queries
 }
 
 func upstreams(c *cluster.Cluster) []string {

@@ -16,51 +16,59 @@ import (
 // checks the clocks, the CIDRs and the kernel settings.
 func (v *surveyResult) planChecks() []Check {
 	if v.plan == nil {
-		problems := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
-		problems = append(problems, preflight.Overlaps(v.cluster, v.hosts)...)
-		for _, h := range v.cluster.Hosts {
-			problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
-		}
-		c := fail(condition.NotChecked, "", 0, v.noPlan,
-			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
-		c[0].Name = checkPlan
-		return append(problemChecks(problems), c...)
+		return v.checksWithoutPlan()
 	}
 
-	list := problemChecks(v.plan.Problems)
-	applicable := !v.plan.Blocked()
-	remarks := func(of func(*plan.StepChange) []plan.Remark, o Outcome, general condition.Reason, what string) {
-		for i := range v.plan.Steps {
-			s := &v.plan.Steps[i]
-			for _, r := range of(s) {
-				outcome := o
-				reason := general
-				drift := driftReason(r.Resource)
-				if o == Fail && (drift == condition.KernelDrifted || drift == condition.BridgeBypassed) {
-					reason = condition.NotSupported
-				}
-
-				applicable = false
-				if s.Application != "" { // the cluster itself is not affected
-					outcome = Warn
-				}
-				list = append(list, Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
-					Kind: condition.KindOf(drift), Reason: reason, Host: s.Host,
-					Remedy:  "Run \"kubewright plan\" for details",
-					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
-				}})
-			}
+	var blocked, unknown []Check
+	for i := range v.plan.Steps {
+		s := &v.plan.Steps[i]
+		for _, r := range s.Blocked {
+			blocked = append(blocked, remarkCheck(s, r, Fail, blockedReason(r), "cannot be applied"))
+		}
+		for _, r := range s.Unknown {
+			unknown = append(unknown, remarkCheck(s, r, NotChecked, condition.NotChecked, "is in an unknown state"))
 		}
 	}
 
-	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, condition.Blocked, "cannot be applied")
-	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, condition.NotChecked,
-		"is in an unknown state")
+	list := append(problemChecks(v.plan.Problems), slices.Concat(blocked, unknown)...)
+	applicable := !v.plan.Blocked() && len(blocked) == 0 && len(unknown) == 0
 	if applicable && !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
 		list = append(list,
 			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
 	}
 	return list
+}
+
+func (v *surveyResult) checksWithoutPlan() []Check {
+	problems := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
+	problems = append(problems, preflight.Overlaps(v.cluster, v.hosts)...)
+	for _, h := range v.cluster.Hosts {
+		problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
+	}
+	c := fail(condition.NotChecked, "", 0, v.noPlan,
+		"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
+	c[0].Name = checkPlan
+	return append(problemChecks(problems), c...)
+}
+
+// blockedReason returns the reason to report for a resource that cannot be applied.
+func blockedReason(r plan.Remark) condition.Reason {
+	if drift := driftReason(r.Resource); drift == condition.KernelDrifted || drift == condition.BridgeBypassed {
+		return condition.NotSupported
+	}
+	return condition.Blocked
+}
+
+// remarkCheck converts a remark about one of a step's resources into a check.
+func remarkCheck(s *plan.StepChange, r plan.Remark, outcome Outcome, reason condition.Reason, problem string) Check {
+	if s.Application != "" { // the cluster itself is not affected
+		outcome = Warn
+	}
+	return Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
+		Kind: condition.KindOf(driftReason(r.Resource)), Reason: reason, Host: s.Host,
+		Remedy:  "Run \"kubewright plan\" for details",
+		Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, problem, r.Text),
+	}}
 }
 
 // problemChecks converts the problems that need the user's attention into checks.

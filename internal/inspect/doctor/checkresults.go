@@ -379,58 +379,79 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 		return nil
 	}
 
-	var unanswered, short, unknown, lost []string
-	var worst measure.Path
-	shortest := 0
-	sends := 0
-	var slowest time.Duration
+	s := v.summarizePaths(list)
+	switch {
+	case len(s.noRoute) > 0:
+		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(s.noRoute, ", "),
+			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
+	case len(s.dropping) > 0:
+		return fail(condition.MTUMismatch, "", 0,
+			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
+				"receives no ICMP message about this, so large responses will hang", s.interfaceMTU,
+				strings.Join(s.dropping, ", ")),
+			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
+				"interfaces to %d and set network.mtu: %d in the cluster file", s.droppingMTU,
+				s.droppingMTU-network.PodOverhead(v.cluster)))
+	case len(s.unknown) > 0:
+		return notChecked(strings.Join(s.unknown, "; "))
+	case len(s.unanswered) > 0:
+		return warn(condition.PingUnanswered, "", 0,
+			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(s.unanswered, ", "),
+			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
+	}
+	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", s.pathMTU, len(list),
+		milliseconds(s.slowest)), float64(s.slowest))
+}
+
+// pathSummary sums up the network paths from one host to the others.
+type pathSummary struct {
+	// These describe the paths that have a problem. Those in dropping drop large packets silently.
+	noRoute, unknown, unanswered, dropping []string
+	// Of the measured paths, interfaceMTU is the largest MTU of an interface, and pathMTU the smallest path MTU.
+	interfaceMTU, pathMTU int
+	// droppingMTU is the smallest path MTU of the paths in dropping.
+	droppingMTU int
+	slowest     time.Duration
+}
+
+func (v *surveyResult) summarizePaths(list []measure.Path) (s pathSummary) {
 	for _, p := range list {
 		to := cmp.Or(v.hostAt(p.To), p.To.String())
 		switch {
 		case p.NoRoute:
-			lost = append(lost, to)
+			s.noRoute = append(s.noRoute, to)
 		case p.Why != "":
-			unknown = append(unknown, to+": "+p.Why)
+			s.unknown = append(s.unknown, to+": "+p.Why)
 		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
-			unanswered = append(unanswered, to)
+			s.unanswered = append(s.unanswered, to)
 		default:
-			slowest = max(slowest, p.Took)
-			sends = max(sends, p.Sends)
-			if shortest == 0 || p.Carries < shortest {
-				shortest = p.Carries
-			}
-			if p.Carries < p.Sends && !p.Told && (v.cluster.Network.MTU == 0 ||
-				v.cluster.Network.MTU+network.Overhead(v.cluster, p.To) > p.Carries) {
-				short = append(short, fmt.Sprintf("to %s %d bytes", to, p.Carries))
-				if worst.Carries == 0 || p.Carries < worst.Carries {
-					worst = p
-				}
+			s.slowest = max(s.slowest, p.Took)
+			s.interfaceMTU = max(s.interfaceMTU, p.Sends)
+			s.pathMTU = smallerMTU(s.pathMTU, p.Carries)
+			if v.dropsSilently(p) {
+				s.dropping = append(s.dropping, fmt.Sprintf("to %s %d bytes", to, p.Carries))
+				s.droppingMTU = smallerMTU(s.droppingMTU, p.Carries)
 			}
 		}
 	}
+	return s
+}
 
-	switch {
-	case len(lost) > 0:
-		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(lost, ", "),
-			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
-	case len(short) > 0:
-		return fail(condition.MTUMismatch, "", 0,
-			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
-				"receives no ICMP message about this, so large responses will hang", sends, strings.Join(short, ", ")),
-			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
-				"interfaces to %d and set network.mtu: %d in the cluster file", worst.Carries,
-				worst.Carries-network.PodOverhead(v.cluster)))
-	case len(unknown) > 0:
-		return notChecked(strings.Join(unknown, "; "))
-	case len(unanswered) > 0:
-		return warn(condition.PingUnanswered, "", 0,
-			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
-			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
+// smallerMTU returns the smaller MTU. A smallest of 0 means that there is none yet.
+func smallerMTU(smallest, next int) int {
+	if smallest == 0 {
+		return next
 	}
+	return min(smallest, next)
+}
 
-	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list),
-		milliseconds(slowest)),
-		float64(slowest))
+// dropsSilently reports whether a path drops packets of a size that the cluster sends, without an ICMP message.
+func (v *surveyResult) dropsSilently(p measure.Path) bool {
+	if p.Carries >= p.Sends || p.Told {
+		return false
+	}
+	podMTU := v.cluster.Network.MTU
+	return podMTU == 0 || podMTU+network.Overhead(v.cluster, p.To) > p.Carries
 }
 
 // hostAt returns the name of the cluster's host that has the address, or "" if there is none.

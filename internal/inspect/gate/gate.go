@@ -235,8 +235,7 @@ func (g *Gate) judge(b baseline, now observation, scope Scope) verdict {
 // each other get twice that time.
 func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, error) {
 	resumed := g.target.watchPauses()
-	start := time.Now()
-	since := map[check]time.Time{}
+	clock := newGraceClock(time.Now())
 	for attempt := 0; ; attempt++ {
 		observed := time.Now()
 		now, err := g.target.observe(ctx, nil)
@@ -249,19 +248,12 @@ func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, err
 		}
 
 		if resumed(ctx) { // the workstation was offline
-			clear(since)
-			start = time.Now()
-			observed = start
+			observed = time.Now()
+			clock = newGraceClock(observed)
 		}
-		maps.DeleteFunc(since, func(k check, _ time.Time) bool { return !v.failed[k] })
-		for k := range v.failed {
-			if since[k].IsZero() {
-				since[k] = observed
-			}
-			hadItsTime := b.failed[k] && !g.begun && !scope.Undoes
-			if hadItsTime || observed.Sub(since[k]) >= grace || observed.Sub(start) >= 2*grace {
-				return v, nil
-			}
+		clock.record(v.failed, observed)
+		if clock.expired(observed) || g.hadItsTime(b, v.failed, scope) {
+			return v, nil
 		}
 
 		failing := v.failed.sorted()
@@ -276,6 +268,51 @@ func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, err
 			return verdict{}, err
 		}
 	}
+}
+
+// hadItsTime reports whether one of the checks already failed an earlier command, and nothing has been changed or
+// undone since.
+func (g *Gate) hadItsTime(b baseline, failed checkSet, scope Scope) bool {
+	if g.begun || scope.Undoes {
+		return false
+	}
+	for k := range failed {
+		if b.failed[k] {
+			return true
+		}
+	}
+	return false
+}
+
+// graceClock measures how long checks have been failing.
+type graceClock struct {
+	start time.Time
+	// failingSince holds, for each check that fails now, the time since which it has failed without a break.
+	failingSince map[check]time.Time
+}
+
+func newGraceClock(start time.Time) graceClock {
+	return graceClock{start: start, failingSince: map[check]time.Time{}}
+}
+
+// record notes which checks failed in an observation.
+func (c graceClock) record(failed checkSet, observed time.Time) {
+	maps.DeleteFunc(c.failingSince, func(k check, _ time.Time) bool { return !failed[k] })
+	for k := range failed {
+		if c.failingSince[k].IsZero() {
+			c.failingSince[k] = observed
+		}
+	}
+}
+
+// expired reports whether one check has failed for the grace period, or the whole wait has lasted twice as long.
+func (c graceClock) expired(now time.Time) bool {
+	for _, since := range c.failingSince {
+		if now.Sub(since) >= grace {
+			return true
+		}
+	}
+	return now.Sub(c.start) >= 2*grace
 }
 
 // store only warns of a failure, because a full disk must not prevent repairs.

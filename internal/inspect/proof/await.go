@@ -144,20 +144,8 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	if failed := judge(r, e); failed.Failed() && failed.Check != facts.CheckReadyPods {
 		clear(r)
 	}
-	if !r.passed(facts.CheckLogin) && slices.Contains(e.checks, facts.CheckLogin) {
-		r[facts.CheckLogin], o.lost = p.login(ctx, s.name)
-	}
 
-	switch login := r[facts.CheckLogin]; {
-	case login.Reason != condition.NotChecked, o.lost != nil:
-	case needsLogin(*pending):
-		o.lost = fmt.Errorf("%w: %s", errNotTheHost, login.Message)
-	default:
-		p.warnUnproven(s, Verdict{Condition: login, Check: facts.CheckLogin})
-		delete(r, facts.CheckLogin)
-		pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })
-	}
-
+	o.lost = p.attemptLogin(ctx, s, pending, r)
 	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, r, s.name, *pending)
 		e.shrunk = state.MaxPods < pending.MaxPods
@@ -168,15 +156,10 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 		}
 
 		for _, pod := range state.Unready {
-			if s.expectsReady(pod, *pending, state.BootID) && len(o.unready) < maxStored {
-				r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
-				o.unready = append(o.unready, pod.UID)
-				if pod.Controller != "" {
-					o.controllers = append(o.controllers, pod.Controller)
-				}
+			if s.expectsReady(pod, *pending, state.BootID) {
+				o.addUnready(pod, r)
 			}
 		}
-
 		r[facts.CheckReadyPods] = cmp.Or(state.MissingDaemonSet, r[facts.CheckReadyPods])
 		o.missesDaemonSet = state.MissingDaemonSet.Failed() && judge(r, e).Check == facts.CheckReadyPods
 		if !slices.Contains(e.checks, facts.CheckReadyPods) {
@@ -188,6 +171,38 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	o.Verdict = judge(r, e)
 	o.result = r
 	return o
+}
+
+// attemptLogin checks the login if that is due, and records the result in r. If the workstation cannot make a login
+// that is optional, it drops the check from r and from pending. It returns the value for outcome.lost.
+func (p *Checker) attemptLogin(ctx context.Context, s *subject, pending *facts.PendingProof, r Result) (lost error) {
+	if !r.passed(facts.CheckLogin) && slices.Contains(pending.Passed, facts.CheckLogin) {
+		r[facts.CheckLogin], lost = p.login(ctx, s.name)
+	}
+	login := r[facts.CheckLogin]
+	if lost != nil || login.Reason != condition.NotChecked {
+		return lost
+	}
+	if needsLogin(*pending) {
+		return fmt.Errorf("%w: %s", errNotTheHost, login.Message)
+	}
+
+	p.warnUnproven(s, Verdict{Condition: login, Check: facts.CheckLogin})
+	delete(r, facts.CheckLogin)
+	pending.Passed = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckLogin })
+	return nil
+}
+
+// addUnready records a Pod that counts against the host, up to maxStored Pods. The first one fails the check in r.
+func (o *outcome) addUnready(pod testpod.UnreadyPod, r Result) {
+	if len(o.unready) >= maxStored {
+		return
+	}
+	r[facts.CheckReadyPods] = cmp.Or(r[facts.CheckReadyPods], pod.Why)
+	o.unready = append(o.unready, pod.UID)
+	if pod.Controller != "" {
+		o.controllers = append(o.controllers, pod.Controller)
+	}
 }
 
 // expectsReady reports whether a Pod that was ready counts against the host. A terminated Pod never recovers, so it

@@ -100,25 +100,33 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 	for _, h := range c.Hosts {
 		of, reachable := hosts[h.Name]
 		earlier, pending := p.record.proofs.Pending[h.Name]
-		if (of.Identity.Cluster != "" && (running || pending)) || (pending && !reachable) {
-			p.hosts[h.Name] = &subject{name: h.Name}
-			if (earlier.Canary && len(earlier.Settings) > 0) || earlier.Failure.Reason == condition.Reverted {
-				earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
-				p.hosts[h.Name].unverified = &earlier
-			}
-			if c.IsNode(h) && of.Kubernetes.Joined {
-				p.hosts[h.Name].address = cluster.NodeAddress(h)
-				p.hosts[h.Name].changesAPIServer =
-					slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(of)
-			}
+		isMember := of.Identity.Cluster != ""
+		if (isMember && (running || pending)) || (pending && !reachable) {
+			p.hosts[h.Name] = newSubject(c, h, of, earlier)
 		}
 	}
+
 	for _, h := range c.CoreHosts() {
 		if hosts[h.Name].Identity.ClusterName == c.Name {
 			p.record.keepers = append(p.record.keepers, h.Name)
 		}
 	}
 	return p
+}
+
+// newSubject returns the state of a host that is tested. earlier is the test that an earlier command left pending, or
+// the zero value.
+func newSubject(c *cluster.Cluster, h v1alpha1.Host, of facts.Host, earlier facts.PendingProof) *subject {
+	s := &subject{name: h.Name}
+	if (earlier.Canary && len(earlier.Settings) > 0) || earlier.Failure.Reason == condition.Reverted {
+		earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
+		s.unverified = &earlier
+	}
+	if c.IsNode(h) && of.Kubernetes.Joined {
+		s.address = cluster.NodeAddress(h)
+		s.changesAPIServer = slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(of)
+	}
+	return s
 }
 
 // Covers implements run.Checker.

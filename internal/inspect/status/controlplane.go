@@ -20,60 +20,62 @@ const quorumFirst = "Restore the etcd quorum first: no API server becomes ready 
 
 func (c *checker) addAPIFindings() {
 	if c.apiHost == "" {
-		through := ""
-		for _, b := range c.parts.Endpoint.Balancers {
-			if b.State == Healthy {
-				through = b.Host
-			}
-		}
-
-		planes := c.cluster.With(v1alpha1.ControlPlane)
-		unreachable := lists.Count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
-		noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
-		for _, h := range planes {
-			noAPI = noAPI.WithPeers(h.Name)
-		}
-
-		switch {
-		case through != "":
-			c.fail(condition.StateUnknown, "",
-				"an API server responds to "+through+", but nodes cannot be listed because no control plane "+
-					"is reachable",
-				"Bring the unreachable control planes back")
-		case unreachable == len(planes):
-			c.fail(condition.StateUnknown, "", "the state of the API servers is unknown: no control plane is reachable",
-				"Bring the control planes back")
-		case c.parts.Etcd.Quorum == Unhealthy:
-			c.failWith("", noAPI, quorumFirst)
-		default:
-			c.failWith("", noAPI, "Fix the problems reported for the control planes")
-		}
+		c.addNoAPIFinding()
 	}
-
 	for _, cp := range c.parts.ControlPlanes {
 		if c.unreachable(cp.Host) != "" {
 			continue // the unreachable host is already reported
 		}
+		c.addProgramFinding(cp.Host, "kube-apiserver", cp.APIServer)
+		c.addProgramFinding(cp.Host, "kube-controller-manager", cp.ControllerManager)
+		c.addProgramFinding(cp.Host, "kube-scheduler", cp.Scheduler)
+	}
+}
 
-		for _, p := range []struct {
-			name string
-			ProgramStatus
-		}{
-			{"kube-apiserver", cp.APIServer}, {"kube-controller-manager", cp.ControllerManager},
-			{"kube-scheduler", cp.Scheduler},
-		} {
-			switch {
-			case p.State == Unhealthy && !p.fault.Is(condition.NotFound, condition.Suspended) &&
-				c.apiHost == "" && c.parts.Etcd.Quorum == Unhealthy:
-				c.failWith(cp.Host, p.about(p.name, p.name+": "), quorumFirst)
-			case p.State == Unhealthy:
-				c.failWith(cp.Host, p.about(p.name, p.name+": "), c.podRemedy(cp.Host, p.name))
-			case p.State == Unknown:
-				unit := facts.RuntimeNamed(c.hosts[cp.Host].Kubernetes.Runtime).Unit
-				c.fail(condition.RuntimeDown, cp.Host, "the state of "+p.name+" is unknown: "+p.Why,
-					"Run \"journalctl -u "+unit+"\" on the host to see the log of the container runtime")
-			}
+// addNoAPIFinding explains why no control plane could query the API.
+func (c *checker) addNoAPIFinding() {
+	servedHost := "" // a host whose load balancer reaches an API server
+	for _, b := range c.parts.Endpoint.Balancers {
+		if b.State == Healthy {
+			servedHost = b.Host
 		}
+	}
+
+	planes := c.cluster.With(v1alpha1.ControlPlane)
+	unreachable := lists.Count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
+	noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
+	for _, h := range planes {
+		noAPI = noAPI.WithPeers(h.Name)
+	}
+
+	switch {
+	case servedHost != "":
+		c.fail(condition.StateUnknown, "",
+			"an API server responds to "+servedHost+", but nodes cannot be listed because no control plane "+
+				"is reachable",
+			"Bring the unreachable control planes back")
+	case unreachable == len(planes):
+		c.fail(condition.StateUnknown, "", "the state of the API servers is unknown: no control plane is reachable",
+			"Bring the control planes back")
+	case c.parts.Etcd.Quorum == Unhealthy:
+		c.failWith("", noAPI, quorumFirst)
+	default:
+		c.failWith("", noAPI, "Fix the problems reported for the control planes")
+	}
+}
+
+// addProgramFinding reports a program of the control plane that is unhealthy, or whose state is unknown.
+func (c *checker) addProgramFinding(host, name string, p ProgramStatus) {
+	etcdCausesOutage := c.apiHost == "" && c.parts.Etcd.Quorum == Unhealthy
+	switch {
+	case p.State == Unhealthy && etcdCausesOutage && !p.fault.Is(condition.NotFound, condition.Suspended):
+		c.failWith(host, p.about(name, name+": "), quorumFirst)
+	case p.State == Unhealthy:
+		c.failWith(host, p.about(name, name+": "), c.podRemedy(host, name))
+	case p.State == Unknown:
+		unit := facts.RuntimeNamed(c.hosts[host].Kubernetes.Runtime).Unit
+		c.fail(condition.RuntimeDown, host, "the state of "+name+" is unknown: "+p.Why,
+			"Run \"journalctl -u "+unit+"\" on the host to see the log of the container runtime")
 	}
 }
 

@@ -217,47 +217,10 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 	s := EtcdStatus{Members: []MemberStatus{}, Quorum: Unknown, Voters: len(e.Hosts)}
 	unhealthy := 0
 	for _, h := range e.Hosts {
-		var said etcd.Status
-		why := v.unreachable(h.Name)
-		if why == "" {
-			why = v.found[h.Name].Get(etcdcomponent.Report(e, h).ID(), &said)
+		m, reported := v.member(e, h)
+		if reported.ID != "" {
+			s.addReport(m, reported)
 		}
-		m := MemberStatus{Host: h.Name, Result: unknownResult(why)}
-		if why == "" && said.ID == "" {
-			m.Result = unhealthyResult(condition.ConnectionFailed, said.Unhealthy)
-			if p := v.program(h.Name, e.Name); p.State == Unhealthy {
-				m.Result = p.Result // the static Pod's problem is more informative than a connection error
-			}
-		}
-
-		if said.ID != "" {
-			m.Result = Result{State: Healthy}
-			m.ID = said.ID
-			m.Version = said.Version
-			m.Learner = said.Learner
-			m.Size = said.Size
-			m.Quota = said.Quota
-			m.Leader = said.Leader == said.ID
-			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, said.Alarms...))))
-
-			switch {
-			case said.Leader == "":
-				m.Result = unhealthyResult(condition.NoQuorum,
-					"the member has no leader, so it is not part of a quorum")
-			case said.Unhealthy != "":
-				m.Result = unhealthyResult(condition.NotReady, said.Unhealthy)
-			}
-
-			// A member of the quorum has the most reliable etcd member list. A learner returns no list.
-			if s.Quorum != Healthy && !said.Learner {
-				s.Voters = len(said.Members) - lists.Count(said.Members, func(m etcd.Member) bool { return m.Learner })
-			}
-			if m.State == Healthy && !m.Learner {
-				s.Quorum = Healthy
-				s.Healthy++
-			}
-		}
-
 		if m.State == Unhealthy && !m.Learner {
 			unhealthy++
 		}
@@ -272,15 +235,68 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 	return s
 }
 
+// member returns the status of the member on a host, and the member's own report. The report has no ID if the member
+// did not respond.
+func (v *statusData) member(e cluster.EtcdCluster, h v1alpha1.Host) (MemberStatus, etcd.Status) {
+	var reported etcd.Status
+	why := v.unreachable(h.Name)
+	if why == "" {
+		why = v.found[h.Name].Get(etcdcomponent.Report(e, h).ID(), &reported)
+	}
+	if reported.ID != "" {
+		return respondingMember(h.Name, reported), reported
+	}
+	if why != "" {
+		return MemberStatus{Host: h.Name, Result: unknownResult(why)}, reported
+	}
+
+	result := unhealthyResult(condition.ConnectionFailed, reported.Unhealthy)
+	if p := v.program(h.Name, e.Name); p.State == Unhealthy {
+		result = p.Result // the static Pod's problem is more informative than a connection error
+	}
+	return MemberStatus{Host: h.Name, Result: result}, reported
+}
+
+// respondingMember returns the status of a member that has responded.
+func respondingMember(host string, reported etcd.Status) MemberStatus {
+	m := MemberStatus{Host: host, Result: Result{State: Healthy}, ID: reported.ID, Version: reported.Version,
+		Leader: reported.Leader == reported.ID, Learner: reported.Learner, Size: reported.Size, Quota: reported.Quota}
+	switch {
+	case reported.Leader == "":
+		m.Result = unhealthyResult(condition.NoQuorum, "the member has no leader, so it is not part of a quorum")
+	case reported.Unhealthy != "":
+		m.Result = unhealthyResult(condition.NotReady, reported.Unhealthy)
+	}
+	return m
+}
+
+// addReport updates the alarms, the voters and the quorum from the report of a member that has responded.
+func (e *EtcdStatus) addReport(m MemberStatus, reported etcd.Status) {
+	e.addAlarms(reported.Alarms)
+	if m.Learner { // a learner does not vote, and returns no member list
+		return
+	}
+	if e.Quorum != Healthy { // a member of the quorum has the most reliable member list
+		e.Voters = lists.Count(reported.Members, func(listed etcd.Member) bool { return !listed.Learner })
+	}
+	if m.State == Healthy {
+		e.Quorum = Healthy
+		e.Healthy++
+	}
+}
+
+// addAlarms keeps the alarms sorted and free of duplicates.
+func (e *EtcdStatus) addAlarms(alarms []string) {
+	e.Alarms = slices.Compact(slices.Sorted(slices.Values(append(e.Alarms, alarms...))))
+}
+
 // externalEtcd returns the status of an external etcd as seen from the control planes. An endpoint is unhealthy if any
 // control plane cannot reach it, even if others can.
 func (v *statusData) externalEtcd() EtcdStatus {
-	endpoints := v.cluster.Etcd.External.Endpoints
-	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(endpoints)}
-	said := map[string]etcd.Server{}
-	unhealthy := map[string][]string{}
+	urls := v.cluster.Etcd.External.Endpoints
+	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(urls)}
+	endpoints := map[string]externalEndpoint{} // by URL, those on which any control plane has reported
 	queryError := ""
-	clients := map[string][]string{} // by endpoint, the hosts that find it unhealthy
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		var servers []etcd.Server
 		why := v.unreachable(h.Name)
@@ -291,42 +307,60 @@ func (v *statusData) externalEtcd() EtcdStatus {
 			queryError = h.Name + ": " + why
 		}
 
-		for _, one := range servers {
-			if known, is := said[one.URL]; !is || known.ID == "" || (known.Unhealthy != "" && one.ID != "") {
-				said[one.URL] = one
-			}
-			if one.Unhealthy != "" {
-				unhealthy[one.URL] = append(unhealthy[one.URL], h.Name+": "+one.Unhealthy)
-				clients[one.URL] = append(clients[one.URL], h.Name)
-			} else {
+		for _, server := range servers {
+			endpoints[server.URL] = endpoints[server.URL].withReport(h.Name, server)
+			if server.Unhealthy == "" {
 				s.Quorum = Healthy
 			}
-			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, one.Alarms...))))
+			s.addAlarms(server.Alarms)
 		}
 	}
 
-	for _, url := range endpoints {
-		one, is := said[url]
-		m := MemberStatus{
-			Host: url, Result: Result{State: Healthy}, ID: one.ID, Version: one.Version,
-			Leader: one.ID != "" && one.ID == one.Leader, Size: one.Size, Quota: one.Quota,
+	for _, url := range urls {
+		m := MemberStatus{Host: url, Result: unknownResult(queryError)}
+		if endpoint, reported := endpoints[url]; reported {
+			m = endpoint.status(url)
 		}
-		switch {
-		case !is:
-			m.Result = unknownResult(queryError)
-		case len(unhealthy[url]) > 0:
-			m.Result = unhealthyResult(condition.NotReady, "queried from "+strings.Join(unhealthy[url], "; from "))
-			m.fault = m.fault.WithPeers(clients[url]...)
-		default:
+		if m.State == Healthy {
 			s.Healthy++
 		}
 		s.Members = append(s.Members, m)
 	}
 
-	if s.Quorum != Healthy && len(said) == len(endpoints) {
+	if s.Quorum != Healthy && len(endpoints) == len(urls) {
 		s.Quorum = Unhealthy
 	}
 	return s
+}
+
+// externalEndpoint combines the reports of the control planes on one endpoint of an external etcd.
+type externalEndpoint struct {
+	// server is the most informative report. One with an ID is preferred, and then one that is healthy.
+	server etcd.Server
+	// failedFrom names the hosts that find the endpoint unhealthy, and failures holds their messages.
+	failedFrom, failures []string
+}
+
+func (e externalEndpoint) withReport(host string, server etcd.Server) externalEndpoint {
+	if e.server.ID == "" || (e.server.Unhealthy != "" && server.ID != "") {
+		e.server = server
+	}
+	if server.Unhealthy != "" {
+		e.failedFrom = append(e.failedFrom, host)
+		e.failures = append(e.failures, host+": "+server.Unhealthy)
+	}
+	return e
+}
+
+func (e externalEndpoint) status(url string) MemberStatus {
+	server := e.server
+	m := MemberStatus{Host: url, Result: Result{State: Healthy}, ID: server.ID, Version: server.Version,
+		Leader: server.ID != "" && server.ID == server.Leader, Size: server.Size, Quota: server.Quota}
+	if len(e.failures) > 0 {
+		m.Result = unhealthyResult(condition.NotReady, "queried from "+strings.Join(e.failures, "; from "))
+		m.fault = m.fault.WithPeers(e.failedFrom...)
+	}
+	return m
 }
 
 // Text returns a one-line summary, such as "3 of 3 members are healthy; 1 may fail".

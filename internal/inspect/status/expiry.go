@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -18,45 +19,58 @@ func (c *checker) addCertificateFindings() {
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
 		}
 
-		for _, kind := range []struct {
-			is     func(CertificateStatus) bool
-			remedy string
-		}{
-			{func(cert CertificateStatus) bool { return cert.CA },
-				"Run \"kubewright certificates rotate --ca NAME\" to replace a CA"},
-			{func(cert CertificateStatus) bool { return !cert.CA && strings.HasPrefix(cert.Path, kubeletDir) },
-				"Kubelets renew their own certificates. \"journalctl -u kubelet\" on the host shows why this one " +
-					"does not, and \"kubectl get csr\" shows whether its request is pending"},
-			{func(cert CertificateStatus) bool { return cert.Path == credential.ExternalEtcdClient },
-				"Replace the file in etcd.external.certificate with a new certificate, then apply"},
-			{func(cert CertificateStatus) bool {
-				return !cert.CA && !strings.HasPrefix(cert.Path, kubeletDir) &&
-					cert.Path != credential.ExternalEtcdClient
-			},
-				"Run \"kubewright apply\" to renew them"},
-		} {
-			var over, soon []string
-			for _, cert := range c.parts.Certificates {
-				switch {
-				case cert.Host != h.Name || !kind.is(cert):
-				case cert.Problem != "":
-					over = append(over, cert.Path+": "+cert.Problem)
-				case cert.State == Unhealthy:
-					over = append(over, path.Base(cert.Path)+" expired on "+cert.Until.Format(time.DateOnly))
-				case cert.Near:
-					soon = append(soon, path.Base(cert.Path)+" on "+cert.Until.Format(time.DateOnly))
-				}
-			}
-
-			if len(over) > 0 {
-				message := "certificates are expired or invalid: " + strings.Join(over, ", ")
-				c.fail(condition.CertificateExpired, h.Name, message, kind.remedy)
-			}
-			if len(soon) > 0 {
-				c.warn(condition.CertificateExpiring, h.Name, "certificates expire soon: "+strings.Join(soon, ", "),
-					kind.remedy)
-			}
+		onHost := lists.Filter(c.parts.Certificates, func(cert CertificateStatus) bool { return cert.Host == h.Name })
+		for _, kind := range certificateKinds {
+			c.addExpiryFindings(h.Name, lists.Filter(onHost, kind.includes), kind.remedy)
 		}
+	}
+}
+
+// certificateKinds groups certificates by the way in which they are renewed.
+var certificateKinds = []struct {
+	includes func(CertificateStatus) bool
+	remedy   string
+}{
+	{isCA, "Run \"kubewright certificates rotate --ca NAME\" to replace a CA"},
+	{isRenewedByKubelet, "Kubelets renew their own certificates. \"journalctl -u kubelet\" on the host shows why " +
+		"this one does not, and \"kubectl get csr\" shows whether its request is pending"},
+	{isExternalEtcdClient, "Replace the file in etcd.external.certificate with a new certificate, then apply"},
+	{isRenewedByApply, "Run \"kubewright apply\" to renew them"},
+}
+
+func isCA(c CertificateStatus) bool { return c.CA }
+
+func isRenewedByKubelet(c CertificateStatus) bool {
+	return !c.CA && strings.HasPrefix(c.Path, kubeletDir)
+}
+
+func isExternalEtcdClient(c CertificateStatus) bool { return c.Path == credential.ExternalEtcdClient }
+
+func isRenewedByApply(c CertificateStatus) bool {
+	return !isCA(c) && !isRenewedByKubelet(c) && !isExternalEtcdClient(c)
+}
+
+// addExpiryFindings adds an error for the certificates that are expired or invalid, and a warning for those that expire
+// soon.
+func (c *checker) addExpiryFindings(host string, certificates []CertificateStatus, remedy string) {
+	var invalid, expiring []string
+	for _, cert := range certificates {
+		switch {
+		case cert.Problem != "":
+			invalid = append(invalid, cert.Path+": "+cert.Problem)
+		case cert.State == Unhealthy:
+			invalid = append(invalid, path.Base(cert.Path)+" expired on "+cert.Until.Format(time.DateOnly))
+		case cert.Near:
+			expiring = append(expiring, path.Base(cert.Path)+" on "+cert.Until.Format(time.DateOnly))
+		}
+	}
+
+	if len(invalid) > 0 {
+		c.fail(condition.CertificateExpired, host, "certificates are expired or invalid: "+strings.Join(invalid, ", "),
+			remedy)
+	}
+	if len(expiring) > 0 {
+		c.warn(condition.CertificateExpiring, host, "certificates expire soon: "+strings.Join(expiring, ", "), remedy)
 	}
 }
 

@@ -34,19 +34,29 @@ func (c *checker) addVersionFindings() {
 
 	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
 		"Run \"kubewright plan\" to see the remaining changes")
-	oldest := ""
-	newest := ""
+	c.addSkewFindings()
+}
+
+// apiServerVersions returns the oldest and the newest version of the API servers. Both are empty if none is known.
+func (c *checker) apiServerVersions() (oldest, newest string) {
 	for _, cp := range c.parts.ControlPlanes {
-		if version := cp.APIServer.Version; semver.IsValid(version) {
-			if oldest == "" || semver.Compare(version, oldest) < 0 {
-				oldest = version
-			}
-			if semver.Compare(version, newest) > 0 {
-				newest = version
-			}
+		version := cp.APIServer.Version
+		if !semver.IsValid(version) {
+			continue
+		}
+		if oldest == "" || semver.Compare(version, oldest) < 0 {
+			oldest = version
+		}
+		if semver.Compare(version, newest) > 0 {
+			newest = version
 		}
 	}
+	return oldest, newest
+}
 
+// addSkewFindings reports the kubelets whose version an API server does not support.
+func (c *checker) addSkewFindings() {
+	oldest, newest := c.apiServerVersions()
 	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
 	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
 		"%d minor versions older"
