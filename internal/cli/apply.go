@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -130,35 +131,20 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	}
 	defer w.Close()
 
-	nothing := false
+	emptyPlan := false
 	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
-		nothing = p.Empty()
-		if err := checkSaved(p, in.saved); err != nil {
-			return err
-		}
-		if err := f.checkRollback(c.Context(), w, in, p); err != nil {
-			return err
-		}
-		if f.output == "json" {
-			return nil
-		}
-
-		w.view.Pause()
-		defer w.view.Resume()
-		if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
-			return err
-		}
-		return confirmPlan(c, p, f.consent, in.saved != nil, w.cluster.Name)
+		emptyPlan = p.Empty()
+		return f.reviewPlan(c, w, in, p, full)
 	})
 	if err != nil {
 		return f.failApply(c, w, in, full, err)
 	}
 
 	ingress := status.Ingress(c.Context(), w.Session)
-	if ingress != nil && f.output == "json" {
-		w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
-	}
 	if f.output == "json" {
+		if ingress != nil {
+			w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
+		}
 		for _, next := range toInstall {
 			w.event(event.Event{Kind: event.Note, Message: next.String()})
 		}
@@ -166,21 +152,47 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 
 	w.end(nil)
 	w.Close()
-	if f.output == "text" && !nothing {
-		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. For timings, run: kubewright runs show %s\n",
-			ui.Seconds(time.Since(start)), w.runID)
-		fmt.Fprint(c.OutOrStdout(), w.skippedLine())
-		// The components that the user must still install are printed last, to be seen. An empty plan has already
-		// listed them.
-		for _, next := range toInstall {
-			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
-		}
+	if f.output != "text" {
+		return nil
 	}
-
-	if ingress != nil && f.output == "text" {
+	if !emptyPlan { // an empty plan has already listed the components to install
+		w.printDone(c.OutOrStdout(), time.Since(start), toInstall)
+	}
+	if ingress != nil {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
 	}
 	return nil
+}
+
+// reviewPlan checks the first plan of an apply. Unless the output is JSON, it also shows the plan and asks for
+// confirmation if needed.
+func (f *clusterFlags) reviewPlan(c *cobra.Command, w *clusterSession, in input, p *plan.Plan, full bool) error {
+	if err := checkSaved(p, in.saved); err != nil {
+		return err
+	}
+	if err := f.checkRollback(c.Context(), w, in, p); err != nil {
+		return err
+	}
+	if f.output == "json" {
+		return nil
+	}
+
+	w.view.Pause()
+	defer w.view.Resume()
+	if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
+		return err
+	}
+	return confirmPlan(c, p, f.consent, in.saved != nil, w.cluster.Name)
+}
+
+// printDone prints the summary of a successful apply. The components that the user must still install come last, to be
+// seen.
+func (w *clusterSession) printDone(out io.Writer, took time.Duration, toInstall []plan.Finding) {
+	fmt.Fprintf(out, "\nDone in %s. For timings, run: kubewright runs show %s\n", ui.Seconds(took), w.runID)
+	fmt.Fprint(out, w.skippedLine())
+	for _, next := range toInstall {
+		fmt.Fprintf(out, "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
+	}
 }
 
 // failApply ends a failed apply. It rolls the change back if that was requested, or else adds advice to the error.

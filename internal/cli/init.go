@@ -21,13 +21,17 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
+// initFlags holds the flags of init. Those that go into the cluster file unchanged are in draft.
+type initFlags struct {
+	draft              draft.Input
+	hosts              []string
+	out, network, set  string
+	fromMachines, look bool
+	connection         *clusterFlags // used only by --look
+}
+
 func newInit(deps dependencies) *cobra.Command {
-	var in draft.Input
-	var hosts []string
-	var out, network string
-	var fromMachines, look bool
-	var set string
-	at := &clusterFlags{deps: deps}
+	o := &initFlags{connection: &clusterFlags{deps: deps}}
 	c := &cobra.Command{
 		Use:   "init [FILE] [HOST...]",
 		Short: "Create a cluster file",
@@ -62,81 +66,105 @@ configuration:
   kubewright init --network cilium 192.0.2.11 192.0.2.21
   kubewright init --look --user admin 192.0.2.11-192.0.2.15
   kubewright init --from-machines && kubewright apply`,
-		RunE: func(c *cobra.Command, args []string) error {
-			file, args, err := fileAndHosts(out, args, fromMachines || len(hosts) > 0)
-			if err != nil {
-				return cmdline.Usage(err)
-			}
-			if fromMachines == (len(args)+len(hosts) > 0) {
-				return cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or " +
-					"--from-machines")
-			}
-
-			if fromMachines {
-				if err := addLocalMachines(c, set, &in); err != nil {
-					return err
-				}
-			}
-			if in, err = withHosts(in, args, hosts, look); err != nil {
-				return cmdline.Usage(err)
-			}
-			if err := in.SetNetwork(network); err != nil {
-				return cmdline.Usagef("--network: %v", err)
-			}
-
-			in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
-			var unreachable []string
-			if look {
-				if _, err := os.Lstat(file); err == nil {
-					return fileExistsError(file) // fail before connecting to hosts
-				}
-				if unreachable, err = inspectHosts(c, at, &in); err != nil {
-					return err
-				}
-			}
-
-			in.Examples = true
-			text, err := draft.File(in)
-			if err != nil {
-				return draftError(in, err)
-			}
-
-			if file == "-" {
-				_, err = io.WriteString(c.OutOrStdout(), text)
-			} else if err = writeNew(file, []byte(text)); err == nil {
-				_, err = fmt.Fprintf(c.OutOrStdout(),
-					"%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file, in.Name,
-					words.Count(draft.CountMachines(in.Hosts), "host"), fileArgument(file))
-			}
-			if err == nil && len(unreachable) > 0 {
-				err = fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",
-					strings.Join(unreachable, ", "))
-			}
-			return err
-		},
+		RunE: o.run,
 	}
 
 	f := c.Flags()
-	f.StringVar(&out, "out", "", "cluster file to write (default "+clusterFile+")")
+	f.StringVar(&o.out, "out", "", "cluster file to write (default "+clusterFile+")")
 	addFormerOutFlag(c, "file", "f")
-	f.StringSliceVar(&hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
-	f.StringVar(&in.Name, "name", "kubernetes", "name of the cluster")
-	f.StringVar(&in.Version, "kubernetes", "",
+	f.StringSliceVar(&o.hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
+	f.StringVar(&o.draft.Name, "name", "kubernetes", "name of the cluster")
+	f.StringVar(&o.draft.Version, "kubernetes", "",
 		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported "+
 			"version)")
-	f.StringVar(&network, "network", "", "Pod network: "+draft.Networks+" (default flannel)")
-	f.StringVar(&in.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
-
-	f.StringVar(&in.Key, "key", "",
+	f.StringVar(&o.network, "network", "", "Pod network: "+draft.Networks+" (default flannel)")
+	f.StringVar(&o.draft.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
+	f.StringVar(&o.draft.Key, "key", "",
 		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")
-	f.IntVar(&in.ControlPlanes, "control-planes", 0,
+	f.IntVar(&o.draft.ControlPlanes, "control-planes", 0,
 		"number of control plane nodes, taken from the first hosts (default 3, or 1 with fewer than 3 hosts)")
-	f.BoolVar(&in.Full, "full", false, "add all other fields as comments, with their defaults")
-	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines as hosts")
-	f.StringVar(&set, "set", machinescli.DefaultSet(), "machine set to use with --from-machines")
-	f.BoolVar(&look, "look", false, "inspect the hosts over SSH, and record the findings in the file")
-	at.addHosts(c)
+	f.BoolVar(&o.draft.Full, "full", false, "add all other fields as comments, with their defaults")
+	f.BoolVar(&o.fromMachines, "from-machines", false, "use the local test machines as hosts")
+	f.StringVar(&o.set, "set", machinescli.DefaultSet(), "machine set to use with --from-machines")
+	f.BoolVar(&o.look, "look", false, "inspect the hosts over SSH, and record the findings in the file")
+	o.connection.addHosts(c)
 	return c
+}
+
+// run writes the cluster file.
+func (o *initFlags) run(c *cobra.Command, args []string) error {
+	file, hostArgs, err := fileAndHosts(o.out, args, o.fromMachines || len(o.hosts) > 0)
+	if err != nil {
+		return cmdline.Usage(err)
+	}
+	in, err := o.input(c, hostArgs)
+	if err != nil {
+		return err
+	}
+
+	var unreachable []string
+	if o.look {
+		if _, err := os.Lstat(file); err == nil {
+			return fileExistsError(file) // fail before connecting to hosts
+		}
+		if unreachable, err = inspectHosts(c, o.connection, &in); err != nil {
+			return err
+		}
+	}
+
+	in.Examples = true
+	if err := writeDraft(c.OutOrStdout(), file, in); err != nil {
+		return err
+	}
+	if len(unreachable) > 0 {
+		return fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",
+			strings.Join(unreachable, ", "))
+	}
+	return nil
+}
+
+// input returns the draft of the cluster file that the flags and the HOST arguments describe.
+func (o *initFlags) input(c *cobra.Command, hostArgs []string) (draft.Input, error) {
+	hasHosts := len(hostArgs)+len(o.hosts) > 0
+	if o.fromMachines == hasHosts {
+		return draft.Input{}, cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or " +
+			"--from-machines")
+	}
+
+	in := o.draft
+	if o.fromMachines {
+		if err := addLocalMachines(c, o.set, &in); err != nil {
+			return draft.Input{}, err
+		}
+	}
+	in, err := withHosts(in, hostArgs, o.hosts, o.look)
+	if err != nil {
+		return draft.Input{}, cmdline.Usage(err)
+	}
+	if err := in.SetNetwork(o.network); err != nil {
+		return draft.Input{}, cmdline.Usagef("--network: %v", err)
+	}
+	in.Version = cmp.Or(withVersionPrefix(in.Version), newestKubernetes(c.Context()))
+	return in, nil
+}
+
+// writeDraft creates the cluster file and prints the next command. If file is "-", it prints the cluster file instead.
+func writeDraft(stdout io.Writer, file string, in draft.Input) error {
+	text, err := draft.File(in)
+	if err != nil {
+		return draftError(in, err)
+	}
+	if file == "-" {
+		_, err = io.WriteString(stdout, text)
+		return err
+	}
+
+	if err := writeNew(file, []byte(text)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(stdout, "%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file,
+		in.Name, words.Count(draft.CountMachines(in.Hosts), "host"), fileArgument(file))
+	return err
 }
 
 // inspectHosts gathers facts from the hosts and stores them in the draft of the cluster file, expanding address ranges
@@ -183,10 +211,8 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 	}
 
 	if len(unreachable) == len(in.Hosts) {
-		return nil,
-			errors.New(
-				"all hosts are unreachable (see above), so no file was written; omit --look to write it without " +
-					"connecting")
+		return nil, errors.New("all hosts are unreachable (see above), so no file was written; omit --look to " +
+			"write it without connecting")
 	}
 	return unreachable, nil
 }

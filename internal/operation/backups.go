@@ -100,46 +100,64 @@ func backupSource(s *engine.Session, k KeptBackup) (hosts []string, store string
 // Before each attempt it obtains a new writer from the function "to".
 func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (io.Writer, error)) error {
 	var failed []error
-	attempt := func(from string, get func(io.Writer) error) bool {
-		w, err := to()
-		if err == nil {
-			sum := sha256.New()
-			err = get(io.MultiWriter(w, sum))
-			if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); err == nil && got != k.Digest {
-				err = fmt.Errorf("the copy of %s is corrupt: its digest is %s, expected %s", k.Name, got, k.Digest)
-			}
+	for _, c := range backupCopies(ctx, s, k) {
+		err := c.download(k, to)
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
 		}
-		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", from, err))
-		}
-		return err == nil || ctx.Err() != nil
+		failed = append(failed, fmt.Errorf("%s: %w", c.location, err))
 	}
+	return errors.Join(failed...)
+}
 
+// backupCopy is the copy of a backup on one control plane or in one store.
+type backupCopy struct {
+	location string
+	writeTo  func(io.Writer) error
+}
+
+// backupCopies returns the copies of a backup, those on control planes first.
+func backupCopies(ctx context.Context, s *engine.Session, k KeptBackup) (copies []backupCopy) {
 	for _, host := range k.Hosts {
-		if attempt(host, func(w io.Writer) error {
+		copies = append(copies, backupCopy{host, func(w io.Writer) error {
 			client, err := s.Fleet().Connected(ctx, host)
 			if err != nil {
 				return err
 			}
 			return client.BackupFile(ctx, "", k.Name, w)
-		}) {
-			return ctx.Err()
-		}
+		}})
 	}
 
 	for _, store := range s.Cluster().Stores {
-		if slices.Contains(k.Stores, store.Name) && attempt(store.Name, func(w io.Writer) error {
+		if !slices.Contains(k.Stores, store.Name) {
+			continue
+		}
+		copies = append(copies, backupCopy{store.Name, func(w io.Writer) error {
 			r, err := openInStore(ctx, s, store, k.Name)
 			if err != nil {
 				return err
 			}
 			_, err = io.Copy(w, r)
 			return errors.Join(err, r.Close())
-		}) {
-			return ctx.Err()
-		}
+		}})
 	}
-	return errors.Join(failed...)
+	return copies
+}
+
+// download writes the copy to a new writer, and verifies its digest.
+func (c backupCopy) download(k KeptBackup, newWriter func() (io.Writer, error)) error {
+	w, err := newWriter()
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	if err := c.writeTo(io.MultiWriter(w, sum)); err != nil {
+		return err
+	}
+	if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); got != k.Digest {
+		return fmt.Errorf("the copy of %s is corrupt: its digest is %s, expected %s", k.Name, got, k.Digest)
+	}
+	return nil
 }
 
 // RecoverObject re-creates a deleted object from a backup.

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -52,16 +54,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 			refusals = append(refusals, err)
 			continue
 		}
-
-		p.Hosts = append(p.Hosts, name)
-		k := f.Kubernetes
-		h := v.Cluster.Host(name)
-		if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(v.Cluster, f) {
-			p.Etcd = append(p.Etcd, name)
-		}
-		if k.CAs[pki.Kubernetes].Key || (h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
-			p.ControlPlanes = append(p.ControlPlanes, name)
-		}
+		p.addHost(v.Cluster, name, f)
 	}
 
 	if len(p.Hosts) == 0 {
@@ -69,11 +62,30 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 	}
 
 	if len(p.Drained) > 0 {
-		if drains, err := s.Plan(ctx, r); err != nil {
-			p.Evictions = []plan.Warning{{Message: "cannot check the drains: " + err.Error()}}
-		} else {
-			p.Evictions = drains.Warnings()
-		}
+		p.Evictions = r.previewEvictions(ctx, s)
 	}
 	return p, nil
+}
+
+// addHost lists a host that is reset, and what it loses. The facts are empty if the host is unreachable.
+func (p *ResetPreview) addHost(c *cluster.Cluster, name string, f facts.Host) {
+	p.Hosts = append(p.Hosts, name)
+	k := f.Kubernetes
+	if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(c, f) {
+		p.Etcd = append(p.Etcd, name)
+	}
+
+	h := c.Host(name) // nil if the host was removed from the cluster file
+	if k.CAs[pki.Kubernetes].Key || (h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
+		p.ControlPlanes = append(p.ControlPlanes, name)
+	}
+}
+
+// previewEvictions plans the drains, and returns their warnings.
+func (r Reset) previewEvictions(ctx context.Context, s *engine.Session) []plan.Warning {
+	drains, err := s.Plan(ctx, r)
+	if err != nil {
+		return []plan.Warning{{Message: "cannot check the drains: " + err.Error()}}
+	}
+	return drains.Warnings()
 }

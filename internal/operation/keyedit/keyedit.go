@@ -51,38 +51,54 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 		}
 
 		was := keyInFile(spec, name)
-		want := v1alpha1.Authority{Generation: has.Generation}
-		switch {
-		case e.Action == Rotate:
-			var more []string
-			want, more = rotatedKey(was, has, e.DistrustOld)
-			notes = append(notes, more...)
-		case has.Generation <= 1:
-			return nil, nil, fmt.Errorf("%s: %s has never been rotated; to rotate it, run "+
-				`"kubewright certificates rotate %[1]s --apply"`, name.Flag(), name.Title())
-		case e.Action == Distrust:
-			want.Distrust = has.Generation - 1
-		default:
-			want.Forget = has.Generation - 1
+		want, more, err := e.wantedKey(was, has)
+		if err != nil {
+			return nil, nil, err
 		}
-
-		for _, f := range []struct {
-			field     string
-			was, want int
-		}{
-			// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
-			{".generation", was.Generation, want.Generation},
-			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
-		} {
-			if f.want <= f.was {
-				continue
-			}
-			if content, err = clusterfile.Set(file, content, name.Field()+f.field, f.want); err != nil {
-				return nil, nil, err
-			}
+		notes = append(notes, more...)
+		if content, err = raiseSettings(file, content, name, was, want); err != nil {
+			return nil, nil, err
 		}
 	}
 	return content, notes, nil
+}
+
+// wantedKey returns the settings that the edit gives a key, and notes for the user. The key has the settings was in the
+// cluster file, and the state has in the cluster.
+func (e Edit) wantedKey(was v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
+	switch {
+	case e.Action == Rotate:
+		want, notes := rotatedKey(was, has, e.DistrustOld)
+		return want, notes, nil
+	case has.Generation <= 1:
+		return v1alpha1.Authority{}, nil, fmt.Errorf("%s: %s has never been rotated; to rotate it, run "+
+			`"kubewright certificates rotate %[1]s --apply"`, has.Name.Flag(), has.Name.Title())
+	case e.Action == Distrust:
+		return v1alpha1.Authority{Generation: has.Generation, Distrust: has.Generation - 1}, nil, nil
+	}
+	return v1alpha1.Authority{Generation: has.Generation, Forget: has.Generation - 1}, nil, nil
+}
+
+// raiseSettings writes those settings of a key into the cluster file that are higher in want than in was.
+func raiseSettings(file string, content []byte, name rotation.Name, was, want v1alpha1.Authority) ([]byte, error) {
+	for _, f := range []struct {
+		field     string
+		was, want int
+	}{
+		// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
+		{".generation", was.Generation, want.Generation},
+		{".distrust", was.Distrust, want.Distrust},
+		{".forget", was.Forget, want.Forget},
+	} {
+		if f.want <= f.was {
+			continue
+		}
+		var err error
+		if content, err = clusterfile.Set(file, content, name.Field()+f.field, f.want); err != nil {
+			return nil, err
+		}
+	}
+	return content, nil
 }
 
 // keyInFile returns a key's rotation settings from the cluster file. It uses the Authority type even for keys that are

@@ -3,6 +3,7 @@ package namedfiles
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -26,16 +27,45 @@ type File struct {
 
 // All returns the files that a cluster file refers to, in field order.
 func All(spec *v1alpha1.Cluster) []File {
-	var list []File
-	seen := map[string]bool{}
+	listed := pathSet{}
+	return slices.Concat(
+		sshKeys(spec, listed),
+		monitoringPasswords(spec),
+		authorityFiles(spec.Certificates.Authorities),
+		proxyPasswords(spec, listed),
+		registryFiles(spec),
+		backupStoreFiles(spec),
+		userFiles(spec),
+		externalEtcdFiles(spec),
+		packageKeys(spec, listed),
+		configurationFiles(spec),
+		OfApplications(spec),
+	)
+}
+
+// pathSet holds the paths that are already listed, of the fields that several hosts or pools can share.
+type pathSet map[string]bool
+
+// add adds a path, and reports whether it is new. It ignores the empty path of a field that is not set.
+func (s pathSet) add(path string) bool {
+	if path == "" || s[path] {
+		return false
+	}
+	s[path] = true
+	return true
+}
+
+func sshKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	for _, h := range spec.Hosts {
-		if key := h.SSH.Key; key != "" && !seen[key] {
-			seen[key] = true
-			list = append(list, File{"ssh.key", key, "the private key for logging in to " + h.Name +
+		if listed.add(h.SSH.Key) {
+			list = append(list, File{"ssh.key", h.SSH.Key, "the private key for logging in to " + h.Name +
 				": put your key there. If you change the path, plan shows the change and apply stores it"})
 		}
 	}
+	return list
+}
 
+func monitoringPasswords(spec *v1alpha1.Cluster) (list []File) {
 	if c := spec.Monitoring.Credentials; c.PasswordFile != "" {
 		list = append(list, File{"monitoring.credentials.passwordFile", c.PasswordFile,
 			"the password that " + c.Username + " uses to read metrics"})
@@ -44,17 +74,22 @@ func All(spec *v1alpha1.Cluster) []File {
 		list = append(list, File{"endpoint.keepalived.statistics.credentials.passwordFile", c.PasswordFile,
 			"the password of " + c.Username + " for the statistics page"})
 	}
+	return list
+}
 
-	list = append(list, authorityFiles(spec.Certificates.Authorities)...)
+func proxyPasswords(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	for prefix, pool := range spec.Scopes {
 		p := pool.Runtime.Proxy
-		if file := p.Credentials.PasswordFile; file != "" && !seen[file] {
-			seen[file] = true
-			list = append(list, File{prefix + "runtime.proxy.credentials.passwordFile", file,
+		if listed.add(p.Credentials.PasswordFile) {
+			list = append(list, File{prefix + "runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
 				"the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
+	return list
+}
 
+// registryFiles returns the files of the fields registry and registries.
+func registryFiles(spec *v1alpha1.Cluster) (list []File) {
 	for field, u := range spec.Registry.Logins {
 		if u.PasswordFile != "" {
 			list = append(list, File{field + ".passwordFile", u.PasswordFile,
@@ -63,37 +98,43 @@ func All(spec *v1alpha1.Cluster) []File {
 	}
 
 	for i, r := range spec.Registries {
+		field := fmt.Sprintf("registries[%d]", i)
 		if r.CA != "" {
-			copied := runtime.CAsOnHosts(spec.Runtime.Name, r)
-			list = append(list, File{fmt.Sprintf("registries[%d].ca", i), r.CA,
-				"all hosts have a copy at " + copied})
+			list = append(list, File{field + ".ca", r.CA,
+				"all hosts have a copy at " + runtime.CAsOnHosts(spec.Runtime.Name, r)})
 		}
 		if r.Credentials != nil && r.Credentials.PasswordFile != "" {
-			list = append(list, File{fmt.Sprintf("registries[%d].credentials.passwordFile", i),
-				r.Credentials.PasswordFile, "the password of " + r.Credentials.Username + " at " + r.Host})
+			list = append(list, File{field + ".credentials.passwordFile", r.Credentials.PasswordFile,
+				"the password of " + r.Credentials.Username + " at " + r.Host})
 		}
 	}
+	return list
+}
 
+func backupStoreFiles(spec *v1alpha1.Cluster) (list []File) {
 	for i, s := range spec.Backup.S3 {
+		field := fmt.Sprintf("backup.s3[%d]", i)
 		if s.CA != "" {
-			list = append(list, File{fmt.Sprintf("backup.s3[%d].ca", i), s.CA, "control planes have a copy in " +
-				backup.SettingsPath})
+			list = append(list, File{field + ".ca", s.CA, "control planes have a copy in " + backup.SettingsPath})
 		}
 		if s.Credentials.PasswordFile != "" {
-			list = append(list, File{fmt.Sprintf("backup.s3[%d].credentials.passwordFile", i),
-				s.Credentials.PasswordFile, "the secret key of " + s.Credentials.Username + " at " + s.Name})
+			list = append(list, File{field + ".credentials.passwordFile", s.Credentials.PasswordFile,
+				"the secret key of " + s.Credentials.Username + " at " + s.Name})
 		}
-
 		if t := s.SessionToken; t != nil && t.File != "" {
-			list = append(list, File{fmt.Sprintf("backup.s3[%d].sessionToken.file", i), t.File,
+			list = append(list, File{field + ".sessionToken.file", t.File,
 				"the session token of " + s.Credentials.Username + " at " + s.Name})
 		}
 		if p := s.Proxy; p != nil && p.Credentials != nil && p.Credentials.PasswordFile != "" {
-			list = append(list, File{fmt.Sprintf("backup.s3[%d].proxy.credentials.passwordFile", i),
-				p.Credentials.PasswordFile, "the password of " + p.Credentials.Username + " at " + p.URL})
+			list = append(list, File{field + ".proxy.credentials.passwordFile", p.Credentials.PasswordFile,
+				"the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
+	return list
+}
 
+// userFiles returns the sources of the files that the user copies to hosts.
+func userFiles(spec *v1alpha1.Cluster) (list []File) {
 	for prefix, pool := range spec.Scopes {
 		for i, f := range pool.Files {
 			hosts := fileTargets(f)
@@ -104,28 +145,40 @@ func All(spec *v1alpha1.Cluster) []File {
 				File{fmt.Sprintf("%sfiles[%d].source", prefix, i), f.Source, hosts + " have a copy at " + f.Path})
 		}
 	}
+	return list
+}
 
-	if e := spec.Etcd.External; e.Wanted() {
-		const dir = etcdmember.ExternalDir
-		for _, f := range []struct{ field, path, copied string }{{"ca", e.CA, "ca.crt"}, {"certificate", e.Certificate,
-			"client.crt"}, {"key", e.Key, "client.key"}} {
-			list = append(list, File{"etcd.external." + f.field, f.path,
-				"control planes have a copy at " + dir + "/" + f.copied})
-		}
+func externalEtcdFiles(spec *v1alpha1.Cluster) []File {
+	e := spec.Etcd.External
+	if !e.Wanted() {
+		return nil
 	}
+	const copyAt = "control planes have a copy at " + etcdmember.ExternalDir
+	return []File{
+		{"etcd.external.ca", e.CA, copyAt + "/ca.crt"},
+		{"etcd.external.certificate", e.Certificate, copyAt + "/client.crt"},
+		{"etcd.external.key", e.Key, copyAt + "/client.key"},
+	}
+}
 
+// packageKeys returns the public keys of package repositories.
+func packageKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	for prefix, pool := range spec.Scopes {
 		for _, name := range []string{"apt", "dnf", "zypper"} {
-			if m := pool.HostPreparation.PackageManagers.ByName()[name]; m.Key != "" && !seen[m.Key] {
-				seen[m.Key] = true
+			m := pool.HostPreparation.PackageManagers.ByName()[name]
+			if listed.add(m.Key) {
 				list = append(list, File{prefix + "hostPreparation.packageManagers." + name + ".key", m.Key,
 					"the public key of " + m.Source})
 			}
 		}
 	}
+	return list
+}
 
-	if spec.Audit.Policy != "" {
-		list = append(list, File{"audit.policy", spec.Audit.Policy, "control planes have a copy at " +
+// configurationFiles returns the files that configure the API server and the add-ons.
+func configurationFiles(spec *v1alpha1.Cluster) (list []File) {
+	if policy := spec.Audit.Policy; policy != "" {
+		list = append(list, File{"audit.policy", policy, "control planes have a copy at " +
 			controlplane.AuditPolicyFile})
 	}
 	if corefile := spec.Addons.CoreDNS.Corefile; corefile != "" {
@@ -136,7 +189,7 @@ func All(spec *v1alpha1.Cluster) []File {
 		list = append(list,
 			File{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
 	}
-	return append(list, OfApplications(spec)...)
+	return list
 }
 
 // authorityFiles returns the certificates and keys of the CAs that the user supplies.
