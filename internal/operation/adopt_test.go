@@ -69,7 +69,8 @@ func TestAdoptionChecksSettingsBeforeTheClaim(t *testing.T) {
 			w.machines["cp1"].facts.Kubernetes.Settings[c.setting] = c.value
 			_, err := w.previewAdoption()
 			if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
-				t.Errorf("%+v: got %v", c, err)
+				t.Errorf("with %s = %q, the preview returned %v; want the refusal %q", c.setting, c.value, err,
+					c.refusal)
 			}
 		})
 	}

@@ -69,7 +69,7 @@ func TestAdoptionLeavesExternalServicesToTheUser(t *testing.T) {
 			for range rounds {
 				r, err := op.Next(v)
 				if err := cmp.Or(err, adopt.Refusal(r.Findings), plan.Check(r.Steps, r.Groups)); err != nil {
-					t.Fatalf("%s, %v: %v", runtime, op, err)
+					t.Fatalf("with %s, the next round of %v is invalid: %v", runtime, op, err)
 				}
 				fmt.Fprintln(&got, r.Findings)
 				for _, s := range r.Steps {
@@ -105,6 +105,6 @@ func TestAdoptionRefusesCredentialsThatEtcdRejects(t *testing.T) {
 	r, err := adoptionWithRuntimes().Preview().Next(v)
 	err = cmp.Or(err, adopt.Refusal(r.Findings))
 	if !strings.Contains(fmt.Sprint(err), "bad certificate") {
-		t.Errorf("got %v", err)
+		t.Errorf("with unhealthy etcd endpoints, the preview returned %v; want a refusal with \"bad certificate\"", err)
 	}
 }

@@ -255,7 +255,7 @@ func TestUnfinishedReboot(t *testing.T) {
 		for _, other := range []rebootCommand{{scope: facts.RebootAll},
 			{scope: facts.RebootNamed, hosts: []string{"w2"}, run: "update"}} {
 			if _, err := other.runOnce(w); err == nil || !strings.Contains(err.Error(), advice) {
-				t.Errorf("%+v: got %v", other, err)
+				t.Errorf("the other reboot %+v returned %v; want an error with %q", other, err, advice)
 			}
 		}
 

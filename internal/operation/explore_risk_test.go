@@ -72,7 +72,7 @@ func TestNoBackupIsAttemptedThatCannotWork(t *testing.T) {
 	} {
 		got := removalBackup(engine.Snapshot{Cluster: c, Hosts: map[string]facts.Host{"cp1": {Kubernetes: k}}})
 		if len(got.Attempts) > 0 || got.Unavailable == "" {
-			t.Errorf("%s: got %+v", name, got)
+			t.Errorf("%s: removalBackup() = %+v; want no attempts, and the reason", name, got)
 		}
 	}
 }

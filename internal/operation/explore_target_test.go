@@ -154,7 +154,7 @@ func (w *clusterModel) plan() *plan.Plan {
 func (w *clusterModel) planOf(op engine.Operation) *plan.Plan {
 	p, err := engine.Loop{Target: w}.Plan(w.t.Context(), modelledOperation{op, w})
 	if err != nil {
-		w.t.Fatalf("%s\n%v", w.history(), err)
+		w.t.Fatalf("%s\nplanning %T failed: %v", w.history(), op, err)
 	}
 	return p
 }

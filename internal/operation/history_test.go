@@ -303,7 +303,7 @@ func TestResetStopsIfTheClusterChangedSinceItsPreview(t *testing.T) {
 			f.applyFile("bob", dbChart)
 			err := reset.Run(f.t.Context(), s.Session)
 			if _, stopped := errors.AsType[*run.SupersededError](err); !stopped {
-				t.Errorf("got %v", err)
+				t.Errorf("after another run's apply, the reset returned %v; want a SupersededError", err)
 			}
 		})
 	})
@@ -327,7 +327,7 @@ func TestOlderKubewrightReadsButChangesNothing(t *testing.T) {
 			}
 			for _, err := range []error{s.Apply(f.t.Context(), nil), s.Reset(f.t.Context(), f.names)} {
 				if _, refused := errors.AsType[*history.OutdatedError](err); !refused {
-					t.Errorf("got %v", err)
+					t.Errorf("an apply or reset by the older version returned %v; want an OutdatedError", err)
 				}
 			}
 		})

@@ -18,7 +18,7 @@ func TestCheckJoinToken(t *testing.T) {
 		"":                              false,
 	} {
 		if err := checkJoinToken("cp1", token); (err == nil) != valid {
-			t.Errorf("%q: %v", token, err)
+			t.Errorf("checkJoinToken(%q) = %v; want valid: %t", token, err, valid)
 		}
 	}
 }

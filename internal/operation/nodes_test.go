@@ -268,7 +268,7 @@ func TestDrainThatFails(t *testing.T) {
 	err := operation.Drain("w1", time.Second).Run(t.Context(), c.Session, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
 		"drain w1: drain timed out after 1s: 1 Pod is still on w1:\n    default/a: may take 10m0s to terminate") {
-		t.Errorf("got error %v", err)
+		t.Errorf("draining w1 for 1s returned %v; want a timeout that names the Pod default/a", err)
 	}
 	err = operation.Drain("w9", time.Minute).Run(t.Context(), c.Session, agree)
 	if unknown, ok := errors.AsType[*operation.UnknownNodeError](err); !ok || unknown.Name != "w9" ||
@@ -292,7 +292,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 		}
 	}
 	if err := operation.Drain("w1", 0).Run(ctx, c.Session, agree); !errors.Is(err, engine.ErrInterrupted) {
-		t.Errorf("got error %v", err)
+		t.Errorf("an interrupted drain returned %v; want %v", err, engine.ErrInterrupted)
 	}
 }
 
@@ -327,7 +327,8 @@ func TestJoin(t *testing.T) {
 				`--discovery-token-ca-cert-hash %s$`, port, pins[0]))
 	parts := form.FindStringSubmatch(j.Command)
 	if parts == nil || j.Hosts != "127.0.0.1 api.prod.internal" || time.Until(j.Until) > time.Hour {
-		t.Fatalf("got %+v", j)
+		t.Fatalf("the join is %+v; want a command that matches %s, a hosts line for api.prod.internal, and at "+
+			"most an hour of validity", j, form)
 	}
 
 	if c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "bootstrap-token-" +

@@ -58,7 +58,7 @@ func TestDifferencesOfARecoveredFile(t *testing.T) {
 	} {
 		if got := strings.Join(Differences(spec, facts.Inventory{Hosts: c.change(slices.Clone(same))}),
 			"\n"); got != c.want {
-			t.Errorf("%s: %s", c.name, got)
+			t.Errorf("%s: Differences() = %q; want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -100,7 +100,7 @@ charts: [{name: db, chart: "oci://registry.example.com/db", version: 1.0.0, valu
 	}
 
 	if !slices.Equal(got, want) {
-		t.Errorf("got\n%s", strings.Join(got, "\n"))
+		t.Errorf("namedfiles.All() lists\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	if more := namedfiles.All(parsed(t, "hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\n")); len(
 		more) > 0 {

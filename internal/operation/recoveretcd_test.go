@@ -134,7 +134,8 @@ func TestRecoverEtcd(t *testing.T) {
 	r, err := recovers(engine.ErrDeclined)
 	if !errors.Is(err, engine.ErrDeclined) || r.Again || !slices.Equal(r.Ends, []string{"c2"}) ||
 		!slices.Equal(r.Unreachable, []string{"c3"}) || len(r.Plan.Steps) != 2 {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("a declined recovery showed %+v and returned %v; want a first attempt of 2 steps that ends c2 and "+
+			"lists c3 as unreachable, and %v", r, err, engine.ErrDeclined)
 	}
 	if now := l.machines["c2"].State(); now["path "+etcdManifest] != asFound["path "+etcdManifest] ||
 		l.content(t, "c1", etcdManifest) != "begun with\n" {
@@ -144,7 +145,7 @@ func TestRecoverEtcd(t *testing.T) {
 	_, err = recovers(nil)
 	if err == nil || !strings.Contains(err.Error(), "c1: ") ||
 		!strings.Contains(err.Error(), "run the same command again before anything else") {
-		t.Errorf("%v", err)
+		t.Errorf("the recovery returned %v; want a failure on c1 with the advice to run the command again", err)
 	}
 	aside, _ := l.machines["c2"].Env(nil).Files.List("/var/lib/etcd")
 	if l.content(t, "c2", etcdManifest) != "" || len(aside) != 1 || !strings.HasPrefix(aside[0], "member.aside-") {
@@ -162,7 +163,8 @@ func TestRecoverEtcd(t *testing.T) {
 		Members: []facts.EtcdMember{{ID: "c1", Name: "c1"}}, InitialCluster: "c1=https://10.0.0.1:2380"}
 	r, err = recovers(nil)
 	if err == nil || !r.Again || !strings.Contains(err.Error(), "may still drop all other members") {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("the repeated recovery showed %+v and returned %v; want Again, and an error that etcd may still "+
+			"drop members", r, err)
 	}
 	if m := l.content(t, "c1", etcdManifest); m == "" || strings.Contains(m, "force-new-cluster") {
 		t.Errorf("c1 has\n%s", m)
@@ -190,7 +192,8 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "run the same command again") ||
 		!slices.Equal(unreachable, []string{"c2", "c3"}) || !strings.Contains(l.content(t, "c1", etcdManifest),
 		"force-new-cluster") {
-		t.Errorf("%q, %v", unreachable, err)
+		t.Errorf("the recovery listed %q as unreachable and returned %v; want c2 and c3, the advice to run it "+
+			"again, and force-new-cluster in the manifest", unreachable, err)
 	}
 
 	if err := operation.RecoverEtcd(t.Context(), l.open(t), bundle.NewSet(b), facts.MainEtcd, "c2",

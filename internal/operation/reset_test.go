@@ -63,7 +63,7 @@ func TestWhoseHostsAreReset(t *testing.T) {
 	} {
 		id, unclear := clusterToReset(clustertest.Model(t), c.hosts, c.named)
 		if id != c.id || (unclear == "") != (c.unclear == "") || !strings.Contains(unclear, c.unclear) {
-			t.Errorf("%s: %q, %q", c.name, id, unclear)
+			t.Errorf("%s: clusterToReset(%q) = %q, %q; want %q, %q", c.name, c.named, id, unclear, c.id, c.unclear)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestRestoreDoesNotSpreadAHeldChange(t *testing.T) {
 		r := Restore{Apply: Apply{File: []byte(c.file)}, Allow: condition.Allowed{RegressionsOn: []string{c.accepted}}}
 		err := r.checkHeldChange(v, func() (StoredConfig, error) { return StoredConfig{File: []byte("healthy")}, nil })
 		if strings.Contains(fmt.Sprint(err), "--allow Regression=w1") != c.refused {
-			t.Errorf("%+v: got %v", c, err)
+			t.Errorf("%+v: checkHeldChange() = %v; want a refusal for w1: %t", c, err, c.refused)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestRestoreRefusesAFileThatFailedTheClusterTest(t *testing.T) {
 		}
 		err := r.checkHeldChange(v, func() (StoredConfig, error) { return StoredConfig{File: []byte("healthy")}, nil })
 		if strings.HasSuffix(fmt.Sprint(err), "--allow Regression") != (file == "bad") {
-			t.Errorf("%s: got %v", file, err)
+			t.Errorf("with the file %q, checkHeldChange() = %v; want a refusal only of the bad file", file, err)
 		}
 	}
 }

@@ -147,7 +147,7 @@ func TestScale(t *testing.T) {
 		start := time.Now()
 		cpu := cpuTime(t)
 		if err := do(); err != nil {
-			t.Fatalf("%s: %.2000v", name, err)
+			t.Fatalf("the phase %q failed: %.2000v", name, err)
 		}
 		s.Phases = append(s.Phases, phase{name, time.Since(start), cpuTime(t) - cpu})
 	}

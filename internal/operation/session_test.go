@@ -198,7 +198,7 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 		err := apply(f.operator("a").with(component))
 		if incomplete, ok := errors.AsType[*engine.IncompleteError](err); !ok ||
 			incomplete.Plan.Missing["c1"] == "" || len(incomplete.Result.Failed) > 0 {
-			t.Errorf("got error %v", err)
+			t.Errorf("the apply returned %v; want an IncompleteError with c1 missing and no failed step", err)
 		}
 		if _, there := f.hosts["c2"].state()["path /etc/rest"]; !there {
 			t.Errorf("the step that no longer needs the lost host did not run: %v", err)
@@ -248,15 +248,16 @@ func TestPlanTakesNoLock(t *testing.T) {
 		defer s.Close()
 
 		if p, err := s.Plan(context.Background()); err != nil || p.Counts().Hosts != len(f.names) {
-			t.Errorf("%+v, %v", p, err)
+			t.Errorf("while another run holds the locks, Plan() = %+v, %v; want changes on %d hosts", p, err,
+				len(f.names))
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := s.Lock(ctx); err == nil ||
 			!strings.Contains(err.Error(), "another run holds the lock on c0: somebody on somewhere") {
-			t.Errorf("%v", err)
+			t.Errorf("Lock() = %v; want an error that names the holder of the lock on c0", err)
 		} else if busy, ok := errors.AsType[*run.BusyError](err); !ok || busy.Holder.Run != "holder" {
-			t.Errorf("%v", err)
+			t.Errorf("Lock() = %#v; want a BusyError for the run \"holder\"", err)
 		}
 	})
 }
@@ -310,7 +311,7 @@ func TestLeftHost(t *testing.T) {
 		if err != nil || !p.Empty() || !slices.ContainsFunc(p.Problems, func(q plan.Finding) bool {
 			return strings.Contains(q.Message, left+" is no longer in the cluster file")
 		}) {
-			t.Errorf("%+v, %v", p, err)
+			t.Errorf("Plan() = %+v, %v; want an empty plan with a finding that %s left the cluster file", p, err, left)
 		}
 		if !slices.Contains(operation.ResettableHosts(s.Session), left) {
 			t.Errorf("%s is not among %q", left, operation.ResettableHosts(s.Session))
@@ -318,7 +319,7 @@ func TestLeftHost(t *testing.T) {
 
 		if err := s.Reset(context.Background(), []string{"nobody"}); err == nil ||
 			!strings.Contains(err.Error(), "unknown host nobody") {
-			t.Errorf("%v", err)
+			t.Errorf("Reset(nobody) = %v; want an error about an unknown host", err)
 		}
 		if err := s.Reset(context.Background(), []string{left}); err != nil {
 			t.Error(err)
@@ -439,7 +440,7 @@ func TestForeignHostIsNotReset(t *testing.T) {
 			strings.NewReader(foreign)))
 		err := f.operator("a").apply(context.Background(), 1)
 		if err == nil || !strings.Contains(err.Error(), w+": the host belongs to another cluster, theirs (other)") {
-			t.Errorf("%v", err)
+			t.Errorf("the apply returned %v; want an error that %s belongs to another cluster", err, w)
 		}
 
 		before := f.hosts[w].state()
@@ -447,7 +448,7 @@ func TestForeignHostIsNotReset(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(),
 			w+" was not reset: it belongs to another cluster, theirs (other)") ||
 			len(before) != len(f.hosts[w].state()) {
-			t.Errorf("%v", err)
+			t.Errorf("the reset returned %v; want it to refuse %s and leave that host unchanged", err, w)
 		}
 	})
 }
@@ -721,7 +722,7 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 		s.Close()
 		if err == nil || strings.Contains(err.Error(), "lost the connection to the agent") ||
 			!strings.Contains(err.Error(), dead+": no route to host") {
-			t.Errorf("%v", err)
+			t.Errorf("the apply returned %v; want the dial error of %s, and no lost connection", err, dead)
 		}
 		if n := f.hosts[dead].connections; n != 1 || h.count(event.HostFailed, dead) != 1 {
 			t.Errorf("the host was dialed %d times and reported %d times", n, h.count(event.HostFailed, dead))
@@ -817,7 +818,7 @@ func TestResetWithoutMostCoreHosts(t *testing.T) {
 		f.hosts["c1"].die()
 		if err := f.operator("a").reset(context.Background()); err == nil ||
 			!strings.Contains(err.Error(), "remove the permanently lost ones from the cluster file") {
-			t.Errorf("%v", err)
+			t.Errorf("without c0 and c1, the reset returned %v; want the advice to remove the lost hosts", err)
 		}
 	})
 }

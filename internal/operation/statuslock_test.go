@@ -42,7 +42,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 			for _, found := range status.Findings {
 				dead = dead || (found.Host == "c1" && strings.HasPrefix(found.Message, "the host is unreachable"))
 				if found.Host != "" && found.Host != "c1" && strings.Contains(found.Message, "the host is") {
-					t.Errorf("%s: %s", found.Host, found.Message)
+					t.Errorf("status reports %q on %s; want only c1 to be unreachable", found.Message, found.Host)
 				}
 			}
 

@@ -75,7 +75,7 @@ func planReported(t *testing.T, w all.Input, at map[string]facts.Host) (in plan.
 
 	v, err := s.Snapshot(t.Context(), engine.Needs{Renames: true, Leaving: true})
 	if err != nil || len(v.Missing) > 0 {
-		t.Fatal(err, v.Missing)
+		t.Fatalf("the snapshot has the error %v and the unreachable hosts %v; want neither", err, v.Missing)
 	}
 	v.Details = details{keys: w.Keys, external: etcd.RecordedExternal(v.Cluster, v.Hosts, v.Leaving)}
 	r, err := Apply{Components: all.Standard(clustertest.Everything())}.Next(v)

@@ -107,13 +107,13 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 
 		err := status.Watch(ctx, s.Session, time.Hour, func() {}, func(status.Status) error { return nil })
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v", err)
+			t.Errorf("after its context expired, Watch() = %v; want %v", err, context.DeadlineExceeded)
 		}
 		broken := errors.New("nobody reads")
 		if err := status.Watch(context.Background(), s.Session, time.Hour, func() {}, func(status.Status) error {
 			return broken
 		}); !errors.Is(err, broken) {
-			t.Errorf("%v", err)
+			t.Errorf("after its callback failed, Watch() = %v; want %v", err, broken)
 		}
 	})
 }

@@ -17,7 +17,7 @@ func TestBlockedApplicationsOnlyWarn(t *testing.T) {
 		Step: plan.Step{StepID: plan.StepID{Host: "cp1", Name: "manifest web"}, Application: "web"}}}
 	d := m.survey().diagnosis(recordedStatus(t, "well"))
 	if !d.Healthy || !d.Checks.Ready || len(d.Causes)+len(d.Observations)+len(d.Unknown) > 0 {
-		t.Errorf("got %+v", d)
+		t.Errorf("with only blocked applications, the diagnosis is %+v; want it healthy, ready and empty", d)
 	}
 
 	var outcomes []Outcome

@@ -19,7 +19,7 @@ func TestCertificateList(t *testing.T) {
 		breaks(w)
 		w.look()
 		if all := w.certificateList(""); all.Healthy || (all.Unknown["w1"] != "") != (name == "unreachable") {
-			t.Errorf("%s: %+v", name, all)
+			t.Errorf("%s: certificateList() = %+v; want it unhealthy, with w1 unknown only if unreachable", name, all)
 		}
 
 		one := w.certificateList("cp1")
@@ -44,7 +44,7 @@ func TestWhyNoKeys(t *testing.T) {
 	for _, c := range [][2]string{{"cp3", "is reachable: cp1: dialling"}, {"cp1", "does not exist yet"}} {
 		w.hosts[c[0]] = facts.Host{}
 		if err := whyNoKeys(w.cluster, w.hosts, w.missing); err == nil || !strings.Contains(err.Error(), c[1]) {
-			t.Errorf("%v; want %s", err, c[1])
+			t.Errorf("once %s is reachable without keys, whyNoKeys() = %v; want an error with %q", c[0], err, c[1])
 		}
 	}
 }

@@ -243,7 +243,8 @@ func TestCheckThatCouldNotRunIsUnknown(t *testing.T) {
 	s := w.look()
 	if s.Checks[0] != (CheckStatus{"leases", Unknown, "timeout"}) || s.Checks[1].State != Healthy ||
 		s.Leases[0].State != Unknown {
-		t.Errorf("got %+v and %+v", s.Checks, s.Leases)
+		t.Errorf("after a timeout for Leases, the checks are %+v and the Leases %+v; want only the Leases unknown",
+			s.Checks, s.Leases)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 
 			s := v.endpoint()
 			if !slices.Equal(s.Paths, c.ways) || len(s.Balancers) != c.balancers {
-				t.Errorf("got %+v", s)
+				t.Errorf("endpoint() = %+v; want the paths %+v and %d load balancers", s, c.ways, c.balancers)
 			}
 		})
 	}
@@ -81,7 +81,8 @@ func TestVRRPHosts(t *testing.T) {
 			e := v.endpoint()
 			if !slices.Equal(e.Holders, c.holders) || len(e.Balancers) != 3 || len(e.Paths) != 2 ||
 				e.Public != "10.0.0.10:6443" {
-				t.Errorf("got %+v", e)
+				t.Errorf("endpoint() = %+v; want the holders %q, 3 load balancers, 2 paths and 10.0.0.10:6443", e,
+					c.holders)
 			}
 
 			f := checker{statusData: &v}

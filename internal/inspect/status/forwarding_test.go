@@ -19,7 +19,8 @@ func TestForwardingOff(t *testing.T) {
 	s := w.look()
 	if s.Healthy || s.Findings[0].Kind != "forwarding" ||
 		!strings.Contains(s.Findings[0].Message, "/etc/sysctl.conf:69") {
-		t.Errorf("got %+v", s.Findings)
+		t.Errorf("with forwarding off on w1, the findings are %+v; want the first to name /etc/sysctl.conf:69",
+			s.Findings)
 	}
 
 	for _, f := range s.Findings {

@@ -20,7 +20,7 @@ func (w *world) editProbe(t *testing.T, node string, edit func(*podnetwork.PodRe
 	id := podnetwork.PodReachReport{}.ID()
 	f := w.probes.found[node]
 	if why := f.Get(id, &found); why != "" {
-		t.Fatal(why)
+		t.Fatalf("cannot read the probe results of %s: %s", node, why)
 	}
 	edit(&found)
 	f.Add(id, found, nil)

@@ -337,7 +337,7 @@ func TestPodNetworkStatus(t *testing.T) {
 	var found podnetwork.PodReachFound
 	id := podnetwork.PodReachReport{}.ID()
 	if why := w.probes.found["w1"].Get(id, &found); why != "" {
-		t.Fatal(why)
+		t.Fatalf("cannot read the probe results of w1: %s", why)
 	}
 	found.Reached[0].Obstacle = measure.NoRoute
 	f := w.probes.found["w1"]

@@ -198,7 +198,8 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	p := s.ControlPlanes[0]
 	if p.APIServer.State != Healthy || p.Scheduler.State != Unknown || s.Etcd.Members[0].State != Unknown ||
 		s.Endpoint.Balancers[0].State != Unknown {
-		t.Errorf("got %+v, %+v, %+v", p, s.Etcd.Members[0], s.Endpoint.Balancers[0])
+		t.Errorf("cp1 has the programs %+v, the member %+v and the load balancer %+v; want a healthy API server, "+
+			"and the scheduler, member and load balancer unknown", p, s.Etcd.Members[0], s.Endpoint.Balancers[0])
 	}
 
 	for _, want := range []string{"the connection to the host was lost: the agent was lost: reset",
@@ -219,7 +220,7 @@ func TestBalancerProbes(t *testing.T) {
 	w := newWorld(t)
 	for _, p := range loadbalancer.Probes(w.cluster, *w.cluster.Host("w1")) {
 		if id := p.ID().String(); id != "unit-active kubewright-endpoint.service" && id != "http-answers endpoint" {
-			t.Error(id)
+			t.Errorf("the load balancer has the probe %q; want only the two that status looks up", id)
 		}
 	}
 }

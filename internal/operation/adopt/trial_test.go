@@ -31,6 +31,7 @@ func TestTrialUsesTheFutureFilesButNotTheirPaths(t *testing.T) {
 	trial := plannedTrial(t, "version = 3")
 	if !strings.Contains(trial.Config, trial.DropInDir+"/*.toml") || trial.DropIns["00-imported.toml"] == "" ||
 		trial.Program.From != bundle.ProgramPath("containerd") || trial.Program.Path == trial.Program.From {
-		t.Errorf("got %+v", trial)
+		t.Errorf("the trial is %+v; want it to use its own drop-in directory with the imported file, and a copy of "+
+			"the bundle's containerd", trial)
 	}
 }

@@ -41,7 +41,7 @@ func TestSavedPlanNamesEveryBundle(t *testing.T) {
 	saved := plan.Saved{Kubernetes: "v1.37.1", Bundle: "amd", OtherBundles: OtherDigests(
 		bundle.NewSet(stored[0], stored...), map[string]facts.Host{"c1": {Arch: "amd64"}, "w1": {Arch: "arm64"}})}
 	if got, err := SavedReference(stored, saved); err != nil || len(got) != 1 || got[0] != stored[0] {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("SavedReference(%+v) = %v, %v; want only the amd64 bundle", saved, got, err)
 	}
 	arm.Digest = "rebuilt"
 	if _, err := SavedReference(stored, saved); err == nil || !strings.Contains(err.Error(),

@@ -74,7 +74,8 @@ func TestRollbackUndoesOnlyAnUnfinishedChangeOfRuntime(t *testing.T) {
 			Bundles: []*bundle.Bundle{b}, Hosts: map[string]facts.Host{"c1": host}}}
 		for _, err := range []error{r.CheckPlan(a, r.Log, &plan.Plan{}), r.CheckUndo(a)} {
 			if (err != nil) != c.refused || (err != nil && !strings.Contains(err.Error(), "runtime of c1")) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("%s: CheckPlan or CheckUndo returned %v; want a refusal for the runtime of c1: %t", name, err,
+					c.refused)
 			}
 		}
 	}
@@ -151,7 +152,8 @@ func TestRollbackRefusesLosses(t *testing.T) {
 		got := losses(&plan.Plan{Steps: []plan.StepChange{
 			{Step: plan.Step{Application: c.application}, Changes: []plan.ResourceChange{{Changes: changes}}}}})
 		if (len(got) > 0) != c.refused {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("deleting a %v of the application %q: losses() = %q; want a loss: %t", c.kind, c.application, got,
+				c.refused)
 		}
 	}
 }
@@ -193,7 +195,7 @@ func TestRollbackRefusesVersions(t *testing.T) {
 			err = r.CheckUndo(a)
 		}
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%+v: got %v", c, err)
+			t.Errorf("%+v: CheckUnattended or CheckUndo returned %v; want the refusal %q", c, err, c.want)
 		}
 	}
 }
@@ -242,7 +244,7 @@ func TestProtectionRefusesNewAddons(t *testing.T) {
 		r := &Target{Log: history.Log{DeletionProtection: c.stored}}
 		p := &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{{Resource: c.changed}}}}}
 		if err := r.CheckProtection(parse(t, c.file), p); (err != nil) != c.refused {
-			t.Errorf("%+v: got %v", c, err)
+			t.Errorf("%+v: CheckProtection() = %v; want a refusal: %t", c, err, c.refused)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestOnlyUndoingAnotherFileLiftsHolds(t *testing.T) {
 				history.Revision{Number: i + 1, File: history.FileName([]byte{file})})
 		}
 		if got := r.LiftsHolds(); got != want {
-			t.Errorf("%s: got %t", files, got)
+			t.Errorf("with revisions of the files %q, LiftsHolds() = %t; want %t", files, got, want)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestInvalidSettingsAreRejected(t *testing.T) {
 		name, _, _ := strings.Cut(setting, ":")
 		_, err := v1alpha1.Parse("cluster.yaml", []byte(clustertest.RingFile+"rollout: {"+setting+"}\n"))
 		if err == nil || !strings.Contains(err.Error(), "rollout."+name) {
-			t.Errorf("%.40s: got %v", setting, err)
+			t.Errorf("parsing %.40q returned %v; want an error about rollout.%s", setting, err, name)
 		}
 	}
 }
