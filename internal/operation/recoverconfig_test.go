@@ -156,7 +156,11 @@ func fillStrings(v reflect.Value, path string) (paths []string) {
 func TestNamedFilesCoverAllPasswordsAndCertificates(t *testing.T) {
 	var spec v1alpha1.Cluster
 	namesFile := regexp.MustCompile(`(Files?|\.CA|\.Certificate|Authorities\.\w+\.Key)$`)
-	for _, field := range lists.Filter(fillStrings(reflect.ValueOf(&spec).Elem(), ""), namesFile.MatchString) {
+	fields := lists.Filter(fillStrings(reflect.ValueOf(&spec).Elem(), ""), namesFile.MatchString)
+	if len(fields) == 0 {
+		t.Fatalf("no field of the cluster file matches %s", namesFile)
+	}
+	for _, field := range fields {
 		if !slices.ContainsFunc(namedfiles.All(&spec), func(f namedfiles.File) bool { return f.Path == field }) {
 			t.Errorf("namedfiles.All omits %s", field)
 		}

@@ -275,13 +275,13 @@ func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 		}
 
 		n, _ := f.written()
-		if err := waits.Apply(context.Background(), func(p *plan.Plan) error {
-			if !p.Empty() {
-				t.Errorf("the plan has changes: %+v", p.Counts())
-			}
+		var shown *plan.Plan
+		err = waits.Apply(context.Background(), func(p *plan.Plan) error {
+			shown = p
 			return nil
-		}); err != nil {
-			t.Error(err)
+		})
+		if err != nil || shown == nil || !shown.Empty() {
+			t.Errorf("the waiting run showed the plan %+v and returned %v; want an empty plan", shown, err)
 		}
 		if m, last := f.written(); m != n {
 			t.Errorf("the run made %d changes, the last to %s", m-n, last)
@@ -734,7 +734,9 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		worker := f.names[len(f.names)-1]
+		var planned, confirmed bool
 		s, err := open(context.Background(), f.operator("a").with(func(in all.Input) ([]plan.Step, []plan.Finding) {
+			planned = true
 			if _, reachable := in.Hosts[worker]; reachable {
 				t.Errorf("the components get the facts of %s", worker)
 			}
@@ -747,6 +749,7 @@ func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 
 		err = errors.Join(s.Skip(context.Background(), facts.Skipped{{Host: worker, Reason: facts.SkipNotReady}}),
 			s.Apply(context.Background(), func(p *plan.Plan) error {
+				confirmed = true
 				saved, err := p.Save(plan.Saved{})
 				if !saved.Skipped.Has(worker) {
 					t.Errorf("the saved plan skips %q", saved.Skipped)
@@ -754,7 +757,10 @@ func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 				return err
 			}))
 		if n := f.hosts[worker].connections; err != nil || n != 1 {
-			t.Errorf("got %v after %d connections", err, n)
+			t.Errorf("the apply returned %v after %d connections to %s; want success after 1", err, n, worker)
+		}
+		if !planned || !confirmed {
+			t.Errorf("the apply called the components: %t, and showed its plan: %t; want both", planned, confirmed)
 		}
 	})
 }

@@ -218,7 +218,11 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 // Status looks up the probes of a load balancer by name.
 func TestBalancerProbes(t *testing.T) {
 	w := newWorld(t)
-	for _, p := range loadbalancer.Probes(w.cluster, *w.cluster.Host("w1")) {
+	probes := loadbalancer.Probes(w.cluster, *w.cluster.Host("w1"))
+	if len(probes) == 0 {
+		t.Fatal("the load balancer of w1 has no probes")
+	}
+	for _, p := range probes {
 		if id := p.ID().String(); id != "unit-active kubewright-endpoint.service" && id != "http-answers endpoint" {
 			t.Errorf("the load balancer has the probe %q; want only the two that status looks up", id)
 		}

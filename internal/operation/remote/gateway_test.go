@@ -60,14 +60,15 @@ func TestForwardedConnectionEndsWhenTheServerClosesIt(t *testing.T) {
 	noError(t, err)
 	defer g.Close()
 
+	var got []byte
 	noError(t, g.Forward(t.Context(), func(local string) error {
 		conn, err := net.Dial("tcp", local)
 		noError(t, err)
 		noError(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
-		got, err := io.ReadAll(conn)
-		if string(got) != "hello" {
-			t.Errorf("received %q", got)
-		}
+		got, err = io.ReadAll(conn)
 		return errors.Join(err, conn.Close())
 	}))
+	if string(got) != "hello" {
+		t.Errorf("the forwarded connection received %q; want %q", got, "hello")
+	}
 }
