@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -39,23 +41,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		if err != nil {
 			return // the host's own steps report the error
 		}
-		file, machine := etcd.ExternalQuestions(o.Cluster, x.Hosts, name)
-		reports := []resource.Report{file}
-		if machine != nil {
-			reports = append(reports, *machine)
-		}
-
-		said, err := client.Look(limited, reports)
-		var found etcd.ExternalFound
-		if err == nil {
-			if why := said.Get(file.ID(), &found.File); why != "" {
-				err = errors.New(why)
-			}
-			if machine != nil {
-				// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
-				_ = said.Get(machine.ID(), &found.Machine)
-			}
-		}
+		found, err := o.queryExternalEtcdFrom(limited, client, name, x.Hosts)
 
 		mu.Lock()
 		defer mu.Unlock()
@@ -68,4 +54,28 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		x.Found[name] = found
 	})
 	return x, failed, err
+}
+
+// queryExternalEtcdFrom queries the external etcd from one control plane, with the settings of the cluster file and,
+// where needed, with the host's own.
+func (o observer) queryExternalEtcdFrom(ctx context.Context, client *agent.Client, host string,
+	hosts map[string]facts.Host) (found etcd.ExternalFound, err error) {
+	file, machine := etcd.ExternalQuestions(o.Cluster, hosts, host)
+	reports := []resource.Report{file}
+	if machine != nil {
+		reports = append(reports, *machine)
+	}
+
+	results, err := client.Look(ctx, reports)
+	if err != nil {
+		return found, err
+	}
+	if why := results.Get(file.ID(), &found.File); why != "" {
+		return found, errors.New(why)
+	}
+	if machine != nil {
+		// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
+		_ = results.Get(machine.ID(), &found.Machine)
+	}
+	return found, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
@@ -149,20 +150,8 @@ func checkRestorable(s *engine.Session) error {
 
 // checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped.
 func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
-	var hosts, sources []string
 	stored := proof.Stored(v.Cluster, v.Hosts)
-	for host, p := range stored.Pending {
-		if (p.Canary || p.Failure.Failed()) && len(proof.ConfiguringSteps(p)) > 0 && !r.Allow.AcceptsRegression(host) {
-			hosts = append(hosts, host)
-			for _, f := range v.Cluster.Files {
-				if slices.Contains(p.Settings, files.File{Path: f.Path}.ID().String()) {
-					sources = lists.AppendNew(sources, f.Source)
-				}
-			}
-		}
-	}
-
-	slices.Sort(hosts)
+	hosts, sources := r.heldChange(v.Cluster, stored.Pending)
 	where := words.Join(hosts, 5)
 	flags := strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
 	if c := stored.Cluster; c != nil && c.Failure.Failed() && !r.Allow.Has(condition.Regression) {
@@ -177,11 +166,32 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 		if len(sources) == 0 {
 			return nil
 		}
-		slices.Sort(sources) // the history does not have their former content
+		// The history does not have the former content of these files.
 		advice = "The change came from " + words.Join(sources, 5) + ". Once you have undone it there"
 	}
 	return fmt.Errorf("nothing was changed, because a rollout stopped at %s, and a restore applies the cluster file "+
 		"to all hosts without testing them. %s, pass %s", where, advice, flags)
+}
+
+// heldChange returns, sorted, the hosts at which a rollout stopped and whose regression the user has not accepted. It
+// also returns the sources of the user's files that the rollout changed on them.
+func (r Restore) heldChange(c *cluster.Cluster, pending map[string]facts.PendingProof) (hosts, sources []string) {
+	for host, p := range pending {
+		stoppedRollout := (p.Canary || p.Failure.Failed()) && len(proof.ConfiguringSteps(p)) > 0
+		if !stoppedRollout || r.Allow.AcceptsRegression(host) {
+			continue
+		}
+		hosts = append(hosts, host)
+		for _, f := range c.Files {
+			if slices.Contains(p.Settings, files.File{Path: f.Path}.ID().String()) {
+				sources = lists.AppendNew(sources, f.Source)
+			}
+		}
+	}
+
+	slices.Sort(hosts)
+	slices.Sort(sources)
+	return hosts, sources
 }
 
 // checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file

@@ -118,7 +118,7 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 		explains := false
 		for _, i := range candidates {
 			switch e := evidence[i]; {
-			case e == f, e.Severity == "" && e.Host == f.Host && e.Reason == f.Reason && sameSubject(e, f):
+			case isRepeatedBy(e, f):
 				repeats = true
 				if f.Severity == plan.SeverityError {
 					linked[i] = true
@@ -136,6 +136,14 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 		}
 	}
 	return linked, explained, reported
+}
+
+// isRepeatedBy reports whether a finding only states the evidence again.
+func isRepeatedBy(evidence, f plan.Finding) bool {
+	if evidence == f {
+		return true
+	}
+	return evidence.Severity == "" && evidence.Host == f.Host && evidence.Reason == f.Reason && sameSubject(evidence, f)
 }
 
 // maxRemedies limits the different remedies that a cause takes from its evidence.

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -142,18 +143,25 @@ func (c *checker) addProbeFindings() {
 		}
 
 		for _, one := range c.all {
-			if one.Probes == nil {
-				continue
-			}
-			for _, p := range one.Probes(c.cluster, h) {
-				why := failed[p.ID().String()]
-				if _, later := p.(systemd.Activates); later && why.Failed() {
-					c.warnWith(h.Name, why, c.probeRemedy(h.Name, p))
-				} else if why.Failed() {
-					c.failWith(h.Name, why, c.probeRemedy(h.Name, p))
-					break
-				}
+			if one.Probes != nil {
+				c.addFirstFailure(h.Name, one.Probes(c.cluster, h), failed)
 			}
 		}
+	}
+}
+
+// addFirstFailure reports the first of a component's probes that failed. A failed systemd.Activates is only a warning,
+// and does not hide the probes after it.
+func (c *checker) addFirstFailure(host string, probes []resource.Probe, failed condition.Set) {
+	for _, p := range probes {
+		why := failed[p.ID().String()]
+		if !why.Failed() {
+			continue
+		}
+		if _, onlyWarns := p.(systemd.Activates); !onlyWarns {
+			c.failWith(host, why, c.probeRemedy(host, p))
+			return
+		}
+		c.warnWith(host, why, c.probeRemedy(host, p))
 	}
 }
