@@ -243,7 +243,7 @@ func TestBuildIsReproducible(t *testing.T) {
 			build.Env = append(build.Env, "GOCACHE="+cache)
 		}
 		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatalf("%s failed: %v\n%s", build, err, out)
 		}
 
 		b := showJSON(t, "--store", to)

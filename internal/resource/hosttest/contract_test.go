@@ -79,7 +79,7 @@ func realHost(t *testing.T) host {
 
 	shell := func(script, unit string) {
 		if out, err := exec.Command("sh", "-c", script, "sh", unit, unitText).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", script, err, out)
+			t.Fatalf("the script %q failed: %v\n%s", script, err, out)
 		}
 	}
 	return host{

@@ -41,7 +41,7 @@ func TestKindsOfTheFirstRelease(t *testing.T) {
 	} {
 		r, err := kinds.Decode(resource.Encoded{Kind: kind, Spec: []byte("{}")})
 		if err != nil || r.ID().Kind != kind {
-			t.Errorf("%s: %v, %v", kind, r, err)
+			t.Errorf("Decode(%q) = %v, %v; want a resource of that kind", kind, r, err)
 		}
 	}
 
@@ -51,7 +51,7 @@ func TestKindsOfTheFirstRelease(t *testing.T) {
 	} {
 		p, err := kinds.DecodeProbe(resource.Encoded{Kind: kind, Spec: []byte("{}")})
 		if err != nil || p.ID().Kind != kind {
-			t.Errorf("%s: %v, %v", kind, p, err)
+			t.Errorf("DecodeProbe(%q) = %v, %v; want a probe of that kind", kind, p, err)
 		}
 	}
 

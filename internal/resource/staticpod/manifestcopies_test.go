@@ -48,13 +48,13 @@ func TestManifestCopies(t *testing.T) {
 	for _, c := range r.Diff(o) {
 		says = append(says, c.What)
 		if !c.Disturbs || !strings.Contains(c.Why, "duplicate manifest of kube-scheduler") {
-			t.Errorf("%+v", c)
+			t.Errorf("Diff returned %+v; want a disruptive change that names the duplicate manifest", c)
 		}
 	}
 
 	copies := []string{"a.json", "kube-scheduler.yaml.bak", "kube-scheduler.yaml~"}
 	if !slices.Equal(says, copies) {
-		t.Errorf("got %q", says)
+		t.Errorf("Diff names the files %q; want %q", says, copies)
 	}
 	if err := resource.Ensure(t.Context(), env, r); err != nil {
 		t.Fatal(err)

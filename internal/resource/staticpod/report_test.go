@@ -55,6 +55,6 @@ func TestStaticPodsReport(t *testing.T) {
 		{Name: "proxy", Image: "p", File: "proxy.yaml.bak", Copy: true},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("Look() = %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -52,7 +52,7 @@ func TestPodRestart(t *testing.T) {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
 		if err != nil || len(p.Diff(o)) > 0 {
-			t.Fatalf("%+v, %v", o, err)
+			t.Fatalf("Observe() = %+v, %v; want a state without changes", o, err)
 		}
 		return o
 	}

@@ -89,7 +89,7 @@ func TestStaticPodStarted(t *testing.T) {
 				case c.failed == "" && (err != nil || differs()):
 					t.Errorf("got error %v, or a diff remains", err)
 				case c.failed != "" && (err == nil || !strings.Contains(err.Error(), c.failed)):
-					t.Errorf("%v", err)
+					t.Errorf("Apply returned the error %v; want one with %q", err, c.failed)
 				}
 			})
 		})

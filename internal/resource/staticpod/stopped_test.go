@@ -50,7 +50,7 @@ func TestStaticPodsGone(t *testing.T) {
 		}
 		if got := said(); !slices.Equal(got, []string{"kube-apiserver: active \u2192 inactive",
 			"kube-scheduler: not running \u2192 absent"}) {
-			t.Errorf("%q", got)
+			t.Errorf("Diff returned %q; want kube-apiserver to stop, and kube-scheduler to be removed", got)
 		}
 
 		// If the kubelet does nothing, Apply stops the Pod through the runtime and returns a transient error.
