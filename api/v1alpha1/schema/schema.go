@@ -47,7 +47,7 @@ type Node struct {
 
 // MarshalJSON encodes the node with its properties in declaration order.
 func (n *Node) MarshalJSON() ([]byte, error) {
-	type plain Node
+	type plain Node // has no methods, which prevents recursion
 	var types any
 	if len(n.alsoTypes) > 0 {
 		types = append([]string{n.Type}, n.alsoTypes...)
@@ -62,27 +62,30 @@ func (n *Node) MarshalJSON() ([]byte, error) {
 		*plain
 		Properties properties       `json:"properties,omitzero"`
 		Defs       map[string]*Node `json:"$defs,omitempty"`
-	}{n.Schema, n.Title, types, (*plain)(n), properties{n.order, n.Properties}, n.Defs})
+	}{
+		Schema: n.Schema, Title: n.Title, Type: types, plain: (*plain)(n),
+		Properties: properties{order: n.order, of: n.Properties}, Defs: n.Defs,
+	})
 }
 
 // UnmarshalJSON decodes a node. If the node accepts several types, Type is the first.
 func (n *Node) UnmarshalJSON(content []byte) error {
-	type plain Node
-	all := struct {
+	type plain Node // has no methods, which prevents recursion
+	withRawType := struct {
 		*plain
 		Type json.RawMessage `json:"type"`
 	}{plain: (*plain)(n)}
-	if err := json.Unmarshal(content, &all); err != nil || all.Type == nil {
+	if err := json.Unmarshal(content, &withRawType); err != nil || withRawType.Type == nil {
 		return err
 	}
 
 	var types []string
-	if json.Unmarshal(all.Type, &types) == nil && len(types) > 0 {
+	if json.Unmarshal(withRawType.Type, &types) == nil && len(types) > 0 {
 		n.Type = types[0]
 		n.alsoTypes = types[1:]
 		return nil
 	}
-	return json.Unmarshal(all.Type, &n.Type)
+	return json.Unmarshal(withRawType.Type, &n.Type)
 }
 
 // acceptBooleans lets a string, or each string in a list, also be true or false.
@@ -103,6 +106,7 @@ type properties struct {
 
 func (p properties) IsZero() bool { return len(p.of) == 0 }
 
+// MarshalJSON encodes the properties as an object in p.order. encoding/json would sort the keys of a map.
 func (p properties) MarshalJSON() ([]byte, error) {
 	b := []byte("{")
 	for i, name := range p.order {
@@ -162,6 +166,7 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 		return nil, err
 	}
 
+	// The root type is the schema itself, and not one of its definitions.
 	top := g.defs[root]
 	delete(g.defs, root)
 	top.Defs = g.defs
@@ -194,12 +199,12 @@ func (g generator) read(dir string) error {
 		return err
 	}
 
-	set := token.NewFileSet()
+	fileSet := token.NewFileSet()
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		f, err := parser.ParseFile(set, name, nil, parser.ParseComments)
+		f, err := parser.ParseFile(fileSet, name, nil, parser.ParseComments)
 		if err != nil {
 			return err
 		}
@@ -209,8 +214,8 @@ func (g generator) read(dir string) error {
 			case *ast.GenDecl:
 				g.collectDeclarations(d)
 			case *ast.FuncDecl:
-				local := localStrings(d)
-				ast.Inspect(d, func(n ast.Node) bool { return g.collectRules(n, local) })
+				localConstants := localStrings(d)
+				ast.Inspect(d, func(n ast.Node) bool { return g.collectRules(n, localConstants) })
 			}
 		}
 	}
@@ -294,8 +299,9 @@ func localStrings(f *ast.FuncDecl) map[string]string {
 //	oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables, IPTables)
 //	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 //
-// It skips fields of types that are used in several places, because their paths are not constant.
-func (g generator) collectRules(n ast.Node, local map[string]string) bool {
+// It skips fields of types that are used in several places, because their paths are not constant. It always
+// returns true, so that ast.Inspect continues.
+func (g generator) collectRules(n ast.Node, localConstants map[string]string) bool {
 	call, ok := n.(*ast.CallExpr)
 	if !ok || len(call.Args) < 4 {
 		return true
@@ -303,11 +309,11 @@ func (g generator) collectRules(n ast.Node, local map[string]string) bool {
 
 	switch f := call.Fun.(type) {
 	case *ast.Ident:
-		if path := pathOf(call.Args[1], local); f.Name == "oneOf" && path != "" {
+		if path := pathOf(call.Args[1], localConstants); f.Name == "oneOf" && path != "" {
 			g.values[path] = call.Args[3:]
 		}
 	case *ast.SelectorExpr:
-		if path := pathOf(call.Args[0], local); f.Sel.Name == "between" && path != "" {
+		if path := pathOf(call.Args[0], localConstants); f.Sel.Name == "between" && path != "" {
 			g.ranges[path] = call.Args[2:]
 		}
 	}
@@ -345,17 +351,17 @@ func (n *Node) field(path string) *Node {
 }
 
 // addEnums adds the allowed values from validation to string fields.
-func (g generator) addEnums(top *Node) error {
-	var wrong []error
+func (g generator) addEnums(root *Node) error {
+	var errs []error
 	for path, values := range g.values {
-		n := top.field(path)
-		if n == nil || n.Type != "string" {
-			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not a string field", path))
+		property := root.field(path)
+		if property == nil || property.Type != "string" {
+			errs = append(errs, fmt.Errorf("validation checks %s, which is not a string field", path))
 			continue
 		}
 
-		n.Enum = nil
-		n.alsoTypes = nil
+		property.Enum = nil
+		property.alsoTypes = nil
 		for _, v := range values {
 			value := ""
 			switch v := v.(type) {
@@ -365,35 +371,35 @@ func (g generator) addEnums(top *Node) error {
 				value = cmp.Or(g.consts[v.Name], g.typed[v.Name])
 			}
 			if value == "" {
-				wrong = append(wrong, fmt.Errorf("validation of %s allows a value that is not a string constant", path))
+				errs = append(errs, fmt.Errorf("validation of %s allows a value that is not a string constant", path))
 				continue
 			}
-			n.Enum = append(n.Enum, value)
+			property.Enum = append(property.Enum, value)
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 // addBounds adds the minimum and maximum from validation to integer fields.
-func (g generator) addBounds(top *Node) error {
-	var wrong []error
-	for path, of := range g.ranges {
-		n := top.field(path)
-		if n == nil || n.Type != "integer" || len(of) != 2 {
-			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not an integer field", path))
+func (g generator) addBounds(root *Node) error {
+	var errs []error
+	for path, bounds := range g.ranges {
+		property := root.field(path)
+		if property == nil || property.Type != "integer" || len(bounds) != 2 {
+			errs = append(errs, fmt.Errorf("validation checks %s, which is not an integer field", path))
 			continue
 		}
 
-		low, errLow := g.number(of[0])
-		high, errHigh := g.number(of[1])
+		low, errLow := g.number(bounds[0])
+		high, errHigh := g.number(bounds[1])
 		if err := errors.Join(errLow, errHigh); err != nil {
-			wrong = append(wrong, fmt.Errorf("validation of %s: %w", path, err))
+			errs = append(errs, fmt.Errorf("validation of %s: %w", path, err))
 			continue
 		}
-		n.Minimum = &low
-		n.Maximum = &high
+		property.Minimum = &low
+		property.Maximum = &high
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 // number evaluates an integer literal, an integer constant, or a left shift such as 1<<30.
@@ -417,25 +423,27 @@ func (g generator) number(e ast.Expr) (int, error) {
 	return 0, fmt.Errorf("%T is not an integer expression", e)
 }
 
-// addDefaults recursively stores the defaults of the fields under part as examples.
-func addDefaults(top, part *Node, defaults map[string]any) error {
-	var wrong []error
-	for name, n := range top.Follow(part).Properties {
+// addDefaults recursively stores the defaults of the fields under part as examples. root resolves references. Fields of
+// the same struct type share one definition, so different defaults for them are an error.
+func addDefaults(root, part *Node, defaults map[string]any) error {
+	var errs []error
+	for name, property := range root.Follow(part).Properties {
 		switch value := defaults[name].(type) {
-		case nil:
+		case nil: // the field has no default
 		case map[string]any:
-			wrong = append(wrong, addDefaults(top, n, value))
+			errs = append(errs, addDefaults(root, property, value))
 		default:
 			if value == "" { // a required field, which has no default
 				continue
 			}
-			if n.Examples != nil && !reflect.DeepEqual(n.Examples, []any{value}) {
-				wrong = append(wrong, fmt.Errorf("%s has conflicting defaults: %v and %v", name, value, n.Examples))
+			if property.Examples != nil && !reflect.DeepEqual(property.Examples, []any{value}) {
+				errs = append(errs, fmt.Errorf("%s has conflicting defaults: %v and %v", name, value,
+					property.Examples))
 			}
-			n.Examples = []any{value}
+			property.Examples = []any{value}
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
 // define adds a definition for a struct type and for the struct types that it contains.
@@ -493,7 +501,7 @@ func (g generator) addProperty(object *Node, typeName string, f *ast.Field, tag 
 		property.alsoTypes = nil
 	}
 	switch key {
-	case "value", "passwordCommand", "command", "beforeDrain", "afterReady":
+	case "value", "passwordCommand", "command", "beforeDrain", "afterReady": // an unquoted true is valid text here
 		property.acceptBooleans()
 	case "include", "patch": // see expandShorthand
 		property.alsoTypes = []string{"string"}
