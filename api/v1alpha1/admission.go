@@ -46,6 +46,8 @@ func (a *APIServer) setAdmissionDefaults() {
 	a.EventRateLimit = cmp.Or(a.EventRateLimit, 200)
 }
 
+// checkAdmission validates the Pod Security defaults and the event rate limit. Kubewright writes both into its
+// admission configuration file, so neither may be set if the user supplies that file.
 func (v *validation) checkAdmission(a APIServer) {
 	const security, limit = "apiServer.podSecurity", "apiServer.eventRateLimit"
 	oneOf(v, security+".enforce", a.PodSecurity.Enforce, Privileged, Baseline, Restricted)

@@ -13,6 +13,7 @@ import (
 func (v *validation) warnAboutAPINames(c *Cluster) {
 	reserved := v.apiNames(c)
 	for i, h := range v.hosts {
+		// A control plane node is exempt: it serves the API anyway.
 		if !slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) {
 			continue
 		}
@@ -28,6 +29,7 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 			check("internalAddresses", a)
 		}
 
+		// Without internalAddresses, an SSH address that is an IP address becomes the internal address.
 		if _, err := netip.ParseAddr(h.Address); err == nil && len(h.InternalAddresses) == 0 {
 			check("address", h.Address)
 		}
@@ -44,11 +46,11 @@ func (v *validation) apiNames(c *Cluster) map[string]bool {
 		}
 	}
 
-	set := map[string]bool{}
+	isAPIName := map[string]bool{}
 	for _, name := range names {
-		set[canonicalSAN(name)] = name != ""
+		isAPIName[canonicalSAN(name)] = name != ""
 	}
-	return set
+	return isAPIName
 }
 
 // canonicalSAN returns the same string for all spellings of a DNS name or IP address.

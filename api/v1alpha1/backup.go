@@ -93,6 +93,7 @@ type S3Proxy struct {
 // DefaultBackups is the default backup directory.
 const DefaultBackups = "/var/lib/kubewright/backups"
 
+// setDefaults fills in the unset backup fields. cluster is the cluster's name, the default prefix in S3 stores.
 func (b *Backup) setDefaults(cluster string) {
 	b.Schedule = cmp.Or(b.Schedule, "0 * * * *")
 	if b.Retention == (Retention{}) {
@@ -194,10 +195,12 @@ func isStoreEndpoint(s string) bool {
 	return u.User == nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.Fragment == ""
 }
 
-// checkStoreLogin validates that a store has exactly one source of credentials.
+// checkStoreLogin validates that a store has either credentials or instanceRole, and that a session token has exactly
+// one source.
 func (v *validation) checkStoreLogin(field string, s S3Store) {
-	c := s.Credentials
-	hasKeys := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	credentials := s.Credentials
+	hasKeys := credentials.Username+credentials.PasswordFile+credentials.PasswordEnv != "" ||
+		len(credentials.PasswordCommand) > 0
 	switch {
 	case s.InstanceRole && (hasKeys || s.SessionToken != nil):
 		v.reject(field+".instanceRole", "either instanceRole, or credentials with an optional sessionToken",
@@ -205,17 +208,17 @@ func (v *validation) checkStoreLogin(field string, s S3Store) {
 	case !s.InstanceRole && !hasKeys:
 		v.wrongOrMissing(field+".credentials", "", "an access key and its secret key, or instanceRole: true")
 	case !s.InstanceRole:
-		v.checkCredentials(field+".credentials", c)
+		v.checkCredentials(field+".credentials", credentials)
 	}
 
-	t := s.SessionToken
-	if t == nil {
+	token := s.SessionToken
+	if token == nil {
 		return
 	}
-	sources := slices.DeleteFunc([]string{t.File, t.Env, strings.Join(t.Command, " ")},
+	sources := slices.DeleteFunc([]string{token.File, token.Env, strings.Join(token.Command, " ")},
 		func(source string) bool { return source == "" })
 	if len(sources) != 1 {
 		v.reject(field+".sessionToken", "exactly one of file, env and command", "%d sources are set", len(sources))
 	}
-	v.matches(field+".sessionToken.env", t.Env, envName, "the name of an environment variable")
+	v.matches(field+".sessionToken.env", token.Env, envName, "the name of an environment variable")
 }

@@ -51,36 +51,38 @@ func (o *CalicoOptions) setDefaults(c *Cluster) {
 	}
 }
 
+// checkCalico validates network.policy and network.calico against the chosen network plugin. pods holds the parsed Pod
+// CIDRs.
 func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	const field = "network.calico"
-	n := c.Network
-	o := c.Network.Calico
+	network := c.Network
+	options := c.Network.Calico
 	switch {
 	case v.hasProblem("network.plugin"):
-		return
-	case n.Policy && n.Plugin == NoPlugin:
+		return // the rules below depend on the plugin
+	case network.Policy && network.Plugin == NoPlugin:
 		v.reject("network.policy", "another network.plugin, or remove this field",
 			"with network.plugin none, your own plugin must enforce NetworkPolicies")
-	case !n.Policy && n.Plugin == Calico && v.isSet("network.policy"):
+	case !network.Policy && network.Plugin == Calico && v.isSet("network.policy"):
 		v.reject("network.policy", "true, or remove this field", "Calico always enforces NetworkPolicies")
-	case !n.UsesCalico() && o != CalicoOptions{}:
-		v.reject(field, "network.plugin calico, or remove this section", "network.plugin is %s", n.Plugin)
+	case !network.UsesCalico() && options != CalicoOptions{}:
+		v.reject(field, "network.plugin calico, or remove this section", "network.plugin is %s", network.Plugin)
 		return
 	}
 
-	v.between(field+".typha", o.Typha, 1, 20)
-	if o.Typha > c.nodes() && !v.hasProblem(field+".typha") {
+	v.between(field+".typha", options.Typha, 1, 20)
+	if options.Typha > c.nodes() && !v.hasProblem(field+".typha") {
 		v.reject(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
 	}
 
 	switch {
-	case n.Plugin == Calico:
+	case network.Plugin == Calico:
 		v.checkCalicoRouting(c, pods)
-	case n.Policy:
+	case network.Policy:
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
 			if v.isSet(field + name) {
 				v.reject(field+name, "network.plugin calico, or remove this field",
-					"with network.plugin %s, Calico only enforces NetworkPolicies", n.Plugin)
+					"with network.plugin %s, Calico only enforces NetworkPolicies", network.Plugin)
 			}
 		}
 	}

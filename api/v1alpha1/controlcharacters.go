@@ -17,7 +17,7 @@ func (d *document) noteControlCharacter(field, value string) {
 		strings.HasPrefix(withoutPool(field), "files[") && strings.HasSuffix(field, ".source"):
 		return // these are used only on the workstation, and a command may be a script
 	case isRolloutCommand(field), strings.HasPrefix(field, "decryption.command["):
-		allowed = "\t\r\n"
+		allowed = "\t\r\n" // an argument may be a shell script
 	case field == "addons.coreDNS.corefile",
 		strings.HasPrefix(field, "addons.coreDNS.") && strings.HasSuffix(field, ".extraLines"):
 		allowed = "\t\r\n"

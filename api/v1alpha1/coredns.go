@@ -27,20 +27,20 @@ const (
 
 // DNSServiceAddresses returns the address of the Service kube-dns in each Service CIDR. As with kubeadm, it is the
 // tenth, unless the CIDR contains addons.coreDNS.serviceAddress.
-func (c *Cluster) DNSServiceAddresses() (list []netip.Addr) {
-	chosen, _ := netip.ParseAddr(c.Addons.CoreDNS.ServiceAddress) // no CIDR contains the zero value
+func (c *Cluster) DNSServiceAddresses() (addresses []netip.Addr) {
+	configured, _ := netip.ParseAddr(c.Addons.CoreDNS.ServiceAddress) // no CIDR contains the zero value
 	for _, r := range c.Network.ServiceRanges {
-		if p, err := netip.ParsePrefix(r); p.Contains(chosen) {
-			list = append(list, chosen)
+		if p, err := netip.ParsePrefix(r); p.Contains(configured) {
+			addresses = append(addresses, configured)
 		} else if err == nil {
 			a := p.Masked().Addr()
 			for range 10 {
 				a = a.Next()
 			}
-			list = append(list, a)
+			addresses = append(addresses, a)
 		}
 	}
-	return list
+	return addresses
 }
 
 func (v *validation) checkDNSServiceAddress(field, text string, serviceRanges []string) {
@@ -55,6 +55,8 @@ func (v *validation) checkDNSServiceAddress(field, text string, serviceRanges []
 	}
 }
 
+// checkCoreDNS validates addons.coreDNS: the Service address, the upstream servers, and the additions to the default
+// Corefile.
 func (v *validation) checkCoreDNS(c *Cluster) {
 	const field = "addons.coreDNS"
 	dns := c.Addons.CoreDNS
@@ -74,25 +76,25 @@ func (v *validation) checkCoreDNS(c *Cluster) {
 		return
 	}
 
-	domain := cmp.Or(c.Network.DNSDomain, "cluster.local")
+	clusterDomain := cmp.Or(c.Network.DNSDomain, "cluster.local")
 	listed := map[string]bool{}
-	for i, z := range dns.Zones {
+	for i, zone := range dns.Zones {
 		at := fmt.Sprintf("%s.zones[%d]", field, i)
 		switch {
-		case len(z.Name) > 253 || !dnsName().MatchString(z.Name):
-			v.wrongOrMissing(at+".name", z.Name, "a domain without a final dot, such as corp.example.com")
-		case listed[z.Name]:
-			v.reject(at+".name", "one entry for each domain", "%s is listed twice", z.Name)
-		case strings.HasSuffix("."+domain, "."+z.Name) || strings.HasSuffix(z.Name, "."+domain):
+		case len(zone.Name) > 253 || !dnsName().MatchString(zone.Name):
+			v.wrongOrMissing(at+".name", zone.Name, "a domain without a final dot, such as corp.example.com")
+		case listed[zone.Name]:
+			v.reject(at+".name", "one entry for each domain", "%s is listed twice", zone.Name)
+		case strings.HasSuffix("."+clusterDomain, "."+zone.Name) || strings.HasSuffix(zone.Name, "."+clusterDomain):
 			v.reject(at+".name", "another domain, or a forward line in "+field+".extraLines",
-				"%s would receive the queries for Services in %s", z.Name, domain)
-		case len(z.Upstream) == 0 && strings.TrimSpace(z.ExtraLines) == "":
+				"%s would receive the queries for Services in %s", zone.Name, clusterDomain)
+		case len(zone.Upstream) == 0 && strings.TrimSpace(zone.ExtraLines) == "":
 			v.reject(at, "upstream or extraLines", "the zone cannot answer any query")
 		}
 
-		listed[z.Name] = true
-		v.checkUpstreams(at+".upstream", z.Upstream, serverAddress)
-		v.checkExtraLines(at+".extraLines", z.ExtraLines)
+		listed[zone.Name] = true
+		v.checkUpstreams(at+".upstream", zone.Upstream, serverAddress)
+		v.checkExtraLines(at+".extraLines", zone.ExtraLines)
 	}
 }
 
@@ -104,6 +106,8 @@ func serverAddress(server string) (netip.Addr, error) {
 	return netip.ParseAddr(server)
 }
 
+// checkUpstreams validates the name servers to which CoreDNS forwards queries. parse determines whether a server may
+// have a port.
 func (v *validation) checkUpstreams(field string, servers []string, parse func(string) (netip.Addr, error)) {
 	if len(servers) > maxUpstreams {
 		v.reject(field, fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(servers))
@@ -151,6 +155,7 @@ func (v *validation) checkExtraLines(field, lines string) {
 
 	depth := 0
 	for _, token := range corefileToken().FindAllString(lines, -1) {
+		// A negative depth means that the lines have closed the server block. A later { must not hide that.
 		if token == "{" && depth >= 0 {
 			depth++
 		} else if token == "}" {

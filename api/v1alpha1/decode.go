@@ -112,7 +112,8 @@ func join(field, key string) string {
 	return field + "." + key
 }
 
-// decode decodes a YAML node into v, whose type is declared in this package, and records type mismatches.
+// decode decodes a YAML node into v, whose type is declared in this package. It records type mismatches, and the
+// position of the node under field, which is a path such as hosts[0].name.
 func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit(n) {
@@ -154,7 +155,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		}
 
 		if words, ok := v.Interface().([]string); ok && commandField().MatchString(field) {
-			d.commands[field] = words
+			d.commands[field] = words // for warnAboutCommands
 		}
 
 	case reflect.Map:
@@ -165,11 +166,11 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	}
 }
 
-// pairs returns the keys and values of a mapping, including those from merge keys (<<). The mapping's own keys take
-// precedence.
+// pairs returns the keys of a mapping in order, and its values by key, including those from merge keys (<<). The
+// mapping's own keys take precedence. depth is the number of merge keys that were followed to reach n.
 func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.Node, values map[string]*yaml.Node) {
 	values = map[string]*yaml.Node{}
-	var merged []*yaml.Node
+	var mergeSources []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k := n.Content[i]
 		value := n.Content[i+1]
@@ -179,28 +180,28 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 
 		switch {
 		case k.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
-			merged = append(merged, value.Content...)
+			mergeSources = append(mergeSources, value.Content...)
 		case k.Tag == "!!merge":
-			merged = append(merged, value)
+			mergeSources = append(mergeSources, value)
 		case k.Kind != yaml.ScalarNode:
 			d.positions[field] = position{k.Line, k.Column}
 			d.reject(field, "a string", "a key is %s", kindOf(k))
 		case values[k.Value] == nil:
 			keys = append(keys, k)
 			values[k.Value] = value
-		case depth == 0:
+		case depth == 0: // a duplicate key; in a merged mapping, the first value is used without an error
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
 			d.reject(join(field, k.Value), "", "it is given twice")
 		}
 	}
-	return append(keys, d.mergeInto(values, merged, field, depth)...), values
+	return append(keys, d.mergeInto(values, mergeSources, field, depth)...), values
 }
 
-// mergeInto adds the entries of the merged mappings that values lacks, and returns their keys. Earlier mappings take
-// precedence.
-func (d *document) mergeInto(values map[string]*yaml.Node, merged []*yaml.Node, field string, depth int) []*yaml.Node {
+// mergeInto adds to values the entries of the source mappings that it lacks, and returns their keys. Earlier sources
+// take precedence.
+func (d *document) mergeInto(values map[string]*yaml.Node, sources []*yaml.Node, field string, depth int) []*yaml.Node {
 	var added []*yaml.Node
-	for _, source := range merged {
+	for _, source := range sources {
 		if !d.visit(source) {
 			return added
 		}
@@ -228,10 +229,12 @@ func (d *document) mergeInto(values map[string]*yaml.Node, merged []*yaml.Node, 
 	return added
 }
 
+// decodeStruct decodes a YAML mapping into the struct v, and rejects unknown fields.
 func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
-	var wanted bool
-	if v.Type() == reflect.TypeFor[KubeProxy]() && n.Tag == "!!bool" && n.Decode(&wanted) == nil {
-		v.Set(reflect.ValueOf(KubeProxy{Disabled: !wanted}))
+	// "kubeProxy: false" is short for "kubeProxy: {disabled: true}".
+	var enabled bool
+	if v.Type() == reflect.TypeFor[KubeProxy]() && n.Tag == "!!bool" && n.Decode(&enabled) == nil {
+		v.Set(reflect.ValueOf(KubeProxy{Disabled: !enabled}))
 		return
 	}
 	if n.Kind != yaml.MappingNode {
@@ -271,6 +274,8 @@ func fieldsOf(t reflect.Type) map[string]int {
 	return fields
 }
 
+// decodeMap decodes a YAML mapping into the map v. Chart values and patches follow the YAML rules of Helm and kubectl.
+// Other free-form maps, such as kubelet.config, are decoded with the help of their Kubernetes type.
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
 		d.reject(field, mapHint(field), "it is %s", kindOf(n))
@@ -281,7 +286,8 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
-		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamTypes()[upstreamKinds[withoutPool(field)]])))
+		upstreamType := upstreamTypes()[upstreamKinds[withoutPool(field)]]
+		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamType)))
 		return
 	}
 
@@ -295,6 +301,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	}
 }
 
+// decodeScalar decodes a YAML scalar into the string, bool or int v, and records a problem if the types do not match.
 func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.ScalarNode {
 		d.reject(field, expectedType(v), "it is %s", kindOf(n))
@@ -351,10 +358,10 @@ func unquoted(n *yaml.Node) *yaml.Node {
 }
 
 // warnAboutOctal warns if a leading zero changed the value of a number by making it octal.
-func (d *document) warnAboutOctal(field string, n *yaml.Node, read int64) {
-	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != read {
-		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, read),
-			fmt.Sprintf("%s is octal, and is read as %d", n.Value, read))
+func (d *document) warnAboutOctal(field string, n *yaml.Node, parsed int64) {
+	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != parsed {
+		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, parsed),
+			fmt.Sprintf("%s is octal, and is read as %d", n.Value, parsed))
 	}
 }
 

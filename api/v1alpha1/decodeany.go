@@ -16,9 +16,9 @@ const (
 )
 
 // decodeAny decodes a node into a JSON-compatible value: a string, bool, int64, float64, slice or map. It returns nil
-// for null. It also returns nil for an unsupported value, and records a problem. of is the upstream type of the value,
-// or nil if it is unknown.
-func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any {
+// for null. It also returns nil for an unsupported value, and records a problem. upstreamType describes the type that
+// Kubernetes expects (see upstreamJSON), or is nil if that is unknown.
+func (d *document) decodeAny(n *yaml.Node, field string, depth int, upstreamType any) any {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit(n) || !d.visitAny(field, depth) {
 		return nil
@@ -26,16 +26,16 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any 
 
 	switch n.Kind {
 	case yaml.AliasNode:
-		value := d.decodeAny(n.Alias, field, depth+1, of)
-		d.positions[field] = position{n.Line, n.Column}
+		value := d.decodeAny(n.Alias, field, depth+1, upstreamType)
+		d.positions[field] = position{n.Line, n.Column} // report problems where the alias is used
 		return value
 	case yaml.MappingNode:
-		return d.decodeAnyMap(n, field, depth, of)
+		return d.decodeAnyMap(n, field, depth, upstreamType)
 	case yaml.SequenceNode:
 		list := make([]any, 0, len(n.Content))
 		for i, c := range n.Content {
 			at := fmt.Sprintf("%s[%d]", field, i)
-			value := d.decodeAny(c, at, depth+1, itemType(of))
+			value := d.decodeAny(c, at, depth+1, itemType(upstreamType))
 			if d.empty[at] {
 				d.reject(at, "a value", "it is empty")
 			}
@@ -44,7 +44,8 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any 
 		return list
 	}
 
-	if (of == "string" || of == "duration") && hasText(n) {
+	// Where Kubernetes expects text, keep an unquoted value such as 1.10 or true as it is written.
+	if (upstreamType == "string" || upstreamType == "duration") && hasText(n) {
 		return n.Value
 	}
 	return d.decodeAnyScalar(n, field)
@@ -54,7 +55,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, of any) any 
 func (d *document) visitAny(field string, depth int) bool {
 	switch {
 	case d.values > maxAnyValues:
-		return false
+		return false // an earlier call has recorded the problem
 	case depth > maxAnyDepth:
 		d.reject(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
 		return false
@@ -68,8 +69,9 @@ func (d *document) visitAny(field string, depth int) bool {
 	return true
 }
 
-func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int, of any) map[string]any {
-	m := map[string]any{}
+// decodeAnyMap is decodeAny for a mapping. It omits the keys whose value is null or invalid.
+func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int, upstreamType any) map[string]any {
+	object := map[string]any{}
 	keys, values := d.pairs(n, field, 0)
 	for _, k := range keys {
 		if len(k.Value) == 0 || len(k.Value) > maxAnyKey {
@@ -78,14 +80,16 @@ func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int, of any) m
 				"a key has %d characters", len(k.Value))
 			continue
 		}
-		value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1, fieldType(of, k.Value))
+		value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1, fieldType(upstreamType, k.Value))
 		if value != nil {
-			m[k.Value] = value
+			object[k.Value] = value
 		}
 	}
-	return m
+	return object
 }
 
+// decodeAnyScalar returns a scalar as a string, bool, int64 or float64, according to its YAML tag. It returns nil for
+// null, and also for a value that JSON cannot represent, for which it records a problem.
 func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 	switch n.Tag {
 	case "!!null":

@@ -38,8 +38,9 @@ func isMergePatch(field string) bool {
 // placeholder matches a variable in a value without spaces. Other values are often scripts for a container.
 var placeholder = lazyRegexp(`^\S*?\$\{(\w+)\}\S*$`)
 
-// inspectValues records placeholders, and warns about keys without a value if null deletes. The conversion of n must
-// have succeeded, which limits its aliases.
+// inspectValues walks the inline values of a chart or patch, and records each ${NAME} for warnAboutPlaceholders.
+// nullDeletes is true for a patch, where a key without a value deletes a field and therefore gets a warning. The
+// conversion of n must have succeeded, which limits its aliases.
 func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
 	n = kubeyaml.Dereference(n)
 	switch n.Kind {

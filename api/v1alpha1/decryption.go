@@ -14,6 +14,7 @@ type Decryption struct {
 	Skip []string `json:"skip,omitempty"`
 }
 
+// checkDecryption validates the decryption section. Its command is required only if suffixes are listed.
 func (v *validation) checkDecryption(d Decryption) {
 	const field, want = "decryption.command", "a program and its arguments, such as [sops, -d]"
 	switch {

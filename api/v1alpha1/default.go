@@ -106,8 +106,8 @@ func (c *Cluster) setKubernetesDefaults() {
 	e := &c.Etcd
 	e.Quota = cmp.Or(e.Quota, "8Gi")
 	e.CompactionMode = cmp.Or(e.CompactionMode, "periodic")
-	e.CompactionRetention = cmp.Or(e.CompactionRetention, map[string]string{"periodic": "8h",
-		"revision": "10000"}[e.CompactionMode])
+	retentionByMode := map[string]string{"periodic": "8h", "revision": "10000"}
+	e.CompactionRetention = cmp.Or(e.CompactionRetention, retentionByMode[e.CompactionMode])
 	e.DataDir = cmp.Or(e.DataDir, "/var/lib/etcd")
 	e.ClientPort = cmp.Or(e.ClientPort, 2379)
 	e.PeerPort = cmp.Or(e.PeerPort, 2380)
@@ -159,6 +159,7 @@ func (k *Keepalived) setDefaults(c *Cluster) {
 	}
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil {
 		bytes := a.AsSlice()
+		// The default is the last byte of the virtual IP, or 1 if that is 0, which is not a valid router ID.
 		k.RouterID = cmp.Or(k.RouterID, int(bytes[len(bytes)-1]), 1)
 	}
 

@@ -6,41 +6,41 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// foreign reports whether the file is in another installer's format. If so, it records a single problem instead of one
-// for each unknown field.
-func (d *document) foreign(root *yaml.Node) bool {
-	var key *yaml.Node
-	like := ""
+// rejectForeignFormat reports whether the file is in another installer's format. If so, it records a single problem
+// instead of one for each unknown field.
+func (d *document) rejectForeignFormat(root *yaml.Node) bool {
+	var foreignKey *yaml.Node
+	foreignFormat := ""
 	for i := 0; root.Kind == yaml.MappingNode && i+1 < len(root.Content); i += 2 {
 		k := root.Content[i]
-		of := ""
+		format := ""
 		switch {
 		case k.Value == "hosts":
-			return false
+			return false // a cluster file, whatever other keys it has
 		case k.Value == "metadata" || k.Value == "spec":
-			of = "k0sctl.yaml, with metadata and spec"
+			format = "k0sctl.yaml, with metadata and spec"
 		case k.Value == "nodes":
-			of = "RKE's cluster.yml"
+			format = "RKE's cluster.yml"
 		case k.Value == "all":
-			of = "an Ansible inventory"
+			format = "an Ansible inventory"
 		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubeadm.k8s.io/"):
-			of = "a kubeadm configuration"
+			format = "a kubeadm configuration"
 		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubekey.kubesphere.io/"):
-			of = "a KubeKey configuration"
+			format = "a KubeKey configuration"
 		}
 
-		if key == nil && of != "" {
-			key = k
-			like = of
+		if foreignKey == nil && format != "" {
+			foreignKey = k
+			foreignFormat = format
 		}
 	}
 
-	if key != nil {
-		d.positions[key.Value] = position{key.Line, key.Column}
-		d.reject(key.Value, `name and hosts at the top level; convert the file with "kubewright import"`,
-			"the file looks like %s", like)
+	if foreignKey != nil {
+		d.positions[foreignKey.Value] = position{foreignKey.Line, foreignKey.Column}
+		d.reject(foreignKey.Value, `name and hosts at the top level; convert the file with "kubewright import"`,
+			"the file looks like %s", foreignFormat)
 	}
-	return key != nil
+	return foreignKey != nil
 }
 
 const terraformOutput = `"terraform output -json NAME"`

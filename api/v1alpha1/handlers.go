@@ -17,26 +17,27 @@ const maxHandlers = 16
 
 var shimName = lazyRegexp(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){1,7}$`)
 
-func (v *validation) checkHandlers(list []RuntimeHandler) {
-	if len(list) > maxHandlers {
-		v.reject("runtime.handlers", fmt.Sprintf("at most %d", maxHandlers), "there are %d handlers", len(list))
+// checkHandlers validates runtime.handlers. Each needs a unique name, and either a binary or a shim.
+func (v *validation) checkHandlers(handlers []RuntimeHandler) {
+	if len(handlers) > maxHandlers {
+		v.reject("runtime.handlers", fmt.Sprintf("at most %d", maxHandlers), "there are %d handlers", len(handlers))
 		return
 	}
 
 	var names []string
-	for i, h := range list {
+	for i, handler := range handlers {
 		at := fmt.Sprintf("runtime.handlers[%d]", i)
-		v.checkUniqueName(at+".name", h.Name, names)
-		names = append(names, h.Name)
+		v.checkUniqueName(at+".name", handler.Name, names)
+		names = append(names, handler.Name)
 		switch {
-		case h.Name == "runc":
+		case handler.Name == "runc":
 			v.reject(at+".name", "another name", "runc is the default handler")
-		case h.Binary != "" && h.Shim != "":
+		case handler.Binary != "" && handler.Shim != "":
 			v.reject(at, "only one of them", "binary and shim are both set")
-		case h.Shim == "" && !isCleanAbsPath(h.Binary):
-			v.wrongOrMissing(at+".binary", h.Binary, "an absolute path such as /usr/bin/crun, or a shim")
+		case handler.Shim == "" && !isCleanAbsPath(handler.Binary):
+			v.wrongOrMissing(at+".binary", handler.Binary, "an absolute path such as /usr/bin/crun, or a shim")
 		}
-		v.matches(at+".shim", h.Shim, shimName, "a runtime type such as io.containerd.runsc.v1")
+		v.matches(at+".shim", handler.Shim, shimName, "a runtime type such as io.containerd.runsc.v1")
 	}
 }
 
@@ -44,17 +45,18 @@ func (v *validation) checkHandlers(list []RuntimeHandler) {
 func (v *validation) checkHostCombinations(c *Cluster) {
 	for i, h := range v.hosts {
 		if i > 0 && v.fields[i] == v.fields[i-1] {
-			continue
+			continue // the hosts of a range share their settings, so check only the first
 		}
-		field, r := v.fields[i]+".runtime", c.RuntimeOf(h)
+		field, runtime := v.fields[i]+".runtime", c.RuntimeOf(h)
 		if h.Runtime != (HostRuntime{}) {
-			v.checkSeparate(field+".root", r.Root, c.KubeletOf(h).RootDir)
+			v.checkSeparate(field+".root", runtime.Root, c.KubeletOf(h).RootDir)
 		}
 
-		for _, handler := range r.Handlers {
-			if c.isNode(h) && (r.Name == Docker || (r.Name == CRIO && handler.Shim != "")) {
+		for _, handler := range runtime.Handlers {
+			// Docker supports no handlers, and CRI-O only those with a binary.
+			if c.isNode(h) && (runtime.Name == Docker || (runtime.Name == CRIO && handler.Shim != "")) {
 				v.reject(field, "containerd, or the handler in a pool without this host",
-					"%s uses %s, which does not support the runtime handler %s", h.Name, r.Name, handler.Name)
+					"%s uses %s, which does not support the runtime handler %s", h.Name, runtime.Name, handler.Name)
 				break
 			}
 		}

@@ -56,7 +56,8 @@ func syntaxHint(message string) string {
 	return "YAML"
 }
 
-// fieldHint returns the expected form for an unknown field of an object. siblings are the object's valid fields.
+// fieldHint suggests what to write instead of name, an unknown field of the object at the given path. siblings are the
+// object's valid fields.
 func fieldHint(object, name string, siblings map[string]int) string {
 	names := slices.Sorted(maps.Keys(siblings))
 	folded := fold(name)
@@ -68,9 +69,9 @@ func fieldHint(object, name string, siblings map[string]int) string {
 	}
 
 	equivalent := equivalentField(folded)
+	equivalentIsPath := !strings.Contains(equivalent, " ") // otherwise it is a sentence of advice
 	for _, sibling := range names {
-		if fold(sibling) == folded ||
-			(strings.HasSuffix(equivalent, "."+sibling) && !strings.Contains(equivalent, " ")) {
+		if fold(sibling) == folded || (equivalentIsPath && strings.HasSuffix(equivalent, "."+sibling)) {
 			return sibling
 		}
 	}
@@ -79,6 +80,7 @@ func fieldHint(object, name string, siblings map[string]int) string {
 		return equivalent
 	}
 	want := "one of " + strings.Join(names, ", ")
+	// The field may belong in another section. Suggest those sections if there are only a few.
 	if paths := fieldPaths()[folded]; len(paths) > 0 && len(paths) <= 4 {
 		want += "; did you mean " + oneOfWords(paths) + "?"
 	}
@@ -138,6 +140,8 @@ var fieldPaths = sync.OnceValue(func() map[string][]string {
 	return paths
 })
 
+// addFieldPaths adds to paths every field that is nested in the type t, which is the type of the field at path. The
+// keys are the names as fold returns them.
 func addFieldPaths(paths map[string][]string, path string, t reflect.Type) {
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -164,7 +168,7 @@ func addressHint(value, portField string) string {
 	}
 	host, port, err := net.SplitHostPort(value)
 	if err != nil {
-		host = value
+		host = value // there is no port
 	} else if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return ""
 	}

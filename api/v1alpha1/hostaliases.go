@@ -22,13 +22,13 @@ type HostAlias struct {
 func (v *validation) checkHostAliases(c *Cluster) {
 	const field = "hostPreparation.hostAliases"
 	aliases := c.HostPreparation.HostAliases
-	names := 0
+	nameCount := 0
 	for _, alias := range aliases {
-		names += len(alias.Hostnames)
+		nameCount += len(alias.Hostnames)
 	}
 
-	if names > maxAliasNames {
-		v.reject(field, fmt.Sprintf("at most %d", maxAliasNames), "it has %d names", names)
+	if nameCount > maxAliasNames {
+		v.reject(field, fmt.Sprintf("at most %d", maxAliasNames), "it has %d names", nameCount)
 		return
 	}
 
@@ -45,9 +45,10 @@ func (v *validation) checkHostAliases(c *Cluster) {
 
 		for j, name := range alias.Hostnames {
 			at := fmt.Sprintf("%s.hostnames[%d]", at, j)
-			_, notIP := netip.ParseAddr(name)
+			_, parseErr := netip.ParseAddr(name)
+			isIPAddress := parseErr == nil
 			switch {
-			case len(name) > 253 || !dnsName().MatchString(name) || notIP == nil:
+			case len(name) > 253 || !dnsName().MatchString(name) || isIPAddress:
 				v.wrongOrMissing(at, name, "a lowercase DNS name, such as registry.example.com")
 			case name == "localhost":
 				v.reject(at, "another name", "localhost must resolve to the loopback address")

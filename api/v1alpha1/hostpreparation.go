@@ -82,6 +82,7 @@ func (c *Cluster) SharesBundle() bool {
 	return (share == nil || *share) && !slices.Contains(taken, SharePort)
 }
 
+// checkPreparation validates a hostPreparation section, of the cluster or of a pool.
 func (v *validation) checkPreparation(p HostPreparation) {
 	const field = "hostPreparation"
 	oneOf(v, field+".firewall", p.Firewall, Open, Disable, Leave)
@@ -107,6 +108,7 @@ func (v *validation) checkPreparation(p HostPreparation) {
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 	v.checkUlimits(p)
 	if p.TimeZone != "" {
+		// Go accepts "Local" for the zone of this computer, but it is not an IANA name.
 		if _, err := time.LoadLocation(p.TimeZone); err != nil || p.TimeZone == "Local" {
 			v.reject(field+".timeZone", "an IANA time zone name, such as Europe/Berlin", "%q is not a known time zone",
 				p.TimeZone)

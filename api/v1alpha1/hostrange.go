@@ -28,11 +28,15 @@ func expand(s string) ([]string, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%q is not a valid range", s)
 	}
+	prefix := m[1]
+	firstDigits := m[2]
+	lastDigits := m[3]
+	suffix := m[4]
 
-	from, err1 := strconv.Atoi(m[2])
-	to, err2 := strconv.Atoi(m[3])
+	from, errFrom := strconv.Atoi(firstDigits)
+	to, errTo := strconv.Atoi(lastDigits)
 	switch {
-	case err1 != nil || err2 != nil || len(m[2]) > 9:
+	case errFrom != nil || errTo != nil || len(firstDigits) > 9:
 		return nil, fmt.Errorf("the numbers in %q are too large", s)
 	case len(s) > maxRangeLength:
 		return nil, fmt.Errorf("the range has %d characters, which is too long for a name or an address", len(s))
@@ -43,12 +47,12 @@ func expand(s string) ([]string, error) {
 	}
 
 	width := 0
-	if strings.HasPrefix(m[2], "0") {
-		width = len(m[2])
+	if strings.HasPrefix(firstDigits, "0") {
+		width = len(firstDigits)
 	}
 	list := make([]string, 0, to-from+1)
 	for i := from; i <= to; i++ {
-		list = append(list, fmt.Sprintf("%s%0*d%s", m[1], width, i, m[4]))
+		list = append(list, fmt.Sprintf("%s%0*d%s", prefix, width, i, suffix))
 	}
 	return list, nil
 }
@@ -60,12 +64,12 @@ func expandAddress(s string) ([]string, error) {
 	if m == nil {
 		return expand(s)
 	}
-	from, err1 := netip.ParseAddr(m[1])
-	to, err2 := netip.ParseAddr(m[2])
-	if err1 != nil && err2 != nil && dnsName().MatchString(s) && strings.Trim(s, "0123456789.-") != "" {
+	from, errFrom := netip.ParseAddr(m[1])
+	to, errTo := netip.ParseAddr(m[2])
+	if errFrom != nil && errTo != nil && dnsName().MatchString(s) && strings.Trim(s, "0123456789.-") != "" {
 		return []string{s}, nil // a name, such as db-1
 	}
-	if err1 != nil || err2 != nil || from.Is4() != to.Is4() {
+	if errFrom != nil || errTo != nil || from.Is4() != to.Is4() {
 		return nil, fmt.Errorf("%q is not a range between two addresses of the same IP family", s)
 	}
 	if to.Less(from) {
@@ -114,8 +118,10 @@ func part(s string, list []string, i, j int) string {
 	}
 
 	if m := rangeInBrackets().FindStringSubmatch(s); m != nil {
-		number := func(of string) string { return of[len(m[1]) : len(of)-len(m[4])] }
-		return m[1] + "[" + number(list[i]) + "-" + number(list[j-1]) + "]" + m[4]
+		prefix := m[1]
+		suffix := m[4]
+		number := func(entry string) string { return entry[len(prefix) : len(entry)-len(suffix)] }
+		return prefix + "[" + number(list[i]) + "-" + number(list[j-1]) + "]" + suffix
 	}
-	return list[i] + "-" + list[j-1]
+	return list[i] + "-" + list[j-1] // s is a pair of IP addresses
 }

@@ -62,7 +62,8 @@ func decodePart(d *document, content []byte) decoded {
 	return f
 }
 
-// decodeFile decodes a cluster file, which may be packed.
+// decodeFile decodes a cluster file. If the file includes others, content must be a result of Pack, and decodeFile
+// merges its parts. Problems are recorded in the result.
 func decodeFile(name string, content []byte) decoded {
 	if len(content) > MaxFileSize {
 		return decodePart(newDocument(name), content) // reports the size
@@ -73,23 +74,24 @@ func decodeFile(name string, content []byte) decoded {
 		return first
 	}
 
-	a := assemble(first, func(name string) ([]byte, error) {
+	assembled := assemble(first, func(name string) ([]byte, error) {
 		if i := slices.IndexFunc(parts, func(p Part) bool { return p.Path == name }); i > 0 {
 			return parts[i].Content, nil
 		}
 		return nil, errors.New("it is not packed into this cluster file")
 	})
 
-	f := decoded{document: a.document, cluster: &Cluster{}}
-	if len(a.problems) == 0 {
-		f.root = a.merged
-		f.nodes = 0
-		f.bytes = 0
-		f.decode(f.root, "", reflect.ValueOf(f.cluster).Elem())
-		f.rebaseApplications(f.cluster)
-		f.cluster.Include = nil
+	merged := decoded{document: assembled.document, cluster: &Cluster{}}
+	if len(assembled.problems) == 0 {
+		merged.root = assembled.merged
+		// Merging has counted nodes toward the size limits. Decoding counts them again, so start from zero.
+		merged.nodes = 0
+		merged.bytes = 0
+		merged.decode(merged.root, "", reflect.ValueOf(merged.cluster).Elem())
+		merged.rebaseApplications(merged.cluster)
+		merged.cluster.Include = nil
 	}
-	return f
+	return merged
 }
 
 // assembly reads and merges the files that a cluster file includes. Each is first decoded on its own, so that a later
@@ -109,10 +111,12 @@ func assemble(first decoded, read func(string) ([]byte, error)) *assembly {
 	return a
 }
 
-// add merges the includes of a file, and then the file itself. chain lists the included files that lead to it.
+// add merges the includes of a file, and then the file itself, whose values take precedence. name is the file's path,
+// or "" for the cluster file. chain lists the included files that lead to it.
 func (a *assembly) add(f decoded, name string, chain []string) {
+	// Each file gets its own range of line numbers, so that a line in the merged tree identifies its file.
 	offset := len(a.parts) * linesPerPart
-	a.parts = append(a.parts, Part{name, f.content})
+	a.parts = append(a.parts, Part{Path: name, Content: f.content})
 	f.warnings = nil // decoding the merged tree repeats them
 	f.blame(typos(f.file, f.content))
 	if len(f.problems) == 0 {
@@ -132,7 +136,9 @@ func (a *assembly) add(f decoded, name string, chain []string) {
 	}
 }
 
-// include reads a file and adds it, unless it has been added before.
+// include reads an included file and adds it to the assembly, unless it has been added before. chain lists the included
+// files that lead to it. The error says why the file cannot be included; mistakes inside the file are recorded as
+// problems.
 func (a *assembly) include(name string, chain []string) error {
 	switch {
 	case name == "":
@@ -162,6 +168,7 @@ func (a *assembly) include(name string, chain []string) error {
 
 	d := newDocument(name)
 	d.included = true
+	// All files share the size limits, so continue the counts of the previous file.
 	d.nodes = a.last.nodes
 	d.bytes = a.last.bytes
 	d.chartValues = a.last.chartValues
@@ -186,7 +193,7 @@ func (f decoded) checkComplete() {
 
 	for field := range f.positions {
 		if field != "" && field != "apiVersion" && field != "kind" && !f.empty[field] {
-			return
+			return // the file sets something
 		}
 	}
 	f.reject("", "", "the included file sets nothing"+advice)

@@ -64,7 +64,7 @@ func (d *document) countRange(value string) {
 // exhausted reports whether decoding has reached a limit. It records a problem the first time.
 func (d *document) exhausted() bool {
 	switch {
-	case d.stopped:
+	case d.stopped: // the problem is already recorded
 	case d.nodes > maxNodes || d.bytes > maxText:
 		d.stopped = true
 		d.reject("", fmt.Sprintf("at most %d keys and values, with %d MiB of text", maxNodes, maxText>>20),

@@ -22,7 +22,7 @@ func lookalike(s string) (offset int, name, want string) {
 // other character.
 func describeLookalike(r rune) (kind, meant string) {
 	switch {
-	case r <= unicode.MaxASCII:
+	case r <= unicode.MaxASCII: // not a lookalike, although the space and the hyphen are in the classes below
 	case r == '\u00a0' || r == '\u202f':
 		return "a no-break space", "a plain space"
 	case r == '\u3000':

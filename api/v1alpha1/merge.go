@@ -17,16 +17,17 @@ var combinedLists = map[string]string{
 	"pools": "name", "manifests": "name", "charts": "name", "registries": "host",
 }
 
-// merge returns the value of a field that an earlier file sets to base, which may be nil, and a later file to over. It
-// returns nil if the field is removed. It changes neither node, because aliases may refer to them.
-func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
+// merge returns the value of a field that an earlier file sets to base, which may be nil, and a later file to override.
+// Maps are merged, and so are the lists in combinedLists; other values are replaced. An explicit null removes the
+// field, for which merge returns nil. It changes neither node, because aliases may refer to them.
+func (d *document) merge(base, override *yaml.Node, field string) *yaml.Node {
 	if base == nil {
-		return over
+		return override
 	}
 
 	earlier := kubeyaml.Dereference(base)
-	later := kubeyaml.Dereference(over)
-	key, combined := combinedLists[field]
+	later := kubeyaml.Dereference(override)
+	nameKey, isCombinedList := combinedLists[field]
 	merged := *later
 	switch {
 	case later.Tag == "!!null" && later.Value == "": // for example, a section whose lines are all commented out
@@ -35,15 +36,17 @@ func (d *document) merge(base, over *yaml.Node, field string) *yaml.Node {
 		return nil
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
 		merged.Content = d.mergeFields(earlier, later, field)
-	case combined && earlier.Kind == yaml.SequenceNode && later.Kind == yaml.SequenceNode:
-		merged.Content = d.mergeEntries(earlier.Content, later.Content, field, key)
+	case isCombinedList && earlier.Kind == yaml.SequenceNode && later.Kind == yaml.SequenceNode:
+		merged.Content = d.mergeEntries(earlier.Content, later.Content, field, nameKey)
 	default:
 		d.warnAboutReplacedList(earlier, later, field)
-		return over
+		return override
 	}
 	return &merged
 }
 
+// mergeFields merges two mappings field by field, and returns the alternating keys and values of the result. It omits
+// the fields that the later mapping removes.
 func (d *document) mergeFields(earlier, later *yaml.Node, field string) (content []*yaml.Node) {
 	keys, values := d.pairs(earlier, field, 0)
 	laterKeys, laterValues := d.pairs(later, field, 0)
@@ -62,7 +65,8 @@ func (d *document) mergeFields(earlier, later *yaml.Node, field string) (content
 	return content
 }
 
-// mergeEntries appends the later entries to the earlier ones, and merges those that have the same value for key.
+// mergeEntries appends the later entries to the earlier ones, and merges those that have the same value for key. If key
+// is empty, no entries are merged.
 func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) []*yaml.Node {
 	if key == "" {
 		return slices.Concat(earlier, later)
@@ -92,21 +96,23 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 	return merged
 }
 
-// warnAboutReplacedList warns about packages or modules that look like additions, as they would be in a pool. A list
-// that is empty or repeats an earlier entry is taken as a deliberate replacement.
+// warnAboutReplacedList warns if a later file replaces the packages or kernel modules of an earlier one, although the
+// user probably meant to add to them, as a pool does. A list that is empty or repeats an earlier entry is taken as a
+// deliberate replacement.
 func (d *document) warnAboutReplacedList(earlier, later *yaml.Node, field string) {
 	name := strings.TrimPrefix(field, parent(field)+".")
 	if section(withoutPool(field)) != "hostPreparation" || (name != "packages" && name != "kernelModules") {
 		return
 	}
-	dropped := map[string]bool{}
+	earlierEntries := map[string]bool{}
 	for _, entry := range earlier.Content {
-		dropped[kubeyaml.Dereference(entry).Value] = true
+		earlierEntries[kubeyaml.Dereference(entry).Value] = true
 	}
 
-	repeats := func(entry *yaml.Node) bool { return dropped[kubeyaml.Dereference(entry).Value] }
-	if len(dropped) > 0 && len(later.Content) > 0 && !slices.ContainsFunc(later.Content, repeats) {
-		d.warnAt(later, parent(field), "a list that repeats the entries to keep", name+
-			" replaces the list of an included file, and drops "+strings.Join(slices.Sorted(maps.Keys(dropped)), ", "))
+	repeatsEarlier := func(entry *yaml.Node) bool { return earlierEntries[kubeyaml.Dereference(entry).Value] }
+	if len(earlierEntries) > 0 && len(later.Content) > 0 && !slices.ContainsFunc(later.Content, repeatsEarlier) {
+		dropped := strings.Join(slices.Sorted(maps.Keys(earlierEntries)), ", ")
+		d.warnAt(later, parent(field), "a list that repeats the entries to keep",
+			name+" replaces the list of an included file, and drops "+dropped)
 	}
 }

@@ -38,8 +38,8 @@ func (c *Cluster) runtimesInUse() map[string]bool {
 
 // warnAboutMirrors warns about mirrors that the runtime of some host ignores.
 func (v *validation) warnAboutMirrors(c *Cluster) {
-	used := c.runtimesInUse()
-	external := slices.ContainsFunc(c.Hosts, func(h Host) bool {
+	runtimeInUse := c.runtimesInUse()
+	hasExternalDocker := slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		r := c.RuntimeOf(h)
 		return r.Name == Docker && r.Docker.External
 	})
@@ -49,16 +49,16 @@ func (v *validation) warnAboutMirrors(c *Cluster) {
 			at := fmt.Sprintf("registries[%d].mirrors[%d]", i, n)
 			u, err := url.Parse(mirror)
 			if err != nil || v.hasProblem(at) {
-				continue
+				continue // checkRegistries has rejected it
 			}
 
-			if _, usable := CRIOMirrorLocation(u); used[CRIO] && !usable {
+			if _, usable := CRIOMirrorLocation(u); runtimeInUse[CRIO] && !usable {
 				v.warn(at, "a DNS name or IPv4 address with a dot or a port, and no path or /v2/PROJECT in lower case",
 					"CRI-O ignores this mirror")
 			}
 			switch {
-			case !used[Docker]:
-			case external:
+			case !runtimeInUse[Docker]: // the other cases concern only Docker
+			case hasExternalDocker:
 				v.warn(at, "the mirror in that Docker's daemon.json", "an external Docker ignores this mirror")
 			case !DockerUsesMirror(r.Host, u):
 				v.warn(at, "a mirror of docker.io without a /v2/ path", "Docker ignores this mirror")

@@ -58,17 +58,20 @@ var reservedAddresses = []struct{ cidr, whose string }{
 	{"fd20:ce::/32", "Google Cloud services"},
 }
 
+// checkNodeLocalDNS validates the address of the DNS cache, and the name servers and ports that could conflict with the
+// cache.
 func (v *validation) checkNodeLocalDNS(c *Cluster) {
 	const field = "addons.nodeLocalDNS"
-	n, a := c.Addons.NodeLocalDNS, c.DNSCacheAddress()
-	if !n.Enabled {
-		if n.Address != "" && !v.isSet(field+".enabled") {
+	cache, cacheAddress := c.Addons.NodeLocalDNS, c.DNSCacheAddress()
+	if !cache.Enabled {
+		// An explicit "enabled: false" may keep its address. Without the field, the user probably forgot it.
+		if cache.Address != "" && !v.isSet(field+".enabled") {
 			v.reject(field+".address", "enabled: true as well", "the DNS cache is off by default")
 		}
 		return
 	}
 
-	if why := c.dnsCacheAddressProblem(a); why != "" {
+	if why := c.dnsCacheAddressProblem(cacheAddress); why != "" {
 		v.reject(field+".address", "an unused address in 169.254.0.0/16 or fd00::/8", "%s", why)
 	}
 	if len(c.Kubelet.ClusterDNS) > 2 {
@@ -81,41 +84,41 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 				"%s forwards to these addresses, and adds its own address automatically", field)
 		}
 	}
-	v.checkNoCacheLoop(c.Addons.CoreDNS, a)
+	v.checkNoCacheLoop(c.Addons.CoreDNS, cacheAddress)
 	v.checkPortsFree(c, field, DNSCachePort, DNSCacheHealthPort, DNSCacheMetricsPort)
 }
 
 // dnsCacheAddressProblem returns the reason why the cache cannot use an address, or "" if it can.
-func (c *Cluster) dnsCacheAddressProblem(a netip.Addr) string {
-	in := func(cidr string) bool {
+func (c *Cluster) dnsCacheAddressProblem(address netip.Addr) string {
+	isInCIDR := func(cidr string) bool {
 		p, err := netip.ParsePrefix(cidr)
-		return err == nil && p.Contains(a)
+		return err == nil && p.Contains(address)
 	}
 
-	is := func(s string) bool {
+	isSameAddress := func(s string) bool {
 		other, err := netip.ParseAddr(s)
-		return err == nil && other == a
+		return err == nil && other == address
 	}
 	switch {
-	case !in("169.254.0.0/16") && !in("fd00::/8"):
+	case !isInCIDR("169.254.0.0/16") && !isInCIDR("fd00::/8"):
 		return fmt.Sprintf("%q is invalid", c.Addons.NodeLocalDNS.Address)
-	case !c.podsHaveFamily(a.Is6()):
-		return fmt.Sprintf("no Pod CIDR has the IP family of %s", a)
-	case slices.ContainsFunc(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges), in):
-		return fmt.Sprintf("%s is in a Pod CIDR or a Service CIDR", a)
-	case is(c.Endpoint.Address):
-		return fmt.Sprintf("%s is endpoint.address", a)
+	case !c.podsHaveFamily(address.Is6()):
+		return fmt.Sprintf("no Pod CIDR has the IP family of %s", address)
+	case slices.ContainsFunc(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges), isInCIDR):
+		return fmt.Sprintf("%s is in a Pod CIDR or a Service CIDR", address)
+	case isSameAddress(c.Endpoint.Address):
+		return fmt.Sprintf("%s is endpoint.address", address)
 	}
 
 	for _, h := range c.Hosts {
-		if is(h.Address) || slices.ContainsFunc(h.InternalAddresses, is) {
-			return fmt.Sprintf("%s is the address of host %s", a, h.Name)
+		if isSameAddress(h.Address) || slices.ContainsFunc(h.InternalAddresses, isSameAddress) {
+			return fmt.Sprintf("%s is the address of host %s", address, h.Name)
 		}
 	}
 
-	for _, o := range reservedAddresses {
-		if in(o.cidr) {
-			return fmt.Sprintf("%s is reserved for %s", a, o.whose)
+	for _, reserved := range reservedAddresses {
+		if isInCIDR(reserved.cidr) {
+			return fmt.Sprintf("%s is reserved for %s", address, reserved.whose)
 		}
 	}
 	return ""

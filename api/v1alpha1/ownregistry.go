@@ -73,6 +73,8 @@ func (r *OwnRegistry) setDefaults(c *Cluster) {
 	}
 }
 
+// checkOwnRegistry validates the registry section. stated is the cluster as the file states it; most checks use a copy
+// with the defaults filled in.
 func (v *validation) checkOwnRegistry(stated *Cluster) {
 	c := *stated
 	c.Hosts = v.hosts
@@ -89,40 +91,43 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	v.checkRegistryAddress(&c)
 	v.checkRegistryPort(&c)
 	v.checkRegistryDir(&c)
-	r := c.Registry
-	if len(r.Users) == 0 {
+	registry := c.Registry
+	if len(registry.Users) == 0 {
 		v.wrongOrMissing("registry.users", "", "at least one, such as {username: admin, passwordFile: password}")
 	}
 
-	seen := map[string]bool{}
-	for field, u := range r.Logins {
-		v.checkCredentials(field, u)
-		v.matches(field+".username", u.Username, userName, "letters, digits, and _ . -, at most 32")
-		if seen[u.Username] {
-			v.reject(field+".username", "", "%s is given twice", u.Username)
+	usernameTaken := map[string]bool{}
+	for field, login := range registry.Logins {
+		v.checkCredentials(field, login)
+		v.matches(field+".username", login.Username, userName, "letters, digits, and _ . -, at most 32")
+		if usernameTaken[login.Username] {
+			v.reject(field+".username", "", "%s is given twice", login.Username)
 		}
-		seen[u.Username] = u.Username != ""
+		usernameTaken[login.Username] = login.Username != "" // a missing name is not also a duplicate
 	}
 
-	for i, host := range r.MirrorOf {
-		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == r.Host() {
+	for i, host := range registry.MirrorOf {
+		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == registry.Host() {
 			v.wrongOrMissing(at, withoutSecrets(host), "the host of another registry, such as quay.io")
-		} else if slices.Contains(r.MirrorOf[:i], host) {
+		} else if slices.Contains(registry.MirrorOf[:i], host) {
 			v.reject(at, "", "%s is given twice", host)
 		}
 	}
 
-	if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == r.Host() }); i >= 0 {
+	if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == registry.Host() }); i >= 0 {
 		v.reject(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and credentials automatically",
-			"%s is the cluster's own registry", r.Host())
+			"%s is the cluster's own registry", registry.Host())
 	}
 }
 
+// checkRegistryAddress checks that the registry's address, which defaults to endpoint.address, can be used in image
+// names and is not the API's name.
 func (v *validation) checkRegistryAddress(c *Cluster) {
 	const field, want = "registry.address", "a DNS name with a dot, or an IPv4 address, where the registry is reachable"
 	address := c.Registry.Address
 	switch ip, _ := netip.ParseAddr(address); {
 	case !v.isSet(field) && v.hasProblem("endpoint"):
+		// The address comes from the endpoint, whose problem is already reported.
 	case address == "":
 		v.reject(field, want+", or endpoint.kind: keepalived",
 			"it is missing, and an endpoint of kind local has no address that users could push to")
@@ -139,12 +144,12 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 
 func (v *validation) checkRegistryPort(c *Cluster) {
 	port := c.Registry.Port
-	taken := map[int]string{HealthPort: "the load balancer health check", MonitoringPort: "monitoring",
+	portUsers := map[int]string{HealthPort: "the load balancer health check", MonitoringPort: "monitoring",
 		SignerPort: "certificate renewal", c.Endpoint.Port: "the endpoint", c.APIServer.Port: "API servers"}
-	maps.Copy(taken, takenPorts)
-	switch who, is := taken[port]; {
-	case is:
-		v.reject("registry.port", "another port", "port %d is used by %s", port, who)
+	maps.Copy(portUsers, takenPorts)
+	switch usedBy, inUse := portUsers[port]; {
+	case inUse:
+		v.reject("registry.port", "another port", "port %d is used by %s", port, usedBy)
 	case c.isNodePort(port):
 		v.reject("registry.port", "another port", "port %d is in the NodePort range, 30000 to 32767", port)
 	default:

@@ -53,15 +53,16 @@ var (
 	aptSuite      = lazyRegexp(`^([\w./+-]*/|[\w./+-]*\w( [\w./+-]+)+)$`)
 )
 
+// checkPackageManager validates the packages and the package source of the named manager: apt, dnf or zypper.
 func (v *validation) checkPackageManager(name string, m PackageManager) {
 	field := "hostPreparation.packageManagers." + name
-	like := rpmName
+	namePattern := rpmName
 	if name == "apt" {
-		like = packageName
+		namePattern = packageName
 	}
 
 	for i, p := range m.Packages {
-		if !like().MatchString(p) {
+		if !namePattern().MatchString(p) {
 			v.wrongOrMissing(fmt.Sprintf("%s.packages[%d]", field, i), p, "the name of a package, such as xfsprogs")
 		}
 	}

@@ -36,15 +36,18 @@ func ParseObserved(name string, content []byte) (*Cluster, error) {
 	return c, err
 }
 
+// parse decodes and validates a cluster file, and returns the cluster with its defaults, and the warnings. The error is
+// an InvalidError. w may be nil, which skips the checks of the workstation.
 func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
 	d := decodeFile(name, content)
 	c := d.cluster
 	v.document = d.document
 	if d.root != nil {
+		// Accept a version without the leading "v".
 		if versionForm().MatchString("v" + c.KubernetesVersion) {
 			c.KubernetesVersion = "v" + c.KubernetesVersion
 		}
-		if !d.stopped {
+		if !d.stopped { // a partly decoded file would get errors about fields that it does have
 			v.check(c)
 			v.warnAboutReferences(w)
 			v.warnAboutCommands(w)
@@ -52,6 +55,7 @@ func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster
 		}
 	}
 
+	// Where a typo such as a curly quote caused the problems, report the typo instead.
 	d.blame(typos(name, d.content))
 	warnings := d.report(d.warnings, "warnings")
 	if len(d.problems) > 0 {
@@ -83,7 +87,7 @@ func (d *document) read(content []byte) *yaml.Node {
 	}
 
 	root := first.Content[0]
-	if d.rejectWrongOutput(root) || d.foreign(root) {
+	if d.rejectWrongOutput(root) || d.rejectForeignFormat(root) {
 		return nil
 	}
 

@@ -52,7 +52,7 @@ func JoinParts(parts []Part) (packed []byte) {
 		}
 		text, _ := Text(p.Content)
 		switch {
-		case strings.HasSuffix(text, "\n"):
+		case strings.HasSuffix(text, "\n"): // the next marker already starts on its own line
 		case strings.Contains(text, "\r\n"):
 			text += "\r\n"
 		default:

@@ -57,6 +57,7 @@ func (v *validation) checkPatches(list []Patch) {
 	}
 }
 
+// checkPatch validates one entry of patches: its target, its JSON patch operations, and the fields that it ignores.
 func (v *validation) checkPatch(field string, p Patch) {
 	if p.Target.Kind == "" {
 		v.wrongOrMissing(field+".target.kind", "", "a kind such as Deployment")
@@ -89,17 +90,17 @@ func (v *validation) checkPatch(field string, p Patch) {
 func (v *validation) checkOperation(field string, operation map[string]any) {
 	op, _ := operation["op"].(string)
 	path, _ := operation["path"].(string)
-	keys := []string{"op", "path", "value"}
+	wantKeys := []string{"op", "path", "value"}
 	if op == "remove" {
-		keys = keys[:2]
+		wantKeys = wantKeys[:2] // remove takes no value
 	}
 
-	switch got := slices.Sorted(maps.Keys(operation)); {
+	switch gotKeys := slices.Sorted(maps.Keys(operation)); {
 	case !slices.Contains([]string{"add", "remove", "replace", "test"}, op):
 		v.wrongOrMissing(field+".op", op, "add, remove, replace or test")
 	case !jsonPointer().MatchString(path):
 		v.wrongOrMissing(field+".path", path, wantPointer)
-	case !slices.Equal(got, keys):
-		v.reject(field, fmt.Sprint(keys), "it has the fields %v", got)
+	case !slices.Equal(gotKeys, wantKeys):
+		v.reject(field, fmt.Sprint(wantKeys), "it has the fields %v", gotKeys)
 	}
 }

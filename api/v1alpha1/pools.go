@@ -92,42 +92,47 @@ func inherit[T any](d *document, field string, own *T, cluster T) {
 	d.inheritValue(field, reflect.ValueOf(own).Elem(), reflect.ValueOf(cluster))
 }
 
-func (d *document) inheritValue(field string, own, cluster reflect.Value) {
+// inheritValue completes pool, the value of a pool's field, with cluster, the top-level value of the same field. A
+// field that the pool does not set is copied. Structs and maps are merged, and runtime handlers and the lists in
+// hostPreparation are combined. For any other field, the pool's value stays.
+func (d *document) inheritValue(field string, pool, cluster reflect.Value) {
 	if !d.isSet(field) {
-		own.Set(cluster)
+		pool.Set(cluster)
 		return
 	}
 
-	set := func(value any) { own.Set(reflect.ValueOf(value)) }
+	setInPool := func(value any) { pool.Set(reflect.ValueOf(value)) }
 	switch base := cluster.Interface().(type) {
 	case Proxy:
 		return // the cluster's credentials must not reach another proxy
 	case PackageManager:
-		if source := own.Interface().(PackageManager).Source; source != "" && source != base.Source {
+		// The cluster's suite and key belong to its source, so a pool with another source inherits only the packages.
+		if source := pool.Interface().(PackageManager).Source; source != "" && source != base.Source {
 			cluster = reflect.ValueOf(PackageManager{Packages: base.Packages})
 		}
 	case Runtime:
-		if name := own.Interface().(Runtime).Name; name != "" && name != cmp.Or(base.Name, Containerd) {
+		// The cluster's root directory belongs to its runtime, so a pool with another runtime does not inherit it.
+		if name := pool.Interface().(Runtime).Name; name != "" && name != cmp.Or(base.Name, Containerd) {
 			base.Root = ""
 			cluster = reflect.ValueOf(base)
 		}
 	case map[string]any:
-		set(kubeyaml.Merge(base, own.Interface().(map[string]any)))
+		setInPool(kubeyaml.Merge(base, pool.Interface().(map[string]any)))
 	case map[string]string:
-		set(overlay(own.Interface().(map[string]string), base))
+		setInPool(overlay(pool.Interface().(map[string]string), base))
 	case []RuntimeHandler:
-		set(union(own.Interface().([]RuntimeHandler), base, func(h RuntimeHandler) string { return h.Name }))
+		setInPool(union(pool.Interface().([]RuntimeHandler), base, func(h RuntimeHandler) string { return h.Name }))
 	case []HostAlias:
-		set(union(own.Interface().([]HostAlias), base, func(a HostAlias) string { return fmt.Sprint(a) }))
+		setInPool(union(pool.Interface().([]HostAlias), base, func(a HostAlias) string { return fmt.Sprint(a) }))
 	case []string:
 		if strings.HasPrefix(withoutPool(field), "hostPreparation.") {
-			set(union(own.Interface().([]string), base, func(s string) string { return s }))
+			setInPool(union(pool.Interface().([]string), base, func(s string) string { return s }))
 		}
 	}
 
-	if own.Kind() == reflect.Struct {
-		for name, i := range fieldsOf(own.Type()) {
-			d.inheritValue(join(field, name), own.Field(i), cluster.Field(i))
+	if pool.Kind() == reflect.Struct {
+		for name, i := range fieldsOf(pool.Type()) {
+			d.inheritValue(join(field, name), pool.Field(i), cluster.Field(i))
 		}
 	}
 }

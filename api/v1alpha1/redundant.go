@@ -25,16 +25,16 @@ func (c *Cluster) removeRedundantSettings() {
 	removeFields(c.KubeProxy.Config, "", c.ownKubeProxyFields())
 }
 
-func removeFlags(args, own map[string]string) {
+func removeFlags(args, managed map[string]string) {
 	for name, value := range args {
-		if own[name] == "" {
+		if managed[name] == "" {
 			continue
 		}
-		isBool := own[name] == "true" || own[name] == "false"
+		isBool := managed[name] == "true" || managed[name] == "false"
 		if b, err := strconv.ParseBool(value); err == nil && isBool {
 			value = strconv.FormatBool(b)
 		}
-		if value == own[name] {
+		if value == managed[name] {
 			delete(args, name)
 		}
 	}
@@ -57,6 +57,8 @@ func equalJSON(a, b any) bool {
 	return errX == nil && errY == nil && bytes.Equal(x, y)
 }
 
+// ownEtcdFlags returns the values that Kubewright gives to etcd's managed flags. A cluster file may repeat these values
+// in extraArgs.
 func (c *Cluster) ownEtcdFlags() map[string]string {
 	const dir = pkiDir + "etcd/"
 	flags := map[string]string{
@@ -68,6 +70,7 @@ func (c *Cluster) ownEtcdFlags() map[string]string {
 		"peer-cert-file": dir + "peer.crt", "peer-key-file": dir + "peer.key", "peer-trusted-ca-file": dir + "ca.crt",
 	}
 
+	// The quota is not validated yet. The pattern excludes exponents, which can take very long to parse.
 	if quantityForm().MatchString(c.Etcd.Quota) {
 		if quota, err := resource.ParseQuantity(c.Etcd.Quota); err == nil {
 			flags["quota-backend-bytes"] = strconv.FormatInt(quota.Value(), 10)
@@ -76,6 +79,8 @@ func (c *Cluster) ownEtcdFlags() map[string]string {
 	return flags
 }
 
+// ownAPIServerFlags returns the values that Kubewright gives to the managed flags of kube-apiserver. A cluster file may
+// repeat these values in extraArgs.
 func (c *Cluster) ownAPIServerFlags() map[string]string {
 	flags := map[string]string{
 		"secure-port":                        strconv.Itoa(c.APIServer.Port),
@@ -126,6 +131,8 @@ func leaderFlags(program string, port int) map[string]string {
 	}
 }
 
+// ownControllerManagerFlags returns the values that Kubewright gives to the managed flags of kube-controller-manager. A
+// cluster file may repeat these values in extraArgs.
 func (c *Cluster) ownControllerManagerFlags() map[string]string {
 	flags := leaderFlags("controller-manager", 10257)
 	flags["cluster-name"] = c.Name
@@ -148,13 +155,15 @@ func (c *Cluster) ownControllerManagerFlags() map[string]string {
 			mask = strconv.Itoa(c.Network.NodeMaskIPv6)
 		}
 		flags[flag] = mask
-		if len(c.Network.PodRanges) == 1 {
+		if len(c.Network.PodRanges) == 1 { // only a single-stack cluster may use the flag without an IP family
 			flags["node-cidr-mask-size"] = mask
 		}
 	}
 	return flags
 }
 
+// ownKubeletFields returns the values that Kubewright gives to the managed fields of the kubelet's configuration, by
+// field path. A cluster file may repeat these values in kubelet.config.
 func (c *Cluster) ownKubeletFields() map[string]any {
 	k := c.Kubelet
 	fields := map[string]any{
@@ -169,6 +178,7 @@ func (c *Cluster) ownKubeletFields() map[string]any {
 		"healthzBindAddress": "127.0.0.1", "healthzPort": 10248,
 	}
 
+	// These values hold only without a separate kubelet CA, a DNS cache or another runtime, respectively.
 	if c.Certificates.Authorities.Kubelet == (Authority{}) {
 		fields["authentication.x509"] = map[string]string{"clientCAFile": pkiDir + "ca.crt"}
 	}

@@ -91,13 +91,15 @@ func isRolloutCommand(field string) bool {
 // checkRollouts validates all rollout sections, and completes those of pools with the cluster's.
 func (v *validation) checkRollouts(c *Cluster) {
 	v.checkRollout("rollout", c.Rollout)
+	// Skippable returns 0 for invalid text, so a result of 0 is an error unless the text means zero.
 	if text := c.Rollout.MaxSkipped; c.Rollout.Skippable(100) == 0 && !slices.Contains([]string{"", "0", "0%"}, text) {
 		v.wrongOrMissing("rollout.maxSkipped", text,
 			fmt.Sprintf("a whole number from 0 to %d, or from 0%% to 100%% without a space", maxUnavailableHosts))
 	}
 
 	for i := range c.Pools {
-		if own := c.Pools[i].Rollout.MaxSkipped; own != "" && own != c.Rollout.MaxSkipped {
+		poolMaxSkipped := c.Pools[i].Rollout.MaxSkipped
+		if poolMaxSkipped != "" && poolMaxSkipped != c.Rollout.MaxSkipped {
 			v.reject(poolPrefix(i)+"rollout.maxSkipped", "it in the top-level rollout section",
 				"it counts the workers of all pools together")
 		}
@@ -106,9 +108,9 @@ func (v *validation) checkRollouts(c *Cluster) {
 	}
 
 	for i, h := range v.hosts {
-		p := c.PoolOf(h)
+		pool := c.PoolOf(h)
 		field := v.fields[i] + ".labels"
-		hasZone := h.Labels[ZoneLabel] != "" || (p != nil && p.Labels[ZoneLabel] != "")
+		hasZone := h.Labels[ZoneLabel] != "" || (pool != nil && pool.Labels[ZoneLabel] != "")
 		if c.RolloutOf(h).OneZoneAtATime && !hasZone && slices.Contains(h.Roles, Worker) && !v.rejected[field] {
 			v.reject(field, "the label "+ZoneLabel+" on the host or its pool",
 				"%s has no zone, but rollout.oneZoneAtATime is set", h.Name)
@@ -116,20 +118,21 @@ func (v *validation) checkRollouts(c *Cluster) {
 	}
 }
 
+// checkRollout validates the rollout section at field, of the cluster or of a pool. checkRollouts validates maxSkipped.
 func (v *validation) checkRollout(field string, r Rollout) {
 	if n, _ := parseMaxUnavailable(r.MaxUnavailable); n == 0 && r.MaxUnavailable != "" {
 		v.wrongOrMissing(field+".maxUnavailable", r.MaxUnavailable,
 			fmt.Sprintf("a whole number from 1 to %d, or from 1%% to 100%% without a space", maxUnavailableHosts))
 	}
-	wait := func(name, value string, shortest time.Duration) {
+	checkDuration := func(name, value string, shortest time.Duration) {
 		if value != "" {
 			v.duration(join(field, name), value, shortest, maxRolloutWait)
 		}
 	}
 
-	wait("drainTimeout", r.DrainTimeout, time.Second)
-	wait("canaryPause", r.CanaryPause, 0)
-	wait("commandTimeout", r.CommandTimeout, time.Second)
+	checkDuration("drainTimeout", r.DrainTimeout, time.Second)
+	checkDuration("canaryPause", r.CanaryPause, 0)
+	checkDuration("commandTimeout", r.CommandTimeout, time.Second)
 	v.checkRolloutCommand(field+".beforeDrain", r.BeforeDrain)
 	v.checkRolloutCommand(field+".afterReady", r.AfterReady)
 }

@@ -41,7 +41,7 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 	r.Name = cmp.Or(r.Name, Containerd)
 	if h.Runtime.Name != "" && h.Runtime.Name != r.Name {
 		r.Name = h.Runtime.Name
-		r.Root = ""
+		r.Root = ""                                       // the directory belongs to the other runtime
 		if r.Name == cmp.Or(c.Runtime.Name, Containerd) { // the host opts out of its pool's runtime
 			r.Root = c.Runtime.Root
 		}
@@ -50,20 +50,23 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 	return r
 }
 
+// checkHostRuntimes validates the runtime section of each host that has one.
 func (v *validation) checkHostRuntimes(c *Cluster) {
 	for i, h := range v.hosts {
+		// The hosts of a range share one field path and their settings, so check only the first.
 		if h.Runtime == (HostRuntime{}) || (i > 0 && v.fields[i] == v.fields[i-1]) {
 			continue
 		}
-		field, r := v.fields[i]+".runtime", c.RuntimeOf(h)
+		field, runtime := v.fields[i]+".runtime", c.RuntimeOf(h)
 		oneOf(v, field+".name", h.Runtime.Name, "containerd", "cri-o", "docker")
 		if h.Runtime.Root != "" {
-			v.checkDedicatedDirectory(field+".root", r.Root, defaultRoot(r.Name))
+			v.checkDedicatedDirectory(field+".root", runtime.Root, defaultRoot(runtime.Name))
 		}
 
 		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
-			if dir != "" && (within(dir, r.Root) || within(r.Root, dir)) && !v.hasProblem(field+".root") {
-				v.reject(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s", r.Root, dir)
+			if dir != "" && (within(dir, runtime.Root) || within(runtime.Root, dir)) && !v.hasProblem(field+".root") {
+				v.reject(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s",
+					runtime.Root, dir)
 			}
 		}
 	}

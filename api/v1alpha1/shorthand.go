@@ -18,14 +18,14 @@ func (d *document) expandShorthand(n *yaml.Node, field string, t reflect.Type) *
 	switch {
 	case t == reflect.TypeFor[Patch]() && n.Kind == yaml.MappingNode:
 		return d.expandPatchText(n, field)
-	case n.Kind != yaml.ScalarNode || n.Tag != "!!str":
-	case field == "include":
+	case n.Kind != yaml.ScalarNode || n.Tag != "!!str": // the other shorthands are strings
+	case field == "include": // a single path
 		return collectionAt(n, yaml.SequenceNode, n.Value)
-	case t == reflect.TypeFor[Taint]():
+	case t == reflect.TypeFor[Taint](): // key=value:effect
 		rest, effect, _ := strings.Cut(n.Value, ":")
 		key, value, _ := strings.Cut(rest, "=")
 		return collectionAt(n, yaml.MappingNode, "key", key, "value", value, "effect", effect)
-	case strings.Contains(n.Value, "d") && durationField().MatchString(withoutPool(field)):
+	case strings.Contains(n.Value, "d") && durationField().MatchString(withoutPool(field)): // days, such as 90d
 		return stringAt(n, durations.DaysToHours(n.Value))
 	}
 	return n
@@ -45,7 +45,8 @@ func collectionAt(n *yaml.Node, kind yaml.Kind, content ...string) *yaml.Node {
 	return collection
 }
 
-// expandPatchText parses "patch: |" in an entry of patches. As in Kustomize, a list in that text is a JSON patch.
+// expandPatchText returns a copy of an entry of patches in which the text of "patch: |" is replaced by its parsed YAML.
+// As in Kustomize, a list in that text is a JSON patch, so its key becomes jsonPatch.
 func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 	expanded := *entry
 	expanded.Content = nil
@@ -60,22 +61,24 @@ func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 			continue
 		}
 		at := join(field, key.Value)
-		offset := text.Line - 2
+		// lineOffset converts lines of the text to lines of the file. The text starts at line 2 of what is parsed
+		// below.
+		lineOffset := text.Line - 2
 		if text.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
-			offset++ // the text starts below the key
+			lineOffset++ // the text starts below the key
 		}
-		pair[1] = collectionAt(text, yaml.MappingNode)
+		pair[1] = collectionAt(text, yaml.MappingNode) // an empty patch, in case the text is invalid
 
 		// The added line selects the YAML parser for JSON too, which keeps columns and the spelling of null.
 		documents, err := kubeyaml.Documents("#\n" + text.Value)
 		if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
-			d.positions[at] = position{offset + max(2, mistake.Line), 1}
+			d.positions[at] = position{lineOffset + max(2, mistake.Line), 1}
 			d.reject(at, "", "%s", mistake.Message)
 		} else if len(documents) != 1 {
 			d.reject(at, "one patch in each entry", "the text has %d YAML documents", len(documents))
 		} else {
 			pair[1] = documents[0]
-			shiftLines(pair[1], offset)
+			shiftLines(pair[1], lineOffset)
 		}
 
 		if pair[1].Kind == yaml.SequenceNode {

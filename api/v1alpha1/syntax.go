@@ -12,51 +12,52 @@ var blockHeader = lazyRegexp(`^(?:([ -]*)\S.*:|( *)-) +[|>][-+0-9]* *$`)
 // remaining characters keep their columns. It works on invalid YAML; when in doubt, it removes too much.
 func syntaxOf(lines []string) []string {
 	syntax := make([]string, len(lines))
-	var quote rune
-	block := -1 // indentation of the current block scalar's header
+	var openQuote rune
+	blockIndent := -1 // indentation of the current block scalar's header, or -1 outside a block scalar
 	for i, line := range lines {
-		if indent := len(line) - len(strings.TrimLeft(line, " ")); block >= 0 &&
-			(indent > block || indent == len(line)) {
-			continue
+		indent := len(line) - len(strings.TrimLeft(line, " "))
+		isBlank := indent == len(line)
+		if blockIndent >= 0 && (indent > blockIndent || isBlank) {
+			continue // the line belongs to the block scalar
 		}
-		syntax[i], quote = withoutText(line, quote)
-		block = -1
+		syntax[i], openQuote = withoutText(line, openQuote)
+		blockIndent = -1
 		if !strings.ContainsAny(syntax[i], "|>") {
 			continue
 		}
 		if m := blockHeader().FindStringSubmatch(syntax[i]); m != nil {
-			block = len(m[1] + m[2])
+			blockIndent = len(m[1] + m[2])
 		}
 	}
 	return syntax
 }
 
-// withoutText replaces the quoted parts of a line with spaces and removes its comment. open is the quote character left
-// open by the previous line, and the second result is the one left open by this line.
-func withoutText(line string, open rune) (string, rune) {
+// withoutText replaces the quoted parts of a line with spaces and removes its comment. openQuote is the quote character
+// left open by the previous line, and the second result is the one left open by this line. Both are 0 outside quotes.
+func withoutText(line string, openQuote rune) (string, rune) {
 	var b strings.Builder
-	before := ' '
+	previous := ' '
 	escaped := false
 	for _, r := range line {
-		shown := ' '
+		output := ' '
 		switch {
 		case escaped:
 			escaped = false
-		case open == '"' && r == '\\':
+		case openQuote == '"' && r == '\\':
 			escaped = true
-		case open != 0:
-			if r == open {
-				open = 0
+		case openQuote != 0:
+			if r == openQuote {
+				openQuote = 0
 			}
-		case r == '#' && (before == ' ' || before == '\t'):
+		case r == '#' && (previous == ' ' || previous == '\t'):
 			return b.String(), 0
-		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", before): // '' is an escaped quote
-			open = r
+		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", previous): // '' is an escaped quote
+			openQuote = r
 		default:
-			shown = r
+			output = r
 		}
-		b.WriteRune(shown)
-		before = r
+		b.WriteRune(output)
+		previous = r
 	}
-	return b.String(), open
+	return b.String(), openQuote
 }

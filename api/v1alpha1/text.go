@@ -12,22 +12,22 @@ import (
 // format. YAML allows UTF-16, which Windows PowerShell writes, and lines that end with only a carriage return. A byte
 // order mark is preserved.
 func Text(content []byte) (text string, save func(string) []byte) {
-	code := encoding.Nop
+	fileEncoding := encoding.Nop
 	switch {
 	case bytes.HasPrefix(content, []byte("\xff\xfe")):
-		code = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+		fileEncoding = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 	case bytes.HasPrefix(content, []byte("\xfe\xff")):
-		code = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+		fileEncoding = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	}
 
-	text, _ = code.NewDecoder().String(string(content)) // replaces invalid input, which Parse rejects
-	end := "\n"
+	text, _ = fileEncoding.NewDecoder().String(string(content)) // replaces invalid input, which Parse rejects
+	lineEnding := "\n"
 	if !strings.Contains(text, "\n") && strings.Contains(text, "\r") {
-		end = "\r"
+		lineEnding = "\r"
 	}
-	return strings.ReplaceAll(text, end, "\n"), func(text string) []byte {
+	return strings.ReplaceAll(text, lineEnding, "\n"), func(text string) []byte {
 		// UTF-16 can encode any character
-		saved, _ := code.NewEncoder().Bytes([]byte(strings.ReplaceAll(text, "\n", end)))
+		saved, _ := fileEncoding.NewEncoder().Bytes([]byte(strings.ReplaceAll(text, "\n", lineEnding)))
 		return saved
 	}
 }

@@ -40,39 +40,42 @@ func typos(file string, content []byte) []typo {
 	return found
 }
 
-// typoIn returns the most significant typo in a line, or the zero value if there is none.
+// typoIn returns the most significant typo in a line, or the zero value if there is none. syntax is the line without
+// its comments and quoted text, and depth is the number of braces and brackets that are open at its start.
 func typoIn(line, syntax string, depth int) typo {
-	behind := func(before, wrong, want string) typo {
+	typoAfter := func(before, wrong, want string) typo {
 		return typo{Problem: Problem{Column: utf8.RuneCountInString(before) + 1, Wrong: wrong, Want: want}}
 	}
 	if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
 		at := strings.IndexFunc(line, func(r rune) bool { return r == utf8.RuneError || r == 0 })
-		return behind(line[:at], "the line is not valid UTF-8 (it may be GBK or Windows-1252)", "a file saved as UTF-8")
+		return typoAfter(line[:at], "the line is not valid UTF-8 (it may be GBK or Windows-1252)",
+			"a file saved as UTF-8")
 	}
 
 	if at := strings.IndexFunc(line, isControl); at >= 0 {
 		r, _ := utf8.DecodeRuneInString(line[at:])
-		return behind(line[:at], fmt.Sprintf("the line has a control character (%U)", r), "the line without it")
+		return typoAfter(line[:at], fmt.Sprintf("the line has a control character (%U)", r), "the line without it")
 	}
 	if codeFence().MatchString(syntax) {
-		return behind("", "the line is a Markdown code fence", "the file without it")
+		return typoAfter("", "the line is a Markdown code fence", "the file without it")
 	}
 	if indent := tabIndent().FindString(syntax); indent != "" && depth == 0 { // JSON may have tabs
-		return behind(indent[:len(indent)-1], "the line is indented with a tab", "spaces")
+		return typoAfter(indent[:len(indent)-1], "the line is indented with a tab", "spaces")
 	}
 
 	if at, name, want := lookalike(syntax); at >= 0 {
-		t := behind(syntax[:at], "the line has "+name, want)
+		t := typoAfter(syntax[:at], "the line has "+name, want)
 		t.legal = true
 		return t
 	}
+	// The last kind of typo is an unquoted range, such as worker[1-3], inside braces or brackets.
 	if !strings.Contains(syntax, "[") {
 		return typo{}
 	}
 
 	for _, at := range bareRange().FindAllStringIndex(syntax, 100) { // each match rescans the line
 		if before := syntax[:at[0]]; depth+bracketBalance(before) > 0 {
-			return behind(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
+			return typoAfter(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
 		}
 	}
 	return typo{}
@@ -88,34 +91,36 @@ func bracketBalance(s string) int {
 
 // blame replaces problems with the typos that caused them. In a file that is valid YAML, typos that cause no problem
 // become warnings, because they may be an intended part of a value.
-func (d *document) blame(found []typo) {
-	if !d.notYAML {
-		found = slices.DeleteFunc(found, func(t typo) bool { return !t.legal })
+func (d *document) blame(fileTypos []typo) {
+	if !d.notYAML { // the file parsed, so any typo that YAML forbids was a false alarm
+		fileTypos = slices.DeleteFunc(fileTypos, func(t typo) bool { return !t.legal })
 	}
-	hurt := map[int]bool{}
+	lineHasProblem := map[int]bool{}
 	for _, p := range d.problems {
-		hurt[p.Line] = true
+		lineHasProblem[p.Line] = true
 	}
 
-	if slices.ContainsFunc(found, func(t typo) bool { return d.notYAML || hurt[t.Line] }) {
+	causedProblem := func(t typo) bool { return d.notYAML || lineHasProblem[t.Line] }
+	if slices.ContainsFunc(fileTypos, causedProblem) {
 		// A character that YAML allows cannot explain a syntax error on a distant line, or a wrong value in another
 		// section, so keep such errors.
-		affected := affectedSections(d.problems, found)
-		others := slices.DeleteFunc(d.problems, func(p Problem) bool {
+		affected := affectedSections(d.problems, fileTypos)
+		unexplained := slices.DeleteFunc(d.problems, func(p Problem) bool {
 			if !d.notYAML {
+				// A field can seem to be missing because a typo changed its key.
 				return affected[section(p.Field)] || !d.isSet(p.Field)
 			}
-			return slices.ContainsFunc(found, func(t typo) bool {
+			return slices.ContainsFunc(fileTypos, func(t typo) bool {
 				return !t.legal || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
 			})
 		})
 
-		d.problems = append(summarized(found), others...)
+		d.problems = append(summarized(fileTypos), unexplained...)
 		d.warnings = nil
 		return
 	}
 
-	for _, p := range summarized(found) {
+	for _, p := range summarized(fileTypos) {
 		p.Want += ", or quotes around the value if it is intended"
 		d.warnings = append(d.warnings, p)
 	}
@@ -146,26 +151,26 @@ func section(field string) string {
 
 // summarized reports each kind of typo once, at its first line, because an editor often makes the same mistake on every
 // line.
-func summarized(found []typo) []Problem {
-	const most = 5
+func summarized(fileTypos []typo) []Problem {
+	const maxListedLines = 5
 	var list []Problem
-	lines := map[string][]string{}
-	for _, t := range found {
-		if lines[t.Wrong] == nil {
+	linesByKind := map[string][]string{}
+	for _, t := range fileTypos {
+		if linesByKind[t.Wrong] == nil {
 			list = append(list, t.Problem)
 		}
-		lines[t.Wrong] = append(lines[t.Wrong], strconv.Itoa(t.Line))
+		linesByKind[t.Wrong] = append(linesByKind[t.Wrong], strconv.Itoa(t.Line))
 	}
 
 	for i, p := range list {
-		switch more := lines[p.Wrong][1:]; {
-		case len(more) > most:
-			list[i].Wrong += fmt.Sprintf(" (also lines %s and %d more)", strings.Join(more[:most], ", "),
-				len(more)-most)
-		case len(more) > 1:
-			list[i].Wrong += " (also lines " + strings.Join(more, ", ") + ")"
-		case len(more) == 1:
-			list[i].Wrong += " (also line " + more[0] + ")"
+		switch otherLines := linesByKind[p.Wrong][1:]; {
+		case len(otherLines) > maxListedLines:
+			list[i].Wrong += fmt.Sprintf(" (also lines %s and %d more)",
+				strings.Join(otherLines[:maxListedLines], ", "), len(otherLines)-maxListedLines)
+		case len(otherLines) > 1:
+			list[i].Wrong += " (also lines " + strings.Join(otherLines, ", ") + ")"
+		case len(otherLines) == 1:
+			list[i].Wrong += " (also line " + otherLines[0] + ")"
 		}
 	}
 	return list

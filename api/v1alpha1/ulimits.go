@@ -32,6 +32,8 @@ type Ulimits struct {
 	Core string `json:"core,omitempty"`
 }
 
+// checkUlimits validates hostPreparation.ulimits. The soft limit on open files must not exceed the hard limit,
+// hostPreparation.openFiles.
 func (v *validation) checkUlimits(p HostPreparation) {
 	const field = "hostPreparation.ulimits"
 	u := p.Ulimits

@@ -66,6 +66,8 @@ type typeCheck struct {
 	reported map[string]bool
 }
 
+// check validates a value recursively against of, which describes its Kubernetes type: a map for a struct or map, a
+// list that holds the type of its items, or the name of a scalar type.
 func (c typeCheck) check(field string, value, of any) {
 	if c.reported[field] {
 		return
@@ -85,8 +87,8 @@ func (c typeCheck) check(field string, value, of any) {
 			c.reject(field, "a list", "it is %s", kindOfValue(value))
 			return
 		}
-		for i, one := range list {
-			c.check(fmt.Sprintf("%s[%d]", field, i), one, of[0])
+		for i, item := range list {
+			c.check(fmt.Sprintf("%s[%d]", field, i), item, of[0])
 		}
 	case string:
 		want := scalarTypes[of]
@@ -98,18 +100,21 @@ func (c typeCheck) check(field string, value, of any) {
 	}
 }
 
-func (c typeCheck) checkFields(field string, fields, of map[string]any) {
-	each, anyName := of["*"]
+// checkFields validates the fields of an object against fieldTypes, and warns about unknown fields. The type of a map
+// has the single key "*", which applies to all values.
+func (c typeCheck) checkFields(field string, fields, fieldTypes map[string]any) {
+	valueType, isMap := fieldTypes["*"]
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		at := join(field, name)
-		want, known := of[name]
+		declaredType, known := fieldTypes[name]
 		switch {
-		case anyName:
-			c.check(at, fields[name], each)
+		case isMap:
+			c.check(at, fields[name], valueType)
 		case known:
-			c.check(at, fields[name], want)
+			c.check(at, fields[name], declaredType)
 		case !c.reported[at]:
-			c.warn(at, suggestField(name, of), "unknown field in all supported Kubernetes versions, so it is ignored")
+			c.warn(at, suggestField(name, fieldTypes),
+				"unknown field in all supported Kubernetes versions, so it is ignored")
 			c.warnings[len(c.warnings)-1].ignored = true
 		}
 	}
@@ -147,14 +152,12 @@ var scalarTypes = map[string]scalarType{
 		return isDuration(value) || wholeNumber(math.MinInt64, math.MaxInt64)(value)
 	}},
 	"time": {"a timestamp such as 2026-01-31T12:00:00Z", stringParsedBy(func(s string) error {
-		_, err := time.Parse(time.RFC3339,
-			s)
+		_, err := time.Parse(time.RFC3339, s)
 		return err
 	})},
 	"quantity": {"a quantity such as 500Mi", func(value any) bool {
 		return isNumber(value) || stringParsedBy(func(s string) error {
-			_,
-				err := resource.ParseQuantity(s)
+			_, err := resource.ParseQuantity(s)
 			return err
 		})(value)
 	}},

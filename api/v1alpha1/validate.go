@@ -49,6 +49,8 @@ var (
 	envName      = lazyRegexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
 
+// check validates every section of a decoded cluster file, and records problems and warnings. The order matters:
+// checkHosts fills in v.hosts for the later checks, and some checks skip fields that already have a problem.
 func (v *validation) check(c *Cluster) {
 	v.adopted = c.Adopted
 	if c.APIVersion != APIVersion {
@@ -159,28 +161,31 @@ func (v *validation) checkBastion(field, value string) {
 	if value == "" {
 		return
 	}
-	all := strings.Split(value, ",")
-	if len(all) > maxBastions {
-		v.reject(field, fmt.Sprintf("at most %d", maxBastions), "it has %d bastions", len(all))
+	bastions := strings.Split(value, ",")
+	if len(bastions) > maxBastions {
+		v.reject(field, fmt.Sprintf("at most %d", maxBastions), "it has %d bastions", len(bastions))
 		return
 	}
 
-	for i, b := range all {
-		m := bastionForm().FindStringSubmatch(b)
+	for i, bastion := range bastions {
+		m := bastionForm().FindStringSubmatch(bastion)
 		if m == nil {
-			v.reject(field, want, "%q is invalid", b)
+			v.reject(field, want, "%q is invalid", bastion)
 			continue
 		}
-		if port, err := strconv.Atoi(strings.TrimPrefix(m[3], ":")); m[3] != "" &&
+		portSuffix := m[3] // such as ":22", or empty
+		if port, err := strconv.Atoi(strings.TrimPrefix(portSuffix, ":")); portSuffix != "" &&
 			(err != nil || port < 1 || port > 65535) {
-			v.reject(field, want+", with a port from 1 to 65535", "%q is invalid", b)
+			v.reject(field, want+", with a port from 1 to 65535", "%q is invalid", bastion)
 		}
-		if slices.Contains(all[:i], b) {
-			v.reject(field, "each bastion once", "%s is given twice", b)
+		if slices.Contains(bastions[:i], bastion) {
+			v.reject(field, "each bastion once", "%s is given twice", bastion)
 		}
 	}
 }
 
+// checkHosts validates the entries of hosts, and expands their ranges into v.hosts. For each host, it records the path
+// of its entry in v.fields.
 func (v *validation) checkHosts(c *Cluster) {
 	if len(c.Hosts) == 0 {
 		v.wrongOrMissing("hosts", "", "at least one host")
@@ -189,20 +194,20 @@ func (v *validation) checkHosts(c *Cluster) {
 	}
 
 	taken := takenByHosts{names: map[string]string{}, addresses: map[string]string{}}
-	roles := map[Role]int{}
-	for i, h := range c.Hosts {
+	hostsPerRole := map[Role]int{}
+	for i, entry := range c.Hosts {
 		field := fmt.Sprintf("hosts[%d]", i)
-		v.checkRoles(field, h.Roles)
-		v.checkSSH(field+".ssh", h.SSH)
-		v.checkLabels(field+".labels", h.Labels)
-		v.checkTaints(field+".taints", h.Taints)
+		v.checkRoles(field, entry.Roles)
+		v.checkSSH(field+".ssh", entry.SSH)
+		v.checkLabels(field+".labels", entry.Labels)
+		v.checkTaints(field+".taints", entry.Taints)
 
-		for _, one := range v.expandHost(field, h) {
-			v.checkHostIsUnique(field, one, c.SSH, taken)
-			for _, r := range one.Roles {
-				roles[r]++
+		for _, host := range v.expandHost(field, entry) {
+			v.checkHostIsUnique(field, host, c.SSH, taken)
+			for _, r := range host.Roles {
+				hostsPerRole[r]++
 			}
-			v.hosts = append(v.hosts, one)
+			v.hosts = append(v.hosts, host)
 			v.fields = append(v.fields, field)
 		}
 
@@ -210,7 +215,7 @@ func (v *validation) checkHosts(c *Cluster) {
 	}
 
 	v.checkMembers(c)
-	v.checkStandalone(c, roles)
+	v.checkStandalone(c, hostsPerRole)
 }
 
 // takenByHosts holds the names and addresses of the hosts that were checked so far.
@@ -236,11 +241,12 @@ func (v *validation) checkHostIsUnique(field string, h Host, ssh SSH, taken take
 }
 
 // contacts iterates over the addresses that must be unique to this host, with the field that sets each: its SSH target
-// and its internal addresses.
-func (h Host) contacts(all SSH) iter.Seq2[string, string] {
+// and its internal addresses. Each is a key for comparison that starts with the address. The rest of the key lets hosts
+// share an SSH address if their ports or bastions differ. defaults holds the top-level SSH settings.
+func (h Host) contacts(defaults SSH) iter.Seq2[string, string] {
 	return func(yield func(field, contact string) bool) {
 		if h.Address != "" && !yield("address", fmt.Sprintf("%s port %d through %s", h.Address,
-			cmp.Or(h.SSH.Port, all.Port, 22), cmp.Or(h.SSH.Bastion, all.Bastion))) {
+			cmp.Or(h.SSH.Port, defaults.Port, 22), cmp.Or(h.SSH.Bastion, defaults.Bastion))) {
 			return
 		}
 
@@ -260,26 +266,28 @@ func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 }
 
 // checkStandalone checks that standalone control plane hosts are not also workers, and that the cluster has a worker.
-func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
+func (v *validation) checkStandalone(c *Cluster, hostsPerRole map[Role]int) {
 	if !c.ControlPlane.Standalone {
 		return
 	}
 
-	reported := ""
+	lastRejected := "" // the hosts of a range share one field path, which is rejected only once
 	for i, h := range v.hosts {
-		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != reported {
-			reported = v.fields[i]
-			v.reject(reported+".roles", "control-plane without worker, or no controlPlane.standalone",
+		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != lastRejected {
+			lastRejected = v.fields[i]
+			v.reject(lastRejected+".roles", "control-plane without worker, or no controlPlane.standalone",
 				"%s cannot be a worker, because controlPlane.standalone gives it no Node object", h.Name)
 		}
 	}
 
-	if reported == "" && roles[ControlPlane] > 0 && roles[Worker] == 0 {
+	if lastRejected == "" && hostsPerRole[ControlPlane] > 0 && hostsPerRole[Worker] == 0 {
 		v.reject("controlPlane.standalone", "at least one host with the role worker",
 			"the cluster would have no nodes, because standalone control plane hosts have no Node objects")
 	}
 }
 
+// checkRoles validates the roles of the host entry at field. For another installer's name of a role, such as master,
+// the problem suggests the role to use.
 func (v *validation) checkRoles(field string, roles []Role) {
 	field += ".roles"
 	if len(roles) == 0 {
@@ -291,8 +299,8 @@ func (v *validation) checkRoles(field string, roles []Role) {
 		if r == "" {
 			v.wrongOrMissing(at, "", oneOfWords(roleNames()))
 		}
-		if meant := intendedRole(r); meant != "" && meant != r {
-			v.reject(at, string(meant), "%q is invalid", r)
+		if intended := intendedRole(r); intended != "" && intended != r {
+			v.reject(at, string(intended), "%q is invalid", r)
 		} else {
 			oneOf(v, at, r, Roles...)
 		}
@@ -321,14 +329,16 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		return nil
 	}
 
-	list := make([]Host, len(names))
+	hosts := make([]Host, len(names))
 	for i, n := range names {
-		list[i] = h
-		list[i].Name = n
-		list[i].Address, list[i].InternalAddresses, list[i].KubeletSANs = "", nil, nil
+		hosts[i] = h
+		hosts[i].Name = n
+		hosts[i].Address, hosts[i].InternalAddresses, hosts[i].KubeletSANs = "", nil, nil
 	}
 
-	spread := func(field, value string, set func(h *Host, address string)) []string {
+	// assignAddresses expands a range of addresses, and calls set for each host with its address. It returns the
+	// addresses, even if it cannot assign them because their number differs from that of the names.
+	assignAddresses := func(field, value string, set func(h *Host, address string)) []string {
 		addresses := v.expandAddressField(field, value)
 		if addresses == nil || names == nil {
 			return addresses
@@ -340,40 +350,43 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		}
 
 		for i, a := range addresses {
-			set(&list[i], a)
+			set(&hosts[i], a)
 		}
 		return addresses
 	}
 
-	spread(field+".address", h.Address, func(h *Host, a string) { h.Address = a })
+	assignAddresses(field+".address", h.Address, func(h *Host, a string) { h.Address = a })
 	for i, value := range h.KubeletSANs {
-		spread(fmt.Sprintf("%s.kubeletSANs[%d]", field, i), value,
+		assignAddresses(fmt.Sprintf("%s.kubeletSANs[%d]", field, i), value,
 			func(h *Host, a string) { h.KubeletSANs = append(h.KubeletSANs, a) })
 	}
 
-	families := map[bool]bool{}
+	familyTaken := map[bool]bool{} // the key is true for IPv4
 	for i, value := range h.InternalAddresses {
 		at := fmt.Sprintf("%s.internalAddresses[%d]", field, i)
-		all := spread(at, value, func(h *Host, a string) { h.InternalAddresses = append(h.InternalAddresses, a) })
-		if len(all) == 0 {
-			continue
+		expanded := assignAddresses(at, value,
+			func(h *Host, a string) { h.InternalAddresses = append(h.InternalAddresses, a) })
+		if len(expanded) == 0 {
+			continue // the value is invalid, which is already recorded
 		}
 
-		ip, err := netip.ParseAddr(all[0])
+		ip, err := netip.ParseAddr(expanded[0])
 		switch {
 		case err != nil:
 			v.reject(at, "an IP address", "%q is not an IP address", value)
-		case families[ip.Is4()]:
+		case familyTaken[ip.Is4()]:
 			v.reject(at, "one address per IP family", "%q is a second address of the same IP family", value)
 		default:
-			families[ip.Is4()] = true
+			familyTaken[ip.Is4()] = true
 		}
 	}
-	return list
+	return hosts
 }
 
-func (v *validation) expandField(field, value string, expand func(string) ([]string, error), like func() *regexp.Regexp,
-	want string) []string {
+// expandField expands a name, which may be a range, and checks each result against a pattern. On failure, it records a
+// problem with want as the expected form, and returns nil.
+func (v *validation) expandField(field, value string, expand func(string) ([]string, error),
+	pattern func() *regexp.Regexp, want string) []string {
 	if value == "" {
 		v.wrongOrMissing(field, "", want)
 		return nil
@@ -384,17 +397,18 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 		return nil
 	}
 
-	for _, one := range list {
+	for _, name := range list {
 		// Linux allows 64 characters in a hostname, but the Kubernetes label that holds it allows only 63.
-		if len(one) > 63 || !like().MatchString(one) {
-			v.reject(field, want, "%q is invalid", one)
+		if len(name) > 63 || !pattern().MatchString(name) {
+			v.reject(field, want, "%q is invalid", name)
 			return nil
 		}
 	}
 	return list
 }
 
-// expandAddressField validates and expands an address, which may be a range.
+// expandAddressField expands an address, which may be a range, and returns IP addresses in their canonical form. If the
+// value is invalid, it records a problem and returns nil.
 func (v *validation) expandAddressField(field, value string) []string {
 	const want = "an IP address, a range such as 192.0.2.[11-13], or a DNS name"
 	if value == "" {
@@ -408,14 +422,15 @@ func (v *validation) expandAddressField(field, value string) []string {
 		return nil
 	}
 
-	for i, one := range list {
-		if ip, err := netip.ParseAddr(one); err == nil && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() {
+	for i, address := range list {
+		if ip, err := netip.ParseAddr(address); err == nil && ip.Zone() == "" && !ip.IsUnspecified() &&
+			!ip.IsMulticast() {
 			list[i] = ip.Unmap().String()
 			continue
 		}
 		// Do not accept an invalid IP address, such as 10.0.0.256, as a DNS name.
-		if len(one) > 253 || !hostAlias().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
-			v.reject(field, cmp.Or(hostAddressHint(field, one), want), "%q is invalid", one)
+		if len(address) > 253 || !hostAlias().MatchString(address) || strings.Trim(address, "0123456789.") == "" {
+			v.reject(field, cmp.Or(hostAddressHint(field, address), want), "%q is invalid", address)
 			return nil
 		}
 	}
@@ -443,6 +458,7 @@ func (v *validation) checkQualified(field, name string) {
 	}
 }
 
+// checkTaints validates taints as Kubernetes does. Two taints may share a key only if their effects differ.
 func (v *validation) checkTaints(field string, taints []Taint) {
 	for i, t := range taints {
 		at := fmt.Sprintf("%s[%d]", field, i)
@@ -464,6 +480,7 @@ func (v *validation) checkTaints(field string, taints []Taint) {
 	}
 }
 
+// checkTimeSync validates the timeSync section. Its serverHosts must be hosts of this file.
 func (v *validation) checkTimeSync(t TimeSync) {
 	oneOf(v, "timeSync.mode", t.Mode, "chrony", "leave")
 	for i, s := range t.Servers {
@@ -478,9 +495,9 @@ func (v *validation) checkTimeSync(t TimeSync) {
 	if t.Mode == "leave" && len(t.Servers)+len(t.ServerHosts) > 0 {
 		v.reject("timeSync.mode", "chrony, or no servers", "servers and serverHosts require mode chrony")
 	}
-	known := map[string]bool{}
+	isHostName := map[string]bool{}
 	for _, h := range v.hosts {
-		known[h.Name] = true
+		isHostName[h.Name] = true
 	}
 
 	for i, name := range t.ServerHosts {
@@ -489,9 +506,9 @@ func (v *validation) checkTimeSync(t TimeSync) {
 		if err != nil {
 			v.reject(at, "the name of a host, or a range", "%v", err)
 		}
-		for _, one := range list {
-			if !known[one] {
-				v.reject(at, "the name of a host in this file", "there is no host %q", one)
+		for _, hostName := range list {
+			if !isHostName[hostName] {
+				v.reject(at, "the name of a host in this file", "there is no host %q", hostName)
 				break
 			}
 		}
@@ -543,28 +560,30 @@ func isCleanAbsPath(p string) bool {
 	return path.IsAbs(p) && path.Clean(p) == p && p != "/" && !strings.ContainsFunc(p, unicode.IsControl)
 }
 
+// checkRegistries validates the host, the mirror URLs and the credentials of each entry of registries.
 func (v *validation) checkRegistries(list []Registry) {
-	for i, r := range list {
+	for i, registry := range list {
 		at := fmt.Sprintf("registries[%d]", i)
-		if !registryHost().MatchString(r.Host) {
-			v.wrongOrMissing(at+".host", withoutSecrets(r.Host),
+		if !registryHost().MatchString(registry.Host) {
+			v.wrongOrMissing(at+".host", withoutSecrets(registry.Host),
 				"a registry host as it appears in image names, such as registry.example:5000")
 		}
-		if slices.ContainsFunc(list[:i], func(o Registry) bool { return o.Host == r.Host && r.Host != "" }) {
-			v.reject(at+".host", "", "%s is given twice", r.Host)
+		sameHost := func(o Registry) bool { return o.Host == registry.Host && registry.Host != "" }
+		if slices.ContainsFunc(list[:i], sameHost) {
+			v.reject(at+".host", "", "%s is given twice", registry.Host)
 		}
 
-		for n, m := range r.Mirrors {
-			u, err := url.Parse(m)
+		for n, mirror := range registry.Mirrors {
+			u, err := url.Parse(mirror)
 			if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" || u.User != nil ||
 				u.RawQuery != "" || u.Fragment != "" {
 				v.reject(fmt.Sprintf("%s.mirrors[%d]", at, n),
 					"https://host[:port][/path], or http://, without credentials", "%q is invalid",
-					withoutSecrets(m))
+					withoutSecrets(mirror))
 			}
 		}
 
-		if c := r.Credentials; c != nil {
+		if c := registry.Credentials; c != nil {
 			v.checkCredentials(at+".credentials", *c)
 		}
 	}
@@ -581,23 +600,26 @@ func withoutSecrets(address string) string {
 	return address
 }
 
+// checkCredentials checks that credentials have a user name and exactly one source of the password.
 func (v *validation) checkCredentials(field string, c Credentials) {
 	if c.Username == "" {
 		v.wrongOrMissing(field+".username", "", "a user name")
 	}
-	given := 0
+	passwordSources := 0
 	for _, set := range []bool{c.PasswordFile != "", c.PasswordEnv != "", len(c.PasswordCommand) > 0} {
 		if set {
-			given++
+			passwordSources++
 		}
 	}
 
-	if given != 1 {
-		v.reject(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set", given)
+	if passwordSources != 1 {
+		v.reject(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set",
+			passwordSources)
 	}
 	v.matches(field+".passwordEnv", c.PasswordEnv, envName, "the name of an environment variable")
 }
 
+// checkFiles validates the files to install on hosts. Entries may share a path only if they have no role in common.
 func (v *validation) checkFiles(list []File) {
 	for i, f := range list {
 		at := fmt.Sprintf("files[%d]", i)

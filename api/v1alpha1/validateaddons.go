@@ -20,48 +20,51 @@ var traefikFlag = lazyRegexp(`^[A-Za-z][-\w]*(\.[-\w/]+(\[[0-9]+\])?)*$`)
 // defaults filled in.
 func (v *validation) checkOptionalAddons(c *Cluster) {
 	v.checkLocalStorage(c)
-	v.checkPool(c)
+	v.checkAddressPool(c)
 	v.checkIngress(c)
 }
 
 // checkLocalStorage keeps volumes out of the directories of other programs, some of which a reset empties.
 func (v *validation) checkLocalStorage(c *Cluster) {
 	const field = "addons.localStorage.directory"
-	s := c.Addons.LocalStorage
-	if s.Directory == "" {
-		return
+	storage := c.Addons.LocalStorage
+	if storage.Directory == "" {
+		return // the default directory needs no check
 	}
+	// An explicit "enabled: false" may keep its directory. Without the field, the user probably forgot it.
 	if !v.isSet("addons.localStorage.enabled") {
 		v.reject(field, "enabled: true as well", "local storage is off by default")
 		return
 	}
-	if v.checkDedicatedDirectory(field, s.Directory, defaultStorageDir); v.hasProblem(field) {
+	if v.checkDedicatedDirectory(field, storage.Directory, defaultStorageDir); v.hasProblem(field) {
 		return
 	}
 
-	v.matches(field, s.Directory, plainPath, "a path of letters, digits, and _ . -")
+	v.matches(field, storage.Directory, plainPath, "a path of letters, digits, and _ . -")
 	for _, other := range append(c.directoriesOfReset(), c.Registry.DataDir) {
-		if other != "" && (within(s.Directory, other) || within(other, s.Directory)) {
+		if other != "" && (within(storage.Directory, other) || within(other, storage.Directory)) {
 			v.reject(field, "a dedicated directory", "%s overlaps with %s, which Kubewright manages",
-				s.Directory, other)
+				storage.Directory, other)
 			return
 		}
 	}
 }
 
-func (v *validation) checkPool(c *Cluster) {
+// checkAddressPool validates the addresses that MetalLB gives to Services. They must overlap neither each other nor an
+// address that the cluster uses.
+func (v *validation) checkAddressPool(c *Cluster) {
 	const field = "addons.loadBalancer.addresses"
 	const want = "an address, a range such as 192.0.2.200-192.0.2.220, or a CIDR"
-	list := c.Addons.LoadBalancer.Addresses
-	if len(list) == 0 || !v.checkCount(field, len(list), maxPoolEntries) {
+	entries := c.Addons.LoadBalancer.Addresses
+	if len(entries) == 0 || !v.checkCount(field, len(entries), maxPoolEntries) {
 		return
 	}
 
 	used := c.usedAddresses()
-	for i, text := range list {
+	for i, text := range entries {
 		at := fmt.Sprintf("%s[%d]", field, i)
-		r, err := parseAddressRange(text)
-		conflict := slices.IndexFunc(used, func(u addressUse) bool { return u.overlaps(r) })
+		addresses, err := parseAddressRange(text)
+		conflict := slices.IndexFunc(used, func(u addressUse) bool { return u.overlaps(addresses) })
 		switch {
 		case text == "":
 			v.wrongOrMissing(at, text, want)
@@ -69,11 +72,11 @@ func (v *validation) checkPool(c *Cluster) {
 			v.reject(at, want, "%v", err)
 		case conflict >= 0:
 			v.reject(at, "unused addresses in the nodes' subnet", "%s overlaps with %s", text, used[conflict].user)
-		case !c.podsHaveFamily(r.First.Is6()) && !v.hasProblem("network.podRanges"):
+		case !c.podsHaveFamily(addresses.First.Is6()) && !v.hasProblem("network.podRanges"):
 			v.reject(at, "an IP family of network.serviceRanges", "%s is %s, which Services do not use", text,
-				family(r.First))
+				family(addresses.First))
 		default:
-			used = append(used, addressUse{r, fmt.Sprintf("%s (%s)", at, text)})
+			used = append(used, addressUse{AddressRange: addresses, user: fmt.Sprintf("%s (%s)", at, text)})
 		}
 	}
 
@@ -93,7 +96,7 @@ type addressUse struct {
 	user string
 }
 
-// usedAddresses returns the addresses that a pool must not contain.
+// usedAddresses returns the addresses that MetalLB's pool must not contain, each with a description of its use.
 func (c *Cluster) usedAddresses() []addressUse {
 	var used []addressUse
 	add := func(address, user string) {
@@ -140,20 +143,24 @@ func (v *validation) checkPoolRouting(c *Cluster) {
 	}
 }
 
+// checkIngress validates addons.ingress. The controller gets an address from addons.loadBalancer if that is enabled,
+// and otherwise uses host ports.
 func (v *validation) checkIngress(c *Cluster) {
 	const field = "addons.ingress"
-	in := c.Addons.Ingress
+	ingress := c.Addons.Ingress
 	balancer := c.Addons.LoadBalancer
-	v.between(field+".replicas", in.Replicas, 1, 100)
-	if !in.Enabled {
-		if (in.Address != "" || in.Replicas != 0 || len(in.ExtraArgs) > 0) && !v.isSet(field+".enabled") {
+	v.between(field+".replicas", ingress.Replicas, 1, 100)
+	if !ingress.Enabled {
+		// An explicit "enabled: false" may keep its settings. Without the field, the user probably forgot it.
+		hasSettings := ingress.Address != "" || ingress.Replicas != 0 || len(ingress.ExtraArgs) > 0
+		if hasSettings && !v.isSet(field+".enabled") {
 			v.reject(field, "enabled: true as well", "the ingress controller is off by default")
 		}
 		return
 	}
 
-	v.checkCount(field+".extraArgs", len(in.ExtraArgs), maxIngressFlags)
-	for _, name := range slices.Sorted(maps.Keys(in.ExtraArgs)) {
+	v.checkCount(field+".extraArgs", len(ingress.ExtraArgs), maxIngressFlags)
+	for _, name := range slices.Sorted(maps.Keys(ingress.ExtraArgs)) {
 		if !traefikFlag().MatchString(name) {
 			v.reject(join(field+".extraArgs", name), "a flag name without leading dashes, such as log.level",
 				"%q is invalid", name)
@@ -165,10 +172,10 @@ func (v *validation) checkIngress(c *Cluster) {
 		return
 	}
 
-	switch a, err := netip.ParseAddr(in.Address); {
-	case in.Address == "":
+	switch a, err := netip.ParseAddr(ingress.Address); {
+	case ingress.Address == "": // MetalLB chooses one
 	case err != nil || a.Zone() != "":
-		v.reject(field+".address", "an IP address from addons.loadBalancer.addresses", "%q is invalid", in.Address)
+		v.reject(field+".address", "an IP address from addons.loadBalancer.addresses", "%q is invalid", ingress.Address)
 	case !balancer.Pool().Contains(a) && !v.hasProblem("addons.loadBalancer"):
 		v.reject(field+".address", "an address from addons.loadBalancer.addresses", "%s is not in the pool", a)
 	}
@@ -178,34 +185,37 @@ func (v *validation) checkIngress(c *Cluster) {
 // the traffic for all addresses of a host, including loopback and a virtual IP.
 func (v *validation) checkIngressOnHosts(c *Cluster) {
 	const why = "without addons.loadBalancer, the ingress controller runs on ports 80 and 443 of every worker"
-	if in := c.Addons.Ingress; !v.hasProblem("addons.loadBalancer") {
-		if in.Address != "" {
+	if ingress := c.Addons.Ingress; !v.hasProblem("addons.loadBalancer") {
+		if ingress.Address != "" {
 			v.reject("addons.ingress.address", "addons.loadBalancer.addresses, or no address", why)
 		}
-		if in.Replicas != 0 {
+		if ingress.Replicas != 0 {
 			v.reject("addons.ingress.replicas", "addons.loadBalancer.addresses, or no replicas", why)
 		}
 	}
 
-	workers := c.workers()
-	if len(workers) == 0 && !c.ControlPlane.Standalone { // the ingress controller runs on the control plane nodes
-		workers = slices.DeleteFunc(slices.Clone(c.Hosts),
+	ingressHosts := c.workers()
+	if len(ingressHosts) == 0 && !c.ControlPlane.Standalone { // the ingress controller runs on the control plane nodes
+		ingressHosts = slices.DeleteFunc(slices.Clone(c.Hosts),
 			func(h Host) bool { return !slices.Contains(h.Roles, ControlPlane) })
 	}
-	onWorker := func(role Role) bool {
-		return slices.ContainsFunc(workers, func(h Host) bool { return slices.Contains(h.Roles, role) })
+	ingressHostHasRole := func(role Role) bool {
+		return slices.ContainsFunc(ingressHosts, func(h Host) bool { return slices.Contains(h.Roles, role) })
 	}
-	check := func(field string, port int, listens bool) {
-		if listens && (port == 80 || port == 443) {
+	rejectIngressPort := func(field string, port int, onIngressHost bool) {
+		if onIngressHost && (port == 80 || port == 443) {
 			v.reject(field, "another port, or addons.loadBalancer.addresses", "port %d is taken: %s", port, why)
 		}
 	}
 
-	e := c.Endpoint
-	virtualIP := e.Kind == KeepalivedEndpoint && onWorker(e.Keepalived.Role)
-	localBalancer := len(workers) > 0 && (e.Kind == LocalEndpoint || e.Local)
-	check("apiServer.port", c.APIServer.Port, virtualIP || localBalancer || onWorker(ControlPlane))
-	check("registry.port", c.Registry.Port, (c.HasRegistry() && virtualIP) || onWorker(RegistryRole))
+	// Load balancers also use these ports: all of them the API port, and those of a virtual IP the registry port.
+	endpoint := c.Endpoint
+	sharesVirtualIP := endpoint.Kind == KeepalivedEndpoint && ingressHostHasRole(endpoint.Keepalived.Role)
+	hasLocalBalancer := len(ingressHosts) > 0 && (endpoint.Kind == LocalEndpoint || endpoint.Local)
+	rejectIngressPort("apiServer.port", c.APIServer.Port,
+		sharesVirtualIP || hasLocalBalancer || ingressHostHasRole(ControlPlane))
+	rejectIngressPort("registry.port", c.Registry.Port,
+		(c.HasRegistry() && sharesVirtualIP) || ingressHostHasRole(RegistryRole))
 }
 
 // checkCount reports whether a list or map is within its limit, and otherwise records a problem.

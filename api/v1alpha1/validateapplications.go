@@ -38,6 +38,8 @@ type applicationEntry struct {
 	after, images                   []string
 }
 
+// checkApplications validates manifests and charts. They share one set of names, and their after lists must not form a
+// cycle.
 func (v *validation) checkApplications(c *Cluster) {
 	if !v.checkCount("manifests", len(c.Manifests), maxApplications) ||
 		!v.checkCount("charts", len(c.Charts), maxApplications) {
@@ -45,20 +47,22 @@ func (v *validation) checkApplications(c *Cluster) {
 	}
 
 	var entries []applicationEntry
-	for i, m := range c.Manifests {
+	for i, manifest := range c.Manifests {
 		field := fmt.Sprintf("manifests[%d]", i)
-		v.checkLocalPath(field+".path", m.Path, "a file or directory, relative to the cluster file")
-		v.checkProvides(c, field+".provides", m.Provides)
-		v.checkEntryPorts(field+".ports", m.Ports)
-		entries = append(entries, applicationEntry{field, m.Name, m.Namespace, m.Timeout, m.After, m.Images})
+		v.checkLocalPath(field+".path", manifest.Path, "a file or directory, relative to the cluster file")
+		v.checkProvides(c, field+".provides", manifest.Provides)
+		v.checkEntryPorts(field+".ports", manifest.Ports)
+		entries = append(entries, applicationEntry{field: field, name: manifest.Name, namespace: manifest.Namespace,
+			timeout: manifest.Timeout, after: manifest.After, images: manifest.Images})
 	}
 
-	for i, h := range c.Charts {
+	for i, chart := range c.Charts {
 		field := fmt.Sprintf("charts[%d]", i)
-		v.checkChart(field, h)
-		v.checkProvides(c, field+".provides", h.Provides)
-		v.checkEntryPorts(field+".ports", h.Ports)
-		entries = append(entries, applicationEntry{field, h.Name, h.Namespace, h.Timeout, h.After, h.Images})
+		v.checkChart(field, chart)
+		v.checkProvides(c, field+".provides", chart.Provides)
+		v.checkEntryPorts(field+".ports", chart.Ports)
+		entries = append(entries, applicationEntry{field: field, name: chart.Name, namespace: chart.Namespace,
+			timeout: chart.Timeout, after: chart.After, images: chart.Images})
 	}
 
 	byName := map[string]applicationEntry{}
@@ -78,6 +82,7 @@ func (v *validation) checkApplications(c *Cluster) {
 	}
 }
 
+// checkApplication validates the fields that manifests and charts share, except for after.
 func (v *validation) checkApplication(e applicationEntry) {
 	const label = "a DNS label: up to 63 lowercase letters, digits and hyphens"
 	if !dnsLabel().MatchString(e.name) {
@@ -92,7 +97,7 @@ func (v *validation) checkApplication(e applicationEntry) {
 	for i, image := range e.images {
 		if len(image) > 512 || !imageName().MatchString(image) {
 			shown := image
-			if !strings.Contains(image, "@sha256:") {
+			if !strings.Contains(image, "@sha256:") { // any other @ may follow a password
 				shown = withoutSecrets(image)
 			}
 			v.wrongOrMissing(fmt.Sprintf("%s.images[%d]", e.field, i), shown, "an image such as quay.io/org/name:1.2.3")
@@ -109,6 +114,8 @@ func (v *validation) checkLocalPath(field, path, want string) {
 	}
 }
 
+// checkChart validates the fields that only charts have. A remote chart needs an exact version, and a local one must
+// have none.
 func (v *validation) checkChart(field string, c Chart) {
 	if len(c.Name) > maxReleaseName && dnsLabel().MatchString(c.Name) {
 		v.reject(field+".name", fmt.Sprintf("at most %d, Helm's limit for a release", maxReleaseName),
@@ -131,6 +138,7 @@ func (v *validation) checkChart(field string, c Chart) {
 	}
 }
 
+// checkChartSource validates where a chart comes from: an OCI registry, a Helm repository, or a local path.
 func (v *validation) checkChartSource(field string, c Chart) {
 	switch at := field + ".chart"; {
 	case strings.HasPrefix(c.Chart, "oci://"):
@@ -166,7 +174,8 @@ type orderCheck struct {
 	checked map[string]bool             // by field
 }
 
-// visit checks an entry and its prerequisites. waiting lists the names of the entries that led to it.
+// visit checks that the after list of an entry names existing entries and forms no cycle, and then visits those
+// entries. waiting lists the names of the entries that led to this one.
 func (o orderCheck) visit(e applicationEntry, waiting []string) {
 	if o.checked[e.field] || !o.checkCount(e.field+".after", len(e.after), 2*maxApplications) {
 		return
@@ -177,7 +186,7 @@ func (o orderCheck) visit(e applicationEntry, waiting []string) {
 	for i, name := range e.after {
 		at := fmt.Sprintf("%s.after[%d]", e.field, i)
 		const want = "the name of a manifest or chart in this file; add-ons are always ready first"
-		switch before, known := o.entries[name]; {
+		switch prerequisite, known := o.entries[name]; {
 		case name == "":
 			o.wrongOrMissing(at, name, want)
 		case !known:
@@ -188,7 +197,7 @@ func (o orderCheck) visit(e applicationEntry, waiting []string) {
 			o.reject(at, "an order without a cycle", "the order is a cycle: %s after %s",
 				strings.Join(waiting[slices.Index(waiting, name):], " after "), name)
 		default:
-			o.visit(before, waiting)
+			o.visit(prerequisite, waiting)
 		}
 	}
 }

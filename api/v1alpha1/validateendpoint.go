@@ -78,44 +78,45 @@ var interfaceName = lazyRegexp(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$`)
 // checkKeepalived checks the options of a virtual IP.
 func (v *validation) checkKeepalived(c *Cluster) {
 	const field = "endpoint.keepalived"
-	k := c.Endpoint.Keepalived
+	keepalived := c.Endpoint.Keepalived
 	if v.isSet("endpoint.port") {
 		v.reject("endpoint.port", "apiServer.port instead", "the virtual IP always uses the API server port")
 	}
-	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
-	v.matches(field+".interface", k.Interface, interfaceName, "the name of a network interface, such as eth1")
+	oneOf(v, field+".role", keepalived.Role, LoadBalancer, ControlPlane)
+	v.matches(field+".interface", keepalived.Interface, interfaceName, "the name of a network interface, such as eth1")
 
 	vrrpHosts := map[string]bool{}
-	others := "" // field of a loadbalancer host that k.Role does not select
+	unusedBalancerField := "" // field of a loadbalancer host that k.Role does not select
 	for i, h := range v.hosts {
-		if slices.Contains(h.Roles, k.Role) {
+		if slices.Contains(h.Roles, keepalived.Role) {
 			vrrpHosts[h.Name] = true
-		} else if slices.Contains(h.Roles, LoadBalancer) && others == "" {
-			others = v.fields[i] + ".roles"
+		} else if slices.Contains(h.Roles, LoadBalancer) && unusedBalancerField == "" {
+			unusedBalancerField = v.fields[i] + ".roles"
 		}
 	}
 
 	switch {
 	case len(v.hosts) == 0 || v.hostsIncomplete || v.hasProblem(field+".role"):
+		// An earlier problem leaves the VRRP hosts unknown.
 	case len(vrrpHosts) == 0:
 		v.reject(field+".role", "hosts with that role, or the role "+string(ControlPlane), "no host has the role %s",
-			k.Role)
-	case others != "":
-		v.reject(others, "endpoint.keepalived.role: loadbalancer, or another role",
-			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
+			keepalived.Role)
+	case unusedBalancerField != "":
+		v.reject(unusedBalancerField, "endpoint.keepalived.role: loadbalancer, or another role",
+			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, keepalived.Role)
 	}
 
-	if !isVRRPInterval(k.Interval) {
-		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 1s", "%q is invalid", k.Interval)
+	if !isVRRPInterval(keepalived.Interval) {
+		v.reject(field+".interval", "a multiple of 10ms, from 100ms to 1s", "%q is invalid", keepalived.Interval)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(k.Priorities)) {
+	for _, name := range slices.Sorted(maps.Keys(keepalived.Priorities)) {
 		at := join(field+".priorities", name)
-		if p := k.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
+		if p := keepalived.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
 			v.reject(at, "1 to 254", "%d is invalid", p)
 		}
 		if !vrrpHosts[name] && !v.hostsIncomplete && !v.hasProblem(field+".role") {
-			v.reject(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
+			v.reject(at, "the name of a host with the role "+string(keepalived.Role), "there is no such host %q", name)
 		}
 	}
 
@@ -131,24 +132,24 @@ func isVRRPInterval(s string) bool {
 // checkLoadBalancerPorts checks that the load balancer's ports do not conflict with other ports.
 func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	k := c.Endpoint.Keepalived
-	ports := map[int]string{c.APIServer.Port: "API servers", HealthPort: "the load balancer health check"}
-	maps.Copy(ports, takenPorts)
+	portUsers := map[int]string{c.APIServer.Port: "API servers", HealthPort: "the load balancer health check"}
+	maps.Copy(portUsers, takenPorts)
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
-		ports[p.port] = p.usedBy
+		portUsers[p.port] = p.usedBy
 	}
 
-	check := func(field string, port int) {
-		if who, taken := ports[port]; taken && !v.hasProblem(field) {
-			v.reject(field, "another port", "port %d is used by %s", port, who)
+	claimPort := func(field string, port int) {
+		if usedBy, taken := portUsers[port]; taken && !v.hasProblem(field) {
+			v.reject(field, "another port", "port %d is used by %s", port, usedBy)
 		}
-		ports[port] = "load balancers"
+		portUsers[port] = "load balancers"
 	}
 
-	check("endpoint.keepalived.balancerPort", k.BalancerPort)
+	claimPort("endpoint.keepalived.balancerPort", k.BalancerPort)
 	if s := k.Statistics; s.isSet() {
 		const field = "endpoint.keepalived.statistics"
 		if s.Port != 0 {
-			check(field+".port", s.Port)
+			claimPort(field+".port", s.Port)
 		}
 		v.checkCredentials(field+".credentials", s.Credentials)
 		v.matches(field+".credentials.username", s.Credentials.Username, userName,
@@ -162,14 +163,16 @@ func (s Statistics) isSet() bool {
 	return s.Port != 0 || c.Username != "" || c.PasswordFile != "" || c.PasswordEnv != "" || len(c.PasswordCommand) > 0
 }
 
+// checkEndpointName validates the DNS name that hosts use for the API. It must not be the name of a host, and must
+// match the name of an external load balancer that nodes connect to.
 func (v *validation) checkEndpointName(e Endpoint) {
 	const field, want = "endpoint.name", "a DNS name with a dot, such as api.prod.internal"
-	last := e.Name[strings.LastIndex(e.Name, ".")+1:]
+	lastLabel := e.Name[strings.LastIndex(e.Name, ".")+1:]
 	switch {
-	// the default is derived from another field, which is checked separately
 	case !v.isSet(field) && (v.hasProblem("name") || e.loadBalancerName() != ""):
-	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || last == e.Name ||
-		strings.Trim(last, "0123456789") == "":
+		// The default comes from the cluster's name or from endpoint.address, which are checked separately.
+	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || lastLabel == e.Name ||
+		strings.Trim(lastLabel, "0123456789") == "":
 		v.reject(field, cmp.Or(addressHint(e.Name, "apiServer.port"), want), "%q is invalid", e.Name)
 	case slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == e.Name || h.Address == e.Name }):
 		v.reject(field, "a unique name", "%s is the name or address of a host", e.Name)
@@ -190,7 +193,7 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		want = "an unused IP address, such as 192.0.2.10, in the network of the VRRP hosts"
 	}
 
-	a, err := netip.ParseAddr(e.Address)
+	ip, err := netip.ParseAddr(e.Address)
 	if e.Address == "" {
 		v.wrongOrMissing(field, "", want)
 		return
@@ -200,7 +203,7 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		v.reject(field, hint, "%q is invalid", withoutSecrets(e.Address))
 		return
 	}
-	if err != nil {
+	if err != nil { // not an IP address; only an external load balancer may have a DNS name
 		if e.Kind == KeepalivedEndpoint || len(e.Address) > 253 || !isAddressOrName(e.Address) ||
 			!strings.Contains(e.Address, ".") {
 			v.reject(field, want, "%q is invalid", e.Address)
@@ -211,16 +214,16 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		return
 	}
 
-	switch holder := v.hostAt(a); {
-	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.IsLinkLocalUnicast():
+	switch hostName := v.hostAt(ip); {
+	case ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast() || ip.IsLoopback() || ip.IsLinkLocalUnicast():
 		v.reject(field, want+", reachable from other hosts", "%q is invalid", e.Address)
-	case holder != "":
+	case hostName != "":
 		v.reject(field, "an address that no host has", "%s is the address of host %s, not of a load balancer for all API servers", e.Address,
-			holder)
+			hostName)
 	}
 
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
-		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(a.Unmap()) {
+		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(ip.Unmap()) {
 			v.rejectIfNew(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 				"%s is within %s", e.Address, r)
 		}

@@ -74,9 +74,10 @@ var (
 	}
 )
 
-// checkArgs validates the extraArgs of a component.
+// checkArgs validates the extraArgs of a component. It rejects the flags that Kubewright manages, and warns about
+// values that turn off a default protection or feature.
 func (v *validation) checkArgs(field string, args map[string]string, program extraargs.Programs) {
-	own := managedFlags(program)
+	managed := managedFlags(program)
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := join(field, name)
 		if !flagName().MatchString(name) {
@@ -85,7 +86,7 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 		if strings.ContainsFunc(args[name], unicode.IsControl) {
 			v.reject(at, "one line", "the value has control characters")
 		}
-		v.rejectManaged(at, name, own)
+		v.rejectManaged(at, name, managed)
 
 		for _, entry := range strings.Split(args[name], ",") {
 			if consequence := extraargs.Lookup(name).Off[strings.TrimSpace(entry)]; consequence != "" {
@@ -107,35 +108,37 @@ func (v *validation) checkKubeletArgs(args map[string]string) {
 	}
 }
 
-// checkConfig recursively rejects managed fields in a configuration.
-func (v *validation) checkConfig(field, within string, config map[string]any, own []managedSetting) {
+// checkConfig recursively rejects the managed fields in a component's configuration. field is the path of config in the
+// cluster file, and configPath is its path in the component's configuration, which is "" at the top.
+func (v *validation) checkConfig(field, configPath string, config map[string]any, managed []managedSetting) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		at := join(field, name)
-		if v.rejectManaged(at, join(within, name), own) {
+		if v.rejectManaged(at, join(configPath, name), managed) {
 			continue
 		}
-		fields, ok := config[name].(map[string]any)
+		fields, isMap := config[name].(map[string]any)
 		switch {
-		case ok:
-			v.checkConfig(at, join(within, name), fields, own)
-		case slices.ContainsFunc(own,
-			func(o managedSetting) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
+		case isMap:
+			v.checkConfig(at, join(configPath, name), fields, managed)
+		case slices.ContainsFunc(managed,
+			func(o managedSetting) bool { return strings.HasPrefix(o.name, join(configPath, name)+".") }):
+			// A value other than a map would replace the managed fields that are nested here.
 			v.reject(at, "a map", "the value has the wrong type")
 		}
 	}
 }
 
 // rejectManaged records a problem if name is a managed setting, and reports whether it is.
-func (v *validation) rejectManaged(field, name string, own []managedSetting) bool {
-	for _, o := range own {
-		prefix, all := strings.CutSuffix(o.name, "*")
+func (v *validation) rejectManaged(field, name string, managed []managedSetting) bool {
+	for _, setting := range managed {
+		prefix, isWildcard := strings.CutSuffix(setting.name, "*")
 		switch {
-		case o.name != name && !(all && strings.HasPrefix(name, prefix)):
+		case setting.name != name && !(isWildcard && strings.HasPrefix(name, prefix)):
 			continue
-		case o.instead != "":
-			v.reject(field, o.instead+" instead", "this setting is managed by Kubewright")
+		case setting.instead != "":
+			v.reject(field, setting.instead+" instead", "this setting is managed by Kubewright")
 		default:
-			v.reject(field, "", "this setting is managed by Kubewright: %s", o.why)
+			v.reject(field, "", "this setting is managed by Kubewright: %s", setting.why)
 		}
 		return true
 	}

@@ -29,13 +29,13 @@ var (
 	resourceForm = lazyRegexp(`^(\*\.\*|(\*|[a-z][a-z0-9-]*(/[a-z]+)?)(\.([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?)?)$`)
 )
 
-// checkKubernetes validates the Kubernetes settings. Checks that involve several fields use a copy with defaults filled
-// in.
+// checkKubernetes validates the Kubernetes settings. stated is the cluster as the file states it. Checks that involve
+// several fields use a copy with the defaults filled in.
 func (v *validation) checkKubernetes(stated *Cluster) {
-	whole := *stated
-	whole.Hosts = v.hosts
-	whole.setKubernetesDefaults()
-	c := &whole
+	withDefaults := *stated
+	withDefaults.Hosts = v.hosts
+	withDefaults.setKubernetesDefaults()
+	c := &withDefaults
 	v.matches("kubernetesVersion", c.KubernetesVersion, versionForm, "a version such as v1.37.1")
 	v.checkNumbers(stated)
 	c.removeRedundantSettings()
@@ -104,6 +104,8 @@ func (v *validation) checkNumbers(c *Cluster) {
 	v.between("addons.metricsServer.replicas", c.Addons.MetricsServer.Replicas, 1, 100)
 }
 
+// checkEtcd validates the etcd section: the quota, compaction, data directories, ports and flags. c must have its
+// defaults filled in.
 func (v *validation) checkEtcd(c *Cluster) {
 	v.checkExternalEtcd(c)
 	e := c.Etcd
@@ -126,21 +128,21 @@ func (v *validation) checkEtcd(c *Cluster) {
 	if v.isSet("etcd.dataDir") {
 		v.checkDedicatedDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
 	}
-	root := c.RuntimeOf(Host{}).Root
-	if within(e.DataDir, root) || within(root, e.DataDir) {
-		v.reject("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, root)
+	runtimeRoot := c.RuntimeOf(Host{}).Root
+	if within(e.DataDir, runtimeRoot) || within(runtimeRoot, e.DataDir) {
+		v.reject("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, runtimeRoot)
 	}
 
 	v.checkEvents(c)
 	v.checkHostRuntimes(c)
-	all := etcdPorts(c.Etcd)
-	v.checkEtcdPorts(c, all...)
+	mainPorts := etcdPorts(c.Etcd)
+	v.checkEtcdPorts(c, mainPorts...)
 	if c.Etcd.Events.Wanted() {
-		var others []etcdPort
-		if v.eventsColocated {
-			others = all
+		var colocatedPorts []etcdPort
+		if v.eventsColocated { // the ports of the two clusters can conflict only on a host that runs both
+			colocatedPorts = mainPorts
 		}
-		v.checkEtcdPorts(c, append(eventsPorts(c.Etcd.Events), others...)...)
+		v.checkEtcdPorts(c, append(eventsPorts(c.Etcd.Events), colocatedPorts...)...)
 	}
 	v.checkArgs("etcd.extraArgs", e.ExtraArgs, extraargs.Etcd)
 }
@@ -168,30 +170,31 @@ func eventsPorts(e EtcdEvents) []etcdPort {
 
 // checkEtcdPorts checks that etcd's ports do not conflict with other ports on the same hosts. A conflict with a default
 // port is reported on the field that the file sets.
-func (v *validation) checkEtcdPorts(c *Cluster, all ...etcdPort) {
-	taken := maps.Clone(takenPorts)
-	taken[c.APIServer.Port] = "API servers"
+func (v *validation) checkEtcdPorts(c *Cluster, ports ...etcdPort) {
+	portUsers := maps.Clone(takenPorts)
+	portUsers[c.APIServer.Port] = "API servers"
 	if c.Etcd.Events.Wanted() {
-		taken[EventsMetricsPort] = "the events etcd health endpoint"
+		portUsers[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 
-	for _, p := range all {
+	// Default ports are claimed first, so that a conflict is reported on a port that the file sets.
+	for _, p := range ports {
 		if !v.isSet(p.field) {
-			taken[p.port] = p.usedBy
+			portUsers[p.port] = p.usedBy
 		}
 	}
 
-	for _, p := range all {
+	for _, p := range ports {
 		if !v.isSet(p.field) || v.hasProblem(p.field) {
-			taken[p.port] = p.usedBy
+			portUsers[p.port] = p.usedBy
 			continue
 		}
-		if who, is := taken[p.port]; is {
-			v.reject(p.field, "another port", "port %d is used by %s", p.port, who)
+		if usedBy, inUse := portUsers[p.port]; inUse {
+			v.reject(p.field, "another port", "port %d is used by %s", p.port, usedBy)
 		} else if c.isNodePort(p.port) {
 			v.reject(p.field, "another port", "port %d is in the NodePort range, 30000 to 32767", p.port)
 		}
-		taken[p.port] = p.usedBy
+		portUsers[p.port] = p.usedBy
 	}
 }
 
@@ -228,46 +231,50 @@ func (v *validation) checkPortsFree(c *Cluster, option string, ports ...int) {
 	}
 }
 
+// checkAPIServer validates the port, the additional certificate names and the flags of kube-apiserver.
 func (v *validation) checkAPIServer(c *Cluster) {
 	const field = "apiServer.port"
-	a := c.APIServer
-	ports := maps.Clone(takenPorts)
+	apiServer := c.APIServer
+	portUsers := maps.Clone(takenPorts)
 	if c.Etcd.Events.Wanted() {
-		ports[EventsMetricsPort] = "the events etcd health endpoint"
+		portUsers[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
 		if !v.isSet(p.field) { // otherwise the conflict is reported on that field
-			ports[p.port] = p.usedBy
+			portUsers[p.port] = p.usedBy
 		}
 	}
 
-	switch who, taken := ports[a.Port]; {
+	switch usedBy, taken := portUsers[apiServer.Port]; {
 	case taken:
-		v.reject(field, "another port, such as 6443", "port %d is used by %s", a.Port, who)
-	case a.Port == MetricsPort && c.ControlPlane.Standalone && !c.Addons.MetricsServer.Disabled:
+		v.reject(field, "another port, such as 6443", "port %d is used by %s", apiServer.Port, usedBy)
+	case apiServer.Port == MetricsPort && c.ControlPlane.Standalone && !c.Addons.MetricsServer.Disabled:
 		v.reject(field, "another port, such as 6443", "port %d is used by metrics-server when controlPlane.standalone is set",
-			a.Port)
-	case c.isNodePort(a.Port):
-		v.reject(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
+			apiServer.Port)
+	case c.isNodePort(apiServer.Port):
+		v.reject(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767",
+			apiServer.Port)
 	}
 
-	for i, s := range a.ExtraSANs {
+	for i, san := range apiServer.ExtraSANs {
 		at := fmt.Sprintf("apiServer.extraSANs[%d]", i)
 		want := "an IP address or a DNS name, such as api.example.com or *.example.com"
-		name, wildcard := strings.CutPrefix(s, "*.")
+		name, wildcard := strings.CutPrefix(san, "*.")
 		_, err := netip.ParseAddr(name)
+		isIPAddress := err == nil
+		hasZone := strings.Contains(san, "%")
 		switch {
-		case s == "":
-			v.wrongOrMissing(at, s, want)
-		case len(s) > 253 || !isAddressOrName(name) || (wildcard && err == nil) || strings.Contains(s, "%"):
-			v.reject(at, cmp.Or(addressHint(s, ""), want), "%q is invalid", s)
+		case san == "":
+			v.wrongOrMissing(at, san, want)
+		case len(san) > 253 || !isAddressOrName(name) || (wildcard && isIPAddress) || hasZone:
+			v.reject(at, cmp.Or(addressHint(san, ""), want), "%q is invalid", san)
 		}
 	}
 
-	v.checkArgs("apiServer.extraArgs", a.ExtraArgs, extraargs.APIServer)
-	v.checkIssuers(a.ExtraArgs)
-	v.checkPlugins(a.ExtraArgs)
+	v.checkArgs("apiServer.extraArgs", apiServer.ExtraArgs, extraargs.APIServer)
+	v.checkIssuers(apiServer.ExtraArgs)
+	v.checkPlugins(apiServer.ExtraArgs)
 }
 
 // checkIssuers validates the service account token issuers. API servers do not start if an issuer contains a colon but
@@ -306,6 +313,7 @@ var (
 	reservable = []string{"cpu", "memory", "ephemeral-storage", "pid"}
 )
 
+// checkKubelet validates the kubelet section of c, which may hold the settings of a pool.
 func (v *validation) checkKubelet(c *Cluster) {
 	k := c.Kubelet
 	v.checkClusterDNS(k.ClusterDNS, c.Network.ServiceRanges)
@@ -343,7 +351,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 		return
 	}
 
-	seen := map[string]bool{}
+	enforced := map[string]bool{}
 	for i, entry := range k.EnforceNodeAllocatable {
 		at := fmt.Sprintf("kubelet.enforceNodeAllocatable[%d]", i)
 		oneOf(v, at, entry, "pods", "kube-reserved", "system-reserved", "kube-reserved-compressible",
@@ -352,18 +360,18 @@ func (v *validation) checkEnforced(k Kubelet) {
 		switch {
 		case entry == "":
 			v.wrongOrMissing(at, entry, "pods, kube-reserved or system-reserved")
-		case seen[name]:
+		case enforced[name]:
 			v.reject(at, "", "%s is given twice", name)
 		case name == "kube-reserved" && len(k.KubeReserved) == 0:
 			v.reject(at, "reservations in kubelet.kubeReserved", "nothing is reserved")
 		case name == "system-reserved" && len(k.SystemReserved) == 0:
 			v.reject(at, "reservations in kubelet.systemReserved", "nothing is reserved")
 		}
-		seen[name] = true
+		enforced[name] = true
 	}
 
 	conflicts := []string{"enforceNodeAllocatable"}
-	if seen["kube-reserved"] || seen["system-reserved"] {
+	if enforced["kube-reserved"] || enforced["system-reserved"] {
 		conflicts = append(conflicts, "kubeReservedCgroup", "systemReservedCgroup", "reservedSystemCPUs")
 	}
 	for _, field := range conflicts {
@@ -375,38 +383,38 @@ func (v *validation) checkEnforced(k Kubelet) {
 
 // checkClusterDNS validates the name servers for Pods. resolv.conf allows at most three (MaxDNSNameservers in the
 // kubelet).
-func (v *validation) checkClusterDNS(list, serviceRanges []string) {
-	if len(list) > 3 {
-		v.reject("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(list))
+func (v *validation) checkClusterDNS(servers, serviceRanges []string) {
+	if len(servers) > 3 {
+		v.reject("kubelet.clusterDNS", "at most 3", "it has %d addresses", len(servers))
 	}
 
-	for i, s := range list {
+	for i, server := range servers {
 		at := fmt.Sprintf("kubelet.clusterDNS[%d]", i)
 		want := "an address within network.serviceRanges, or a link-local address such as 169.254.20.10 for NodeLocal DNSCache"
-		a, err := netip.ParseAddr(s)
+		ip, err := netip.ParseAddr(server)
 		switch {
-		case s == "":
-			v.wrongOrMissing(at, s, want)
+		case server == "":
+			v.wrongOrMissing(at, server, want)
 			continue
-		case err != nil || a.Zone() != "":
-			v.reject(at, want, "%q is not an IP address", s)
+		case err != nil || ip.Zone() != "":
+			v.reject(at, want, "%q is not an IP address", server)
 			continue
-		case slices.Contains(list[:i], s):
-			v.reject(at, "", "%s is given twice", s)
+		case slices.Contains(servers[:i], server):
+			v.reject(at, "", "%s is given twice", server)
 		}
 
-		if a.IsLinkLocalUnicast() {
-			continue
+		if ip.IsLinkLocalUnicast() {
+			continue // a DNS cache on the node, which needs no Service address
 		}
 
-		ranges := rangesContaining(serviceRanges, a)
+		ranges := rangesContaining(serviceRanges, ip)
 		if len(ranges) == 0 {
-			v.reject(at, want, "%s is outside the Service CIDRs", a)
+			v.reject(at, want, "%s is outside the Service CIDRs", ip)
 		}
 		for _, r := range ranges {
-			if first := r.Masked().Addr(); a == first || a == first.Next() {
+			if first := r.Masked().Addr(); ip == first || ip == first.Next() {
 				v.reject(at, "another address, such as the tenth in the Service CIDR",
-					"%s is the network address or the API's Service IP", a)
+					"%s is the network address or the API's Service IP", ip)
 			}
 		}
 	}
@@ -439,6 +447,8 @@ func (v *validation) checkCertificates(c Certificates) {
 	}
 }
 
+// checkEncryption validates the encryption provider, and rejects the resources that API servers refuse in an encryption
+// configuration.
 func (v *validation) checkEncryption(e Encryption) {
 	oneOf(v, "encryption.provider", e.Provider, Secretbox, AESGCM, AESCBC, "none")
 	if e.Provider == "none" && v.isSet("encryption.resources") {
@@ -471,16 +481,17 @@ func (v *validation) checkEncryption(e Encryption) {
 var neverEncrypted = []string{"*", "apiserveripinfo", "serviceipallocations", "servicenodeportallocations"}
 
 // checkOverlap records a problem if a resource duplicates or overlaps an earlier entry.
-func (v *validation) checkOverlap(at, name, group string, before []string) {
-	for _, b := range before {
-		other, its, _ := strings.Cut(b, ".")
+func (v *validation) checkOverlap(at, name, group string, earlier []string) {
+	for _, entry := range earlier {
+		otherName, otherGroup, _ := strings.Cut(entry, ".")
 		switch {
-		case its != group || slices.Contains(neverEncrypted, b):
-		case other == name:
-			v.reject(at, "", "%s is given twice", b)
+		case otherGroup != group || slices.Contains(neverEncrypted, entry):
+			// The entries cannot overlap, or the earlier one is already rejected.
+		case otherName == name:
+			v.reject(at, "", "%s is given twice", entry)
 			return
-		case other == "*" || name == "*":
-			v.reject(at, "either a whole group or individual resources from it", "it overlaps with %s", b)
+		case otherName == "*" || name == "*":
+			v.reject(at, "either a whole group or individual resources from it", "it overlaps with %s", entry)
 			return
 		}
 	}

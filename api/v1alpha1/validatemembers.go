@@ -17,8 +17,10 @@ func (v *validation) checkMembers(c *Cluster) {
 	}
 
 	members := len(EtcdHosts(hosts, expandAll(c.Etcd.Events.Hosts)))
+	// With an external etcd, any number of control plane hosts is valid. Zero members are reported above, and an import
+	// must accept a running cluster with any number.
 	if c.Etcd.External.Wanted() || members == 0 || v.observed {
-		return // with an external etcd, any number of control plane hosts is valid
+		return
 	}
 
 	role := Etcd
@@ -50,7 +52,7 @@ func memberCandidates(entries []Host) (hosts []Host, known bool) {
 		}
 
 		if len(roles) == 0 || slices.Contains(roles, "") {
-			return nil, false
+			return nil, false // a missing or unknown role may be meant as control-plane or etcd
 		}
 		if !slices.Contains(roles, ControlPlane) && !slices.Contains(roles, Etcd) {
 			continue
@@ -62,7 +64,7 @@ func memberCandidates(entries []Host) (hosts []Host, known bool) {
 		}
 		addresses, err := expandAddress(entry.Address)
 		if err == nil && entry.Address != "" && len(addresses) != len(names) {
-			return nil, false
+			return nil, false // either range may be the wrong one
 		}
 
 		for _, name := range names {

@@ -48,7 +48,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 	}
 
 	v.checkHostAddresses(append(slices.Clone(pods), services...))
-	if podsOK && !v.observed {
+	if podsOK && !v.observed { // an import must accept running hosts that lack an IP family
 		v.checkHostFamilies(c, pods)
 	}
 	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
@@ -72,19 +72,21 @@ func (v *validation) checkServiceRanges(services, pods []netip.Prefix) {
 
 	for i, s := range services {
 		at := fmt.Sprintf("network.serviceRanges[%d]", i)
-		switch bits := s.Addr().BitLen() - s.Bits(); {
-		case !s.IsValid():
-		case bits > maxServiceBits:
+		switch hostBits := s.Addr().BitLen() - s.Bits(); {
+		case !s.IsValid(): // checkRanges has rejected it
+		case hostBits > maxServiceBits:
 			v.rejectIfNew(at, fmt.Sprintf("a /%d or smaller", s.Addr().BitLen()-maxServiceBits),
 				"%s has more than 2^%d addresses", s, maxServiceBits)
-		case bits < minServiceBits:
+		case hostBits < minServiceBits:
 			v.reject(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
 				"%s is too small for the API's Service IP and the cluster DNS IP (the tenth address)", s)
 		}
 	}
 }
 
-func (v *validation) checkPlugin(n Network, ipv6 bool) {
+// checkPlugin validates the choice of the network plugin, and rejects options that do not apply to it.
+func (v *validation) checkPlugin(n Network, hasIPv6Pods bool) {
+	// "kubewright init --network" accepts these names, but installs them as charts.
 	if n.Plugin == "cilium" || n.Plugin == "calico-operator" {
 		v.reject("network.plugin",
 			fmt.Sprintf(`none, and the entry of charts that "kubewright init --network %s" writes`, n.Plugin),
@@ -106,7 +108,7 @@ func (v *validation) checkPlugin(n Network, ipv6 bool) {
 		}
 	}
 
-	if ipv6 && n.MTU >= 576 && n.MTU < 1280 {
+	if hasIPv6Pods && n.MTU >= 576 && n.MTU < 1280 { // checkNumbers rejects an MTU below 576
 		v.reject("network.mtu", "1280 to 65535", "%d is less than IPv6 needs (RFC 8200)", n.MTU)
 	}
 }
@@ -138,7 +140,7 @@ func (v *validation) checkRouted(n Network) {
 			v.rejectHostBits(at, p)
 		case !slices.ContainsFunc(n.PodRanges, func(s string) bool {
 			pods, err := netip.ParsePrefix(s)
-			return err != nil || pods.Addr().Is4() == p.Addr().Is4()
+			return err != nil || pods.Addr().Is4() == p.Addr().Is4() // an invalid Pod CIDR may be of either family
 		}):
 			v.reject(at, "a CIDR with the same IP family as a Pod CIDR", "%s is %s, but network.podRanges has no CIDR of that family", r,
 				family(p.Addr()))
@@ -146,15 +148,16 @@ func (v *validation) checkRouted(n Network) {
 	}
 }
 
-// checkRanges parses a list of CIDRs, and reports whether all are valid. An invalid entry yields the zero Prefix.
+// checkRanges parses a list of Pod or Service CIDRs, which may have one for each IP family, and reports whether all are
+// valid. For an invalid entry, it records a problem and returns the zero Prefix.
 func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, bool) {
 	ranges := make([]netip.Prefix, len(list))
-	ok := true
+	allValid := true
 	for i, r := range list {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		const want = "a CIDR such as 10.244.0.0/16 or fd00:10:244::/56"
 		p, err := netip.ParsePrefix(r)
-		before := len(v.problems)
+		problemsBefore := len(v.problems)
 		switch {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
@@ -170,41 +173,42 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 		default:
 			ranges[i] = p
 		}
-		ok = ok && ranges[i].IsValid() && len(v.problems) == before
+		allValid = allValid && ranges[i].IsValid() && len(v.problems) == problemsBefore
 	}
-	return ranges, ok
+	return ranges, allValid
 }
 
 // checkCapacity checks that a Pod CIDR has a subnet for each node, and that each subnet has an address for each Pod.
-func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
-	mask, maskField := c.Network.nodeMask(p)
+func (v *validation) checkCapacity(c *Cluster, field string, podCIDR netip.Prefix) {
+	mask, maskField := c.Network.nodeMask(podCIDR)
 	if v.hasProblem(maskField) {
 		return
 	}
-	at := field
+	at := field // problems are reported on the mask if the file sets it, and otherwise on the CIDR
 	if v.isSet(maskField) {
 		at = maskField
 	}
 
 	switch nodes := c.nodes(); {
-	case mask < p.Bits():
+	case mask < podCIDR.Bits():
 		v.reject(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
-			p)
+			podCIDR)
 		return
-	case mask-p.Bits() > maxMaskDifference:
-		v.reject(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField, p.Bits()+maxMaskDifference,
-			mask-maxMaskDifference),
-			"the node CIDR mask /%d is more than %d bits longer than the prefix of %s", mask, maxMaskDifference, p)
-	case nodes > 1<<(mask-p.Bits()):
-		need := mask
-		for nodes > 1<<(mask-need) {
-			need--
+	case mask-podCIDR.Bits() > maxMaskDifference:
+		v.reject(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField,
+			podCIDR.Bits()+maxMaskDifference, mask-maxMaskDifference),
+			"the node CIDR mask /%d is more than %d bits longer than the prefix of %s", mask, maxMaskDifference,
+			podCIDR)
+	case nodes > 1<<(mask-podCIDR.Bits()):
+		neededBits := mask // becomes the longest prefix that has a subnet for each node
+		for nodes > 1<<(mask-neededBits) {
+			neededBits--
 		}
-		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
-			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
+		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", neededBits, maskField),
+			"%s fits %d nodes with a /%d each, and there are %d", podCIDR, 1<<(mask-podCIDR.Bits()), mask, nodes)
 	}
 
-	v.checkMaxPods(c, at, p)
+	v.checkMaxPods(c, at, podCIDR)
 }
 
 // nodeMask returns the prefix length of each node's part of a Pod CIDR, and the field that sets it.
@@ -215,21 +219,26 @@ func (n Network) nodeMask(p netip.Prefix) (mask int, field string) {
 	return n.NodeMask, "network.nodeMask"
 }
 
-// checkMaxPods checks that a node's part of a Pod CIDR has an address for each Pod.
-func (v *validation) checkMaxPods(c *Cluster, at string, p netip.Prefix) {
-	mask, maskField := c.Network.nodeMask(p)
-	bits := p.Addr().BitLen()
+// checkMaxPods checks that a node's part of a Pod CIDR has an address for each Pod. A problem is reported on
+// kubelet.maxPods if the file sets it, and otherwise on the field at.
+func (v *validation) checkMaxPods(c *Cluster, at string, podCIDR netip.Prefix) {
+	mask, maskField := c.Network.nodeMask(podCIDR)
+	bits := podCIDR.Addr().BitLen()
 	if mask < 0 || mask > bits { // checkNumbers reports it
 		return
 	}
 
-	if most := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode; c.Network.Plugin != NoPlugin &&
-		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= maxPodsLimit {
+	// The exponent is capped to avoid an overflow with IPv6.
+	podAddresses := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode
+	// Calico assigns addresses from its own blocks, and a user-installed plugin may do so too.
+	usesNodeCIDRs := c.Network.Plugin != NoPlugin && c.Network.Plugin != Calico
+	// checkNumbers rejects a value above maxPodsLimit.
+	if usesNodeCIDRs && c.Kubelet.MaxPods > podAddresses && c.Kubelet.MaxPods <= maxPodsLimit {
 		if v.isSet("kubelet.maxPods") {
 			at = "kubelet.maxPods"
 		}
-		v.reject(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", most, maskField),
-			"a node's /%d has addresses for %d Pods, but kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
+		v.reject(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", podAddresses, maskField),
+			"a node's /%d has addresses for %d Pods, but kubelet.maxPods is %d", mask, podAddresses, c.Kubelet.MaxPods)
 	}
 }
 

@@ -26,6 +26,7 @@ func (v *validation) checkPoolNames(c *Cluster) {
 			"the pools inherit more than %d MiB of settings in total", maxInherited>>20)
 	}
 
+	// Drop a rejected list, so that later checks do not copy the settings into each of its pools.
 	if v.rejected["pools"] {
 		c.Pools = nil
 		return
@@ -59,10 +60,10 @@ func (v *validation) checkUniqueName(field, name string, taken []string) {
 
 // checkPools completes each pool with the top-level settings, which must have been checked, and validates the result.
 func (v *validation) checkPools(c *Cluster) {
-	var fields []string
+	var poolFields []string
 	for field := range v.positions {
 		if strings.HasPrefix(field, "pools[") {
-			fields = append(fields, field)
+			poolFields = append(poolFields, field)
 		}
 	}
 
@@ -71,14 +72,15 @@ func (v *validation) checkPools(c *Cluster) {
 		prefix := poolPrefix(i)
 		inherit(v.document, prefix+"kubelet", &p.Kubelet, c.Kubelet)
 		inherit(v.document, prefix+"hostPreparation", &p.HostPreparation, c.HostPreparation)
-		inner := v.below(prefix, fields)
-		inner.checkPoolSettings(*c, *p)
-		v.adopt(prefix, inner)
+		// Run the top-level checks as if the pool's fields were at the top level.
+		poolValidation := v.scopedTo(prefix, poolFields)
+		poolValidation.checkPoolSettings(*c, *p)
+		v.copyResults(prefix, poolValidation)
 	}
 }
 
-// below returns a validation that sees those of the fields that have a prefix as top-level fields.
-func (v *validation) below(prefix string, fields []string) *validation {
+// scopedTo returns a validation that sees the fields with a prefix, such as "pools[0].", as top-level fields.
+func (v *validation) scopedTo(prefix string, fields []string) *validation {
 	inner := &validation{document: newDocument(v.file), hosts: v.hosts, adopted: v.adopted}
 	for _, field := range fields {
 		if rest, found := strings.CutPrefix(field, prefix); found {
@@ -91,8 +93,9 @@ func (v *validation) below(prefix string, fields []string) *validation {
 	return inner
 }
 
-// adopt takes over the results of a validation from below, except for those that repeat a top-level mistake.
-func (v *validation) adopt(prefix string, inner *validation) {
+// copyResults records the problems and warnings of a validation from scopedTo under their full paths, except for those
+// that repeat a top-level mistake.
+func (v *validation) copyResults(prefix string, inner *validation) {
 	for _, p := range inner.problems {
 		section, _, _ := strings.Cut(p.Field, ".")
 		if inner.isSet(p.Field) || !v.hasProblem(section) {
@@ -106,7 +109,8 @@ func (v *validation) adopt(prefix string, inner *validation) {
 	}
 }
 
-// checkPoolSettings runs the checks of the top-level sections on a cluster that has the settings of a pool.
+// checkPoolSettings validates a pool with the checks of the top-level sections. It puts the pool's settings into c,
+// which is a copy of the cluster. v must see the pool's fields as top-level fields; see scopedTo.
 func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 	if n := len(p.Labels) + len(p.Taints); n > maxPoolLabels {
 		v.reject("labels", fmt.Sprintf("at most %d", maxPoolLabels), "the pool has %d labels and taints", n)
@@ -136,6 +140,7 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 	}
 
 	if v.isSet("kubelet.config") {
+		// Managed fields that repeat Kubewright's own values are allowed, as at the top level.
 		removeFields(c.Kubelet.Config, "", c.ownKubeletFields())
 	}
 	v.checkKubelet(&c)
@@ -149,12 +154,12 @@ func (v *validation) checkSharedSettings(c *Cluster, p Pool) {
 		v.reject("kubelet.clusterDNS", want, "it cannot differ between pools")
 	}
 
-	own := p.HostPreparation
-	top := c.HostPreparation
-	if *cmp.Or(own.ShareBundle, new(true)) != *cmp.Or(top.ShareBundle, new(true)) {
+	inPool := p.HostPreparation
+	topLevel := c.HostPreparation
+	if *cmp.Or(inPool.ShareBundle, new(true)) != *cmp.Or(topLevel.ShareBundle, new(true)) {
 		v.reject("hostPreparation.shareBundle", want, "it cannot differ between pools")
 	}
-	if own.SELinux == Enforcing && top.SELinux != Enforcing {
+	if inPool.SELinux == Enforcing && topLevel.SELinux != Enforcing {
 		v.reject("hostPreparation.selinux", want+", and permissive or leave in the other pools",
 			"enforcing also changes the system Pods of other nodes")
 	}
@@ -199,28 +204,30 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 	}
 	check := func(field string, r Rollout, workers int) {
 		n, percent := parseMaxUnavailable(r.MaxUnavailable)
+		// With one or two workers, at most one is left after the canary, whatever the number.
 		if v.isSet(field) && !percent && n > workers && workers > 2 {
 			v.warn(field, "a smaller number, or a percentage such as 25% or 100%",
 				fmt.Sprintf("%d is more than the %d workers, so all but the canary are changed at once", n, workers))
 		}
 	}
 
-	used := map[string]bool{}
-	workersOf := map[string]int{}
+	poolHasHosts := map[string]bool{}
+	workersPerPool := map[string]int{}
 	workers := 0
 	for _, h := range v.hosts {
-		used[h.Pool] = true
-		if slices.Equal(h.Roles, []Role{Worker}) {
-			workersOf[h.Pool]++
+		poolHasHosts[h.Pool] = true
+		if slices.Equal(h.Roles, []Role{Worker}) { // hosts with other roles are always changed one at a time
+			workersPerPool[h.Pool]++
 			workers++
 		}
 	}
 
 	check("rollout.maxUnavailable", c.Rollout, workers)
 	for i, p := range c.Pools {
-		check(poolPrefix(i)+"rollout.maxUnavailable", p.Rollout, workersOf[p.Name])
-		// An included file may define pools for other clusters.
-		if field := poolPrefix(i) + "name"; !used[p.Name] && v.positions[field].line < linesPerPart {
+		check(poolPrefix(i)+"rollout.maxUnavailable", p.Rollout, workersPerPool[p.Name])
+		// Warn only about the pools in the cluster file itself, whose lines are below linesPerPart. An included file
+		// may define pools for other clusters.
+		if field := poolPrefix(i) + "name"; !poolHasHosts[p.Name] && v.positions[field].line < linesPerPart {
 			v.warn(field, fmt.Sprintf(`"pool: %s" in an entry of hosts`, p.Name), "the pool has no hosts")
 		}
 	}

@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
+// checkProxy validates runtime.proxy. If any of its fields is set, the URL is required.
 func (v *validation) checkProxy(p Proxy) {
 	c := p.Credentials
-	login := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
-	if p.URL == "" && !login && len(p.NoProxy) == 0 {
+	hasCredentials := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	if p.URL == "" && !hasCredentials && len(p.NoProxy) == 0 {
 		return
 	}
 	v.checkProxyURL("runtime.proxy", p.URL)
-	if login {
+	if hasCredentials {
 		v.checkCredentials("runtime.proxy.credentials", c)
 	}
 

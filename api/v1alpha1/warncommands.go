@@ -31,13 +31,15 @@ func (v *validation) warnAboutCommands(w Workstation) {
 			v.warnAboutProgram(w, field, program)
 		}
 
-		if strings.Contains(strings.ReplaceAll(strings.Join(args, " "), "${", "$"), "$KUBEWRIGHT_") &&
-			!slices.ContainsFunc(args, scriptFlag().MatchString) {
+		usesVariable := strings.Contains(strings.ReplaceAll(strings.Join(args, " "), "${", "$"), "$KUBEWRIGHT_")
+		runsShell := slices.ContainsFunc(args, scriptFlag().MatchString)
+		if usesVariable && !runsShell {
 			v.warn(field, `[sh, -c, "COMMAND"]`, "variables are not expanded, because no shell runs the command")
 		}
-		if len(args) > 0 && path.Ext(program) != "" && !slices.ContainsFunc(args, func(arg string) bool {
-			return path.Ext(arg) != path.Ext(program)
-		}) {
+
+		// If all entries have the same extension, as in [a.sh, b.sh], the user probably meant a list of scripts.
+		hasOtherExtension := func(arg string) bool { return path.Ext(arg) != path.Ext(program) }
+		if len(args) > 0 && path.Ext(program) != "" && !slices.ContainsFunc(args, hasOtherExtension) {
 			v.warn(field, `[sh, -c, "FIRST && SECOND"] to run several`,
 				"only the first script is run, and the others are its arguments")
 		}
@@ -48,7 +50,7 @@ func (v *validation) warnAboutCommands(w Workstation) {
 func (v *validation) warnAboutProgram(w Workstation, field, program string) {
 	const fails = "the command cannot run: "
 	subject := fails + "the program"
-	if !strings.HasSuffix(field, ".passwordCommand") {
+	if !strings.HasSuffix(field, ".passwordCommand") { // that field may hold a misplaced password
 		subject += fmt.Sprintf(" %q", program)
 	}
 	if file, found := findProgram(w, program); found {
@@ -79,8 +81,8 @@ func findProgram(w Workstation, program string) (file string, found bool) {
 		return program, isExecutable(program)
 	}
 
-	searched, _ := w.LookupEnv("PATH")
-	for _, dir := range filepath.SplitList(searched) {
+	searchPath, _ := w.LookupEnv("PATH")
+	for _, dir := range filepath.SplitList(searchPath) {
 		if file := path.Join(dir, program); path.IsAbs(dir) && isExecutable(file) {
 			return file, true
 		}
@@ -89,16 +91,16 @@ func findProgram(w Workstation, program string) (file string, found bool) {
 }
 
 // warnAboutScript warns about a script that the kernel cannot start. A shell runs a script without #! by itself, so the
-// user's own trial of it succeeds.
+// user's own trial of it succeeds. subject starts each message.
 func (v *validation) warnAboutScript(w Workstation, field, file, subject string) {
 	start, readable := startOf(w, file)
 	if !readable || strings.Contains(start, "\x00") { // the header of every binary format has a zero byte
 		return
 	}
 	line, _, _ := strings.Cut(start, "\n")
-	line, named := strings.CutPrefix(line, "#!")
+	line, hasShebang := strings.CutPrefix(line, "#!")
 	switch words := strings.Fields(line); {
-	case !named || len(words) == 0:
+	case !hasShebang || len(words) == 0:
 		v.warn(field, "a first line such as #!/bin/sh", subject+" does not start with #! and an interpreter")
 	case strings.HasSuffix(line, "\r"):
 		v.warn(field, "Unix line endings (dos2unix)", subject+" has Windows line endings")

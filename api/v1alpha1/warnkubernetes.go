@@ -41,8 +41,8 @@ func (v *validation) warnAboutKubelet(k Kubelet) {
 		}
 	}
 
-	nodes, _ := k.Config["reservedMemory"].([]any)
-	for i, node := range nodes {
+	numaNodes, _ := k.Config["reservedMemory"].([]any)
+	for i, node := range numaNodes {
 		fields, _ := node.(map[string]any)
 		limits, _ := fields["limits"].(map[string]any)
 		for name, value := range limits {
@@ -62,7 +62,7 @@ func (v *validation) warnAboutKubelet(k Kubelet) {
 // warnAboutResource warns about the amount of a reserved resource or of an eviction signal.
 func (v *validation) warnAboutResource(field, name, value string) {
 	switch {
-	case strings.HasSuffix(value, "%") || v.hasProblem(field):
+	case strings.HasSuffix(value, "%") || v.hasProblem(field): // no unit to get wrong, or already rejected
 	case name == "cpu":
 		if q, err := resource.ParseQuantity(value); err == nil && q.Value() >= 100 {
 			v.warn(field, "CPUs such as 2, or millicores such as 500m", fmt.Sprintf("%s is %d CPUs", value, q.Value()))
@@ -78,6 +78,7 @@ const minPlausibleSize = 64 << 10
 
 // warnAboutSize warns about a number of bytes that is invalid, or that is far smaller than it looks.
 func (v *validation) warnAboutSize(field, value string) {
+	// Skip values that are already rejected, or that could take very long to parse.
 	if v.hasProblem(field) || len(value) > 30 || hasLargeExponent().MatchString(value) {
 		return
 	}
@@ -88,7 +89,7 @@ func (v *validation) warnAboutSize(field, value string) {
 	case err != nil:
 		v.warn(field, "a size such as 300Mi or 1Gi",
 			fmt.Sprintf("%q is not a quantity, so the kubelet would not start", value))
-	case q.Sign() <= 0 || q.Value() >= minPlausibleSize:
+	case q.Sign() <= 0 || q.Value() >= minPlausibleSize: // no sign of a wrong unit
 	case milli:
 		v.warn(field, number+"Mi",
 			fmt.Sprintf("%s is %g bytes, because m means milli", value, float64(q.MilliValue())/1000))

@@ -72,26 +72,27 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 		return
 	}
 
-	ports := maps.Clone(takenPorts)
-	ports[c.APIServer.Port] = "API servers"
+	portUsers := maps.Clone(takenPorts)
+	portUsers[c.APIServer.Port] = "API servers"
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
-		ports[p.port] = p.usedBy
+		portUsers[p.port] = p.usedBy
 	}
 
-	included := ""
+	// Describe the lowest port of the hosts that is in the range, or else the privileged ports, if it has any.
+	exposedPorts := ""
 	if first < 1024 {
-		included = "ports below 1024"
+		exposedPorts = "ports below 1024"
 	}
-	for _, port := range slices.Sorted(maps.Keys(ports)) {
+	for _, port := range slices.Sorted(maps.Keys(portUsers)) {
 		if port >= first && port <= last {
-			included = fmt.Sprintf("port %d of %s", port, ports[port])
+			exposedPorts = fmt.Sprintf("port %d of %s", port, portUsers[port])
 			break
 		}
 	}
 
-	if included != "" {
+	if exposedPorts != "" {
 		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
-			"ufw the whole range is opened to everyone on every node", value, included))
+			"ufw the whole range is opened to everyone on every node", value, exposedPorts))
 		v.warnings[len(v.warnings)-1].exposesPorts = true
 	}
 }

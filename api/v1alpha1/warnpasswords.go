@@ -41,6 +41,7 @@ func isPassword(name string, value any) bool {
 	case nil, bool, []any, map[string]any:
 		return false
 	case string:
+		// A template or a variable only refers to the password.
 		if value == "" || strings.Contains(value, "{{") || strings.Contains(value, "${") ||
 			strings.Contains(value, "$(") {
 			return false

@@ -49,19 +49,19 @@ func (v *validation) warnAboutPreparation(p HostPreparation) {
 	}
 
 	for name, value := range p.Sysctls {
-		if value != "" {
+		if value != "" { // an empty value leaves the parameter unmanaged
 			v.warnIfObsolete(field+"sysctls."+name, strings.ReplaceAll(name, "/", "."), obsoleteSysctls)
 		}
 	}
 
-	m := p.PackageManagers
-	if m.Apt.Source != "" && m.Apt.Source != FromBundle {
-		return
+	managers := p.PackageManagers
+	if managers.Apt.Source != "" && managers.Apt.Source != FromBundle {
+		return // bundles have packages only for apt, and apt uses another source
 	}
-	v.warnAboutUnbundled(field+"packageManagers.apt.packages", m.Apt.Packages)
+	v.warnAboutUnbundled(field+"packageManagers.apt.packages", managers.Apt.Packages)
 
 	// A file that configures only dnf or zypper has no hosts that use the bundle's packages.
-	if m.Apt.isSet() || (!m.Dnf.isSet() && !m.Zypper.isSet()) {
+	if managers.Apt.isSet() || (!managers.Dnf.isSet() && !managers.Zypper.isSet()) {
 		v.warnAboutUnbundled(field+"packages", p.Packages)
 	}
 }
