@@ -25,18 +25,20 @@ func Format(names []string) string { return strings.Join(Ranges(names), ", ") }
 func Ranges(names []string) (ranges []string) {
 	for _, series := range group(names) {
 		for len(series) > 0 {
+			// Take the run of consecutive numbers at the start, padded to the width of the first.
 			first := series[0]
-			n := 1
-			for n < len(series) && series[n].digits == fmt.Sprintf("%0*d", len(first.digits), first.value+n) {
-				n++
+			runLength := 1
+			for runLength < len(series) &&
+				series[runLength].digits == fmt.Sprintf("%0*d", len(first.digits), first.value+runLength) {
+				runLength++
 			}
-			middle := "[" + first.digits + "-" + series[n-1].digits + "]"
-			if n < shortestRange {
-				middle = first.digits
-				n = 1
+			numbers := "[" + first.digits + "-" + series[runLength-1].digits + "]"
+			if runLength < shortestRange { // too short for a range, so write only the first name
+				numbers = first.digits
+				runLength = 1
 			}
-			ranges = append(ranges, first.prefix+middle+first.suffix)
-			series = series[n:]
+			ranges = append(ranges, first.prefix+numbers+first.suffix)
+			series = series[runLength:]
 		}
 	}
 	return ranges
@@ -55,19 +57,20 @@ type numbered struct {
 	value  int
 }
 
-// group returns a sorted series for each pattern. A name with several numbers gets the pattern that most names share.
+// group splits each name at one of its numbers, and returns a series for each pattern of text around that number. A
+// series is sorted and has no duplicates. A name with several numbers gets the pattern that most names share.
 func group(names []string) (all [][]numbered) {
-	shared := map[pattern]int{}
+	namesPerPattern := map[pattern]int{}
 	for _, name := range names {
 		for _, n := range splits(name) {
-			shared[n.pattern]++
+			namesPerPattern[n.pattern]++
 		}
 	}
 
 	all = lists.Group(lists.Map(names, func(name string) numbered {
-		best := numbered{pattern: pattern{prefix: name}}
+		best := numbered{pattern: pattern{prefix: name}} // for a name without a number
 		for _, n := range splits(name) {
-			if shared[n.pattern] >= shared[best.pattern] {
+			if namesPerPattern[n.pattern] >= namesPerPattern[best.pattern] {
 				best = n
 			}
 		}

@@ -40,23 +40,23 @@ func (m Message) Masked() string {
 // Cause returns a text that is equal for messages that differ only in their host and in addresses with a port.
 func (m Message) Cause() string { return address.ReplaceAllString(m.Masked(), "") }
 
-// Merge returns one line for each cause, with all its hosts. Of three or more messages that differ in details, the
-// first serves as an example.
+// Merge returns one line for all messages that have the same Cause, with their hosts as ranges. If the messages differ
+// in details, the first serves as an example; with fewer than three hosts, each keeps its own line instead.
 func Merge(messages []Message) (lines []string) {
 	for _, similar := range lists.Group(messages, Message.Cause) {
 		var hosts, texts []string
 		first := similar[0]
 		identical := true
-		rest := strings.TrimPrefix(first.Text, first.Host+": ")
+		textWithoutHost := strings.TrimPrefix(first.Text, first.Host+": ")
 		for _, m := range similar {
 			hosts = append(hosts, m.Host)
 			texts = append(texts, m.Text)
-			identical = identical && m.Text == m.Host+": "+rest
+			identical = identical && m.Text == m.Host+": "+textWithoutHost
 		}
 
 		switch {
 		case identical:
-			lines = append(lines, Format(hosts)+": "+rest)
+			lines = append(lines, Format(hosts)+": "+textWithoutHost)
 		case len(slices.Compact(slices.Clone(hosts))) < shortestRange:
 			lines = append(lines, texts...)
 		default:

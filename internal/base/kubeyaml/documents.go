@@ -42,7 +42,8 @@ func Documents(text string) ([]*yaml.Node, error) {
 	}
 }
 
-// checkText finds the mistakes for which the YAML library reports no line, and text with too many values.
+// checkText returns an Error for invalid UTF-8 and control characters, for which the YAML library reports no line. It
+// also refuses text with too many values, whose number it estimates from the separators.
 func checkText(text string) error {
 	separators := 0
 	for at, r := range text {
@@ -83,8 +84,8 @@ func syntaxError(err error, text string) error {
 func SplitError(err error) (line int, message string) {
 	message = strings.TrimPrefix(err.Error(), "yaml: ")
 	place, rest, _ := strings.Cut(message, ": ")
-	line, notLine := strconv.Atoi(strings.TrimPrefix(place, "line "))
-	if notLine != nil {
+	line, parseErr := strconv.Atoi(strings.TrimPrefix(place, "line "))
+	if parseErr != nil {
 		return 0, message
 	}
 

@@ -37,6 +37,8 @@ type jsonParser struct {
 	offset, line int
 }
 
+// node reads the next JSON value, with everything nested in it, and returns it as a YAML node. depth is the number of
+// enclosing objects and arrays.
 func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 	if depth > maxDepth {
 		return nil, errors.New("nested too deeply")
@@ -47,7 +49,8 @@ func (p *jsonParser) node(depth int) (*yaml.Node, error) {
 	}
 
 	end := int(p.decoder.InputOffset())
-	p.offset, p.line = end, p.line+strings.Count(p.text[p.offset:end], "\n")
+	p.line += strings.Count(p.text[p.offset:end], "\n")
+	p.offset = end
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}
 	switch token := token.(type) {
 	case json.Delim:

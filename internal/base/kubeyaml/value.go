@@ -38,6 +38,7 @@ type Converter struct{ values, text int }
 // text. The error is an Error.
 func (c *Converter) Value(n *yaml.Node) (any, error) { return c.value(n, 0) }
 
+// value converts a node recursively, as Value describes. depth counts the enclosing collections and aliases.
 func (c *Converter) value(n *yaml.Node, depth int) (any, error) {
 	if err := c.count(n, depth); err != nil {
 		return nil, err
@@ -82,19 +83,20 @@ func (c *Converter) count(n *yaml.Node, depth int) error {
 // mapping converts a map. Its own keys take precedence over those from a merge key (<<). As in kubectl, a
 // later merge key takes precedence over an earlier one.
 func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
-	own := map[string]any{}
-	lines := map[string]int{}
+	explicit := map[string]any{}
+	lineOfKey := map[string]int{}
 	merged := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		at, key := n.Content[i], Dereference(n.Content[i])
+		writtenKey, key := n.Content[i], Dereference(n.Content[i])
 		if key.Kind != yaml.ScalarNode {
-			return nil, errorAt(at, "a key is a map or a list; templates such as {{ … }} are not expanded")
+			return nil, errorAt(writtenKey, "a key is a map or a list; templates such as {{ … }} are not expanded")
 		}
-		if first, twice := lines[key.Value]; twice && key.Tag != "!!merge" {
-			return nil, errorAt(at, "the key is already in line %d; remove one, or separate objects with ---", first)
+		if firstLine, isDuplicate := lineOfKey[key.Value]; isDuplicate && key.Tag != "!!merge" {
+			return nil, errorAt(writtenKey, "the key is already in line %d; remove one, or separate objects with ---",
+				firstLine)
 		}
 
-		lines[key.Value] = at.Line
+		lineOfKey[key.Value] = writtenKey.Line
 		if err := c.count(key, depth); err != nil {
 			return nil, err
 		}
@@ -104,18 +106,18 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		}
 
 		if key.Tag != "!!merge" {
-			own[key.Value] = value
+			explicit[key.Value] = value
 		} else if sources := mergeSources(value); sources != nil {
 			maps.Copy(merged, sources)
 		} else {
-			return nil, errorAt(at, "<< needs a map or a list of maps")
+			return nil, errorAt(writtenKey, "<< needs a map or a list of maps")
 		}
 	}
 
 	if len(merged) == 0 {
-		return own, nil
+		return explicit, nil
 	}
-	maps.Copy(merged, own)
+	maps.Copy(merged, explicit)
 	return merged, nil
 }
 
@@ -146,6 +148,7 @@ func Dereference(n *yaml.Node) *yaml.Node {
 	return n
 }
 
+// scalar converts a scalar node to nil, a bool, an int64, a float64 or a string, as kubectl and Helm would.
 func scalar(n *yaml.Node) (any, error) {
 	var b bool
 	var i int64
@@ -154,7 +157,8 @@ func scalar(n *yaml.Node) (any, error) {
 	case "!!null":
 		return nil, nil
 	case "!!str", "!!timestamp", "!!merge":
-		if value, is := OldBoolean(n.Value); is && n.Style == 0 {
+		// In YAML 1.1, words such as yes and off are booleans unless they are quoted. Style 0 is plain text.
+		if value, isBoolean := OldBoolean(n.Value); isBoolean && n.Style == 0 {
 			return value, nil
 		}
 		return n.Value, nil
@@ -166,6 +170,7 @@ func scalar(n *yaml.Node) (any, error) {
 		if n.Tag == "!!int" && n.Decode(&i) == nil {
 			return i, nil
 		}
+		// An integer that does not fit an int64 also becomes a float.
 		if n.Decode(&f) == nil && !math.IsNaN(f) && !math.IsInf(f, 0) {
 			return f, nil
 		}
@@ -176,7 +181,7 @@ func scalar(n *yaml.Node) (any, error) {
 }
 
 // OldBoolean reports whether a word is a boolean only in YAML 1.1, which kubectl and Helm read, and returns its value.
-func OldBoolean(word string) (value, is bool) {
+func OldBoolean(word string) (value, isBoolean bool) {
 	switch word {
 	case "y", "Y", "yes", "Yes", "YES", "on", "On", "ON":
 		return true, true
