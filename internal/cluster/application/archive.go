@@ -39,7 +39,7 @@ type chartMetadata struct {
 // InspectChart returns the name and version of the chart in an archive. It fails if the archive is damaged or too
 // large, lacks one of the chart's dependencies, or holds a chart that cannot be installed.
 func InspectChart(archive []byte) (ChartInfo, error) {
-	r := archiveReader{left: maxTotal}
+	r := archiveReader{remaining: maxTotal}
 	files, err := r.metadataFiles(archive)
 	if err != nil {
 		return ChartInfo{}, err
@@ -53,59 +53,64 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 			chart.Type)
 	}
 
-	present, err := r.subcharts(files)
+	subchartNames, err := r.subcharts(files)
 	if err != nil {
 		return ChartInfo{}, err
 	}
 
 	for _, d := range chart.Dependencies {
-		if !slices.Contains(present, d.Name) {
+		if !slices.Contains(subchartNames, d.Name) {
 			return ChartInfo{}, fmt.Errorf("the dependency %.100q is missing from charts/; "+
 				`run "helm dependency build" in the chart's directory, and check .helmignore`, d.Name)
 		}
 	}
-	return ChartInfo{chart.Name, chart.Version, chart.KubeVersion}, nil
+	return ChartInfo{Name: chart.Name, Version: chart.Version, KubeVersion: chart.KubeVersion}, nil
 }
 
-// parseMetadata parses the metadata of the chart in the directory dir of files.
+// parseMetadata parses the metadata of the chart in the directory dir of files, and checks that its default values are
+// valid YAML. files holds contents by path.
 func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
-	var m chartMetadata
-	name := path.Join(dir, chartFile)
-	if _, found := files[name]; !found {
-		return m, fmt.Errorf("not a Helm chart: it has no %s", name)
+	var metadata chartMetadata
+	chartPath := path.Join(dir, chartFile)
+	if _, found := files[chartPath]; !found {
+		return metadata, fmt.Errorf("not a Helm chart: it has no %s", chartPath)
 	}
 
-	for _, source := range []string{name, path.Join(dir, "requirements.yaml")} {
+	// Older charts list their dependencies in requirements.yaml.
+	for _, source := range []string{chartPath, path.Join(dir, "requirements.yaml")} {
 		if content := files[source]; len(content) > 0 {
-			if err := yaml.Unmarshal(content, &m); err != nil {
-				return m, fmt.Errorf("%s is invalid: %.300s", source, err)
+			if err := yaml.Unmarshal(content, &metadata); err != nil {
+				return metadata, fmt.Errorf("%s is invalid: %.300s", source, err)
 			}
 		}
 	}
 
-	if m.Name == "" || m.Version == "" {
-		return m, fmt.Errorf("%s needs a name and a version", name)
+	if metadata.Name == "" || metadata.Version == "" {
+		return metadata, fmt.Errorf("%s needs a name and a version", chartPath)
 	}
+
 	var defaults map[string]any
-	name = path.Join(dir, defaultsFile)
-	if yaml.Unmarshal(bytes.TrimPrefix(files[name], []byte("\ufeff")), &defaults) != nil { // the error quotes values
-		return m, fmt.Errorf(`%s is not a valid YAML map; run "helm lint" for details`, name)
+	defaultsPath := path.Join(dir, defaultsFile)
+	withoutBOM := bytes.TrimPrefix(files[defaultsPath], []byte("\ufeff"))
+	if yaml.Unmarshal(withoutBOM, &defaults) != nil { // the error is not reported, because it quotes values
+		return metadata, fmt.Errorf(`%s is not a valid YAML map; run "helm lint" for details`, defaultsPath)
 	}
-	return m, nil
+	return metadata, nil
 }
 
 // archiveReader reads a chart's archive and the archives in it, with one limit for their unpacked size.
-type archiveReader struct{ left limited.Size }
+type archiveReader struct{ remaining limited.Size }
 
-// subcharts returns the names of the charts in charts/, which are directories or archives.
+// subcharts returns the names of the charts in charts/, which are directories or archives. files is the result of
+// metadataFiles.
 func (r *archiveReader) subcharts(files map[string][]byte) ([]string, error) {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		rest, below := strings.CutPrefix(name, "charts/")
-		if !below || strings.IndexAny(rest, "_.") == 0 { // Helm skips these
+		rest, inChartsDir := strings.CutPrefix(name, "charts/")
+		if !inChartsDir || strings.IndexAny(rest, "_.") == 0 { // Helm skips names that start with _ or .
 			continue
 		}
-		if path.Base(name) == defaultsFile {
+		if path.Base(name) == defaultsFile { // it is parsed together with the subchart's Chart.yaml
 			continue
 		}
 
@@ -132,21 +137,23 @@ func (r *archiveReader) archiveMetadata(archive []byte) (chartMetadata, error) {
 	return parseMetadata(files, "")
 }
 
-// metadataFiles returns the files that describe a chart and its subcharts, by their path below the top directory.
+// metadataFiles returns the files that describe a chart and its subcharts, by their path below the top directory. It
+// deducts the archive's unpacked size from r.remaining.
 func (r *archiveReader) metadataFiles(archive []byte) (map[string][]byte, error) {
 	zip, err := gzip.NewReader(bytes.NewReader(archive))
 	if err != nil {
 		return nil, errors.New(`not a chart archive; expected a .tgz file from "helm package" or "helm pull"`)
 	}
-	stream := &io.LimitedReader{R: zip, N: int64(r.left) + 1}
+	// One extra byte distinguishes an archive that exceeds the limit from one that just fits.
+	stream := &io.LimitedReader{R: zip, N: int64(r.remaining) + 1}
 	files, err := readMetadataFiles(tar.NewReader(stream))
 	if err == nil {
 		_, err = io.Copy(io.Discard, stream) // gzip verifies its checksum at the end
 	}
 
-	r.left = limited.Size(stream.N - 1)
+	r.remaining = limited.Size(stream.N - 1)
 	switch {
-	case r.left < 0:
+	case r.remaining < 0:
 		return nil, fmt.Errorf("the unpacked chart is %w", limited.TooLargeError{Limit: maxTotal})
 	case err != nil:
 		return nil, fmt.Errorf("cannot read the archive: %w", err)
@@ -154,6 +161,8 @@ func (r *archiveReader) metadataFiles(archive []byte) (map[string][]byte, error)
 	return files, nil
 }
 
+// readMetadataFiles returns the metadata and default values of a chart and its direct subcharts, and the archives of
+// packed subcharts, by their path below the top directory. Each kind of file has its own size limit.
 func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for {
@@ -164,6 +173,7 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 			return nil, err
 		}
 
+		// Remove the top directory. Like Helm, accept backslashes as separators.
 		_, name, _ := strings.Cut(strings.ReplaceAll(header.Name, `\`, "/"), "/")
 		limit := limited.MiB
 		switch {
@@ -174,7 +184,7 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 		case name == defaultsFile, matches("charts/*/"+defaultsFile, name):
 			limit = maxTotal
 		case name != chartFile && name != "requirements.yaml" && !matches("charts/*/"+chartFile, name):
-			continue
+			continue // not metadata: a template, for example
 		}
 
 		if files[name], err = limited.ReadAll(archive, limit); err != nil {

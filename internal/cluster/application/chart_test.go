@@ -122,7 +122,7 @@ func TestChartErrors(t *testing.T) {
 		}
 	}
 
-	small := archiveReader{left: 1000}
+	small := archiveReader{remaining: 1000}
 	if _, err := small.metadataFiles([]byte(archive)); !strings.Contains(fmt.Sprint(err), "larger than the limit") {
 		t.Errorf("an archive above the limit: %v", err)
 	}

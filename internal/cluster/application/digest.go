@@ -19,7 +19,7 @@ func (s Set) Digest() string {
 	for _, m := range s.Manifests {
 		add("manifest", []byte(m.Name))
 		for _, o := range m.Objects {
-			if o.EncryptedSum != nil {
+			if o.EncryptedSum != nil { // a digest of decrypted content would let a reader verify guesses of a secret
 				add("encrypted", o.EncryptedSum)
 			} else {
 				add("object", o.JSON)

@@ -107,6 +107,8 @@ type walker struct {
 	size  limited.Size
 }
 
+// walk visits the files in a directory and its subdirectories, within the limits on their depth and number. relative is
+// the path of the directory below w.root, or "" for the root itself.
 func (w *walker) walk(relative string) error {
 	dir := w.root.child(relative)
 	if strings.Count(relative, "/") >= maxDirDepth {
@@ -130,6 +132,8 @@ func (w *walker) walk(relative string) error {
 	return nil
 }
 
+// walkEntry descends into a directory, or reads a file and passes it to w.visit, unless w.include rejects the entry.
+// relative is its path below w.root.
 func (w *walker) walkEntry(relative string) error {
 	f := w.root.child(relative)
 	info, err := os.Stat(f.path)

@@ -65,7 +65,8 @@ func (s *Sources) Errorf(path, format string, a ...any) error {
 	return s.file(path).errorAt(0, format, a...)
 }
 
-// Read returns the plain text of the file with an absolute path.
+// Read returns the plain text of the file with an absolute path. It counts the file against the limits of the build,
+// adds it to the checksum of all sources, and records whether it is encrypted.
 func (s *Sources) Read(path string) ([]byte, error) {
 	s.files++
 	if s.files > maxFiles {
@@ -92,7 +93,8 @@ func (s *Sources) Read(path string) ([]byte, error) {
 }
 
 // CheckYAML applies the rules and limits of manifest files to the text of a file, or to YAML that is embedded in it.
-// Kustomize itself has no limits, and its errors quote the input.
+// Kustomize itself has no limits, and its errors quote the input. CheckYAML also records a file without documents in
+// s.emptyFiles.
 func (s *Sources) CheckYAML(path, text string, embedded bool) error {
 	f := s.file(path)
 	if embedded {
@@ -156,7 +158,7 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 	s := &Sources{root: dir, decrypter: p.decrypter, sum: sha256.New()}
 	objects, err := p.kustomizer(s)
 	p.incomplete = s.Incomplete()
-	if err != nil || p.incomplete {
+	if err != nil || p.incomplete { // objects that were built without the encrypted files would be wrong
 		return err
 	}
 
@@ -169,11 +171,11 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 
 		var value any
 		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.UseNumber()
+		decoder.UseNumber() // float64 would round large integers
 		if err := decoder.Decode(&value); err != nil {
 			return kustomization.wrap(err)
 		}
-		if err := p.add(kustomization, &yaml.Node{}, value); err != nil {
+		if err := p.add(kustomization, &yaml.Node{}, value); err != nil { // a built object has no line
 			return err
 		}
 	}

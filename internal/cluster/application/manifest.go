@@ -27,6 +27,7 @@ func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
 	if err := p.read(root); err != nil {
 		return err
 	}
+	// If an encrypted file was left unread, the objects may all be in that file.
 	if len(p.objects) == 0 && !p.incomplete {
 		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
@@ -73,6 +74,7 @@ func newManifestParser(namespace string) *manifestParser {
 	return &manifestParser{namespace: namespace, defined: map[identity]Object{}}
 }
 
+// read collects the objects at root, which is a kustomization, a directory of manifests or a single file.
 func (p *manifestParser) read(root file) error {
 	if kustomization, found := findKustomization(root); found {
 		return p.build(root, kustomization)
@@ -90,13 +92,15 @@ func (p *manifestParser) read(root file) error {
 	return p.parse(root, content)
 }
 
+// parse adds the objects in a file's content to p.objects, and marks those from an encrypted file. It records a file
+// without objects in p.emptyFiles.
 func (p *manifestParser) parse(f file, content []byte) error {
 	documents, encrypted, err := f.documents(content, p.decrypter)
 	if err != nil {
 		return err
 	}
-	before := len(p.objects)
-	copies := p.copies
+	objectsBefore := len(p.objects)
+	copiesBefore := p.copies
 
 	for _, n := range documents {
 		value, err := p.converter.Value(n)
@@ -109,20 +113,22 @@ func (p *manifestParser) parse(f file, content []byte) error {
 	}
 
 	if encrypted {
-		p.incomplete = p.decrypter.Run == nil
+		p.incomplete = p.decrypter.Run == nil // without a command, an encrypted file seems empty
 		sum := sha256.Sum256(content)
-		for i := before; i < len(p.objects); i++ {
+		for i := objectsBefore; i < len(p.objects); i++ {
 			p.objects[i].EncryptedSum = sum[:]
 		}
 	}
 
-	if len(p.objects) == before && p.copies == copies {
+	// A file that only repeats objects of other files is not empty.
+	if len(p.objects) == objectsBefore && p.copies == copiesBefore {
 		p.emptyFiles = append(p.emptyFiles, f.name)
 	}
 	return nil
 }
 
-// add adds an object, or the items of a list. value is the converted form of n.
+// add adds an object, or the items of a list. It skips an identical copy of an earlier object, and rejects a copy that
+// differs. value is the decoded form of the YAML node n, which supplies the line number.
 func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 	object, ok := value.(map[string]any)
 	if !ok {
@@ -147,11 +153,11 @@ func (p *manifestParser) add(f file, n *yaml.Node, value any) error {
 		return f.wrap(err)
 	}
 
-	switch first, twice := p.defined[id]; {
-	case twice && bytes.Equal(first.JSON, content):
+	switch first, isDuplicate := p.defined[id]; {
+	case isDuplicate && bytes.Equal(first.JSON, content):
 		p.copies++
 		return nil
-	case twice:
+	case isDuplicate:
 		return f.errorAt(n.Line, "%.63s %.253s is already defined at %s with other content; remove one of them",
 			id.kind, id.name, first.Source())
 	case len(p.objects) == maxObjects:
@@ -188,7 +194,8 @@ func itemNode(list *yaml.Node, index int) *yaml.Node {
 // identify returns the identity of an object, or the reason why it has none.
 func identify(object map[string]any) (id identity, problem string) {
 	metadata, _ := object["metadata"].(map[string]any)
-	text := func(field string, value any, required bool) string {
+	// stringField returns a field's value as a string, and sets problem if the field is the first invalid one.
+	stringField := func(field string, value any, required bool) string {
 		s, isText := value.(string)
 		switch {
 		case value != nil && !isText:
@@ -198,13 +205,15 @@ func identify(object map[string]any) (id identity, problem string) {
 		}
 		return s
 	}
-	if group, _, grouped := strings.Cut(text("apiVersion", object["apiVersion"], true), "/"); grouped {
+	if group, _, grouped := strings.Cut(stringField("apiVersion", object["apiVersion"], true), "/"); grouped {
 		id.group = group
 	}
 
-	id.kind = text("kind", object["kind"], true)
-	id.name = text("metadata.name", metadata["name"], true)
-	id.namespace = text("metadata.namespace", metadata["namespace"], false)
+	id.kind = stringField("kind", object["kind"], true)
+	id.name = stringField("metadata.name", metadata["name"], true)
+	id.namespace = stringField("metadata.namespace", metadata["namespace"], false)
+
+	// These common mistakes get specific advice instead of a message about a missing field.
 	switch {
 	case id.group == "kustomize.config.k8s.io":
 		return id, kustomizeAdvice

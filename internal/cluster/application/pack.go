@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-// readChart returns the archive of a chart that is a directory or an archive. skip is decryption.skip.
+// readChart returns the validated archive of a chart that is a directory or an archive. skip holds the suffixes of the
+// files that never count as encrypted (decryption.skip).
 func readChart(f file, skip []string) (archive []byte, err error) {
 	switch info, statErr := os.Stat(f.path); {
 	case errors.Is(statErr, fs.ErrNotExist):
@@ -33,7 +34,8 @@ func readChart(f file, skip []string) (archive []byte, err error) {
 	return archive, nil
 }
 
-// pack returns a chart's directory as an archive that depends only on the names and contents of its files.
+// pack returns a chart's directory as an archive that depends only on the names and contents of its files. It obeys
+// .helmignore. skip holds the suffixes of the files that never count as encrypted.
 func pack(dir file, skip []string) ([]byte, error) {
 	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {
 		return nil, dir.errorAt(0, "the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
@@ -54,8 +56,8 @@ func pack(dir file, skip []string) ([]byte, error) {
 	}
 
 	var archive bytes.Buffer
-	zip := gzip.NewWriter(&archive)
-	files := tar.NewWriter(zip)
+	gzipWriter := gzip.NewWriter(&archive)
+	tarWriter := tar.NewWriter(gzipWriter)
 	w := walker{root: dir}
 	w.include = func(f file, relative string, isDir bool) (bool, error) {
 		if rules.ignores(relative, isDir) {
@@ -70,9 +72,9 @@ func pack(dir file, skip []string) ([]byte, error) {
 				"and list it in valuesFiles")
 		}
 		// Helm ignores the name of the top directory.
-		err := files.WriteHeader(&tar.Header{Name: "chart/" + relative, Mode: 0o644, Size: int64(len(content))})
+		err := tarWriter.WriteHeader(&tar.Header{Name: "chart/" + relative, Mode: 0o644, Size: int64(len(content))})
 		if err == nil {
-			_, err = files.Write(content)
+			_, err = tarWriter.Write(content)
 		}
 		return err
 	}
@@ -80,7 +82,7 @@ func pack(dir file, skip []string) ([]byte, error) {
 	if err := w.walk(""); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(files.Close(), zip.Close()); err != nil {
+	if err := errors.Join(tarWriter.Close(), gzipWriter.Close()); err != nil {
 		return nil, dir.wrap(err)
 	}
 	if limited.Size(archive.Len()) > maxFile {

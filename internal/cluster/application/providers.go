@@ -6,33 +6,34 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Providers returns the names of the entries that have provides, and of those that they come after, directly or
-// indirectly. These entries are applied before the cluster can run ordinary Pods.
+// Providers returns the names of the manifests and charts that provide the network plugin or the cloud controller, and
+// of their direct and indirect prerequisites (the field after). These entries are applied before the cluster can run
+// ordinary Pods.
 func Providers(spec *v1alpha1.Cluster) map[string]bool {
-	after := map[string][]string{}
+	prerequisites := map[string][]string{}
 	var queue []string
 	for _, m := range spec.Manifests {
-		after[m.Name] = m.After
+		prerequisites[m.Name] = m.After
 		if m.Provides != "" {
 			queue = append(queue, m.Name)
 		}
 	}
 
 	for _, c := range spec.Charts {
-		after[c.Name] = c.After
+		prerequisites[c.Name] = c.After
 		if c.Provides != "" {
 			queue = append(queue, c.Name)
 		}
 	}
 
-	found := map[string]bool{}
+	providers := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
-		if name := queue[0]; !found[name] {
-			found[name] = true
-			queue = append(queue, after[name]...)
+		if name := queue[0]; !providers[name] {
+			providers[name] = true
+			queue = append(queue, prerequisites[name]...)
 		}
 	}
-	return found
+	return providers
 }
 
 // ProviderWait returns the longest timeout of the entries that have provides.

@@ -8,14 +8,16 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-// mergeValues sets MergedValues from all documents in the chart's values files, and from its inline values.
+// mergeValues sets MergedValues from all documents in the chart's values files, and from its inline values. If a file
+// is encrypted, it also sets encryptedSources, which replaces the decrypted values in digests. resolve converts a path
+// in the cluster file to a local path.
 func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (err error) {
 	sources := []any{c.Values}
 	anyEncrypted := false
 	var converter kubeyaml.Converter
 	var merged map[string]any
 	for _, name := range c.ValuesFiles {
-		f := file{name, resolve(name)}
+		f := file{name: name, path: resolve(name)}
 		content, err := f.read()
 		if err != nil {
 			return err

@@ -31,7 +31,7 @@ func (d Decrypter) Open(path string, content []byte) (plain []byte, encrypted bo
 	case len(d.Command) == 0:
 		return nil, true, errors.New(`the file is encrypted with SOPS; add "decryption: {command: [sops, -d]}" to ` +
 			"the cluster file")
-	case d.Run == nil:
+	case d.Run == nil: // the caller may not run commands, so the file is treated as empty
 		return nil, true, nil
 	}
 

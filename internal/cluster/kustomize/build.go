@@ -17,7 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 )
 
-// Build is an application.Kustomizer. It is not safe for concurrent use, because the library has global state.
+// Build builds the kustomization in sources.Dir, and returns each object as JSON. It implements application.Kustomizer,
+// and is not safe for concurrent use, because Kustomize's library has global state.
 func Build(sources *application.Sources) ([][]byte, error) {
 	files := newFileSystem(sources)
 	objects, err := run(files)
@@ -25,15 +26,17 @@ func Build(sources *application.Sources) ([][]byte, error) {
 		openapi.ResetOpenAPI()
 	}
 	switch {
-	case files.err != nil:
+	case files.err != nil: // the library ignores or rewords the errors of the file system
 		return nil, files.err
-	case err == nil || sources.Incomplete(): // the missing content may have caused the error
+	case err == nil || sources.Incomplete(): // an unread encrypted file may have caused the error
 		return objects, nil
 	}
 	return nil, sources.Errorf(sources.Dir(), `Kustomize failed: %s. For details, run "kubectl kustomize" in this `+
 		"directory", safeCause(err))
 }
 
+// run calls Kustomize's library, and returns each built object as JSON. It silences the library's log, and turns a
+// panic into an error.
 func run(files *fileSystem) (objects [][]byte, err error) {
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(io.Discard) // the library logs the values of some vars

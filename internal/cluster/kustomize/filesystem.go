@@ -58,23 +58,28 @@ func (f *fileSystem) CleanedAbs(path string) (filesys.ConfirmedDir, string, erro
 	return dir, name, cmp.Or(f.err, err)
 }
 
-// ReadFile returns the content of a file that has passed all checks.
+// ReadFile returns the content of a file to Kustomize's library, after checking its YAML and the paths that it refers
+// to. Once any check has failed, every call returns that first error.
 func (f *fileSystem) ReadFile(resolved string) ([]byte, error) {
-	path := cmp.Or(f.requested[resolved], resolved)
+	path := cmp.Or(f.requested[resolved], resolved) // uses are recorded by the path before links are resolved
 	content, err := f.sources.Read(path)
-	u := f.uses[path]
-	if err == nil && (u.isYAML || application.IsKustomization(path)) {
+	usage := f.uses[path]
+	if err == nil && (usage.isYAML || application.IsKustomization(path)) {
 		text, _ := v1alpha1.Text(content)
 		content = []byte(text)
 		err = f.sources.CheckYAML(path, text, false)
 	}
+
+	// These two checks record their failures in f.err.
 	if err == nil && application.IsKustomization(path) {
-		referrer{f, path, filepath.Dir(path)}.checkKustomization(content)
+		referrer{fileSystem: f, path: path, root: filepath.Dir(path)}.checkKustomization(content)
 	}
-	if err == nil && u.pluginRoot != "" {
-		referrer{f, path, u.pluginRoot}.checkPlugins(content)
+	if err == nil && usage.pluginRoot != "" {
+		referrer{fileSystem: f, path: path, root: usage.pluginRoot}.checkPlugins(content)
 	}
-	if f.fail(err); f.err != nil {
+
+	f.fail(err)
+	if f.err != nil {
 		return nil, f.err
 	}
 	return content, nil

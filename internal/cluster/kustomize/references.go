@@ -36,7 +36,9 @@ type referrer struct {
 
 func (r referrer) refuse(format string, a ...any) { r.fail(r.sources.Errorf(r.path, format, a...)) }
 
-// checkKustomization decodes the content exactly as the library does, which ignores the case of keys.
+// checkKustomization refuses a kustomization that uses Helm, plugins or URLs, and records how it uses each path that it
+// names. Failures are stored in r.err. It decodes the content exactly as Kustomize's library does, which ignores the
+// case of keys.
 func (r referrer) checkKustomization(content []byte) {
 	var k types.Kustomization
 	if err := k.Unmarshal(content); err != nil {
@@ -73,10 +75,11 @@ func (r referrer) checkKustomization(content []byte) {
 		r.addData("secretGenerator", g.KvPairSources)
 	}
 
-	// Each item is a configuration, or else a path.
+	// Each item is either an inline configuration or a path, so it is checked as both.
 	for _, item := range slices.Concat(k.Generators, k.Transformers, k.Validators) {
 		r.addBases("a generator, transformer or validator", use{isYAML: true, pluginRoot: r.root}, item)
-		if r.checkInline(item); r.err == nil {
+		r.checkInline(item)
+		if r.err == nil {
 			r.checkPlugins([]byte(item))
 		}
 	}
@@ -91,7 +94,8 @@ type pluginConfig struct {
 	Patch, Patches, JSONOp string
 }
 
-// checkPlugins checks the configurations of generators and transformers.
+// checkPlugins checks the configurations of generators and transformers in content. It allows only built-in ones other
+// than Helm, and records the paths that they name. Failures are stored in r.err.
 func (r referrer) checkPlugins(content []byte) {
 	// The library has the same parser, so it cannot use content that fails here.
 	plugins, _ := provider.NewDefaultDepProvider().GetResourceFactory().SliceFromBytes(content)
