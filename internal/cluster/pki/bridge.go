@@ -12,21 +12,25 @@ import (
 // CrossSign signs the public key of a new CA with an old CA. Clients that trust only the old CA accept a leaf
 // certificate of the new CA if it is accompanied by this cross certificate. CrossSign returns nil if the old CA has
 // expired or may not sign other CAs.
-func CrossSign(old KeyPair, certificate []byte, now time.Time) ([]byte, error) {
-	ca, key, err := old.parse()
+func CrossSign(old KeyPair, newCA []byte, now time.Time) ([]byte, error) {
+	oldCert, oldKey, err := old.parse()
 	if err != nil {
 		return nil, err
 	}
 
-	all, err := certificates(certificate)
-	if err != nil || ca.MaxPathLenZero || now.After(ca.NotAfter) {
+	newCerts, err := certificates(newCA)
+	if err != nil {
 		return nil, err
 	}
-	template := likeCA(all[0])
-	template.AuthorityKeyId = ca.SubjectKeyId // Go omits it if the subjects are equal, but OpenSSL needs it
-	der, err := x509.CreateCertificate(rand.Reader, template, ca, all[0].PublicKey, key)
+	if oldCert.MaxPathLenZero || now.After(oldCert.NotAfter) {
+		return nil, nil
+	}
+
+	template := likeCA(newCerts[0])
+	template.AuthorityKeyId = oldCert.SubjectKeyId // Go omits it if the subjects are equal, but OpenSSL needs it
+	der, err := x509.CreateCertificate(rand.Reader, template, oldCert, newCerts[0].PublicKey, oldKey)
 	if err != nil {
-		return nil, fmt.Errorf("cross-signing CA %s: %w", all[0].Subject.CommonName, err)
+		return nil, fmt.Errorf("cross-signing CA %s: %w", newCerts[0].Subject.CommonName, err)
 	}
 	return encode(certificateBlock, der), nil
 }

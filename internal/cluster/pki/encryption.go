@@ -63,6 +63,7 @@ func Encryption(content []byte) (provider string, resources []string, err error)
 	}
 
 	for i, r := range c.Resources {
+		// The first provider encrypts. It is a map whose only key is the provider's name.
 		if len(r.Providers) == 0 || len(r.Providers[0]) != 1 {
 			return "", nil, fmt.Errorf("resources[%d] does not specify an encryption provider", i)
 		}

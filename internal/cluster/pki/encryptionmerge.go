@@ -13,12 +13,13 @@ import (
 // MergeEncryption returns an EncryptionConfiguration that encrypts like writes and can decrypt data written with either
 // configuration. A nil configuration means no encryption.
 func MergeEncryption(writes, reads []byte) ([]byte, error) {
-	var w, r encryptionConfiguration
-	if yaml.Unmarshal(writes, &w) != nil || yaml.Unmarshal(reads, &r) != nil { // the error may quote a key
+	var writeConfig, readConfig encryptionConfiguration
+	if yaml.Unmarshal(writes, &writeConfig) != nil ||
+		yaml.Unmarshal(reads, &readConfig) != nil { // the error may quote a key
 		return nil, errors.New("cannot parse an encryption configuration")
 	}
 	var names []string
-	for _, entry := range slices.Concat(w.Resources, r.Resources) {
+	for _, entry := range slices.Concat(writeConfig.Resources, readConfig.Resources) {
 		names = append(names, entry.Resources...)
 	}
 
@@ -33,7 +34,8 @@ func MergeEncryption(writes, reads []byte) ([]byte, error) {
 	var merged []encryptedResources
 	for _, name := range slices.Compact(names) {
 		entry := encryptedResources{Resources: []string{name}}
-		for _, p := range slices.Concat(w.providers(name), r.providers(name)) {
+		// The API server encrypts with the first provider, so those of writes come first.
+		for _, p := range slices.Concat(writeConfig.providers(name), readConfig.providers(name)) {
 			if !slices.ContainsFunc(entry.Providers, func(q map[string]any) bool { return reflect.DeepEqual(p, q) }) {
 				entry.Providers = append(entry.Providers, p)
 			}

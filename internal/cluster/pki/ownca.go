@@ -53,13 +53,13 @@ func CheckOwnCA(certificate, key []byte) error {
 // self-signed certificate with the same name and key, and its original certificate becomes part of the chain for leaf
 // certificates. This is needed because OpenSSL does not accept an intermediate as a trust anchor, and trusting the root
 // would admit every certificate that the root ever signed.
-func Adopt(own KeyPair) (KeyPair, error) {
-	ca, key, err := own.parse()
+func Adopt(supplied KeyPair) (KeyPair, error) {
+	ca, key, err := supplied.parse()
 	if err != nil {
 		return KeyPair{}, err
 	}
-	if signedBy(ca, ca) {
-		return KeyPair{Certificate: encode(certificateBlock, ca.Raw), Key: keyAlone(own.Key)}, nil
+	if signedBy(ca, ca) { // a root CA is a trust anchor already
+		return KeyPair{Certificate: encode(certificateBlock, ca.Raw), Key: keyAlone(supplied.Key)}, nil
 	}
 
 	template := likeCA(ca)
@@ -67,14 +67,17 @@ func Adopt(own KeyPair) (KeyPair, error) {
 	if err != nil {
 		return KeyPair{}, fmt.Errorf("creating a self-signed certificate for CA %s: %w", ca.Subject.CommonName, err)
 	}
-	adopted := KeyPair{Certificate: encode(certificateBlock, der), Key: keyAlone(own.Key)}
-	all, err := certificates(own.Certificate)
+	adopted := KeyPair{Certificate: encode(certificateBlock, der), Key: keyAlone(supplied.Key)}
+	all, err := certificates(supplied.Certificate)
+	if err != nil {
+		return adopted, err
+	}
 	for _, c := range all {
-		if !signedBy(c, c) {
+		if !signedBy(c, c) { // a chain omits the root
 			adopted.Chain = append(adopted.Chain, encode(certificateBlock, c.Raw)...)
 		}
 	}
-	return adopted, err
+	return adopted, nil
 }
 
 // keyAlone returns only the first private key block in text.

@@ -27,13 +27,14 @@ func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 	}
 	c := all[0]
 
+	// During a rotation, caPEM holds several CAs, of which the first signs new certificates.
 	if r.Trust != "" && !SignedByFirst(certificate, caPEM) {
 		return Superseded
 	}
 	if why := r.differs(c); why != "" {
 		return why
 	}
-	if left := c.NotAfter.Sub(now); left < c.NotAfter.Sub(c.NotBefore)/3 {
+	if remaining := c.NotAfter.Sub(now); remaining < c.NotAfter.Sub(c.NotBefore)/3 {
 		return fmt.Sprintf("it expires on %s, and less than a third of its lifetime is left", day(c.NotAfter))
 	}
 	return ""
@@ -81,10 +82,10 @@ func (r Request) differs(c *x509.Certificate) string {
 		return "it is a CA certificate"
 	}
 
-	var why []string
-	lacks, more := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
-	why = appendReason(why, "it lacks the group ", lacks)
-	why = appendReason(why, "it has the extra group ", more)
+	var reasons []string
+	missing, extra := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
+	reasons = appendReason(reasons, "it lacks the group ", missing)
+	reasons = appendReason(reasons, "it has the extra group ", extra)
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		if a, ok := netip.AddrFromSlice(ip); ok {
@@ -93,13 +94,13 @@ func (r Request) differs(c *x509.Certificate) string {
 	}
 
 	wanted := append(r.dnsNames(), words.Strings(r.addresses())...)
-	lacks, more = compare(sortedSet(names), sortedSet(wanted))
-	why = appendReason(why, "it lacks the name ", lacks)
-	why = appendReason(why, "it has the extra name ", more)
-	lacks, more = compare(usageNames(c.ExtKeyUsage), usageNames(r.usages()))
-	why = appendReason(why, "it is not valid for ", lacks)
-	why = appendReason(why, "it is also valid for ", more)
-	return strings.Join(why, ", and ")
+	missing, extra = compare(sortedSet(names), sortedSet(wanted))
+	reasons = appendReason(reasons, "it lacks the name ", missing)
+	reasons = appendReason(reasons, "it has the extra name ", extra)
+	missing, extra = compare(usageNames(c.ExtKeyUsage), usageNames(r.usages()))
+	reasons = appendReason(reasons, "it is not valid for ", missing)
+	reasons = appendReason(reasons, "it is also valid for ", extra)
+	return strings.Join(reasons, ", and ")
 }
 
 // compare returns the elements of wanted that are missing from got, and the elements of got that are not wanted.

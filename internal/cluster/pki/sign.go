@@ -47,7 +47,7 @@ func newRequest(key []byte, subject pkix.Name) ([]byte, error) {
 
 // Sign issues a certificate for a PEM certificate signing request. All of the certificate's content comes from r. Only
 // the public key is taken from the request, after its signature has been verified.
-func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, error) {
+func Sign(issuer KeyPair, r Request, csrPEM []byte, now time.Time) ([]byte, error) {
 	ca, key, err := issuer.parse()
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
@@ -65,20 +65,20 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 			ca.Subject.CommonName, day(ca.NotAfter))
 	}
 
-	block, _ := pem.Decode(request)
+	block, _ := pem.Decode(csrPEM)
 	if block == nil || block.Type != requestBlock {
 		return nil, fmt.Errorf("the signing request for %s is not a PEM certificate request", r.CommonName)
 	}
-	asked, err := x509.ParseCertificateRequest(block.Bytes)
+	csr, err := x509.ParseCertificateRequest(block.Bytes)
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the signing request for %s: %w", r.CommonName, err)
 	}
 
-	if err := asked.CheckSignature(); err != nil {
+	if err := csr.CheckSignature(); err != nil {
 		return nil, fmt.Errorf("the signing request for %s has an invalid signature: %w", r.CommonName,
 			err)
 	}
-	if got := algorithmOf(asked.PublicKey); got != r.Algorithm {
+	if got := algorithmOf(csr.PublicKey); got != r.Algorithm {
 		return nil, fmt.Errorf("the key for certificate %s uses %s, expected %s", r.CommonName, orUnknown(got),
 			r.Algorithm)
 	}
@@ -98,7 +98,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 		template.NotAfter = ca.NotAfter
 	}
 
-	der, err := x509.CreateCertificate(rand.Reader, template, ca, asked.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, ca, csr.PublicKey, key)
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}

@@ -49,28 +49,31 @@ func (r Record) Contents() (map[string][]byte, error) {
 		if !k.Recorded() {
 			continue
 		}
-		signs := []byte(r.Secrets[name].Old)
-		other := []byte(r.Secrets[name].New)
+		activeKey := []byte(r.Secrets[name].Old)
+		standbyKey := []byte(r.Secrets[name].New)
 		if k.newSigns() {
-			signs, other = other, signs
+			activeKey, standbyKey = standbyKey, activeKey
 		}
 
-		files[name.KeyPath()] = signs
-		both := k.Stage.Reached(Trusting) && !k.Stage.Reached(Retiring)
+		files[name.KeyPath()] = activeKey
+		bothTrusted := k.Stage.Reached(Trusting) && !k.Stage.Reached(Retiring)
+		// The encryption configuration is both KeyPath and Path. It holds the active key alone unless both are trusted.
 		switch {
 		case name != Encryption:
 			files[name.Path()] = []byte(k.Trust())
-		case both:
+		case bothTrusted:
 			var err error
-			if files[EncryptionConfig], err = pki.MergeEncryption(signs, other); err != nil {
+			if files[EncryptionConfig], err = pki.MergeEncryption(activeKey, standbyKey); err != nil {
 				return nil, err
 			}
 		}
 
+		// The controller manager refuses to sign with a CA file that holds two certificates, so it gets its own file.
 		if name == Kubernetes && !k.Stage.Reached(Retiring) {
-			files[Signer] = pki.KeyPair{Certificate: []byte(k.Trust()), Key: signs}.Combined()
+			files[Signer] = pki.KeyPair{Certificate: []byte(k.Trust()), Key: activeKey}.Combined()
 		}
 	}
+	// A key can be empty, as when encryption is off, and then has no file.
 	maps.DeleteFunc(files, func(_ string, content []byte) bool { return len(content) == 0 })
 	return files, nil
 }

@@ -74,14 +74,15 @@ func (s State) Next(name Name, w WantedKey, changed bool) (m Move, moves bool) {
 	return m, true
 }
 
-// Advance returns the record that results from applying moves. live reads a file from the control plane nodes and
-// returns nil if the file does not exist.
-func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, error), now time.Time) (Record, error) {
+// Advance returns the record that results from applying moves. readLive reads a file from the control plane nodes
+// and returns nil if the file does not exist.
+func (r Record) Advance(moves []Move, wanted Wanted, readLive func(path string) ([]byte, error),
+	now time.Time) (Record, error) {
 	next := r.successor()
 	for _, m := range moves {
 		switch k := next.Keys[m.Name]; {
 		case m.Begins():
-			if err := next.begin(m, w, live, now); err != nil {
+			if err := next.begin(m, wanted, readLive, now); err != nil {
 				return Record{}, fmt.Errorf("starting the rotation of %s: %w", m.Name.Title(), err)
 			}
 		case m.Forgets():
@@ -94,68 +95,75 @@ func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, 
 	return next, err
 }
 
-// begin records the current key as the old one and generates a new key.
-func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error), now time.Time) error {
-	was := r.Key(m.Name)
-	k, secret, err := newKey(m.Name, m.Generation, w, now)
+// begin starts the rotation of a key: it records the current key as the old one, and generates a new key. readLive
+// reads a file from the control plane nodes.
+func (r *Record) begin(m Move, wanted Wanted, readLive func(path string) ([]byte, error), now time.Time) error {
+	previous := r.Key(m.Name)
+	next, secret, err := newKey(m.Name, m.Generation, wanted, now)
 	if err != nil {
 		return err
 	}
-	k.Stage, k.From, k.OldChain = Made, was.Generation, was.LeafChain()
-	k.Retired = slices.DeleteFunc(slices.Clone(was.Retired), func(d string) bool { return d == k.Source })
+	next.Stage = Made
+	next.From = previous.Generation
+	next.OldChain = previous.LeafChain()
+	// The user may have reinstated a retired CA.
+	next.Retired = slices.DeleteFunc(slices.Clone(previous.Retired), func(d string) bool { return d == next.Source })
 
 	var old pki.KeyPair
 	switch {
-	case k.From == 0: // kubelets trust the Kubernetes CA until they get a dedicated one
-		old.Certificate, err = live(Kubernetes.Path())
+	case next.From == 0: // the first kubelet CA replaces the Kubernetes CA, which kubelets trust until then
+		old.Certificate, err = readLive(Kubernetes.Path())
 	case m.Name == Encryption:
-		old.Key, err = live(EncryptionConfig)
+		old.Key, err = readLive(EncryptionConfig)
 	default:
-		if old.Key, err = live(m.Name.KeyPath()); err == nil {
-			old.Certificate, err = live(m.Name.Path())
+		if old.Key, err = readLive(m.Name.KeyPath()); err == nil {
+			old.Certificate, err = readLive(m.Name.Path())
 		}
 	}
 	if err != nil {
 		return err
 	}
 
-	k.Old = string(old.Certificate)
-	if m.Name == Kubernetes || m.Name == FrontProxy { // only these CAs are trusted outside the hosts
-		cross, err := pki.CrossSign(old, []byte(k.New), now)
+	next.Old = string(old.Certificate)
+	// Only these CAs are trusted outside the hosts. A cross certificate lets clients of the old CA accept the new one.
+	if m.Name == Kubernetes || m.Name == FrontProxy {
+		cross, err := pki.CrossSign(old, []byte(next.New), now)
 		if err != nil {
 			return err
 		}
-		if cross != nil {
-			k.Bridge = string(cross) + k.OldChain
+		if cross != nil { // nil if the old CA has expired or may not sign CAs
+			next.Bridge = string(cross) + next.OldChain
 		}
 	}
 
-	r.Keys[m.Name] = k
+	r.Keys[m.Name] = next
 	r.Secrets[m.Name] = Secrets{Old: string(old.Key), New: secret}
 	return r.updateDigests()
 }
 
-// First returns the record for a new cluster. Its Serial is 0 if the cluster needs no record.
-func First(w Wanted, now time.Time) (Record, error) {
-	r := Record{}.successor()
-	for name, wanted := range w.Keys {
+// First returns the record for a new cluster. It holds the user-supplied CAs and the optional kubelet CA. For any other
+// key, it records only the generation, if that is above 1. Its Serial is 0 if the cluster needs no record.
+func First(wanted Wanted, now time.Time) (Record, error) {
+	record := Record{}.successor()
+	for name, wantedKey := range wanted.Keys {
+		userSupplied := wantedKey.Source() != ""
 		switch {
-		case wanted.Source() != "" || (name == Kubelet && wanted.Generation > 0):
-			k, secret, err := newKey(name, wanted.Generation, w, now)
+		case userSupplied || (name == Kubelet && wantedKey.Generation > 0):
+			k, secret, err := newKey(name, wantedKey.Generation, wanted, now)
 			if err != nil {
 				return Record{}, fmt.Errorf("%s: %w", name.Title(), err)
 			}
-			r.Keys[name] = k
-			r.Secrets[name] = Secrets{New: secret}
-			r.enter(name, Done, now)
-		case wanted.Generation > 1:
-			r.Keys[name] = Key{Generation: wanted.Generation, Stage: Done}
+			record.Keys[name] = k
+			record.Secrets[name] = Secrets{New: secret}
+			record.enter(name, Done, now)
+		case wantedKey.Generation > 1: // otherwise the key would count as generation 1, and be rotated
+			record.Keys[name] = Key{Generation: wantedKey.Generation, Stage: Done}
 		}
 	}
 
-	if len(r.Keys) == 0 {
+	if len(record.Keys) == 0 {
 		return Record{}, nil
 	}
-	err := r.updateDigests()
-	return r, err
+	err := record.updateDigests()
+	return record, err
 }

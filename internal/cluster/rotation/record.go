@@ -35,19 +35,20 @@ func Parse(content []byte) (Record, error) {
 	if content == nil {
 		return r, nil
 	}
-	err := json.Unmarshal(content, &r) // not reported: it may quote a key
+	// A later format may not decode, so it is reported first. The error's text is never shown: it may quote a key.
+	decodeErr := json.Unmarshal(content, &r)
 	if r.Format > format {
 		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
 	}
 
-	unknown := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
+	hasInvalidKey := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
 		k := r.Keys[name]
-		return !slices.Contains(Names(), name) ||
-			!k.Stage.Reached(Made) ||
-			k.Generation < 1 ||
-			(!k.Recorded() && (k.Stage != Done || k.Bridge != ""))
+		knownStage := k.Stage.Reached(Made) // Made is the first stage
+		// An entry that records only a generation cannot be in a rotation, or have a cross certificate.
+		lacksKey := !k.Recorded() && (k.Stage != Done || k.Bridge != "")
+		return !slices.Contains(Names(), name) || !knownStage || k.Generation < 1 || lacksKey
 	})
-	if err != nil || r.Serial < 1 || unknown {
+	if decodeErr != nil || r.Serial < 1 || hasInvalidKey {
 		return Record{}, fmt.Errorf("%s is corrupt. If another control plane node has an intact copy, move this "+
 			"one aside and run \"kubewright apply\"", RecordPath)
 	}
@@ -86,7 +87,8 @@ func (r *Record) updateDigests() error {
 	return err
 }
 
-// enter moves a key to the given stage.
+// enter moves a key to the given stage. On entering Retiring, it lists the old certificates as retired, and deletes the
+// old key from the record.
 func (r *Record) enter(name Name, stage Stage, now time.Time) {
 	k := r.Keys[name]
 	k.Stage = stage
@@ -111,22 +113,24 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 	if err != nil {
 		return Record{}, err
 	}
-	differs := func(name Name) bool {
+	differsFromBackup := func(name Name) bool {
 		return r.Key(name).Recorded() && !bytes.Equal(contents[name.Path()], backup[name.Path()])
 	}
 	next := r.successor()
-	if differs(ServiceAccounts) && r.Key(ServiceAccounts).Stage == Done {
+	// In the stage Retiring, token Secrets that another key signed are reissued.
+	if differsFromBackup(ServiceAccounts) && r.Key(ServiceAccounts).Stage == Done {
 		next.enter(ServiceAccounts, Retiring, now)
 	}
 
-	if differs(Encryption) {
-		s := next.Secrets[Encryption]
-		old, err := pki.MergeEncryption([]byte(s.Old), backup[EncryptionConfig])
+	// The backup's encryption keys join the old ones, so that the restored data is readable until it is rewritten.
+	if differsFromBackup(Encryption) {
+		secrets := next.Secrets[Encryption]
+		old, err := pki.MergeEncryption([]byte(secrets.Old), backup[EncryptionConfig])
 		if err != nil {
 			return Record{}, err
 		}
-		next.Secrets[Encryption] = Secrets{Old: string(old), New: s.New}
-		next.enter(Encryption, Issuing, now) // all API servers start at the same time
+		next.Secrets[Encryption] = Secrets{Old: string(old), New: secrets.New}
+		next.enter(Encryption, Issuing, now) // no earlier stage is needed: all API servers start together
 	}
 	err = next.updateDigests()
 	return next, err
