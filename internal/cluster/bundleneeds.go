@@ -28,10 +28,11 @@ func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 		names = append(names, "calico")
 	}
 
-	// An external Docker still needs cri-dockerd.
-	if r := c.RuntimeOf(h); c.HasKubelet(h) && ((r.Name == v1alpha1.CRIO && !r.External()) ||
-		r.Name == v1alpha1.Docker) {
-		names = append(names, r.Name)
+	runtime := c.RuntimeOf(h)
+	needsCRIO := runtime.Name == v1alpha1.CRIO && !runtime.External()
+	needsDocker := runtime.Name == v1alpha1.Docker // an external Docker still needs the bundle's cri-dockerd
+	if c.HasKubelet(h) && (needsCRIO || needsDocker) {
+		names = append(names, runtime.Name)
 	}
 	if IsRegistry(h) {
 		names = append(names, "registry")

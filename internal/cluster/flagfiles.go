@@ -97,11 +97,13 @@ func (c *Cluster) checkFlagFiles() error {
 	return nil
 }
 
+// checkFlagFilesOn checks the API server's authentication configuration and the scheduler's configuration on a control
+// plane host. It skips a file that the cluster file does not supply, for which flagFile returns no source.
 func (c *Cluster) checkFlagFilesOn(h v1alpha1.Host) error {
 	var errs []error
-	var a authentication
-	source, err := c.flagFile(h, c.Cluster.APIServer.ExtraArgs["authentication-config"], &a)
-	if source != "" && err == nil && !(a.admits("/livez") && a.admits("/readyz")) {
+	var authConfig authentication
+	source, err := c.flagFile(h, c.Cluster.APIServer.ExtraArgs["authentication-config"], &authConfig)
+	if source != "" && err == nil && !(authConfig.admits("/livez") && authConfig.admits("/readyz")) {
 		err = fmt.Errorf("%s rejects anonymous requests to /livez or /readyz, so failing probes would keep "+
 			"restarting the API servers; expected %s", source, AnonymousSection)
 	}
@@ -109,14 +111,14 @@ func (c *Cluster) checkFlagFilesOn(h v1alpha1.Host) error {
 		errs = append(errs, fmt.Errorf("apiServer.extraArgs.authentication-config: %w", err))
 	}
 
-	var s struct {
+	var schedulerConfig struct {
 		ClientConnection struct {
 			Kubeconfig string `json:"kubeconfig"`
 		} `json:"clientConnection"`
 	}
 
-	source, err = c.flagFile(h, c.Scheduler.ExtraArgs["config"], &s)
-	if source != "" && err == nil && s.ClientConnection.Kubeconfig == "" {
+	source, err = c.flagFile(h, c.Scheduler.ExtraArgs["config"], &schedulerConfig)
+	if source != "" && err == nil && schedulerConfig.ClientConnection.Kubeconfig == "" {
 		err = fmt.Errorf("%s sets no kubeconfig, and the scheduler ignores --kubeconfig when it has a "+
 			"configuration file; expected clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}", source)
 	}

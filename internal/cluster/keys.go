@@ -23,23 +23,25 @@ func (c *Cluster) authorities() map[rotation.Name]v1alpha1.Authority {
 // WantedKeys returns the desired state of all keys, according to the cluster file.
 func (c *Cluster) WantedKeys() rotation.Wanted {
 	accounts := c.Certificates.ServiceAccounts
-	w := rotation.Wanted{Algorithm: pki.Algorithm(c.Certificates.Algorithm), Keys: map[rotation.Name]rotation.WantedKey{
-		rotation.ServiceAccounts: {Generation: max(1, accounts.Generation), Distrust: accounts.Distrust},
-		rotation.Encryption:      {Generation: max(1, c.Encryption.Generation)},
-	}}
-	w.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // already validated
+	wanted := rotation.Wanted{Algorithm: pki.Algorithm(c.Certificates.Algorithm),
+		Keys: map[rotation.Name]rotation.WantedKey{
+			rotation.ServiceAccounts: {Generation: max(1, accounts.Generation), Distrust: accounts.Distrust},
+			rotation.Encryption:      {Generation: max(1, c.Encryption.Generation)},
+		}}
+	wanted.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // already validated
 	if c.Encryption.Provider != "none" {
-		w.Provider = c.Encryption.Provider
-		w.Resources = c.Encryption.Resources
+		wanted.Provider = c.Encryption.Provider
+		wanted.Resources = c.Encryption.Resources
 	}
 
-	for name, a := range c.authorities() {
-		if name != rotation.Kubelet || a != (v1alpha1.Authority{}) {
-			w.Keys[name] = rotation.WantedKey{Generation: max(1, a.Generation), Distrust: a.Distrust, Forget: a.Forget,
-				Own: c.OwnCAs[name]}
+	for name, authority := range c.authorities() {
+		// The kubelet CA is optional, and wanted only if the cluster file has a setting for it.
+		if name != rotation.Kubelet || authority != (v1alpha1.Authority{}) {
+			wanted.Keys[name] = rotation.WantedKey{Generation: max(1, authority.Generation),
+				Distrust: authority.Distrust, Forget: authority.Forget, Own: c.OwnCAs[name]}
 		}
 	}
-	return w
+	return wanted
 }
 
 // Encrypts reports whether API servers have an encryption configuration.
@@ -72,34 +74,37 @@ func (l *loader) ownCAs() {
 	})
 }
 
-// readOwnCAs reads and validates the CAs that the user supplies, with or without their keys.
-func (c *Cluster) readOwnCAs(s secretFiles, keys bool) (map[rotation.Name]pki.KeyPair, error) {
-	all := map[rotation.Name]pki.KeyPair{}
-	purpose := map[string]rotation.Name{}
+// readOwnCAs reads and validates the CAs that the user supplies, with or without their private keys. It rejects a CA
+// that is used for two purposes.
+func (c *Cluster) readOwnCAs(s secretFiles, withKeys bool) (map[rotation.Name]pki.KeyPair, error) {
+	pairs := map[rotation.Name]pki.KeyPair{}
+	nameByKeyID := map[string]rotation.Name{}
 	for _, name := range rotation.Names() {
-		a := c.authorities()[name]
-		if a.Certificate == "" {
+		authority := c.authorities()[name]
+		if authority.Certificate == "" {
 			continue
 		}
-		if !keys {
-			a.Key = ""
+		if !withKeys {
+			authority.Key = "" // readOwnCA then reads only the certificate
 		}
 
-		pair, err := readOwnCA(s, a)
+		pair, err := readOwnCA(s, authority)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name.Field(), err)
 		}
-		pin := pki.KeyID(pair.Certificate)
-		if other := purpose[pin]; other != "" {
+		keyID := pki.KeyID(pair.Certificate)
+		if other := nameByKeyID[keyID]; other != "" {
 			return nil, fmt.Errorf("%s: %s is also %s; use separate CAs, or a certificate issued for one purpose would be accepted for both",
-				name.Field(), a.Certificate, other.Title())
+				name.Field(), authority.Certificate, other.Title())
 		}
-		all[name] = pair
-		purpose[pin] = name
+		pairs[name] = pair
+		nameByKeyID[keyID] = name
 	}
-	return all, nil
+	return pairs, nil
 }
 
+// readOwnCA reads the certificate of a user-supplied CA, and its key if the cluster file names one. It checks that they
+// are suitable for a cluster CA.
 func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
 	if pair.Certificate, err = readCertificates(s.dir, a.Certificate); err != nil {
 		return pair, err

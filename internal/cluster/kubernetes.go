@@ -69,17 +69,17 @@ func (c *Cluster) APIServer(h v1alpha1.Host) string {
 // use the first.
 func (c *Cluster) APIServers(host string) []string {
 	var list []string
-	own := false
+	isControlPlane := false
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if h.Name == host {
 			list = slices.Insert(list, 0, c.APIServer(h))
-			own = true
+			isControlPlane = true
 		} else {
 			list = append(list, c.APIServer(h))
 		}
 	}
 
-	if own || len(list) == 0 {
+	if isControlPlane || len(list) == 0 {
 		return list
 	}
 	hash := fnv.New32a()

@@ -74,9 +74,11 @@ type Selection struct {
 func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (_ *Cluster, warnings []error,
 	_ error) {
 	c := &Cluster{Cluster: spec, Applications: application.Declared(spec)}
+	// A command that needs only etcd's files reads all user-supplied files, but only if a flag of etcd names one.
 	if s.Required&EtcdFiles != 0 && c.etcdReadsUserFiles() {
 		s.Required |= UserFiles
 	}
+	// The loader fills in c, and collects the errors and warnings that are returned at the end.
 	l := &loader{Selection: s, c: c, dir: dir, passwords: map[string]func() (string, error){},
 		secrets: newSecretFiles(ctx, spec.Decryption, dir)}
 	l.registries(ctx)
@@ -108,7 +110,7 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 	l.read(ApplicationFiles, func() error {
 		c.Applications = application.Load(spec, func(name string) string { return Resolve(dir, name) }, l.secrets.Run,
 			s.Kustomizer)
-		return nil
+		return nil // each entry holds its own error
 	})
 	return c, l.warnings, errors.Join(l.errs...)
 }

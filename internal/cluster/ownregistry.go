@@ -52,29 +52,32 @@ func (l *loader) ownRegistry(ctx context.Context) {
 	if !c.HasRegistry() {
 		return
 	}
-	r := c.Registry
+	settings := c.Registry
 	c.RegistryPasswords = map[string]string{}
-	for field, u := range r.Logins {
-		c.RegistryPasswords[u.Username] = l.password(ctx, RegistryUsers, field, u)
+	for field, login := range settings.Logins {
+		c.RegistryPasswords[login.Username] = l.password(ctx, RegistryUsers, field, login)
 	}
 
-	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
-	if own.Credentials != nil {
-		own.Password = c.RegistryPasswords[own.Credentials.Username]
-		if own.Password == "" {
+	registry := Registry{Registry: v1alpha1.Registry{Host: settings.Host(), Credentials: settings.PullCredentials},
+		HostCAs: RegistryCA}
+	if registry.Credentials != nil {
+		registry.Password = c.RegistryPasswords[registry.Credentials.Username]
+		if registry.Password == "" { // it was not read, so the logins with which nodes pull images are incomplete
 			c.lacks |= RegistryLogins
 		}
 	}
 
-	c.Registries = append(c.Registries, own)
-	mirror := "https://" + own.Host
-	for _, host := range r.MirrorOf {
+	c.Registries = append(c.Registries, registry)
+
+	// Make the cluster's registry the first mirror of each registry in mirrorOf, and add those that are not listed yet.
+	mirror := "https://" + registry.Host
+	for _, host := range settings.MirrorOf {
 		i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == host })
 		if i < 0 {
 			c.Registries = append(c.Registries, Registry{Registry: v1alpha1.Registry{Host: host,
 				Mirrors: []string{mirror}}})
-		} else if has := c.Registries[i].Mirrors; !slices.Contains(has, mirror) {
-			c.Registries[i].Mirrors = append([]string{mirror}, has...)
+		} else if mirrors := c.Registries[i].Mirrors; !slices.Contains(mirrors, mirror) {
+			c.Registries[i].Mirrors = append([]string{mirror}, mirrors...)
 		}
 	}
 }

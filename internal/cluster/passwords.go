@@ -46,6 +46,8 @@ func ReadPassword(ctx context.Context, c v1alpha1.Credentials, d v1alpha1.Decryp
 	return newSecretFiles(ctx, d, dir).password(ctx, c)
 }
 
+// password reads a password from the file, environment variable or command that c specifies, and removes trailing line
+// breaks. An empty password is an error.
 func (s secretFiles) password(ctx context.Context, c v1alpha1.Credentials) (string, error) {
 	var secret []byte
 	switch {

@@ -20,33 +20,34 @@ const theAPI = "the API"
 
 // SANsOf returns the SANs of a cluster and their owners.
 func SANsOf(c *Cluster) SANs {
-	s := SANs{map[string]string{}, map[string]string{}}
-	give := func(in map[string]string, to string, sans ...string) {
+	s := SANs{reserved: map[string]string{}, listed: map[string]string{}}
+	assign := func(owners map[string]string, owner string, sans ...string) {
 		for _, san := range sans {
-			in[canonicalSAN(san)] = to
+			owners[canonicalSAN(san)] = owner
 		}
 	}
 
 	// Later entries win: the API's over a worker's, and a control plane keeps its own. A worker keeps an entry that the
 	// operator also lists in apiServer.extraSANs, as for a proxy on that worker.
-	give(s.reserved, theAPI, c.Cluster.APIServer.ExtraSANs...)
-	reserve := func(h v1alpha1.Host) { give(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
+	assign(s.reserved, theAPI, c.Cluster.APIServer.ExtraSANs...)
+	reserve := func(h v1alpha1.Host) { assign(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
 	for _, h := range c.Hosts {
 		reserve(h)
-		give(s.listed, h.Name, extraSANs(h)...)
+		assign(s.listed, h.Name, extraSANs(h)...)
 	}
 
-	give(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
+	assign(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
-	give(s.reserved, theAPI, c.EndpointNames()...)
-	for _, a := range c.ServiceAddress(1) {
-		give(s.reserved, theAPI, a.String())
+	assign(s.reserved, theAPI, c.EndpointNames()...)
+	for _, a := range c.ServiceAddress(1) { // the kubernetes Service
+		assign(s.reserved, theAPI, a.String())
 	}
 
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		give(s.reserved, theAPI, h.Address)
+		assign(s.reserved, theAPI, h.Address)
 	}
 
+	// Control plane nodes come last, so that they keep their names and internal addresses.
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		reserve(h)
 	}
@@ -91,6 +92,7 @@ func (s SANs) Approved(h v1alpha1.Host) (names, addresses []string) {
 		if s.ConflictingOwner(h, san) != "" {
 			continue
 		}
+		// The host's name counts as a name even if it looks like an IP address.
 		if a, err := netip.ParseAddr(san); err != nil || san == h.Name {
 			names = append(names, san)
 		} else {

@@ -59,7 +59,8 @@ type secretFiles struct {
 	dir string
 }
 
-// newSecretFiles returns a reader that runs the command at most once for each file. It is not safe for concurrent use.
+// newSecretFiles returns a reader for files that may be encrypted. It runs the decryption command at most once for each
+// file, and is not safe for concurrent use.
 func newSecretFiles(ctx context.Context, d v1alpha1.Decryption, dir string) secretFiles {
 	results := map[string]func() ([]byte, error){}
 	return secretFiles{dir: dir, Decrypter: decrypt.Decrypter{Decryption: d, Run: func(path string) ([]byte, error) {

@@ -24,6 +24,7 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 	index := indexHosts(hosts)
 	selected := map[string]bool{}
 	for _, term := range terms {
+		// A bare name can mean a host, a pool or a role. "all" and terms with a prefix are in the index unchanged.
 		meanings := slices.DeleteFunc([]string{"host=" + term, "pool=" + term, "role=" + term, term},
 			func(meaning string) bool { return index[meaning] == nil })
 		if len(meanings) == 0 {
@@ -33,7 +34,7 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 
 		names := index[meanings[0]]
 		if slices.ContainsFunc(meanings, func(other string) bool { return !slices.Equal(index[other], names) }) {
-			if term == allHosts {
+			if term == allHosts { // a host or pool is named "all", so suggest another way to select every host
 				meanings[len(meanings)-1] = "a list of all roles"
 			}
 			return nil, fmt.Errorf("%q is ambiguous; write %s", term, strings.Join(meanings, " or "))
@@ -56,7 +57,7 @@ func SelectorTerms(hosts []v1alpha1.Host) []string {
 	return slices.Concat([]string{allHosts}, slices.Sorted(maps.Keys(groups)), Names(hosts))
 }
 
-// indexHosts returns the host names for "all" and for each term with a prefix.
+// indexHosts maps the terms "all", "host=NAME", "pool=NAME" and "role=NAME" to the names of the hosts that they select.
 func indexHosts(hosts []v1alpha1.Host) map[string][]string {
 	index := map[string][]string{}
 	for _, h := range hosts {

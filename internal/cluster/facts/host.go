@@ -193,18 +193,18 @@ type Interface struct {
 // WithAddresses returns facts in which the named addresses count as the host's own, even if they are on one of
 // ContainerInterfaces. An interface's name is only a hint, and the cluster file overrules it.
 func (h Host) WithAddresses(named []string) Host {
-	for _, i := range h.ContainerInterfaces {
-		for _, p := range i.Addresses {
+	for _, iface := range h.ContainerInterfaces {
+		for _, prefix := range iface.Addresses {
 			isNamed := slices.ContainsFunc(named, func(text string) bool {
 				a, _ := netip.ParseAddr(text) // a DNS name matches nothing
-				return a.Unmap() == p.Addr()
+				return a.Unmap() == prefix.Addr()
 			})
-			if !isNamed || slices.Contains(h.Addresses, p.Addr()) {
+			if !isNamed || slices.Contains(h.Addresses, prefix.Addr()) {
 				continue
 			}
-			h.Addresses = append(slices.Clip(h.Addresses), p.Addr())
-			if _, _, listed := h.InterfaceOf(p.Addr()); !listed {
-				h.Interfaces = append(slices.Clip(h.Interfaces), i)
+			h.Addresses = append(slices.Clip(h.Addresses), prefix.Addr()) // Clip protects the caller's slice
+			if _, _, listed := h.InterfaceOf(prefix.Addr()); !listed {
+				h.Interfaces = append(slices.Clip(h.Interfaces), iface)
 			}
 		}
 	}

@@ -239,7 +239,7 @@ func (k Kubernetes) Untrusted() Kubernetes {
 	k.Etcd = onDisk(k.Etcd)
 	k.Events = onDisk(k.Events)
 
-	// the external etcd marker is dropped below, and "bootstrapped" alone implies a managed etcd
+	// External is cleared below, and Formed without it would claim that Kubewright manages the etcd cluster.
 	k.Formed = k.Formed && k.External == ""
 	k.Shared = nil
 	k.Keys = rotation.State{}

@@ -42,14 +42,16 @@ func (all Mounts) Paths(dir string) []string { return append([]string{dir}, all.
 func (all Mounts) For(dir string) []DeclaredMount {
 	var list []DeclaredMount
 	visited := map[string]bool{}
-	var visit func(path string, inside bool)
-	visit = func(path string, inside bool) {
+	// visit adds the mounts that contain path and, if withSubmounts is true, those below path.
+	var visit func(path string, withSubmounts bool)
+	visit = func(path string, withSubmounts bool) {
 		for _, m := range all.Declared {
-			if visited[m.Point] || (!Within(path, m.Point) && (!inside || !Within(m.Point, path))) {
+			holdsPath := Within(path, m.Point) || (withSubmounts && Within(m.Point, path))
+			if visited[m.Point] || !holdsPath {
 				continue
 			}
 			visited[m.Point] = true
-			if m.BindSource != "" {
+			if m.BindSource != "" { // the source of a bind mount must be mounted first
 				visit(m.BindSource, false)
 			}
 			list = append(list, m)

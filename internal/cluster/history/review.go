@@ -86,7 +86,8 @@ func (l Log) withAdditions(r Revision, spec *v1alpha1.Cluster) Log {
 	return l
 }
 
-// splitAdditions separates the entries that a cluster file declares from those that it lacks.
+// splitAdditions separates the recorded entries that a cluster file declares (kept) from those that it lacks (dropped).
+// An addition with entries of both kinds appears in both results, each time with only the matching entries.
 func (l Log) splitAdditions(spec *v1alpha1.Cluster) (kept, dropped []Addition) {
 	declared := entries(spec)
 	for _, a := range l.Additions {

@@ -21,30 +21,31 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 	}
 
 	records := Recorded(c, observed)
-	all := Addresses{}
+	allowed := Addresses{}
 	owners := newOwners(c, observed, records)
 	for _, h := range hosts {
 		recorded := records.sources(h)
-		others := recorded
+		additional := recorded
 		if f, reachable := observed[h.Name]; reachable {
 			// A host keeps a recorded address even if another host reports it too, so a false report cannot take it
 			// away.
-			others = slices.DeleteFunc(stable(f), func(a netip.Addr) bool {
+			additional = slices.DeleteFunc(stable(f), func(a netip.Addr) bool {
 				return owners.claimedByOther(a, h.Name) && !slices.Contains(recorded, a)
 			})
 		} else if records.unrestricted(h) {
-			continue // its addresses are unknown until an apply reaches it
+			// Its addresses are unknown until an apply reaches it. A host without an entry may use any address.
+			continue
 		}
 
 		internal := parse(h.InternalAddresses...)
-		others = slices.DeleteFunc(others, func(a netip.Addr) bool {
+		additional = slices.DeleteFunc(additional, func(a netip.Addr) bool {
 			return slices.Contains(internal, a) || owners.reserved(a, h.Name)
 		})
-		slices.SortFunc(others, netip.Addr.Compare)
-		others = slices.Compact(others)
-		all[h.Name] = append(internal, others[:min(len(others), maxReported)]...)
+		slices.SortFunc(additional, netip.Addr.Compare)
+		additional = slices.Compact(additional)
+		allowed[h.Name] = append(internal, additional[:min(len(additional), maxReported)]...)
 	}
-	return all
+	return allowed
 }
 
 // stable returns the addresses that a host reports, except temporary ones and virtual IPs.
@@ -80,6 +81,8 @@ type owners struct {
 	ranges []netip.Prefix
 }
 
+// newOwners indexes the addresses that the cluster file assigns, and those that hosts claim. A reachable host claims
+// the addresses in its observed facts, and an unreachable one those that control plane nodes have recorded for it.
 func newOwners(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
 	o := owners{configured: map[netip.Addr][]string{}, claimed: map[netip.Addr][]string{},
 		shared: parse(c.Endpoint.Address, c.Registry.Address)}
