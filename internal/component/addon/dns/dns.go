@@ -32,7 +32,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
 			Provides: []plan.Goal{component.Networked}}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
-		step.Resources = in.OnlyObjects(owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil) // deletes the objects of an earlier apply
 		return []plan.Step{step}, nil
 	}
 
@@ -92,6 +92,7 @@ func addService(values map[string]any, addresses []netip.Addr) {
 	if len(addresses) > 0 {
 		values["address"] = addresses[0]
 	}
+	// A single-stack Service leaves the other values unset.
 	if len(addresses) < 2 {
 		return
 	}
@@ -118,13 +119,13 @@ func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
 		return nil
 	}
 
-	for _, want := range c.DNSServiceAddresses() {
-		if has := cluster.AddressInFamily(current, want); has.IsValid() && has != want {
+	for _, wantedIP := range c.DNSServiceAddresses() {
+		if currentIP := cluster.AddressInFamily(current, wantedIP); currentIP.IsValid() && currentIP != wantedIP {
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf("the address of the Service kube-system/kube-dns cannot change from %s to %s: "+
-					"a cluster IP is immutable, and running Pods keep it as their name server", has, want),
+					"a cluster IP is immutable, and running Pods keep it as their name server", currentIP, wantedIP),
 				Remedy: fmt.Sprintf("Set addons.coreDNS.serviceAddress to %s. To move the Service despite a DNS "+
-					"outage, delete it with kubectl, apply, and re-create all Pods", has)}}
+					"outage, delete it with kubectl, apply, and re-create all Pods", currentIP)}}
 		}
 	}
 	return nil

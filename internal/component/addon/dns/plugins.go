@@ -45,17 +45,20 @@ func missingPlugins(c *cluster.Cluster, pull bundle.Request) []plan.Finding {
 	return problems
 }
 
-// missingPluginsIn checks one field of addons.coreDNS, whose lines start inside depth braces.
+// missingPluginsIn returns a blocking finding for each line in one field of addons.coreDNS that uses a plugin which the
+// built image lacks. depth is the number of braces that are open before the first line. pull describes the bundle with
+// the upstream image, for the remedy.
 func missingPluginsIn(field, corefile string, depth int, pull bundle.Request) (problems []plan.Finding) {
 	for i, line := range strings.Split(corefile, "\n") {
 		line, _, _ = strings.Cut(line, "#")
-		for n, word := range strings.Fields(line) {
+		for position, word := range strings.Fields(line) {
 			switch {
 			case word == "{":
 				depth++
 			case word == "}":
 				depth--
-			case n == 0 && depth == 1 && slices.Contains(omittedPlugins(), word):
+			case position == 0 && depth == 1 && slices.Contains(omittedPlugins(), word):
+				// A plugin's name is the first word of a line directly inside a server block.
 				problems = append(problems, plan.Finding{Blocks: true,
 					Message: fmt.Sprintf("addons.coreDNS.%s, line %d: CoreDNS in this bundle does not include "+
 						"the plugin %s", field, i+1, word),

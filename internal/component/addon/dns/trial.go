@@ -20,6 +20,7 @@ func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 		Spec struct{ Template corev1.PodTemplateSpec } // of the Deployment
 	}
 
+	// Decode both objects into fields. Data stays nil unless the step updates the ConfigMap.
 	for _, r := range s.Resources {
 		o, isObject := r.(kubeapi.Object)
 		updated := slices.ContainsFunc(s.Changes,

@@ -33,7 +33,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	allCanInherit := true
 	hasLoopbackResolver := false
 	type class struct{ canInherit, trusted bool }
-	nodes := map[class]map[string]int{} // number of nodes per server list
+	votesByClass := map[class]map[string]int{} // number of nodes per server list
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		canInherit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
@@ -44,38 +44,47 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		hasLoopbackResolver = hasLoopbackResolver || f.DNS.Loops()
 
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
-			kind := class{canInherit, in.Cluster.RunsStaticPods(h)}
-			if nodes[kind] == nil {
-				nodes[kind] = map[string]int{}
+			kind := class{canInherit: canInherit, trusted: in.Cluster.RunsStaticPods(h)}
+			if votesByClass[kind] == nil {
+				votesByClass[kind] = map[string]int{}
 			}
-			nodes[kind][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
+			votesByClass[kind][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
 		}
 	}
 
 	if allCanInherit {
 		return inherited, nil
 	}
+
+	// Only the most preferred class of nodes that knows any servers votes.
+	byPreference := []class{
+		{canInherit: true, trusted: true},
+		{canInherit: true, trusted: false},
+		{canInherit: false, trusted: true},
+		{canInherit: false, trusted: false},
+	}
 	var votes map[string]int
-	for _, kind := range []class{{true, true}, {true, false}, {false, true}, {false, false}} {
-		votes = nodes[kind]
+	for _, kind := range byPreference {
+		votes = votesByClass[kind]
 		if len(votes) > 0 {
 			break
 		}
 	}
 
 	if len(votes) == 0 {
-		none := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
+		finding := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
 			"that Pods can reach, and addons.coreDNS.upstream is not set"}
 		if hasLoopbackResolver { // the hosts resolve external names, so users expect Pods to do the same
-			none.Remedy = "List name servers with non-loopback addresses in addons.coreDNS.upstream"
+			finding.Remedy = "List name servers with non-loopback addresses in addons.coreDNS.upstream"
 		}
-		return "", []plan.Finding{none}
+		return "", []plan.Finding{finding}
 	}
 	byVotes := func(a, b string) int { return votes[a] - votes[b] }
-	return slices.MaxFunc(slices.Sorted(maps.Keys(votes)), byVotes), nil
+	return slices.MaxFunc(slices.Sorted(maps.Keys(votes)), byVotes), nil // sorting breaks ties the same way every time
 }
 
-// checkUpstreamFamily warns if Pods have only IPv6 addresses, and none of the upstream name servers has one.
+// checkUpstreamFamily warns if Pods have only IPv6 addresses, and none of the upstream name servers has one. upstream
+// is the argument of the forward plugin: a list of servers, or the path of the resolv.conf that Pods inherit.
 func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 	if in.Cluster.PodsUseIPv4() {
 		return nil
@@ -94,7 +103,7 @@ func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 
 	mayBeIPv6 := func(server string) bool {
 		a, err := netip.ParseAddr(server)
-		return err != nil || a.Is6()
+		return err != nil || a.Is6() // the family of anything but a plain IP address is unknown
 	}
 	if len(servers) == 0 || slices.ContainsFunc(servers, mayBeIPv6) {
 		return nil

@@ -41,6 +41,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return addons.LocalStorage().Steps(in, content)
 }
 
+// content returns the manifests of local-path-provisioner, and the values for their template. Addon.Steps has already
+// checked that the bundle has the images.
 func content(in component.Context) addons.Content {
 	provisioner, _ := in.Bundle.Image("rancher/local-path-provisioner")
 	busybox, _ := in.Bundle.Image("library/busybox")

@@ -28,6 +28,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return addons.MetalLB().Steps(in, content)
 }
 
+// content returns the manifests of MetalLB, and the values for their template. Addon.Steps has already checked that the
+// bundle has the images.
 func content(in component.Context) addons.Content {
 	c := in.Cluster
 	controller, _ := in.Bundle.Image("controller")

@@ -28,7 +28,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step},
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages}}}
 	if in.Cluster.Addons.MetricsServer.Disabled {
-		step.Resources = in.OnlyObjects(owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil) // deletes the objects of an earlier apply
 		return []plan.Step{step}, nil
 	}
 
@@ -62,6 +62,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 
+	// The Pods cannot start before a manifest or chart has installed the network plugin or cloud controller.
 	if component.Provided(in.Cluster).Any() {
 		step.Needs = append(step.Needs, component.ProvidersReady)
 	}

@@ -49,9 +49,9 @@ func onLoopback(a netip.Addr) kernel.LoopbackAddress {
 // addressService returns a systemd unit that adds a to the loopback interface, with options that keep the host from
 // choosing it as a source address.
 func addressService(a netip.Addr) string {
-	unpicked := "scope host"
+	neverAsSource := "scope host"
 	if a.Is6() {
-		unpicked = "nodad preferred_lft 0"
+		neverAsSource = "nodad preferred_lft 0"
 	}
 
 	return header + fmt.Sprintf(`[Unit]
@@ -68,27 +68,28 @@ ExecStop=-/usr/bin/env ip address delete %[1]s dev lo
 
 [Install]
 WantedBy=multi-user.target
-`, netip.PrefixFrom(a, a.BitLen()), unpicked, rulesUnit)
+`, netip.PrefixFrom(a, a.BitLen()), neverAsSource, rulesUnit)
 }
 
 // unlimitedRefusals returns sysctls that remove "destination unreachable" from the kernel's default ICMP rate masks.
 // With the default masks a Pod gets only one rejection per second, and glibc waits 5 s for each query that is not
 // rejected.
 func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Addr) (list []resource.Resource) {
-	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
+	bootFile := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
 	for _, a := range addresses {
-		p := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
+		rateMask := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
 			Why: "Pods learn at once that the DNS cache is down."}
 		if a.Is6() {
-			p.Name = "net.ipv6.icmp.ratemask"
-			p.Value = "0,3-127"
+			rateMask.Name = "net.ipv6.icmp.ratemask"
+			rateMask.Value = "0,3-127"
 		}
-		if _, users := c.PreparationOf(h).Sysctls[p.Name]; !users && !slices.Contains(boot.Parameters, p) {
-			list = append(list, kernel.Sysctl{Name: p.Name, Value: p.Value})
-			boot.Parameters = append(boot.Parameters, p)
+		_, setByUser := c.PreparationOf(h).Sysctls[rateMask.Name] // the cluster file's value takes precedence
+		if !setByUser && !slices.Contains(bootFile.Parameters, rateMask) {
+			list = append(list, kernel.Sysctl{Name: rateMask.Name, Value: rateMask.Value})
+			bootFile.Parameters = append(bootFile.Parameters, rateMask)
 		}
 	}
-	return append(list, boot)
+	return append(list, bootFile)
 }
 
 // rules returns nftables rules that exempt DNS queries from conntrack and redirect them from port 53 to the port of the
@@ -96,7 +97,8 @@ func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Ad
 // that resolver would return NXDOMAIN for cluster names. The port is rewritten after firewalls and network policies
 // have seen the query, and restored before they see the response.
 func rules(addresses []netip.Addr, nftVersion string) string {
-	each := func(lines ...string) string {
+	// forEachAddress repeats the lines for each address. It fills in ADDRESS, and puts the IP family in front.
+	forEachAddress := func(lines ...string) string {
 		var list []string
 		for _, a := range addresses {
 			family := "ip"
@@ -132,15 +134,15 @@ table ` + table + ` {
     }
     chain prerouting {
         type filter hook prerouting priority -310; policy accept;
-        ` + each(query+"notrack") + `
+        ` + forEachAddress(query+"notrack") + `
     }
     chain input {
         type filter hook input priority 300; policy accept;
-        ` + each(query+"goto query") + `
+        ` + forEachAddress(query+"goto query") + `
     }
     chain output {
         type filter hook output priority -310; policy accept;
-        ` + each(query+"notrack", "saddr ADDRESS goto answer") + `
+        ` + forEachAddress(query+"notrack", "saddr ADDRESS goto answer") + `
         # Other refusals keep the limit that the kernel has for all of them together.
         icmp type destination-unreachable icmp code != 4 limit rate over 1000/second burst 50 packets drop
         icmpv6 type destination-unreachable limit rate over 1000/second burst 50 packets drop

@@ -20,7 +20,8 @@ const (
 // Steps returns the steps for each reachable node, and findings that describe the effect of the change on Pods.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
-	if _, found := in.Bundle.Image("coredns"); address.IsValid() && !found {
+	enabled := address.IsValid()
+	if _, found := in.Bundle.Image("coredns"); enabled && !found {
 		return nil, []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
@@ -29,28 +30,28 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
-		addresses := inUse(f)
-		first := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},
+		addresses := inUse(f) // these stay even if the cache is disabled, because Pods still query them
+		addressStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},
 			Disruption: plan.Disruption{Rollout: in.Rollout(h)},
 			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 		// A kubelet that already gives this address to Pods does not wait for the step, so that a failure here cannot
 		// block a repair of the kubelet.
-		if address.IsValid() && !slices.Contains(addresses, address) {
+		if enabled && !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
-			first.Provides = []plan.Goal{component.DNSCacheAddress(h.Name)}
+			addressStep.Provides = []plan.Goal{component.DNSCacheAddress(h.Name)}
 		}
 		if len(addresses) == 0 {
 			continue
 		}
 
 		slices.SortFunc(addresses, netip.Addr.Compare)
-		first.Resources = addressResources(in, h, addresses)
-		steps = append(steps, first)
-		if address.IsValid() {
+		addressStep.Resources = addressResources(in, h, addresses)
+		steps = append(steps, addressStep)
+		if enabled {
 			image, _ := hostimage.Unpacked(in.BundleOf(h), "coredns", "coredns")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
-				Order:      plan.Order{Requires: []plan.Prerequisite{plan.After(first.StepID)}},
+				Order:      plan.Order{Requires: []plan.Prerequisite{plan.After(addressStep.StepID)}},
 				Resources:  cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
 		}
 
@@ -74,7 +75,8 @@ func inUse(f facts.Host) (list []netip.Addr) {
 	return list
 }
 
-// notes returns findings that describe how the change affects the Pods on a node.
+// notes returns findings that describe how the change affects the Pods on a node. address is the desired address of the
+// cache, or the zero Addr if the cache is disabled.
 func notes(address netip.Addr, f facts.Host) (list []plan.Finding) {
 	if address.IsValid() && f.Kubernetes.Joined && !slices.Contains(inUse(f), address) {
 		list = append(list, plan.Finding{Message: fmt.Sprintf(

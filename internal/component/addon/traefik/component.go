@@ -40,6 +40,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return nil
 }
 
+// rollouts returns Traefik's workload for readiness checks: a Deployment behind a LoadBalancer Service if the cluster
+// has an address pool, and otherwise a DaemonSet. It returns nil if the add-on is disabled.
 func rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 	if !c.Addons.Ingress.Enabled {
 		return nil

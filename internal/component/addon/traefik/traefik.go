@@ -71,13 +71,14 @@ func watchedVersions() map[string]string {
 	return versions
 }
 
-// usePool adds a Deployment behind a LoadBalancer Service.
+// usePool completes content for a cluster with an address pool: Traefik runs as a Deployment behind a LoadBalancer
+// Service.
 func usePool(content *addons.Content, c *cluster.Cluster) {
 	ingress := c.Addons.Ingress
 	values := content.Values
-	domains := min(2, ingress.Replicas, len(addons.Nodes(c)))
+	minNodes := min(2, ingress.Replicas, len(addons.Nodes(c))) // the Pods must spread over this many nodes
 	content.Manifest = commonManifest + "---\n" + deploymentManifest + podSpec
-	if domains > 1 { // on a single node, a budget would block every drain
+	if minNodes > 1 { // on a single node, a budget would block every drain
 		content.Manifest += "---\n" + budgetManifest
 	}
 	values["args"] = args(c, poolService)
@@ -85,8 +86,8 @@ func usePool(content *addons.Content, c *cluster.Cluster) {
 	values["httpHostPort"] = nil
 	values["httpsHostPort"] = nil
 	values["replicas"] = ingress.Replicas
-	values["minDomains"] = domains
-	values["maxSkew"] = (ingress.Replicas + 1) / 2
+	values["minDomains"] = minNodes
+	values["maxSkew"] = (ingress.Replicas + 1) / 2 // while only one node is available, half of the Pods wait
 
 	// MetalLB assigns addresses only of the Service's IP families.
 	values["annotations"] = nil
@@ -111,12 +112,13 @@ func usePool(content *addons.Content, c *cluster.Cluster) {
 	}
 }
 
-// useHostPorts adds a DaemonSet, and a Service that publishes the addresses of its nodes.
+// useHostPorts completes content for a cluster without an address pool: Traefik runs as a DaemonSet on host ports, and
+// a Service publishes the addresses of its nodes.
 func useHostPorts(content *addons.Content, in component.Context) {
 	values := content.Values
 	content.Manifest = commonManifest + "---\n" + daemonSetManifest + podSpec
 	values["args"] = args(in.Cluster, hostsService)
-	values["podSecurity"] = "privileged"
+	values["podSecurity"] = "privileged" // the baseline Pod Security Standard forbids host ports
 	values["httpHostPort"] = 80
 	values["httpsHostPort"] = 443
 
