@@ -132,20 +132,20 @@ func (l List) Health(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Re
 
 // Rollouts returns the workloads of all components: first the add-ons that users know, then Kubewright's own.
 func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
-	var addons, own []workload.Rollout
-	for _, one := range l {
-		if one.Rollouts == nil {
+	var addons, builtIn []workload.Rollout
+	for _, component := range l {
+		if component.Rollouts == nil {
 			continue
 		}
-		for _, r := range one.Rollouts(c, api) {
+		for _, r := range component.Rollouts(c, api) {
 			if strings.HasPrefix(r.Name, "kubewright-") {
-				own = append(own, r)
+				builtIn = append(builtIn, r)
 			} else {
 				addons = append(addons, r)
 			}
 		}
 	}
-	return append(addons, own...)
+	return append(addons, builtIn...)
 }
 
 // Applications returns the reports on the user's manifests and charts.

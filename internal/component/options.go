@@ -94,18 +94,19 @@ func CheckStaticPodFiles(c *cluster.Cluster) error {
 
 // reads returns the paths that the program's flags refer to, directly or through user-supplied files, such as a
 // webhook's kubeconfig and its CA. It also returns the user-supplied files among them.
-func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, users []files.File) {
+func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, userFiles []files.File) {
 	for _, f := range staticpod.Files(o.Args) {
 		paths = lists.AppendNew(paths, f.Path)
 	}
 
+	// paths grows in the loop: any word in a user-supplied file may be the path of another such file.
 	for i := 0; i < len(paths); i++ {
 		f, found := c.FileOn(h, paths[i])
-		if !found {
+		if !found { // the file is not user-supplied, so its content is unknown
 			continue
 		}
 		file, _ := UsersFile(f, h)
-		users = append(users, file)
+		userFiles = append(userFiles, file)
 
 		for _, word := range strings.FieldsFunc(string(f.Content), endsPath) {
 			if !path.IsAbs(word) {
@@ -116,7 +117,7 @@ func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, use
 			}
 		}
 	}
-	return paths, users
+	return paths, userFiles
 }
 
 // endsPath reports whether r can delimit a value in YAML, JSON or INI.
@@ -136,18 +137,18 @@ func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 // too.
 func ControlPlaneFiles(c Context, h v1alpha1.Host) []files.File {
 	var list []files.File
-	var taken []string
-	for _, o := range AllOptions(c.Cluster) {
-		if !HasAPIServer(c.Hosts[h.Name]) || !o.runsOn(c.Cluster, h) {
+	var claimedPaths []string // etcd comes first in AllOptions, so a file that it shares is excluded too
+	for _, options := range AllOptions(c.Cluster) {
+		if !HasAPIServer(c.Hosts[h.Name]) || !options.runsOn(c.Cluster, h) {
 			continue
 		}
-		paths, users := o.reads(c.Cluster, h)
-		for _, f := range users {
-			if o.Program != "etcd" && !slices.Contains(taken, f.Path) && !IsDropIn(c.Cluster, h, f.Path) {
+		paths, userFiles := options.reads(c.Cluster, h)
+		for _, f := range userFiles {
+			if options.Program != "etcd" && !slices.Contains(claimedPaths, f.Path) && !IsDropIn(c.Cluster, h, f.Path) {
 				list = append(list, f)
 			}
 		}
-		taken = append(taken, paths...)
+		claimedPaths = append(claimedPaths, paths...)
 	}
 	return list
 }

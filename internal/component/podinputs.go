@@ -15,34 +15,35 @@ import (
 )
 
 // Inputs returns the resource that restarts the program's static Pod when its files change although its manifest does
-// not. The argument runs is the probe of that manifest.
+// not. The argument runs must be the staticpod.Runs probe of that manifest.
 func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) staticpod.Inputs {
 	c := in.Cluster
-	r := staticpod.InputsOf(pod)
-	r.Digest = runs.(staticpod.Runs).Digest
+	inputs := staticpod.InputsOf(pod)
+	inputs.Digest = runs.(staticpod.Runs).Digest
 	for _, required := range o.Required(c, h, pod.Name) {
-		r.HostFiles = append(r.HostFiles, required.(files.Required).Path)
+		inputs.HostFiles = append(inputs.HostFiles, required.(files.Required).Path)
 	}
 
 	// With these flags, the API server verifies other servers against the host's CAs.
 	if slices.ContainsFunc([]string{"oidc-issuer-url", "authentication-config"},
 		func(flag string) bool { return o.Args[flag] != "" }) {
-		r.HostFiles = append(r.HostFiles, resource.TrustStores()...)
+		inputs.HostFiles = append(inputs.HostFiles, resource.TrustStores()...)
 	}
-	_, users := o.reads(c, h)
-	for _, f := range users {
-		r.RestartOn = append(r.RestartOn, f.ID())
+	_, userFiles := o.reads(c, h)
+	for _, f := range userFiles {
+		inputs.RestartOn = append(inputs.RestartOn, f.ID())
 	}
 
-	keys := settledKeys(in.Keys)
+	// Also watch the key files that the Pod names in its flags, and reads only at startup.
+	keyWriters := settledKeys(in.Keys)
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")
-		if writer, is := keys[file]; is && !slices.Contains(r.HostFiles, file) {
-			r.HostFiles = append(r.HostFiles, file)
-			r.Writers = append(r.Writers, writer)
+		if writer, isKeyFile := keyWriters[file]; isKeyFile && !slices.Contains(inputs.HostFiles, file) {
+			inputs.HostFiles = append(inputs.HostFiles, file)
+			inputs.Writers = append(inputs.Writers, writer)
 		}
 	}
-	return r
+	return inputs
 }
 
 // settledKeys returns the key files that static Pods read only at startup, with the resources that write them. If such
@@ -50,7 +51,8 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resour
 // rotation are omitted, because some stages rewrite them without restarting their readers.
 func settledKeys(keys rotation.State) map[string]resource.ID {
 	settled := func(name rotation.Name) bool {
-		return len(keys.Former[name.Path()]) == 0 || keys.Key(name).Stage.Reached(rotation.Retiring)
+		neverRotated := len(keys.Former[name.Path()]) == 0
+		return neverRotated || keys.Key(name).Stage.Reached(rotation.Retiring)
 	}
 	writers := map[string]resource.ID{}
 	if settled(rotation.Etcd) {

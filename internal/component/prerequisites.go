@@ -55,22 +55,25 @@ func (c Context) AwaitsCustomResources(name string) bool {
 	return slices.Contains(prerequisites, name) && !application.Providers(c.Cluster.Cluster)[name]
 }
 
-// CheckAfterProviders splits a step whose resources a provider may need, and whose probes need the provider. The probes
-// move to a step with the given key. Until their subject exists, they are left to a later round.
-func (c Context) CheckAfterProviders(s plan.Step, key plan.Key, exists bool) []plan.Step {
-	check := plan.Step{StepID: plan.StepID{Host: s.Host, Name: string(key)}}
-	if s.Scope() == plan.NodeScope {
-		check = plan.NodeStep(s.Host, key, s.TargetHost())
+// CheckAfterProviders splits a step in two, to avoid a deadlock with a provider (a manifest or chart that installs the
+// network plugin or cloud controller). The provider may need the step's resources, while the step's probes need the
+// provider. The probes therefore move to a second step, named by key, that waits for the providers. If subjectExists is
+// false, there is nothing to probe yet, and the probes are left to a later round.
+func (c Context) CheckAfterProviders(step plan.Step, key plan.Key, subjectExists bool) []plan.Step {
+	check := plan.Step{StepID: plan.StepID{Host: step.Host, Name: string(key)}}
+	if step.Scope() == plan.NodeScope {
+		check = plan.NodeStep(step.Host, key, step.TargetHost())
 	}
-	check.Requires = []plan.Prerequisite{plan.After(s.StepID)}
+	check.Requires = []plan.Prerequisite{plan.After(step.StepID)}
 	check.Needs = []plan.Goal{ProvidersReady}
 
-	if slices.Contains(s.Provides, Networked) {
+	if slices.Contains(step.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}
-	if exists {
-		check.Ensures, check.Timeout = s.Ensures, c.Cluster.Applications.ProviderWait()
+	if subjectExists {
+		check.Ensures = step.Ensures
+		check.Timeout = c.Cluster.Applications.ProviderWait()
 	}
-	s.Ensures = nil
-	return []plan.Step{s, check}
+	step.Ensures = nil
+	return []plan.Step{step, check}
 }

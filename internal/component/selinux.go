@@ -34,48 +34,50 @@ type LabelledPath struct {
 	Standard string
 }
 
-// LabelledPaths returns the paths on h that need a label from the container policy, or nil if h has no confined
-// containers.
+// LabelledPaths returns the paths on h that need a label from the SELinux container policy, each with the standard path
+// whose label it gets. It returns nil if h has no confined containers.
 func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 	if !EnforcesSELinux(in.Cluster, h) || !cluster.RunsContainers(h) {
 		return nil
 	}
-	r := in.Cluster.RuntimeOf(h)
+	runtime := in.Cluster.RuntimeOf(h)
 	programs := []string{"runc", "containerd", "containerd-shim-runc-v2"}
-	root := "/var/lib/containerd"
-	if r.Name == v1alpha1.CRIO {
+	standardRoot := "/var/lib/containerd"
+	if runtime.Name == v1alpha1.CRIO {
 		programs = []string{"runc", "crio"}
-		root = "/var/lib/containers/storage"
+		standardRoot = "/var/lib/containers/storage"
 	}
 
-	external := r.Name == v1alpha1.CRIO && r.External() // its package labels it
+	external := runtime.Name == v1alpha1.CRIO && runtime.External() // its package labels its binaries and directories
 	if external {
 		programs = nil
 	}
 	var list []LabelledPath
 	for _, name := range programs {
-		list = append(list, LabelledPath{bundle.ProgramPath(name), "/usr/bin/" + name})
+		list = append(list, LabelledPath{Path: bundle.ProgramPath(name), Standard: "/usr/bin/" + name})
 	}
 
-	// The command "kubelet" is a symlink, and only the label of the binary selects the domain.
-	kubelet := "kubernetes"
-	if member := bundle.MemberName(kubelet, "kubelet"); slices.Contains(in.BundleOf(h).Members(kubelet), member) {
-		kubelet = member
+	// The command "kubelet" is a symlink, and only the label of the binary selects the domain. That binary is
+	// "kubernetes", unless this is a wrapper script for the separate binaries of a pulled bundle.
+	kubeletBinary := "kubernetes"
+	member := bundle.MemberName(kubeletBinary, "kubelet")
+	if slices.Contains(in.BundleOf(h).Members(kubeletBinary), member) {
+		kubeletBinary = member
 	}
 	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir {
-		list = append(list, LabelledPath{dir, facts.VolumesDir})
+		list = append(list, LabelledPath{Path: dir, Standard: facts.VolumesDir})
 	}
 
 	list = append(list,
-		LabelledPath{bundle.ProgramPath(kubelet), "/usr/bin/kubelet"},
-		LabelledPath{facts.VolumesDir, facts.VolumesDir})
+		LabelledPath{Path: bundle.ProgramPath(kubeletBinary), Standard: "/usr/bin/kubelet"},
+		LabelledPath{Path: facts.VolumesDir, Standard: facts.VolumesDir})
 	if external {
 		return list
 	}
 
 	return append(list,
-		LabelledPath{r.Root, root},
+		LabelledPath{Path: runtime.Root, Standard: standardRoot},
 		// Debian's policy has no rule for /run/nri, and containerd does not start without access to it.
-		LabelledPath{"/run/nri", "/run/containerd"},
-		LabelledPath{nriSocket, nriSocket}) // an unconfined runtime may have left it behind
+		LabelledPath{Path: "/run/nri", Standard: "/run/containerd"},
+		LabelledPath{Path: nriSocket, Standard: nriSocket}) // an unconfined runtime may have left it behind
 }

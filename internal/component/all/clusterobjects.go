@@ -37,15 +37,15 @@ func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 func notReset(c component.Context) []string {
 	var list []string
 	for name, h := range inventory.NotInFile(c.Cluster, c.Hosts, nil) {
-		// A machine that is back under a new name leaves again, with a reset. If it counted until then, the policy
-		// would be deleted in a later round, unannounced.
+		// A machine that is back under a new name leaves again, with a reset. If it counted until then, the admission
+		// policy that keeps such hosts out would be deleted in a later round, unannounced.
 		if h.Left && !slices.ContainsFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == name }) {
 			list = append(list, name)
 		}
 	}
 
 	for _, l := range c.Leaving {
-		if l.Host == nil {
+		if l.Host == nil { // an unreachable host cannot be reset
 			list = append(list, l.Name)
 		}
 	}

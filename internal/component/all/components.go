@@ -45,46 +45,46 @@ type Input struct {
 }
 
 // Components computes the plan steps and findings from the desired and observed state of a cluster.
-type Components func(w Input) ([]plan.Step, []plan.Finding)
+type Components func(in Input) ([]plan.Step, []plan.Finding)
 
 // Hosts returns the components that prepare hosts to run a cluster.
 func Hosts(b *bundle.Bundle) Components {
-	return func(w Input) ([]plan.Step, []plan.Finding) {
-		c, onTheWay := w.context(b)
-		c.All = w.contents()
+	return func(in Input) ([]plan.Step, []plan.Finding) {
+		c, upgradeFindings := in.context(b)
+		c.All = in.contents()
 		omitted := omissions{}
 		steps, problems := componentSteps(c, true, omitted)
-		steps = withoutUnusableBundles(append(steps, omitted.steps(c)...), onTheWay)
-		return plan.Wire(steps), append(onTheWay, problems...)
+		steps = withoutUnusableBundles(append(steps, omitted.steps(c)...), upgradeFindings)
+		return plan.Wire(steps), append(upgradeFindings, problems...)
 	}
 }
 
 // upgrade returns the part of the input that determines the stage of an upgrade.
-func (w Input) upgrade() upgrade.State {
-	return upgrade.State{Cluster: w.Cluster, Hosts: w.Hosts, Bundles: w.Bundles, Restoring: w.Restore != nil,
-		RollingBack: w.RollingBack}
+func (in Input) upgrade() upgrade.State {
+	return upgrade.State{Cluster: in.Cluster, Hosts: in.Hosts, Bundles: in.Bundles, Restoring: in.Restore != nil,
+		RollingBack: in.RollingBack}
 }
 
 // context returns the context that components receive, and findings about the upgrade path to the desired Kubernetes
 // version and about missing bundles.
-func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
-	now, problems := w.upgrade().Stage(b)
+func (in Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
+	stage, problems := in.upgrade().Stage(b)
 	c := component.Context{
-		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, FirstStep: w.FirstStep,
-		Bundle: bundle.NewSet(now.Bundle, w.Bundles...), NextBundle: bundle.NewSet(now.NextBundle, w.Bundles...),
-		PreviousBundle: bundle.NewSet(now.Previous, w.Bundles...), Restored: w.Restored,
-		Running: inventory.Bootstrapped(w.Hosts), Stored: w.Stored, Urgent: w.Keys.Urgent, Untainted: w.Untainted,
+		Cluster: in.Cluster, Hosts: in.Hosts, Leaving: in.Leaving, Restore: in.Restore, FirstStep: in.FirstStep,
+		Bundle: bundle.NewSet(stage.Bundle, in.Bundles...), NextBundle: bundle.NewSet(stage.NextBundle, in.Bundles...),
+		PreviousBundle: bundle.NewSet(stage.Previous, in.Bundles...), Restored: in.Restored,
+		Running: inventory.Bootstrapped(in.Hosts), Stored: in.Stored, Urgent: in.Keys.Urgent, Untainted: in.Untainted,
 
-		Executor: component.Executor(w.Cluster, w.Hosts),
+		Executor: component.Executor(in.Cluster, in.Hosts),
 	}
 	if c.Executor != "" {
-		c.API = kubeapi.API{Servers: w.Cluster.APIServers(c.Executor), New: !c.Running}
+		c.API = kubeapi.API{Servers: in.Cluster.APIServers(c.Executor), New: !c.Running}
 	}
-	return c, append(problems, w.checkBundles(c, b)...)
+	return c, append(problems, in.checkBundles(c, b)...)
 }
 
 // componentSteps returns the steps and problems of the components that prepare hosts or, if preparesHosts is false, of
-// all other components.
+// all other components. It adds to omitted the hosts for which a blocked component may have left out steps.
 func componentSteps(c component.Context, preparesHosts bool, omitted omissions) (steps []plan.Step,
 	problems []plan.Finding) {
 	if preparesHosts {
@@ -94,10 +94,10 @@ func componentSteps(c component.Context, preparesHosts bool, omitted omissions) 
 
 	for _, one := range c.All {
 		if one.PreparesHosts == preparesHosts {
-			s, p := one.Steps(c)
-			omitted.note(c, s, p)
-			steps = append(steps, s...)
-			problems = append(problems, p...)
+			newSteps, newProblems := one.Steps(c)
+			omitted.note(c, newSteps, newProblems)
+			steps = append(steps, newSteps...)
+			problems = append(problems, newProblems...)
 		}
 	}
 	return steps, problems

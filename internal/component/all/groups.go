@@ -10,17 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// Groups returns the host groups that limit how many hosts are disrupted at once.
+// Groups returns the host groups that limit how many hosts are disrupted at once. Workers follow the rollout settings
+// of their pool. In all other groups, one host is disrupted at a time.
 func Groups(c *cluster.Cluster) []plan.Group {
 	members := map[string][]string{}
 	rollouts := map[string]v1alpha1.Rollout{} // by group of workers
 	for _, h := range c.Hosts {
 		g := cluster.GroupOf(h)
 		members[g] = append(members[g], h.Name)
-		if cluster.RoleGroupOf(h) == cluster.Workers && len(members[g]) == 1 {
+		firstInGroup := len(members[g]) == 1 // the workers of a group share their pool, and so their settings
+		if cluster.RoleGroupOf(h) == cluster.Workers && firstInGroup {
 			rollouts[g] = c.RolloutOf(h)
 		}
-		if cluster.IsRegistry(h) && g != cluster.RegistryHosts {
+		if cluster.IsRegistry(h) && g != cluster.RegistryHosts { // a registry with other roles is in two groups
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
 	}
@@ -30,14 +32,15 @@ func Groups(c *cluster.Cluster) []plan.Group {
 	maps.DeleteFunc(members, func(_ string, hosts []string) bool { return len(hosts) == 0 })
 	var all []plan.Group
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		n := len(members[name])
+		size := len(members[name])
 		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
-		if rollout, ofWorkers := rollouts[name]; ofWorkers {
-			g.AtOnce = rollout.AtOnce(n)
+		if rollout, isWorkerGroup := rollouts[name]; isWorkerGroup {
+			g.AtOnce = rollout.AtOnce(size)
 			g.Canary = true
-			g.StopAfter = max(1, n/20)
+			g.StopAfter = max(1, size/20) // stop once 5% have failed
 		} else {
-			g.MinHealthy = min(quorum.Majority(n), n-1)
+			// A majority must stay healthy, but a group of one or two hosts could then never be changed.
+			g.MinHealthy = min(quorum.Majority(size), size-1)
 		}
 		all = append(all, g)
 	}

@@ -20,8 +20,10 @@ func outdatedComponents(c component.Context, b *bundle.Bundle) (findings []plan.
 
 	used := c.Cluster.OptionalComponents()
 	for _, old := range []struct{ component, name, minor, remedy string }{
-		{"calico", "Calico", "v3.28", "Set network.calico.manifest to the manifest of a current Calico release"},
-		{"cri-o", "CRI-O", "v1.34", "Use runtime.name: containerd, unless you need CRI-O"},
+		{component: "calico", name: "Calico", minor: "v3.28",
+			remedy: "Set network.calico.manifest to the manifest of a current Calico release"},
+		{component: "cri-o", name: "CRI-O", minor: "v1.34",
+			remedy: "Use runtime.name: containerd, unless you need CRI-O"},
 	} {
 		part := lists.First(b.Parts, func(p bundle.Part) bool { return p.Component == old.component })
 		if slices.Contains(used, old.component) && semver.MajorMinor(part.Version) == old.minor {

@@ -25,18 +25,19 @@ func unreachableSteps(c component.Context) []plan.Step {
 	return steps
 }
 
-// AddPlaceholders adds an empty step for each step on an unreachable host that another step depends on.
+// AddPlaceholders adds an empty step for each step on an unreachable host that another step depends on. Like every step
+// of such a host, it fails, so the dependent step does not run. hosts holds the facts of the reachable hosts.
 func AddPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
-	known := map[plan.StepID]bool{}
+	planned := map[plan.StepID]bool{}
 	for _, s := range steps {
-		known[s.StepID] = true
+		planned[s.StepID] = true
 	}
 
 	for i := range steps {
-		for _, c := range steps[i].Requires {
-			for _, id := range c.Of {
-				if _, answered := hosts[id.Host]; !known[id] && !answered {
-					known[id] = true
+		for _, prerequisite := range steps[i].Requires {
+			for _, id := range prerequisite.Of {
+				if _, reachable := hosts[id.Host]; !planned[id] && !reachable {
+					planned[id] = true
 					steps = append(steps, plan.Step{StepID: id})
 				}
 			}

@@ -15,10 +15,10 @@ import (
 //
 // A control plane or etcd host without a bundle blocks the whole cluster. Steps on other hosts would otherwise add an
 // etcd member that cannot start, or begin the removal of a host that cannot be finished.
-func (w Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []plan.Finding) {
+func (in Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []plan.Finding) {
 	sets := []*bundle.Set{c.Bundle}
-	for _, b := range w.upgrade().Path(wanted) {
-		sets = append(sets, bundle.NewSet(b, w.Bundles...))
+	for _, b := range in.upgrade().Path(wanted) {
+		sets = append(sets, bundle.NewSet(b, in.Bundles...))
 	}
 
 	for _, h := range c.Reachable(c.Cluster.Hosts) {

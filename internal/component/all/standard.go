@@ -41,15 +41,15 @@ import (
 // Standard returns all components of a cluster. Each component declares the prerequisites of its own steps. The
 // bundle is the reference for the desired version; see bundle.Set.
 func Standard(b *bundle.Bundle) Components {
-	return func(w Input) ([]plan.Step, []plan.Finding) {
-		steps, problems := w.build(b, w.contents())
+	return func(in Input) ([]plan.Step, []plan.Finding) {
+		steps, problems := in.build(b, in.contents())
 		return plan.Wire(withoutUnusableBundles(steps, problems)), problems
 	}
 }
 
 // contents lists the components of a cluster, in the order in which an administrator would install them manually. The
 // list is the same for every Input; only the components' steps differ.
-func (w Input) contents() component.List {
+func (in Input) contents() component.List {
 	return component.List{
 		hostprep.Component(),
 		timesync.Component(hostprep.Provides),
@@ -61,7 +61,7 @@ func (w Input) contents() component.List {
 		nodelocaldns.Component(),
 		kubelet.Component(),
 		etcd.Component(),
-		etcd.ExternalComponent(w.External),
+		etcd.ExternalComponent(in.External),
 		controlplane.Component(),
 		monitoring.Component(),
 		registry.Component(),
@@ -89,17 +89,21 @@ func (w Input) contents() component.List {
 	}
 }
 
-// build returns the steps of the components, and the findings that block them or warn about them.
-func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
-	c, onTheWay := w.context(b)
-	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
-	var searched []plan.Finding
-	c.Hosts, searched = hostprep.KeepSearchDomains(c)
-	omitted := omissions{}
+// build returns the steps of the components, and the findings that block them or warn about them. It plans host
+// preparation first, and the other components only if a control plane node is reachable.
+func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step, []plan.Finding) {
+	c, upgradeFindings := in.context(b)
+	c.Cluster = c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
+	c.All = components
+	var searchDomainFindings []plan.Finding
+	c.Hosts, searchDomainFindings = hostprep.KeepSearchDomains(c)
+
+	// Host preparation needs neither keys nor a control plane.
+	omitted := omissions{} // hosts whose steps may be incomplete, so that nothing on them may be pruned
 	steps, problems := componentSteps(c, true, omitted)
-	keys := w.Keys
-	problems = slices.Concat(problems, searched, preflight.Guards(c, w.External), onTheWay,
-		w.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
+	keys := in.Keys
+	problems = slices.Concat(problems, searchDomainFindings, preflight.Guards(c, in.External), upgradeFindings,
+		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true
@@ -107,18 +111,25 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 		return append(steps, omitted.steps(c)...), problems
 	}
 
-	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
+	// Plan the other components, with the cluster's keys.
+	c.Leaving = etcd.InOrder(c)
+	c.Certificates = keys.Certificates
+	c.Shared = keys.Shared
 	c.Keys = keys.State
 	c.Moves = keys.Moves
 	c.Cluster = c.Cluster.WithEncryption(keys.Encrypts)
-	more, wrong := componentSteps(c, false, omitted)
-	wrong = append(wrong, patches.Apply(c.Cluster, more, wrong)...)
-	authority.MarkWorkloads(c, more)
-	runtime.AwaitCollectedImages(more)
-	timers, failed := renewals.StepsAfter(c, more)
-	omitted.note(c, timers, failed)
-	steps = slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c))
-	return steps, slices.Concat(problems, wrong, failed)
+	clusterSteps, clusterProblems := componentSteps(c, false, omitted)
+
+	// These three calls modify the steps in place.
+	clusterProblems = append(clusterProblems, patches.Apply(c.Cluster, clusterSteps, clusterProblems)...)
+	authority.MarkWorkloads(c, clusterSteps)
+	runtime.AwaitCollectedImages(clusterSteps)
+
+	// Renewal comes last, because it covers the certificates in the other steps.
+	renewalSteps, renewalProblems := renewals.StepsAfter(c, clusterSteps)
+	omitted.note(c, renewalSteps, renewalProblems)
+	steps = slices.Concat(steps, clusterSteps, renewalSteps, omitted.steps(c), unreachableSteps(c))
+	return steps, slices.Concat(problems, clusterProblems, renewalProblems)
 }
 
 // Declared returns the components for code that needs their health checks, ports and workloads, but no steps.

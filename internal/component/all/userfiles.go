@@ -14,26 +14,26 @@ import (
 // DropConflictingFiles removes user-supplied files at paths that Kubewright writes itself, and returns a blocking
 // finding for each. Host preparation has already checked its own paths.
 func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
-	users := map[string]bool{}
+	userPaths := map[string]bool{}
 	for _, f := range c.Files {
-		users[f.Path] = true
+		userPaths[f.Path] = true
 	}
 
 	// Unlike Kubewright's own files, the user's always have an owner.
-	ofUser := func(r resource.Resource) bool {
+	isUserFile := func(r resource.Resource) bool {
 		f, ok := r.(files.File)
-		return ok && users[f.Path] && f.Owner != ""
+		return ok && userPaths[f.Path] && f.Owner != ""
 	}
 
 	type place struct{ host, path string }
-	ours := map[place]bool{}
+	managed := map[place]bool{}
 	for _, s := range steps {
 		for _, r := range s.Resources {
-			if ofUser(r) {
+			if isUserFile(r) {
 				continue
 			}
 			for _, path := range writtenPaths(r) {
-				ours[place{s.Host, path}] = true
+				managed[place{host: s.Host, path: path}] = true
 			}
 		}
 	}
@@ -42,15 +42,18 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 	for i := range steps {
 		s := &steps[i]
 		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r resource.Resource) bool {
-			if !ofUser(r) ||
-				(!ours[place{s.Host, r.ID().Name}] && !strings.HasPrefix(r.ID().Name, resource.Dir+"/")) {
+			if !isUserFile(r) {
+				return false
+			}
+			path := r.ID().Name
+			conflicts := managed[place{host: s.Host, path: path}] || strings.HasPrefix(path, resource.Dir+"/")
+			if !conflicts {
 				return false
 			}
 			problems = append(problems,
 				plan.Finding{Host: s.Host,
-					Message: fmt.Sprintf("the cluster file puts a file at %s, a path that Kubewright manages",
-						r.ID().Name),
-					Remedy: "Remove it from \"files\"", Blocks: true})
+					Message: fmt.Sprintf("the cluster file puts a file at %s, a path that Kubewright manages", path),
+					Remedy:  "Remove it from \"files\"", Blocks: true})
 			return true
 		})
 	}

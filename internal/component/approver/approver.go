@@ -41,17 +41,17 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	hosts := in.Cluster.With(v1alpha1.ControlPlane)
-	on := controlPlanesOnly()
+	nodeAffinity := controlPlanesOnly()
 	if in.Cluster.ControlPlane.Standalone {
 		// standalone control plane hosts cannot run these Pods
 		hosts = in.Cluster.Nodes()
-		on = nil
+		nodeAffinity = nil
 	}
 
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,
 		"replicas":   min(2, len(hosts)),
-		"on":         on,
+		"on":         nodeAffinity,
 		"arguments":  []string{"--health-address=" + net.JoinHostPort("127.0.0.1", strconv.Itoa(healthPort))},
 		"healthPort": healthPort,
 		"endpoint":   in.Cluster.Endpoint.Name,
@@ -65,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
 		Health:    plan.Health{Ensures: component.AsProbes(rollouts(in.Cluster, in.API))},
-		// it runs on control plane nodes
+		// The approver runs on control plane nodes, so it waits for their Node objects.
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
 			Provides: []plan.Goal{component.ServingCertificates}},
 	}}, nil

@@ -27,9 +27,9 @@ const Step = "authorities"
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
-		_, answered := in.Hosts[h.Name]
+		_, reachable := in.Hosts[h.Name]
 		needsCA := in.Cluster.HasKubelet(h) || in.Cluster.Balancer(h) || cluster.IsRegistry(h)
-		if !answered || !needsCA {
+		if !reachable || !needsCA {
 			continue
 		}
 
@@ -51,8 +51,8 @@ func kubernetesDirectory() []resource.Resource {
 	return []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
 }
 
-// keyHolderSteps completes s for a control plane node, which gets the keys. If there is a key record, the step that
-// writes it comes first.
+// keyHolderSteps completes s for a control plane node, which gets the keys. If there is a key record, it also returns
+// the step that writes the record.
 func keyHolderSteps(in component.Context, h v1alpha1.Host, s plan.Step) []plan.Step {
 	s.Resources = append(kubernetesDirectory(), controlPlane(in)...)
 	s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
@@ -62,7 +62,8 @@ func keyHolderSteps(in component.Context, h v1alpha1.Host, s plan.Step) []plan.S
 	}
 
 	record := recordStep(in, h.Name)
-	if len(in.Moves) == 0 { // the record is written first, so its step creates the directory
+	// The step that runs first creates the directory. That is the record step, unless it advances a rotation.
+	if len(in.Moves) == 0 {
 		record.Resources = slices.Concat(s.Resources[:1], record.Resources)
 		s.Resources = s.Resources[1:]
 	}

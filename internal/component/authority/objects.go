@@ -30,35 +30,41 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if !in.Running {
 		return nil, nil
 	}
-	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep},
+	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep},
 		Order: plan.Order{Provides: []plan.Goal{component.KeysInUse}}}
 	for _, h := range in.With(v1alpha1.ControlPlane) {
-		s.Needs = append(s.Needs, component.APIServer(h.Name))
+		step.Needs = append(step.Needs, component.APIServer(h.Name))
 	}
 
-	for _, of := range []struct {
+	// Aggregated API servers read these two CAs from a ConfigMap, under the given keys.
+	for _, ca := range []struct {
 		name rotation.Name
 		key  string
-	}{{rotation.Kubernetes, "client-ca-file"}, {rotation.FrontProxy, "requestheader-client-ca-file"}} {
-		if k := in.Keys.Key(of.name); k.From > 0 {
-			s.Resources = append(s.Resources,
-				keyrotation.AggregationCAs{API: in.API, Key: of.key, Certificates: k.Trust(), Retired: k.Retired})
+	}{
+		{name: rotation.Kubernetes, key: "client-ca-file"},
+		{name: rotation.FrontProxy, key: "requestheader-client-ca-file"},
+	} {
+		if k := in.Keys.Key(ca.name); k.From > 0 { // the CA has been rotated
+			step.Resources = append(step.Resources,
+				keyrotation.AggregationCAs{API: in.API, Key: ca.key, Certificates: k.Trust(), Retired: k.Retired})
 		}
 	}
 
+	// These stages change the trusted CAs, which Pods read from the kube-root-ca.crt ConfigMaps.
 	if k := in.Keys.Key(rotation.Kubernetes); k.Stage == rotation.Trusting || k.Stage == rotation.Retiring {
-		s.Ensures = append(s.Ensures, keyrotation.RootCAPublished{API: in.API, Certificates: k.Trust()})
+		step.Ensures = append(step.Ensures, keyrotation.RootCAPublished{API: in.API, Certificates: k.Trust()})
 	}
 	if k := in.Keys.Key(rotation.ServiceAccounts); k.Stage == rotation.Retiring {
-		s.Resources = append(s.Resources, keyrotation.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
+		step.Resources = append(step.Resources, keyrotation.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
 	}
+	// Rewriting all objects must not delay the retirement of a distrusted key.
 	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued && !in.Urgent {
-		s.Resources = append(s.Resources, rewritten(in, k))
+		step.Resources = append(step.Resources, rewritten(in, k))
 	}
 
 	steps := tokenSteps(in)
-	if len(s.Resources) > 0 {
-		steps = append(steps, s)
+	if len(step.Resources) > 0 {
+		steps = append(steps, step)
 	}
 	return steps, nil
 }
@@ -120,21 +126,22 @@ func tokenSteps(in component.Context) []plan.Step {
 // after a new Kubernetes CA is published. Some of them read the CA only at startup.
 func MarkWorkloads(in component.Context, steps []plan.Step) {
 	mark := in.Keys.At(rotation.Kubernetes, rotation.Trusted)
-	if mark == "" {
+	if mark == "" { // no new CA has been trusted yet
 		return
 	}
 
 	for i := range steps {
 		s := &steps[i]
 		for j, r := range s.Resources {
-			o, is := r.(kubeapi.Object)
-			if is {
-				o, is = o.WithPodAnnotation(facts.KeysAnnotation, mark)
-			}
-			if !is {
+			object, isObject := r.(kubeapi.Object)
+			if !isObject {
 				continue
 			}
-			s.Resources[j] = o
+			annotated, isWorkload := object.WithPodAnnotation(facts.KeysAnnotation, mark)
+			if !isWorkload {
+				continue
+			}
+			s.Resources[j] = annotated
 
 			// An expired CA is replaced without intermediate stages, so the new CA is not published until this round.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {

@@ -22,28 +22,30 @@ const tokenReload = time.Minute
 // round, before any key is distributed, or advances the record to the next stage after all hosts have reached the
 // current one. Reachable hosts are therefore never more than one stage apart.
 func recordStep(in component.Context, host string) plan.Step {
-	s := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Phase: plan.KeysPhase,
+	step := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Phase: plan.KeysPhase,
 		Order: plan.Order{Requires: in.First(host)}}
 	record := credential.KeyRecord{Serial: in.Keys.Serial}
-	if len(in.Moves) == 0 {
-		s.Provides = []plan.Goal{component.KeysRecorded}
+	if len(in.Moves) == 0 { // no key advances to its next stage
+		step.Provides = []plan.Goal{component.KeysRecorded}
 	} else {
 		record.Serial++
 	}
 
-	for _, m := range in.Moves {
-		c := change(m)
-		if m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring && forcesNewTokens(in) {
+	for _, move := range in.Moves {
+		description := change(move)
+		if move.Name == rotation.ServiceAccounts && move.To == rotation.Retiring && forcesNewTokens(in) {
 			record.TokenReload = tokenReload
-			c.Why = "after a minute, in which Pods read their new tokens"
+			description.Why = "after a minute, in which Pods read their new tokens"
 		}
-		record.Moves = append(record.Moves, c)
-		if !m.Begins() && !m.Expired {
-			s.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
+		record.Moves = append(record.Moves, description)
+		// Wait until hosts have reached the current stage. A new rotation has no such stage, and with an expired CA
+		// there is nothing left to keep working.
+		if !move.Begins() && !move.Expired {
+			step.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
 		}
 	}
-	s.Resources = []resource.Resource{record}
-	return s
+	step.Resources = []resource.Resource{record}
+	return step
 }
 
 func change(m rotation.Move) resource.Change {

@@ -45,6 +45,7 @@ func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 
 // Steps returns a step for each reachable control plane node, and findings about the backup configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
+	// The backup key is missing in a cluster that predates backups, until all control plane nodes are reachable.
 	if in.Cluster.Etcd.External.Wanted() || in.Shared[credential.BackupKey] == "" {
 		return nil, noUpgradeBackup(in, "your responsibility, because etcd is external")
 	}
@@ -63,7 +64,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
-		if _, answered := in.Hosts[h.Name]; !answered {
+		if _, reachable := in.Hosts[h.Name]; !reachable {
 			continue
 		}
 		encoded, err := json.MarshalIndent(settings(in, h, every), "", "  ")
@@ -77,7 +78,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	if !canTest(testBundle) {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
-	} else if in.PreviousBundle != nil {
+	} else if in.PreviousBundle != nil { // only a restore can undo this stage of an upgrade
 		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
@@ -109,7 +110,7 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 			Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(in.Cluster.Has(cluster.StoreKeys)),
 	}
-	if dir != v1alpha1.DefaultBackups {
+	if dir != v1alpha1.DefaultBackups { // without Purge, so a reset keeps the backups in the user's directory
 		list = append(list, files.Directory{Path: dir, Mode: 0o700})
 	}
 
@@ -235,7 +236,8 @@ func programs(b *bundle.Bundle) (list []resource.Resource) {
 	return list
 }
 
-// settings returns the backup settings for a control plane node.
+// settings returns the backup settings for a control plane node. every is the longest interval between two scheduled
+// backups.
 func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup.Settings {
 	c := in.Cluster
 	s := backup.Settings{

@@ -14,8 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// units returns a systemd service and the timer that starts it.
-func units(name, what, command, calendar string) []resource.Resource {
+// units returns a systemd service that runs the given host-backup command, and the timer that starts it. calendar holds
+// the OnCalendar lines of the timer.
+func units(name, description, command, calendar string) []resource.Resource {
 	service := files.NewFile("/etc/systemd/system/"+name+".service", fmt.Sprintf(`[Unit]
 Description=%s
 After=network-online.target
@@ -29,7 +30,7 @@ IOSchedulingClass=best-effort
 IOSchedulingPriority=7
 Environment=GOMEMLIMIT=64MiB
 TimeoutStartSec=2h
-`, what, program, command))
+`, description, program, command))
 
 	timer := files.NewFile("/etc/systemd/system/"+name+".timer", fmt.Sprintf(`[Unit]
 Description=%s
@@ -42,7 +43,7 @@ AccuracySec=1s
 
 [Install]
 WantedBy=timers.target
-`, what, calendar))
+`, description, calendar))
 	return []resource.Resource{service, timer, systemd.Unit{Name: name + ".timer", Active: true, Enabled: true,
 		RestartOn: []resource.ID{timer.ID()}}}
 }
@@ -66,15 +67,15 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	if err != nil {
 		return "", 0, err
 	}
-	s, is := parsed.(*cron.SpecSchedule)
-	if !is {
+	spec, isSpec := parsed.(*cron.SpecSchedule)
+	if !isSpec {
 		return "", 0, fmt.Errorf("%q does not specify times of day", schedule)
 	}
 
-	days := numbers(s.Dom, 1, 31)
-	weekdays := numbers(s.Dow, 0, 6)
-	time := numbers(s.Hour, 0, 23) + ":" + numbers(s.Minute, 0, 59) + ":00"
-	month := numbers(s.Month, 1, 12)
+	days := numbers(spec.Dom, 1, 31)
+	weekdays := numbers(spec.Dow, 0, 6)
+	time := numbers(spec.Hour, 0, 23) + ":" + numbers(spec.Minute, 0, 59) + ":00"
+	month := numbers(spec.Month, 1, 12)
 	// If both the day of the month and the day of the week are restricted, cron runs when either matches. If one is *,
 	// only the other applies.
 	if weekdays != "*" {
@@ -87,7 +88,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 		}
 		lines += fmt.Sprintf("OnCalendar=*-%s-%s %s", month, days, time)
 	}
-	return lines, longestInterval(s), nil
+	return lines, longestInterval(spec), nil
 }
 
 // numbers formats the set bits as a comma-separated list, or as * if all bits from low to high are set.

@@ -30,8 +30,9 @@ func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	return plane, worker
 }
 
-// WithEtcdMembers gives each listed host a running etcd member at the given address.
-func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string) {
+// WithEtcdMembers modifies the facts in hosts, so that each host in addresses runs an etcd member at its address. Both
+// maps are keyed by host name.
+func WithEtcdMembers(hosts map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
 		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
@@ -39,35 +40,35 @@ func WithEtcdMembers(is map[string]facts.Kubernetes, addresses map[string]string
 	}
 
 	for name := range addresses {
-		k := is[name]
+		k := hosts[name]
 		k.Formed = true
 		k.Etcd = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-e1", Quorum: true, Members: members}
-		serves := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
+		apiServerImage := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
 		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}
 		if k.API {
-			k.Manifests["kube-apiserver.yaml"] = serves
+			k.Manifests["kube-apiserver.yaml"] = apiServerImage
 		}
-		is[name] = k
+		hosts[name] = k
 	}
 }
 
-// EventsOn gives each listed host a running member of the etcd for Events, and configures the API servers to use that
-// etcd.
-func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
+// EventsOn modifies the facts in hosts, so that each host in addresses runs a member of the etcd for Events, and all
+// API servers use that etcd. Both maps are keyed by host name.
+func EventsOn(hosts map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
 		members = append(members, facts.EtcdMember{ID: "id-" + name, Name: name,
 			PeerURLs: []string{"https://" + addresses[name] + ":2383"}})
 	}
 
-	for name, k := range is {
-		k.Manifests = maps.Clone(k.Manifests)
+	for name, k := range hosts {
+		k.Manifests = maps.Clone(k.Manifests) // hosts may share these maps
 		k.Settings = maps.Clone(k.Settings)
 		if k.API {
 			k.Settings[facts.EtcdOverrides] = "/events#https://10.0.0.11:2382"
 		}
 
-		if _, carries := addresses[name]; carries {
+		if _, hasMember := addresses[name]; hasMember {
 			k.EventsFormed = true
 			k.Events = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-" + name, Quorum: true,
 				Members: members}
@@ -76,7 +77,7 @@ func EventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 			}
 			k.Manifests["etcd-events.yaml"] = "registry.k8s.io/etcd:3.7.3-0"
 		}
-		is[name] = k
+		hosts[name] = k
 	}
 }
 

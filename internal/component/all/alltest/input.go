@@ -18,25 +18,26 @@ import (
 
 // InputFor returns the Input for a cluster file, using a callback to set up the facts of each host. The file
 // begins after the line "hosts:". Input.Keys reflects the facts as the callback left them, not later changes.
-func InputFor(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
+func InputFor(t *testing.T, file string, setFacts func(name string, f *facts.Host), leaving ...facts.Leaver) all.Input {
 	t.Helper()
 	c := clustertest.LoadCluster(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
-	w := all.Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
+	in := all.Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := clustertest.Debian(h)
-		is(h.Name, &f)
-		w.Hosts[h.Name] = f
+		setFacts(h.Name, &f)
+		in.Hosts[h.Name] = f
 	}
 
-	w.External = etcd.RecordedExternal(w.Cluster, w.Hosts, w.Leaving)
-	w.External.Found = map[string]etcd.ExternalFound{}
+	in.External = etcd.RecordedExternal(in.Cluster, in.Hosts, in.Leaving)
+	// All endpoints of an external etcd answer cp1 with the same cluster ID.
+	in.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
-		w.External.Found["cp1"] = etcd.ExternalFound{File: append(w.External.Found["cp1"].File,
+		in.External.Found["cp1"] = etcd.ExternalFound{File: append(in.External.Found["cp1"].File,
 			client.Server{URL: url, Cluster: "c1"})}
 	}
-	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
-	return w
+	in.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, in.Hosts)
+	return in
 }
 
 // ExternalEtcdFile returns a cluster file with two control planes, a worker and an external etcd. It also writes the

@@ -20,7 +20,8 @@ func FreshKeys(t *testing.T, c *cluster.Cluster) map[string][]byte {
 	return keys
 }
 
-// Rotating returns the keys with all of them at the given rotation stage.
+// Rotating returns a copy of keys in which every key is at the given stage of an urgent rotation from generation 1 to
+// 2.
 func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
 	keys.Shared = maps.Clone(keys.Shared)
 	keys.Certificates = maps.Clone(keys.Certificates)

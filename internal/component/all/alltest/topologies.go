@@ -32,18 +32,18 @@ type Recorded struct {
 // Input returns the input of the components for the cluster, with bundles of two minor versions.
 func (r Recorded) Input(t *testing.T) all.Input {
 	t.Helper()
-	w := InputFor(t, r.File, func(name string, f *facts.Host) {
+	in := InputFor(t, r.File, func(name string, f *facts.Host) {
 		f.Kubernetes = r.Is[name]
 		f.Docker.Bundled = f.Kubernetes.Runtime != ""
 		f.EndpointServices.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
 		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0],
 			24)}}}
 	}, r.leaving...)
-	w.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8")}
+	in.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8")}
 	if r.Stage != "" {
-		w.Keys = Rotating(w.Keys, r.Stage)
+		in.Keys = Rotating(in.Keys, r.Stage)
 	}
-	return w
+	return in
 }
 
 // Topologies returns, by name, all test clusters whose step order is recorded in ../testdata/order.
@@ -53,19 +53,19 @@ func Topologies(t *testing.T) map[string]Recorded {
 	plane.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0",
 		"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 	plane.Settings = map[string]string{}
-	serves := plane
-	serves.Etcd = facts.Etcd{}
-	serves.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
+	apiOnly := plane // a control plane without an etcd member
+	apiOnly.Etcd = facts.Etcd{}
+	apiOnly.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
 
 	// running returns the hosts of a running cluster whose etcd members have the given addresses.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
-		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
-		WithEtcdMembers(is, members)
-		return is
+		hosts := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
+		WithEtcdMembers(hosts, members)
+		return hosts
 	}
 
-	beside := map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"}
-	apart := map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"}
+	stackedEtcd := map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"}
+	dedicatedEtcd := map[string]string{"e1": "10.0.0.31", "e2": "10.0.0.32", "e3": "10.0.0.33"}
 	leaver := func(name, role string, k facts.Kubernetes) facts.Leaver {
 		return facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{role}},
 			Host: &facts.Host{Kubernetes: k}}
@@ -73,10 +73,10 @@ func Topologies(t *testing.T) map[string]Recorded {
 
 	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
-	events := running(plane, beside)
+	events := running(plane, stackedEtcd)
 	EventsOn(events, map[string]string{"cp1": "10.0.0.11"})
-	alone := plane // a control plane without a Node object
-	alone.Joined = false
+	standalone := plane // a control plane without a Node object
+	standalone.Joined = false
 	version := func(k facts.Kubernetes, v string) facts.Kubernetes {
 		k.Manifests = maps.Clone(k.Manifests)
 		k.Manifests["kube-apiserver.yaml"] = "registry.k8s.io/kube-apiserver:" + v
@@ -84,35 +84,35 @@ func Topologies(t *testing.T) map[string]Recorded {
 	}
 
 	older := version(plane, "v1.37.0")
-	olderServes := version(serves, "v1.37.0")
+	olderAPIOnly := version(apiOnly, "v1.37.0")
 	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
 	// API servers.
-	minor := func(api, as string) map[string]facts.Kubernetes {
-		is := running(version(plane, api), beside)
-		for name, k := range is {
+	minor := func(api, emulated string) map[string]facts.Kubernetes {
+		hosts := running(version(plane, api), stackedEtcd)
+		for name, k := range hosts {
 			k.KubeletVersion = "v1.36.8"
 			if strings.HasPrefix(name, "cp") {
 				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.17-0"
-				k.Settings = map[string]string{facts.Emulated: as}
+				k.Settings = map[string]string{facts.Emulated: emulated}
 			}
-			is[name] = k
+			hosts[name] = k
 		}
-		return is
+		return hosts
 	}
 
-	oldKubelets := running(serves, apart)
-	oldMembers := running(plane, beside)
+	oldKubelets := running(apiOnly, dedicatedEtcd)
+	oldMembers := running(plane, stackedEtcd)
 	for name, k := range oldKubelets {
 		k.KubeletVersion = "v1.36.8"
 		k.Kubelet = len(k.Manifests) > 0
 		oldKubelets[name] = k
 	}
 
-	for name := range beside {
+	for name := range stackedEtcd {
 		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
 	}
 
-	onDocker := running(plane, beside)
+	onDocker := running(plane, stackedEtcd)
 	for name, k := range onDocker {
 		k.Runtime = v1alpha1.Docker
 		k.Kubelet = true
@@ -124,7 +124,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 	changed := onDocker["cp1"]
 	changed.Runtime = v1alpha1.Containerd
 	halfChanged["cp1"] = changed
-	unpinned := running(plane, beside)
+	unpinned := running(plane, stackedEtcd)
 	for name, k := range unpinned {
 		k.Kubelet = true
 		k.Checkpoints = DefaultCheckpoints()
@@ -136,12 +136,12 @@ func Topologies(t *testing.T) map[string]Recorded {
 		unpinned[name] = k
 	}
 
-	full := running(plane, beside)
-	for name := range beside {
-		k := full[name]
+	etcdFull := running(plane, stackedEtcd)
+	for name := range stackedEtcd {
+		k := etcdFull[name]
 		k.Etcd.Alarms = []string{"NOSPACE"}
 		k.Etcd.Leader = "id-cp1"
-		full[name] = k
+		etcdFull[name] = k
 	}
 
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
@@ -163,39 +163,41 @@ func Topologies(t *testing.T) map[string]Recorded {
 		"standalone control planes":               {File: clustertest.StandaloneFile},
 		"running, Docker gives way to containerd": {File: threeAndTwo, Is: onDocker},
 		"running, one host has left Docker":       {File: threeAndTwo, Is: halfChanged},
-		"running, nothing changes":                {File: threeAndTwo, Is: running(plane, beside)},
+		"running, nothing changes":                {File: threeAndTwo, Is: running(plane, stackedEtcd)},
 		"running, CPU manager policy changes":     {File: threeAndTwo + StaticPolicy, Is: unpinned},
-		"running, etcd is full":                   {File: threeAndTwo, Is: full},
+		"running, etcd is full":                   {File: threeAndTwo, Is: etcdFull},
 		"running, hosts are added": {File: threeAndTwo + fourth +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
-			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", Is: running(plane, beside)},
+			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", Is: running(plane, stackedEtcd)},
 		"running, hosts are replaced": {File: strings.ReplaceAll(strings.ReplaceAll(threeAndTwo,
 			"cp3, address: 10.0.0.13", "cp4, address: 10.0.0.14"), "w2, address: 10.0.0.22", "w3, address: 10.0.0.23"),
-			Is: running(plane, beside),
-			leaving: []facts.Leaver{leaver("cp3", "control-plane", running(plane, beside)["cp3"]),
+			Is: running(plane, stackedEtcd),
+			leaving: []facts.Leaver{leaver("cp3", "control-plane", running(plane, stackedEtcd)["cp3"]),
 				leaver("w2", "worker", worker)}},
 		"running, a control plane becomes a worker": {File: strings.Replace(threeAndTwo,
-			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, Is: running(plane, beside)},
-		"running, etcd moves to dedicated hosts": {File: clustertest.DedicatedEtcdFile, Is: running(plane, beside)},
+			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, Is: running(plane,
+			stackedEtcd)},
+		"running, etcd moves to dedicated hosts": {File: clustertest.DedicatedEtcdFile, Is: running(plane,
+			stackedEtcd)},
 		"running, etcd for events is added": {File: clustertest.DedicatedEtcdFile +
 			"etcd: {events: {hosts: [e1, e2, e3]}}\n",
-			Is: running(serves, apart)},
+			Is: running(apiOnly, dedicatedEtcd)},
 		"running, etcd for events moves": {File: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
 			Is: events},
-		"running, control planes become nodes": {File: threeAndTwo, Is: running(alone, beside)},
-		"running, new keys are trusted": {File: clustertest.DedicatedEtcdFile, Is: running(serves, apart),
+		"running, control planes become nodes": {File: threeAndTwo, Is: running(standalone, stackedEtcd)},
+		"running, new keys are trusted": {File: clustertest.DedicatedEtcdFile, Is: running(apiOnly, dedicatedEtcd),
 			Stage: rotation.Trusting},
-		"running, keys were rotated": {File: threeAndTwo, Is: running(plane, beside),
+		"running, keys were rotated": {File: threeAndTwo, Is: running(plane, stackedEtcd),
 			Stage: rotation.Done},
 		"running, upgrade of etcd alone":                   {File: threeAndTwo, Is: oldMembers},
 		"running, upgrade of kubelets with dedicated etcd": {File: clustertest.DedicatedEtcdFile, Is: oldKubelets},
 		"running, upgrade to another patch": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
-			Is: running(older, beside)},
+			Is: running(older, stackedEtcd)},
 		"running, upgrade to another minor 1": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			Is: minor("v1.36.8", "")},
 		"running, upgrade to another minor 2": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			Is: minor("v1.37.1", "1.36")},
 		"running, upgrade with dedicated etcd": {File: clustertest.DedicatedEtcdFile + "kubernetesVersion: v1.37.1\n",
-			Is: running(olderServes, apart)},
+			Is: running(olderAPIOnly, dedicatedEtcd)},
 	}
 }
