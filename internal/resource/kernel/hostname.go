@@ -21,7 +21,7 @@ type Hostname struct {
 // ID returns the same ID on every host, since a machine has one hostname.
 func (Hostname) ID() resource.ID { return resource.ID{Kind: "hostname", Name: "static"} }
 
-// Observe reads both names.
+// Observe reads the hostname from the kernel and from /etc/hostname.
 func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	kernel, err := env.Kernel.Hostname()
 	if err != nil {
@@ -57,11 +57,11 @@ func staticName(text string) string {
 // Diff compares both names.
 func (h Hostname) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
-	if was := o.Value("kernel"); was != h.Name {
-		changes = append(changes, resource.Change{What: "name", Old: was, New: h.Name})
+	if current := o.Value("kernel"); current != h.Name {
+		changes = append(changes, resource.Change{What: "name", Old: current, New: h.Name})
 	}
-	if was := o.Value("file"); was != h.Name {
-		changes = append(changes, resource.Change{What: hostnamePath, Old: was, New: h.Name})
+	if current := o.Value("file"); current != h.Name {
+		changes = append(changes, resource.Change{What: hostnamePath, Old: current, New: h.Name})
 	}
 	return changes
 }
@@ -80,8 +80,8 @@ func (h Hostname) Apply(_ context.Context, env *resource.Env, o resource.Observe
 	return setHostname(env, o.Value("kernel"), h.Name)
 }
 
-func setHostname(env *resource.Env, was, name string) error {
-	if was == name {
+func setHostname(env *resource.Env, current, name string) error {
+	if current == name {
 		return nil
 	}
 	if err := env.Kernel.SetHostname(name); err != nil {
@@ -90,7 +90,7 @@ func setHostname(env *resource.Env, was, name string) error {
 	return nil
 }
 
-// Undo restores both names.
+// Undo restores the kernel's hostname and the original /etc/hostname, or removes the file if there was none.
 func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	o, err := h.Observe(ctx, env)
 	if err != nil {
@@ -100,11 +100,11 @@ func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource
 		return err
 	}
 
-	text, was := previous.Values["text"]
-	if !was {
+	originalText, fileExisted := previous.Values["text"]
+	if !fileExisted {
 		return env.Files.Remove(hostnamePath)
 	}
-	if now, is := o.Values["text"]; is && now == text {
+	if currentText, fileExists := o.Values["text"]; fileExists && currentText == originalText {
 		return nil
 	}
 
@@ -119,5 +119,5 @@ func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource
 	}
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	f.Attributes = resource.Attributes{Mode: fs.FileMode(mode), Owner: owner, Group: group}
-	return f.Write(env, text)
+	return f.Write(env, originalText)
 }

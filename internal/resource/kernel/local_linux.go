@@ -91,7 +91,7 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 // runningKernelHas reports whether /sys or /proc show a module as loaded or built in.
 func runningKernelHas(name string) (bool, error) {
 	if _, err := os.Stat(filepath.Join("/sys/module", name)); err == nil {
-		// The directory also exists while a module is being loaded or unloaded.
+		// The directory also exists while a module is being loaded or unloaded. A built-in module has no initstate.
 		state, err := os.ReadFile(filepath.Join("/sys/module", name, "initstate"))
 		if err != nil || strings.TrimSpace(string(state)) == "live" {
 			return true, nil
@@ -112,6 +112,7 @@ func runningKernelHas(name string) (bool, error) {
 		}
 	}
 
+	// A file system such as overlay has the same name as its module.
 	filesystems, err := os.ReadFile("/proc/filesystems")
 	if err != nil {
 		return false, err
@@ -200,28 +201,29 @@ func (k Local) LoadModule(ctx context.Context, name string) error {
 	return k.modprobe(ctx, name)
 }
 
+// modprobe runs modprobe(8). The error wraps fs.ErrPermission or fs.ErrNotExist if the output shows that cause.
 func (k Local) modprobe(ctx context.Context, args ...string) error {
 	o, err := k.Exec.Run(ctx, resource.Command{Name: "modprobe", Args: args})
 	if err != nil {
 		return err
 	}
 
-	switch said := o.Last(); {
+	switch lastLine := o.Last(); {
 	case o.Code == 0:
 		return nil
-	case strings.Contains(said, "not permitted") || strings.Contains(said, "denied"):
-		return fmt.Errorf("%s: %w", said, fs.ErrPermission)
-	case strings.Contains(said, "not found"):
-		return fmt.Errorf("%s: %w", said, fs.ErrNotExist)
+	case strings.Contains(lastLine, "not permitted") || strings.Contains(lastLine, "denied"):
+		return fmt.Errorf("%s: %w", lastLine, fs.ErrPermission)
+	case strings.Contains(lastLine, "not found"):
+		return fmt.Errorf("%s: %w", lastLine, fs.ErrNotExist)
 	default:
-		return errors.New(said)
+		return errors.New(lastLine)
 	}
 }
 
 // UnloadModule unloads a module, unless it is in use.
 func (k Local) UnloadModule(ctx context.Context, name string) error {
 	name = strings.ReplaceAll(name, "-", "_")
-	inUse := func() (bool, error) {
+	inUseOrNotLoaded := func() (bool, error) {
 		modules, err := os.ReadFile("/proc/modules")
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing without module support
 			return false, err
@@ -229,7 +231,7 @@ func (k Local) UnloadModule(ctx context.Context, name string) error {
 		users, loaded := moduleUsers(modules, name)
 		return users > 0 || !loaded, nil
 	}
-	if used, err := inUse(); used || err != nil {
+	if skip, err := inUseOrNotLoaded(); skip || err != nil {
 		return err
 	}
 
@@ -238,7 +240,7 @@ func (k Local) UnloadModule(ctx context.Context, name string) error {
 		return nil
 	}
 	// The module may have come into use in the meantime.
-	if used, useErr := inUse(); useErr == nil && used {
+	if skip, checkErr := inUseOrNotLoaded(); checkErr == nil && skip {
 		return nil
 	}
 	return err

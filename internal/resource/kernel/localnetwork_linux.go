@@ -87,19 +87,19 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 		return nil, err
 	}
 
-	found, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
+	assigned, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, err
 	}
 
-	var list []netip.Prefix
-	for _, each := range found {
-		a, ok := netip.AddrFromSlice(each.IP)
-		if bits, _ := each.Mask.Size(); ok && !a.IsLinkLocalUnicast() {
-			list = append(list, netip.PrefixFrom(a.Unmap(), bits))
+	var prefixes []netip.Prefix
+	for _, entry := range assigned {
+		ip, ok := netip.AddrFromSlice(entry.IP)
+		if bits, _ := entry.Mask.Size(); ok && !ip.IsLinkLocalUnicast() {
+			prefixes = append(prefixes, netip.PrefixFrom(ip.Unmap(), bits))
 		}
 	}
-	return list, nil
+	return prefixes, nil
 }
 
 // AddAddress adds an address to a network interface.
@@ -145,7 +145,8 @@ func routesWithin(to netip.Prefix) ([]netlink.Route, error) {
 	}), err
 }
 
-// GatewayRoutes counts the routes in the main table only.
+// GatewayRoutes counts, by interface name, the main table's routes that lead through a gateway to a smaller subnet of
+// the given CIDR.
 func (Local) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
 	routes, err := routesWithin(within)
 	if err != nil {
@@ -186,20 +187,21 @@ func (Local) RemoveRoutes(to netip.Prefix) error {
 
 // RemoveIPSets destroys the IP sets whose names have a prefix. It does nothing on a kernel without IP sets.
 func (Local) RemoveIPSets(prefix string) error {
-	sets, err := netlink.IpsetListAll()
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
+	sets, listErr := netlink.IpsetListAll()
+	if errors.Is(listErr, unix.EINVAL) || errors.Is(listErr, unix.EOPNOTSUPP) {
 		return nil
 	}
 
+	// If the list is incomplete, destroy the sets that it has before returning its error.
 	for _, s := range sets {
 		if strings.HasPrefix(s.SetName, prefix) {
 			// A large set is listed more than once, so it may already be gone.
-			if failed := netlink.IpsetDestroy(s.SetName); failed != nil && !errors.Is(failed, unix.ENOENT) {
-				return fmt.Errorf("%s: %w", s.SetName, failed)
+			if err := netlink.IpsetDestroy(s.SetName); err != nil && !errors.Is(err, unix.ENOENT) {
+				return fmt.Errorf("%s: %w", s.SetName, err)
 			}
 		}
 	}
-	return err
+	return listErr
 }
 
 // retryDump repeats a netlink dump that was interrupted by a concurrent change.
@@ -218,7 +220,7 @@ const cgroups = "/sys/fs/cgroup"
 
 // Thaw thaws a cgroup and its children in the v1 freezer, and reports whether any was frozen. With cgroup v2, frozen
 // processes can be killed without thawing.
-func (Local) Thaw(name string) (some bool, err error) {
+func (Local) Thaw(name string) (anyFrozen bool, err error) {
 	err = filepath.WalkDir(filepath.Join(cgroups, "freezer", name), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.Name() != "freezer.state" {
 			return nil // cgroups can disappear during the walk
@@ -226,10 +228,10 @@ func (Local) Thaw(name string) (some bool, err error) {
 		if state, err := os.ReadFile(path); err != nil || string(state) == "THAWED\n" {
 			return nil
 		}
-		some = true
+		anyFrozen = true
 		return os.WriteFile(path, []byte("THAWED"), 0)
 	})
-	return some, err
+	return anyFrozen, err
 }
 
 // RemoveCgroup removes a cgroup from all hierarchies. systemd manages only some v1 hierarchies, but other programs

@@ -74,23 +74,27 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return kernelComplaints(o.Stdout), nil
 }
 
+// kernelComplaints groups the lines of a kernel log by kind of problem. A line counts only for its first match.
 func kernelComplaints(log string) []Complaint {
 	list := []Complaint{}
 	for line := range strings.Lines(log) {
 		line = strings.TrimSpace(line)
-		low := strings.ToLower(line)
-		if slices.ContainsFunc(harmlessComplaints, func(words string) bool { return strings.Contains(low, words) }) {
+		lowerCase := strings.ToLower(line)
+		if slices.ContainsFunc(harmlessComplaints, func(words string) bool {
+			return strings.Contains(lowerCase,
+				words)
+		}) {
 			continue
 		}
 
-		for _, c := range complaints {
-			if !strings.Contains(low, c.words) {
+		for _, pattern := range complaints {
+			if !strings.Contains(lowerCase, pattern.words) {
 				continue
 			}
-			i := slices.IndexFunc(list, func(k Complaint) bool { return k.Kind == c.kind })
+			i := slices.IndexFunc(list, func(k Complaint) bool { return k.Kind == pattern.kind })
 			if i < 0 {
 				i = len(list)
-				list = append(list, Complaint{Kind: c.kind})
+				list = append(list, Complaint{Kind: pattern.kind})
 			}
 			list[i].Times++
 			list[i].Last = line

@@ -19,7 +19,8 @@ type Module struct {
 // ID identifies the module by its name.
 func (m Module) ID() resource.ID { return resource.ID{Kind: "module", Name: m.Name} }
 
-// Observe queries the module's state.
+// Observe returns Present if the module is loaded, and Absent otherwise. If it cannot be loaded, the result is blocked,
+// or only has a note if the module is optional.
 func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	state, err := env.Kernel.Module(m.Name)
 	if err != nil {
@@ -31,6 +32,7 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	case state == resource.ModuleLoaded:
 		return resource.Observed{State: resource.Present}, nil
 	case state == resource.ModuleAvailable && m.Optional != "":
+		// An earlier Apply may have recorded that loading fails.
 		if why, err = unsupported(env, m.ID(), ""); err != nil {
 			return resource.Observed{}, err
 		}
@@ -81,7 +83,7 @@ func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.O
 		return err
 	}
 	if previous.State == resource.Present || previous.Note != "" {
-		return nil
+		return nil // Apply did not load it; a note marks an optional module that cannot be loaded
 	}
 
 	state, err := env.Kernel.Module(m.Name)

@@ -24,7 +24,8 @@ type SELinux struct {
 // ID returns the same ID on every host.
 func (SELinux) ID() resource.ID { return resource.ID{Kind: "selinux", Name: "mode"} }
 
-// Observe reads the mode from the kernel and from the configuration.
+// Observe reads the mode from the kernel and from the configuration. It returns Absent if SELinux is missing or
+// disabled.
 func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	if _, err := env.Files.Stat(selinuxEnforce); errors.Is(err, fs.ErrNotExist) {
 		return resource.Observed{State: resource.Absent}, nil
@@ -36,7 +37,7 @@ func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	f, err := files.ReadText(env, selinuxConfig)
+	config, err := files.ReadText(env, selinuxConfig)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -45,7 +46,7 @@ func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if strings.TrimSpace(running.Text) == "1" {
 		o.Values["running"] = "enforcing"
 	}
-	if mode, _, ok := cutSELinuxMode(f.Text); ok {
+	if mode, _, ok := cutSELinuxMode(config.Text); ok {
 		o.Values["boot"] = mode
 	}
 	return o, nil
@@ -70,11 +71,11 @@ func cutSELinuxMode(config string) (mode string, with func(string) string, ok bo
 // Diff compares the running mode and the boot mode. A boot mode of "disabled" is left alone.
 func (s SELinux) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
-	if was := o.Value("running"); was != "" && was != s.Mode {
-		changes = append(changes, resource.Change{What: "mode", Old: was, New: s.Mode})
+	if current := o.Value("running"); current != "" && current != s.Mode {
+		changes = append(changes, resource.Change{What: "mode", Old: current, New: s.Mode})
 	}
-	if was := o.Value("boot"); was != "" && was != s.Mode && was != "disabled" {
-		changes = append(changes, resource.Change{What: "mode at boot", Old: was, New: s.Mode})
+	if current := o.Value("boot"); current != "" && current != s.Mode && current != "disabled" {
+		changes = append(changes, resource.Change{What: "mode at boot", Old: current, New: s.Mode})
 	}
 	return changes
 }
@@ -88,21 +89,27 @@ func (s SELinux) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	return setSELinux(ctx, env, o, s.Mode, boot)
 }
 
+// setSELinux writes the boot mode to the configuration, and switches to the running mode unless o already shows it.
+// The configuration is left alone if boot is empty, or if it has no SELINUX line.
 func setSELinux(ctx context.Context, env *resource.Env, o resource.Observed, running, boot string) error {
-	f, err := files.ReadText(env, selinuxConfig)
+	config, err := files.ReadText(env, selinuxConfig)
 	if err != nil {
 		return err
 	}
 
-	if _, with, ok := cutSELinuxMode(f.Text); ok && boot != "" {
-		if err := f.Write(env, with(boot)); err != nil {
+	if _, configWithMode, ok := cutSELinuxMode(config.Text); ok && boot != "" {
+		if err := config.Write(env, configWithMode(boot)); err != nil {
 			return err
 		}
 	}
 	if o.Value("running") == running {
 		return nil
 	}
-	_, err = env.Output(ctx, "setenforce", map[bool]string{true: "1", false: "0"}[running == "enforcing"])
+	enforce := "0"
+	if running == "enforcing" {
+		enforce = "1"
+	}
+	_, err = env.Output(ctx, "setenforce", enforce)
 	return err
 }
 

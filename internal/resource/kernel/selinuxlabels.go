@@ -36,9 +36,10 @@ func (s SELinuxLabels) Observe(ctx context.Context, env *resource.Env) (resource
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for line := range strings.Lines(out) {
 		// Would relabel PATH from LABEL to LABEL
-		if f := strings.Fields(line); len(f) == 7 && f[1] == "relabel" {
-			o.Values[f[2]] = f[4]
-			o.Values[f[2]+policySuffix] = f[6]
+		if fields := strings.Fields(line); len(fields) == 7 && fields[1] == "relabel" {
+			path := fields[2]
+			o.Values[path] = fields[4]
+			o.Values[path+policySuffix] = fields[6]
 		}
 	}
 	return o, nil

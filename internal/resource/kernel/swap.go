@@ -139,13 +139,13 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 		return err
 	}
 
-	masked := env.Systemd.Mask(ctx, unit)
-	if masked == nil {
+	maskErr := env.Systemd.Mask(ctx, unit)
+	if maskErr == nil {
 		return nil
 	}
 	// A unit whose file is in /etc/systemd/system cannot be masked, so disable it.
 	if err := env.Systemd.Disable(ctx, unit); err != nil {
-		return errors.Join(masked, err)
+		return errors.Join(maskErr, err)
 	}
 
 	u, err = env.Systemd.Unit(ctx, unit)
@@ -153,7 +153,7 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 		return err
 	}
 	return resource.BlockedError{Reason: fmt.Sprintf("cannot mask or disable %s (%v); remove its unit file",
-		unit, masked)}
+		unit, maskErr)}
 }
 
 // Undo restores the units and turns the original swap areas back on.
@@ -164,21 +164,22 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 		if !ok {
 			continue
 		}
-		active, file, _ := strings.Cut(previous.Values[key], " ")
-		if err := restoreUnit(ctx, env, unit, active, file); err != nil {
+		activeState, fileState, _ := strings.Cut(previous.Values[key], " ")
+		if err := restoreUnit(ctx, env, unit, activeState, fileState); err != nil {
 			return err
 		}
 	}
 
-	areas, err := env.Kernel.Swaps()
+	activeAreas, err := env.Kernel.Swaps()
 	if err != nil {
 		return fmt.Errorf("listing swap areas: %w", err)
 	}
 
 	for _, a := range observedAreas(previous) {
-		if slices.ContainsFunc(areas, func(on resource.SwapArea) bool { return on.Path == a.Path }) {
-			continue
+		if slices.ContainsFunc(activeAreas, func(on resource.SwapArea) bool { return on.Path == a.Path }) {
+			continue // already on, for example through its restored unit
 		}
+		// A swap file or device that no longer exists cannot be restored.
 		if err := env.Kernel.SwapOn(a); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("turning on swap on %s: %w", a.Path, err)
 		}
@@ -203,14 +204,15 @@ func observedAreas(o resource.Observed) []resource.SwapArea {
 	return areas
 }
 
-// restoreUnit is the reverse of stopAndMask.
-func restoreUnit(ctx context.Context, env *resource.Env, unit, active, file string) error {
+// restoreUnit is the reverse of stopAndMask. It unmasks, enables and starts a unit as far as its original active state
+// and unit file state require.
+func restoreUnit(ctx context.Context, env *resource.Env, unit, originalActiveState, originalFileState string) error {
 	u, err := env.Systemd.Unit(ctx, unit)
 	if err != nil {
 		return err
 	}
 
-	if u.Masked() && file != "masked" {
+	if u.Masked() && originalFileState != "masked" {
 		if err := env.Systemd.Unmask(ctx, unit); err != nil {
 			return err
 		}
@@ -226,12 +228,12 @@ func restoreUnit(ctx context.Context, env *resource.Env, unit, active, file stri
 		return nil // the unit returns when its fstab line is restored
 	}
 
-	if file == "enabled" && u.File != "enabled" {
+	if originalFileState == "enabled" && u.File != "enabled" {
 		if err := env.Systemd.Enable(ctx, unit); err != nil {
 			return err
 		}
 	}
-	if active == "active" && !u.Runs() {
+	if originalActiveState == "active" && !u.Runs() {
 		return env.Systemd.Start(ctx, unit)
 	}
 	return nil

@@ -38,12 +38,12 @@ func (s Sysctl) ID() resource.ID { return resource.ID{Kind: "sysctl", Name: s.Na
 // spaces.
 func normalize(value string) string { return strings.Join(strings.Fields(value), " ") }
 
-// atLeast reports whether is >= want. Values that are not single numbers must be equal.
-func atLeast(is, want string) bool {
-	a, errA := strconv.ParseUint(normalize(is), 10, 64)
+// atLeast reports whether value >= want. Values that are not single numbers must be equal.
+func atLeast(value, want string) bool {
+	a, errA := strconv.ParseUint(normalize(value), 10, 64)
 	b, errB := strconv.ParseUint(normalize(want), 10, 64)
 	if errA != nil || errB != nil {
-		return normalize(is) == normalize(want)
+		return normalize(value) == normalize(want)
 	}
 	return a >= b
 }
@@ -56,7 +56,8 @@ func (s Sysctl) SatisfiedBy(value string) bool {
 	return normalize(value) == normalize(s.Value)
 }
 
-// Observe reads the value and, if it differs, whether it can be set.
+// Observe reads the value. If it differs, Observe also checks that it can be set, and records for Undo the other
+// parameters that the kernel will change along with it.
 func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	value, err := env.Kernel.Sysctl(s.Name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,12 +72,12 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	if s.SatisfiedBy(value) {
 		return o, nil
 	}
-	moves, err := s.sideEffects(env)
+	affected, err := s.sideEffects(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
-	for _, name := range moves {
+	for _, name := range affected {
 		if v, err := env.Kernel.Sysctl(name); err == nil { // the interface may have been removed in the meantime
 			values[sideEffectPrefix+name] = normalize(v)
 		}
@@ -84,6 +85,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 
 	settable, why := env.Kernel.SysctlSettable(s.Name)
 	if settable && s.Optional != "" {
+		// A parameter that looks writable may have refused this value in an earlier Apply.
 		if why, err = unsupported(env, s.ID(), normalize(s.Value)); err != nil {
 			return resource.Observed{}, err
 		}
@@ -106,30 +108,33 @@ const sideEffectPrefix = "moved "
 // addrconf_forward_change in net/ipv6/addrconf.c).
 func (s Sysctl) sideEffects(env *resource.Env) ([]string, error) {
 	var names []string
-	family := "net.ipv4.conf."
+	prefix := "net.ipv4.conf."
 	switch s.Name {
 	case "net.ipv4.ip_forward", "net.ipv4.conf.all.forwarding":
 		names = []string{"net.ipv4.conf.all.accept_redirects"}
 	case "net.ipv6.conf.all.forwarding":
-		family = "net.ipv6.conf."
+		prefix = "net.ipv6.conf."
 	default:
 		return nil, nil
 	}
 
-	dir := "/proc/sys/" + strings.ReplaceAll(strings.TrimSuffix(family, "."), ".", "/")
+	dir := "/proc/sys/" + strings.ReplaceAll(strings.TrimSuffix(prefix, "."), ".", "/")
 	interfaces, err := resource.ListIfExists(env, dir)
 	if err != nil {
 		return nil, fmt.Errorf("listing per-interface kernel parameters: %w", err)
 	}
 
-	for _, i := range interfaces {
-		if i != "all" {
-			names = append(names, family+strings.ReplaceAll(i, ".", "/")+".forwarding")
+	for _, link := range interfaces {
+		if link != "all" {
+			// In a parameter's name, the dots of an interface name are written as slashes.
+			names = append(names, prefix+strings.ReplaceAll(link, ".", "/")+".forwarding")
 		}
 	}
 	return names, nil
 }
 
+// observeMissing returns the observation for a parameter that the kernel does not have. It is merely Absent if loading
+// its module will create it, and unsupported otherwise.
 func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
 	why := "this kernel has no parameter " + s.Name
 	remedy := "boot a kernel that has it"
@@ -166,6 +171,7 @@ func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	err := env.Kernel.SetSysctl(s.Name, s.Value)
 	if err == nil {
+		// Read the value back, because a write can succeed without effect.
 		value, readErr := env.Kernel.Sysctl(s.Name)
 		switch {
 		case readErr != nil:
@@ -193,18 +199,20 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 		return err
 	}
 
-	was, ok := previous.Values["value"]
+	original, ok := previous.Values["value"]
 	if !ok {
 		return nil // the parameter disappears with its module
 	}
-	if value, err := env.Kernel.Sysctl(s.Name); err == nil && s.AtLeast && normalize(value) != normalize(s.Value) &&
-		atLeast(value, s.Value) {
+	value, err := env.Kernel.Sysctl(s.Name)
+	raisedFurther := err == nil && s.AtLeast && normalize(value) != normalize(s.Value) && atLeast(value, s.Value)
+	if raisedFurther {
 		return nil
 	}
-	if err := restoreSysctl(env, s.Name, was); err != nil {
+	if err := restoreSysctl(env, s.Name, original); err != nil {
 		return err
 	}
 
+	// Restore the parameters that the kernel changed along with this one.
 	for _, key := range slices.Sorted(maps.Keys(previous.Values)) {
 		if name, ok := strings.CutPrefix(key, sideEffectPrefix); ok {
 			if err := restoreSysctl(env, name, previous.Values[key]); err != nil {
@@ -216,16 +224,16 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 }
 
 // restoreSysctl restores a parameter's original value, if the parameter still exists.
-func restoreSysctl(env *resource.Env, name, was string) error {
+func restoreSysctl(env *resource.Env, name, original string) error {
 	value, err := env.Kernel.Sysctl(name)
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && normalize(value) == normalize(was)) {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && normalize(value) == normalize(original)) {
 		return nil
 	}
 	if err == nil {
-		err = env.Kernel.SetSysctl(name, was)
+		err = env.Kernel.SetSysctl(name, original)
 	}
 	if err != nil {
-		return fmt.Errorf("restoring kernel parameter %s to %s: %w", name, was, err)
+		return fmt.Errorf("restoring kernel parameter %s to %s: %w", name, original, err)
 	}
 	return nil
 }

@@ -44,8 +44,8 @@ func (s SysctlFile) Keeps() []string { return []string{s.Path} }
 // hasMore is the key of the observed value that lists the parameters whose current value exceeds the minimum.
 const hasMore = "has more"
 
-// file returns the desired file, with the parameters in more replaced by comments.
-func (s SysctlFile) file(more []string) files.File {
+// file returns the desired file. The parameters in alreadyHigher become comments, so that a boot does not lower them.
+func (s SysctlFile) file(alreadyHigher []string) files.File {
 	var text strings.Builder
 	text.WriteString(s.Header)
 	for _, p := range s.Parameters {
@@ -54,9 +54,9 @@ func (s SysctlFile) file(more []string) files.File {
 			text.WriteString("# " + p.Why + "\n")
 		}
 		switch {
-		case slices.Contains(more, p.Name):
+		case slices.Contains(alreadyHigher, p.Name):
 			fmt.Fprintf(&text, "# The host has more than %s = %s by itself.\n", p.Name, p.Value)
-		case p.Optional:
+		case p.Optional: // a leading "-" makes systemd-sysctl ignore a failure
 			fmt.Fprintf(&text, "-%s = %s\n", p.Name, p.Value)
 		default:
 			fmt.Fprintf(&text, "%s = %s\n", p.Name, p.Value)
@@ -65,34 +65,34 @@ func (s SysctlFile) file(more []string) files.File {
 	return files.NewFile(s.Path, text.String())
 }
 
-// Observe reads the file and the current values of the AtLeast parameters.
+// Observe reads the file, and records the AtLeast parameters whose current value is higher, which the file must omit.
 func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	var more []string
+	var alreadyHigher []string
 	for _, p := range s.Parameters {
 		if !p.AtLeast {
 			continue
 		}
 
-		is, err := env.Kernel.Sysctl(p.Name)
+		current, err := env.Kernel.Sysctl(p.Name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue
+			continue // its module may not be loaded yet
 		}
 		if err != nil {
 			return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", p.Name, err)
 		}
-		if normalize(is) != normalize(p.Value) && atLeast(is, p.Value) {
-			more = append(more, p.Name)
+		if normalize(current) != normalize(p.Value) && atLeast(current, p.Value) {
+			alreadyHigher = append(alreadyHigher, p.Name)
 		}
 	}
 
-	o, err := s.file(more).Observe(ctx, env)
+	o, err := s.file(alreadyHigher).Observe(ctx, env)
 	if err != nil {
 		return o, err
 	}
 	if o.Values == nil {
 		o.Values = map[string]string{}
 	}
-	o.Values[hasMore] = strings.Join(more, " ")
+	o.Values[hasMore] = strings.Join(alreadyHigher, " ")
 	return o, nil
 }
 

@@ -33,8 +33,8 @@ func unsupported(env *resource.Env, id resource.ID, value string) (why string, e
 	if err != nil || b == nil {
 		return "", err
 	}
-	was, why, _ := strings.Cut(string(b), "\n")
-	if was != value {
+	refusedValue, why, _ := strings.Cut(string(b), "\n")
+	if refusedValue != value {
 		return "", nil
 	}
 	return fmt.Sprintf("%s; to retry, remove %q", strings.TrimSpace(why), unsupportedPath(id)), nil
