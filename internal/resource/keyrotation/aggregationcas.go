@@ -90,7 +90,7 @@ func (a AggregationCAs) Apply(ctx context.Context, env *resource.Env, _ resource
 }
 
 // prune removes retired CAs. After a removal it reports that it is not done yet, because an API server that still
-// trusts the CA adds it back immediately.
+// trusts the CA adds it back immediately. The result why is empty once the bundle is correct.
 func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why string, err error) {
 	c, live, err := a.read(ctx, env)
 	if err != nil {

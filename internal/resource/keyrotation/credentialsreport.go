@@ -61,10 +61,12 @@ func (r CredentialsReport) ID() resource.ID {
 	return resource.ID{Kind: "credentials-used", Name: "certificates"}
 }
 
-// Look returns the uses, sorted by user, program and credential.
+// Look reads the current and the rotated audit logs. It returns one CredentialUse for each credential and program,
+// sorted by user, program and credential.
 func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	uses := []CredentialUse{}
-	index := map[[2]string]int{}
+	index := map[[2]string]int{} // positions in uses
+	// add merges one request into uses.
 	add := func(u CredentialUse) {
 		key := [2]string{u.Credential, u.Program}
 		switch i, known := index[key]; {
@@ -91,9 +93,10 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 
 	for _, name := range names {
 		// The name of a rotated file contains the rotation time in UTC: audit-2026-01-02T15-04-05.000.log.
-		stamp, ours := strings.CutPrefix(name, strings.TrimSuffix(base, path.Ext(base))+"-")
+		stamp, isRotatedLog := strings.CutPrefix(name, strings.TrimSuffix(base, path.Ext(base))+"-")
 		stamp = strings.TrimSuffix(strings.TrimSuffix(stamp, ".gz"), path.Ext(base))
-		if end, err := time.Parse("2006-01-02T15-04-05.000", stamp); !ours || err != nil || end.Before(r.Since) {
+		rotatedAt, err := time.Parse("2006-01-02T15-04-05.000", stamp)
+		if !isRotatedLog || err != nil || rotatedAt.Before(r.Since) {
 			continue
 		}
 		if err := r.read(ctx, env, path.Join(dir, name), add); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -108,6 +111,8 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 	return uses, nil
 }
 
+// read calls add for each request in an audit log file that is not older than r.Since and used the selected kind of
+// credential. It skips the requests of nodes, the control plane and Kubewright.
 func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file string, add func(CredentialUse)) error {
 	f, err := env.Files.Open(file)
 	if err != nil {
@@ -115,19 +120,19 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 	}
 	defer func() { _ = f.Close() }()
 
-	from := resource.Interruptible(ctx, f)
+	reader := resource.Interruptible(ctx, f)
 	if path.Ext(file) == ".gz" {
-		if from, err = gzip.NewReader(from); err != nil {
+		if reader, err = gzip.NewReader(reader); err != nil {
 			return err
 		}
 	}
 
-	kind := "X509SHA256="
+	idPrefix := "X509SHA256="
 	if r.Tokens {
-		kind = "JTI="
+		idPrefix = "JTI="
 	}
 
-	lines := bufio.NewScanner(from)
+	lines := bufio.NewScanner(reader)
 	lines.Buffer(make([]byte, 1<<20), maxAuditLine)
 	for lines.Scan() {
 		// Decoding dominates the cost, so filter lines first. The first "user" in a line is the requester.
@@ -135,10 +140,10 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		_, user, _ := bytes.Cut(line, []byte(`"user":{"username":"`))
 		user, _, _ = bytes.Cut(user, []byte(`"`))
 		oidc := r.Tokens && !bytes.HasPrefix(user, []byte("system:serviceaccount:")) // OIDC tokens also have IDs
-		if oidc || !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
+		if oidc || !bytes.Contains(line, []byte(idPrefix)) || systemUser(string(user)) {
 			continue
 		}
-		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) &&
+		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, idPrefix) && !u.Last.Before(r.Since) &&
 			!u.isInternal() {
 			add(u)
 		}
@@ -148,7 +153,7 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 
 // credentialUseIn parses an audit log line. It returns the zero value for a truncated line, which the last line may be.
 func credentialUseIn(line []byte) CredentialUse {
-	var e struct {
+	var event struct {
 		User struct {
 			Username string
 			Extra    map[string][]string
@@ -157,18 +162,22 @@ func credentialUseIn(line []byte) CredentialUse {
 		UserAgent                string
 		RequestReceivedTimestamp time.Time
 	}
-	if json.Unmarshal(line, &e) != nil {
+	if json.Unmarshal(line, &event) != nil {
 		return CredentialUse{}
 	}
 
+	// The program is "kubectl" in "kubectl/v1.30.1 (linux/amd64)".
+	program := event.UserAgent[:strings.IndexAny(event.UserAgent+" ", "/ ")]
+
+	// cmp.Or picks the first value of a list that may be empty.
 	u := CredentialUse{
-		Credential: cmp.Or(e.User.Extra[credentialIDKey]...), User: e.User.Username, From: cmp.Or(e.SourceIPs...),
-		Program: e.UserAgent[:strings.IndexAny(e.UserAgent+" ", "/ ")],
-		First:   e.RequestReceivedTimestamp, Last: e.RequestReceivedTimestamp,
+		Credential: cmp.Or(event.User.Extra[credentialIDKey]...), User: event.User.Username,
+		From: cmp.Or(event.SourceIPs...), Program: program,
+		First: event.RequestReceivedTimestamp, Last: event.RequestReceivedTimestamp,
 	}
 
-	account, ok := strings.CutPrefix(u.User, "system:serviceaccount:")
-	if pod := cmp.Or(e.User.Extra[podNameKey]...); ok && pod != "" {
+	account, isServiceAccount := strings.CutPrefix(u.User, "system:serviceaccount:")
+	if pod := cmp.Or(event.User.Extra[podNameKey]...); isServiceAccount && pod != "" {
 		namespace, _, _ := strings.Cut(account, ":")
 		u.Pod = namespace + "/" + pod
 	}

@@ -47,34 +47,37 @@ type Holders struct {
 // ID is the same on every host.
 func (r HoldersReport) ID() resource.ID { return resource.ID{Kind: "holders", Name: "cluster"} }
 
-// Look lists the objects page by page.
+// Look returns the names of all nodes, and the Pods, CA bundles and Secrets that may depend on an old CA or key. It
+// skips each search whose criterion is not set.
 func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 
-	var h Holders
-	err = c.EachNode(ctx, "", func(n *corev1.Node) { h.Nodes = append(h.Nodes, n.Name) })
+	var holders Holders
+	err = c.EachNode(ctx, "", func(n *corev1.Node) { holders.Nodes = append(holders.Nodes, n.Name) })
 	if err == nil && !r.Before.IsZero() {
-		h.Pods, err = r.pods(ctx, c)
+		holders.Pods, err = r.pods(ctx, c)
 	}
 	if err == nil && len(r.OldCAs) > 0 {
-		h.Bundles, err = r.bundles(ctx, c)
+		holders.Bundles, err = r.bundles(ctx, c)
 	}
 	if err == nil && r.KeyID != "" {
 		var old []*corev1.Secret
 		old, err = oldTokenSecrets(ctx, c, r.KeyID)
 		for _, s := range old {
-			h.Secrets = append(h.Secrets, kube.NameOf(s))
+			holders.Secrets = append(holders.Secrets, kube.NameOf(s))
 		}
 	}
-	return h, kubeapi.MarkTransient(err)
+	return holders, kubeapi.MarkTransient(err)
 }
 
+// pods returns up to mostHolderPods running Pods that may have read old credentials from a service account volume,
+// because one of their containers started before r.Before.
 func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, error) {
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
+	ctx, stopListing := context.WithCancel(ctx)
+	defer stopListing()
 
 	var pods []string
 	err := c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
@@ -82,12 +85,12 @@ func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, erro
 		if !static && hasTokenVolume(pod) && startedBefore(pod, r.Before) {
 			pods = append(pods, kube.NameOf(pod))
 			if len(pods) == mostHolderPods {
-				enough()
+				stopListing()
 			}
 		}
 	})
 	if len(pods) >= mostHolderPods {
-		return pods[:mostHolderPods], nil
+		return pods[:mostHolderPods], nil // ignore the error from canceling the list
 	}
 	return pods, err
 }
@@ -109,15 +112,17 @@ func startedBefore(pod *corev1.Pod, before time.Time) bool {
 	return false
 }
 
+// bundles returns the webhook configurations, APIServices and CustomResourceDefinitions that have a caBundle with an
+// old CA but without the new one.
 func (r HoldersReport) bundles(ctx context.Context, c *kube.Client) ([]string, error) {
-	old := func(in map[string]any, fields ...string) bool {
-		text, _, _ := unstructured.NestedString(in, append(fields, "caBundle")...)
+	hasOldBundle := func(object map[string]any, fields ...string) bool {
+		text, _, _ := unstructured.NestedString(object, append(fields, "caBundle")...)
 		bundle, _ := base64.StdEncoding.DecodeString(text) // the API accepts only valid base64
 		return bundleHasAny(string(bundle), r.OldCAs...) && !bundleHasAny(string(bundle), r.NewCA)
 	}
 
-	oldWebhook := func(webhook map[string]any) bool { return old(webhook, "clientConfig") }
-	var found []string
+	webhookHasOldBundle := func(webhook map[string]any) bool { return hasOldBundle(webhook, "clientConfig") }
+	var names []string
 	for _, kind := range []kube.Ref{
 		{APIVersion: "admissionregistration.k8s.io/v1", Kind: "ValidatingWebhookConfiguration"},
 		{APIVersion: "admissionregistration.k8s.io/v1", Kind: "MutatingWebhookConfiguration"},
@@ -125,15 +130,16 @@ func (r HoldersReport) bundles(ctx context.Context, c *kube.Client) ([]string, e
 		{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"},
 	} {
 		if err := c.Each(ctx, kind, func(u *unstructured.Unstructured) {
-			if slices.ContainsFunc(mapsAt(u.Object, "webhooks"), oldWebhook) || old(u.Object, "spec") ||
-				old(u.Object, "spec", "conversion", "webhook", "clientConfig") {
-				found = append(found, kind.Kind+" "+u.GetName())
+			if slices.ContainsFunc(mapsAt(u.Object, "webhooks"), webhookHasOldBundle) ||
+				hasOldBundle(u.Object, "spec") ||
+				hasOldBundle(u.Object, "spec", "conversion", "webhook", "clientConfig") {
+				names = append(names, kind.Kind+" "+u.GetName())
 			}
 		}); err != nil {
 			return nil, err
 		}
 	}
-	return found, nil
+	return names, nil
 }
 
 // mapsAt returns the items of a list field without copying them.

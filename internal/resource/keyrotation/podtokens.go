@@ -31,8 +31,8 @@ func (p PodTokens) ID() resource.ID { return resource.ID{Kind: "pod-tokens", Nam
 // Observe records whether a restart is "due" (yes or no).
 func (p PodTokens) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var old []string
-	done, err := podTokensRecord().Read(env)
-	if err == nil && done != p.KeyID {
+	lastKeyID, err := podTokensRecord().Read(env)
+	if err == nil && lastKeyID != p.KeyID {
 		old, err = podsWithOldTokens(ctx, env, p.KeyID)
 	}
 	if err != nil {

@@ -31,6 +31,8 @@ func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	return podsWithOldTokens(ctx, env, r.KeyID)
 }
 
+// podsWithOldTokens reads the kubelet's projected volumes, and returns the Pods ("namespace/name", sorted) that have a
+// service account token signed by a key other than keyID.
 func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]string, error) {
 	root, err := resource.KubeletRoot(env)
 	if err != nil {
@@ -45,7 +47,7 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 	pods := []string{}
 	for _, uid := range uids {
 		if info, err := env.Files.Stat(path.Join(kubeletPods, uid)); err == nil && info.Type.IsRegular() {
-			continue
+			continue // a stray file, not a Pod's directory
 		}
 
 		err := eachSmallFile(env, path.Join(kubeletPods, uid, "volumes/kubernetes.io~projected"), func(token string) {
@@ -73,7 +75,7 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 func eachSmallFile(env *resource.Env, at string, do func(content string)) error {
 	info, err := env.Files.Stat(at)
 	switch {
-	case err != nil:
+	case err != nil: // handled below
 	case info.Type.IsDir():
 		var names []string
 		names, err = env.Files.List(at)

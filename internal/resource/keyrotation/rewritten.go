@@ -105,6 +105,7 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if i%500 == 0 {
 			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
 		}
+		// No API serves internal keys. A type that is refused again and again is skipped, as a webhook may fail slowly.
 		if o.internal || r.refusals[o.of] >= maxRefusals {
 			continue
 		}
@@ -150,11 +151,11 @@ func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
 		return fmt.Errorf("rewriting %s: %w", o, err)
 	}
 	if err == nil || kube.IsNotFound(err) || kube.IsConflict(err) {
-		return nil
+		return nil // an object that was deleted or updated meanwhile needs no rewrite
 	}
 
 	if o.of.Resource == "secrets" {
-		err = secretRefusal{err}
+		err = secretRefusal{err} // hides a message that may quote the Secret
 	}
 	r.recordRefusal(o,
 		fmt.Errorf("%w; make the webhook or policy allow no-op updates, or correct or delete the object", err))
@@ -178,13 +179,13 @@ func interruption(ctx context.Context, env *resource.Env) error {
 
 // servedVersion returns a served version of a resource, or "" if there is none. For custom resources it prefers the
 // storage version, which needs no conversion.
-func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionResource) (string, error) {
-	if of.Version != "" || of.Group == unknownGroup {
-		return of.Version, nil
+func servedVersion(ctx context.Context, c *kube.Client, resourceType schema.GroupVersionResource) (string, error) {
+	if resourceType.Version != "" || resourceType.Group == unknownGroup {
+		return resourceType.Version, nil // a built-in resource, which has a version only if it is served
 	}
 
 	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
-		Name: of.GroupResource().String()})
+		Name: resourceType.GroupResource().String()})
 	if kube.IsNotFound(err) {
 		return "", nil
 	}
@@ -202,7 +203,7 @@ func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionRe
 }
 
 // notRewritten returns an error for the objects that are still stale, with one reason per resource type, or nil if
-// there are none.
+// there are none. failed holds the API's refusals by etcd key. The error is transient unless a refusal is permanent.
 func notRewritten(stale []storedObject, failed map[string]error) error {
 	if len(stale) == 0 {
 		return nil
@@ -222,7 +223,7 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 		}
 	}
 
-	if len(names) == 0 {
+	if len(names) == 0 { // none of the stale objects was refused
 		names = words.Strings(stale)
 		reasons = []string{"The API server accepted all updates, but etcd does not store these objects with the " +
 			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +

@@ -34,7 +34,8 @@ func (p RootCAPublished) ID() resource.ID {
 // Takes allows for 10,000 namespaces at the controller manager's 20 requests a second.
 func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
 
-// Check ignores terminating namespaces, in which nothing is published.
+// Check reports the namespaces whose ConfigMap kube-root-ca.crt is missing or lacks one of the CAs. It ignores
+// terminating namespaces, in which nothing is published.
 func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	c, err := p.API.Open(ctx, env)
 	if err != nil {
@@ -42,32 +43,32 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	}
 
 	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
-	var lacking []string
+	var unpublished []string
 	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
 		if u.GetDeletionTimestamp() == nil {
-			lacking = append(lacking, u.GetName())
+			unpublished = append(unpublished, u.GetName())
 		}
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
 
 	published := map[string]bool{}
-	named := kube.Query{Fields: "metadata.name=" + rootCAName}
-	if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, named, func(m *corev1.ConfigMap) {
+	byName := kube.Query{Fields: "metadata.name=" + rootCAName}
+	if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, byName, func(m *corev1.ConfigMap) {
 		published[m.Namespace] = bundleHasAll(m.Data["ca.crt"], p.Certificates)
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
 	}
 
-	lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] })
-	if len(lacking) == 0 {
+	unpublished = slices.DeleteFunc(unpublished, func(n string) bool { return published[n] })
+	if len(unpublished) == 0 {
 		return condition.Condition{}, nil
 	}
 	why := fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
-		words.Plural(len(lacking), "namespace", "namespaces"), words.Join(lacking, kubeapi.MaxNames))
-	first := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: lacking[0], Name: rootCAName}
-	if r := c.CreationRefusal(ctx, first); r != nil {
-		why += "; it is rejected by " + r.String()
+		words.Plural(len(unpublished), "namespace", "namespaces"), words.Join(unpublished, kubeapi.MaxNames))
+	first := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: unpublished[0], Name: rootCAName}
+	if refusal := c.CreationRefusal(ctx, first); refusal != nil {
+		why += "; it is rejected by " + refusal.String()
 	}
 	return condition.New(condition.NotReady, rootCAName, why), nil
 }

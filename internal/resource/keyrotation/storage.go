@@ -28,6 +28,7 @@ type storage struct {
 	builtIn map[string]schema.GroupVersionResource
 }
 
+// storage validates the marker, connects to the API and loads the credentials that are needed to scan etcd.
 func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, err error) {
 	// Without the final colon, the marker of "key-1" would match values of "key-10".
 	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
@@ -46,48 +47,51 @@ func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, e
 	return s, kubeapi.MarkTransient(err)
 }
 
-// stale returns up to most stale objects from the main etcd and the events etcd.
-func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
+// stale returns up to limit objects that are not stored with the wanted encryption, from the main etcd and the events
+// etcd.
+func (s storage) stale(ctx context.Context, limit int) ([]storedObject, error) {
 	// Check for a namespace that every cluster has: an empty result from the wrong etcd or prefix would prove nothing.
 	landmark := s.prefix + "namespaces/kube-system"
-	if _, read, err := s.scan(ctx, s.want.Etcd, landmark, 1); err != nil {
+	if _, keysRead, err := s.scan(ctx, s.want.Etcd, landmark, 1); err != nil {
 		return nil, err
-	} else if read == 0 {
+	} else if keysRead == 0 {
 		return nil, fmt.Errorf("etcd at %s has no key %s; check --etcd-servers and --etcd-prefix of the API servers",
 			words.Join(s.want.Etcd, kubeapi.MaxNames), landmark)
 	}
 
-	found, _, err := s.scan(ctx, s.want.Etcd, s.prefix, most)
-	if err != nil || len(found) == most || len(s.want.EventsEtcd) == 0 {
-		return found, err
+	objects, _, err := s.scan(ctx, s.want.Etcd, s.prefix, limit)
+	if err != nil || len(objects) == limit || len(s.want.EventsEtcd) == 0 {
+		return objects, err
 	}
-	events, _, err := s.scan(ctx, s.want.EventsEtcd, s.prefix, most-len(found))
-	return append(found, events...), err
+	events, _, err := s.scan(ctx, s.want.EventsEtcd, s.prefix, limit-len(objects))
+	return append(objects, events...), err
 }
 
-// scan reads the values below a prefix. It tries the members in order until one completes the scan.
-func (s storage) scan(ctx context.Context, members []string, prefix string, most int) (stale []storedObject, read int,
-	err error) {
+// scan returns up to limit stale objects below a prefix, and the number of keys that it has read. It tries the members
+// in order until one completes the scan.
+func (s storage) scan(ctx context.Context, members []string, prefix string, limit int) (
+	stale []storedObject, keysRead int, err error,
+) {
 	var reasons []string
 	for _, member := range members {
-		var stopped error
+		var interruptErr error
 		stale = nil
-		read = 0
+		keysRead = 0
 		err := etcd.Values(ctx, s.tls, member, prefix, func(key string, value []byte) bool {
 			if o := storedAt(s.prefix, key, s.builtIn); o.stale(value, s.want.Marker, s.want.Resources) {
 				stale = append(stale, o)
 			}
-			read++
-			if read%20000 == 0 {
-				s.env.ReportProgress(fmt.Sprintf("reading etcd: %d objects", read))
-				stopped = interruption(ctx, s.env)
+			keysRead++
+			if keysRead%20000 == 0 {
+				s.env.ReportProgress(fmt.Sprintf("reading etcd: %d objects", keysRead))
+				interruptErr = interruption(ctx, s.env)
 			}
-			return len(stale) < most && stopped == nil
+			return len(stale) < limit && interruptErr == nil
 		})
 
-		stopped = cmp.Or(stopped, ctx.Err())
-		if err == nil || stopped != nil {
-			return stale, read, stopped
+		interruptErr = cmp.Or(interruptErr, ctx.Err())
+		if err == nil || interruptErr != nil {
+			return stale, keysRead, interruptErr
 		}
 		reasons = append(reasons, member+": "+err.Error())
 	}

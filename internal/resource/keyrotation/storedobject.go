@@ -34,12 +34,14 @@ func (o storedObject) String() string {
 }
 
 // storedAt parses a key below a prefix ("/registry/"). The irregular names come from SpecialDefaultResourcePrefixes in
-// Kubernetes' pkg/kubeapiserver.
+// Kubernetes' pkg/kubeapiserver. Keys have the form [GROUP/]RESOURCE/[NAMESPACE/]NAME. builtIn maps the names of the
+// served built-in resources to their groups and versions, which their keys omit.
 func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource) storedObject {
 	o := storedObject{key: key}
 	first, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
 	second, afterSecond, _ := strings.Cut(rest, "/")
 	group := unknownGroup
+	// Normalize the key, so that first is the resource and rest is [NAMESPACE/]NAME.
 	switch {
 	case first == "masterleases" || first == "peerserverleases" || first == "ranges":
 		o.internal = true

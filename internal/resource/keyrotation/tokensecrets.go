@@ -63,7 +63,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 
 	var refused []string
-	var first error
+	var firstRefusal error
 	for i, secret := range old {
 		if err := interruption(ctx, env); err != nil {
 			return err
@@ -75,17 +75,18 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		ref := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
 		switch err := setData(ctx, c, ref, secret.ResourceVersion, "token", nil); {
 		case err == nil || kube.IsNotFound(err):
+			// The old token is gone.
 		case kube.IsTransient(err):
 			return kubeapi.MarkTransient(fmt.Errorf("replacing the token of %s: %w", ref, secretRefusal{err}))
 		default:
 			refused = append(refused, ref.String())
-			first = cmp.Or(first, err)
+			firstRefusal = cmp.Or(firstRefusal, err)
 		}
 	}
 
-	if first != nil {
+	if firstRefusal != nil {
 		return fmt.Errorf("replacing the token of %s: %w; if a Secret is immutable or must not be updated, delete it "+
-			"and create it again without a token", words.Join(refused, kubeapi.MaxNames), secretRefusal{first})
+			"and create it again without a token", words.Join(refused, kubeapi.MaxNames), secretRefusal{firstRefusal})
 	}
 	return nil
 }
