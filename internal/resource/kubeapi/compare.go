@@ -41,7 +41,8 @@ func UserObject(text []byte) (*unstructured.Unstructured, error) {
 	return u, nil
 }
 
-// mergeStringData checks a Secret's values, which the API server would quote in its errors, and encodes stringData.
+// mergeStringData moves a Secret's stringData into data, in place; stringData wins, as in the API server. It checks the
+// values here, because the API server would quote an invalid one in its error.
 func mergeStringData(secret map[string]any) error {
 	merged := map[string]any{}
 	for _, field := range []string{"data", "stringData"} {
@@ -50,7 +51,7 @@ func mergeStringData(secret map[string]any) error {
 			return fmt.Errorf("%s must be a map", field)
 		}
 
-		for _, key := range keysOfBoth(values, nil) {
+		for _, key := range keysOfBoth(values, nil) { // sorted, for a stable error
 			value, isString := values[key].(string)
 			if !isString && values[key] != nil {
 				return fmt.Errorf("%s.%s must be a string; put the value in quotes", field, kube.OneLine(key))
@@ -117,7 +118,8 @@ func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructur
 			return live, live, nil
 		}
 
-		// A dry run returns the resource version that it started from.
+		// A dry run returns the resource version that it started from. If that differs from live's, the object was
+		// modified in between, so compare again.
 		trial, err = dryRun()
 		if err != nil || live.GetResourceVersion() == trial.GetResourceVersion() {
 			return live, trial, err

@@ -41,8 +41,9 @@ func (a API) ReadComponentObject(ctx context.Context, memo *resource.Memo, c *ku
 func (a API) findListed(ctx context.Context, memo *resource.Memo, c *kube.Client, r kube.Ref) (
 	*unstructured.Unstructured, error,
 ) {
-	kind, unknown := kube.KindOf(r.APIVersion, r.Kind)
-	if memo == nil || a.New || unknown != nil || kind.Made {
+	kind, kindErr := kube.KindOf(r.APIVersion, r.Kind)
+	// Kinds whose objects are mostly made by kubelets, controllers or users are not listed by label.
+	if memo == nil || a.New || kindErr != nil || kind.Made {
 		return nil, nil
 	}
 	all, err := listComponents(ctx, memo, c, kind)
@@ -50,6 +51,7 @@ func (a API) findListed(ctx context.Context, memo *resource.Memo, c *kube.Client
 		return nil, err
 	}
 
+	// After any other error, the caller falls back to reading the object by itself.
 	for _, live := range all {
 		if kube.RefOf(&live) == r {
 			return &live, nil

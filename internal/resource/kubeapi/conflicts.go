@@ -31,7 +31,7 @@ func conflict(ctx context.Context, c *kube.Client, want *unstructured.Unstructur
 	return why, nil
 }
 
-// addressConflict finds another Service that has one of the fixed addresses of a Service.
+// addressConflict describes another Service that has one of the fixed addresses of want, or returns "".
 func addressConflict(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (why string, err error) {
 	wanted := clusterIPs(want)
 	if len(wanted) == 0 {
@@ -65,21 +65,22 @@ func hostPortConflict(ctx context.Context, c *kube.Client, want *unstructured.Un
 	}
 
 	selector, _, _ := unstructured.NestedStringMap(want.Object, "spec", "template", "spec", "nodeSelector")
-	var held []string
-	free := false
+	var conflicts []string
+	anyNodeFree := false
 	err = c.EachNode(ctx, "", func(node *corev1.Node) {
 		switch {
 		case !labels.SelectorFromSet(selector).Matches(labels.Set(node.Labels)):
+			// The Deployment's Pods cannot run on this node.
 		case holders[node.Name] == "":
-			free = true
+			anyNodeFree = true
 		default:
-			held = append(held, holders[node.Name])
+			conflicts = append(conflicts, holders[node.Name])
 		}
 	})
-	if err != nil || free || len(held) == 0 {
+	if err != nil || anyNodeFree || len(conflicts) == 0 {
 		return "", err
 	}
-	return "no node has free host ports for its Pods: " + words.Join(held, MaxNames) +
+	return "no node has free host ports for its Pods: " + words.Join(conflicts, MaxNames) +
 		". Move those Pods to other ports or nodes", nil
 }
 
@@ -88,18 +89,19 @@ func hostPortConflict(ctx context.Context, c *kube.Client, want *unstructured.Un
 func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured.Unstructured) (
 	map[string]string, error,
 ) {
-	var d appsv1.Deployment // other workloads have their templates in the same field
-	valid := runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &d) == nil
-	wanted := hostPorts(d.Spec.Template.Spec)
+	var deployment appsv1.Deployment // other workloads have their templates in the same field
+	valid := runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &deployment) == nil
+	wanted := hostPorts(deployment.Spec.Template.Spec)
 	if !valid || len(wanted) == 0 { // the API server reports an invalid object
 		return nil, nil
 	}
 
-	own := labels.SelectorFromSet(d.Spec.Template.Labels)
+	ownPods := labels.SelectorFromSet(deployment.Spec.Template.Labels)
 	holders := map[string]string{}
 	err := c.EachPod(ctx, "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
-		if pod.DeletionTimestamp != nil || (pod.Namespace == d.Namespace && own.Matches(labels.Set(pod.Labels))) {
-			return
+		if pod.DeletionTimestamp != nil ||
+			(pod.Namespace == deployment.Namespace && ownPods.Matches(labels.Set(pod.Labels))) {
+			return // the Pod is about to release its ports, or belongs to this workload
 		}
 		for _, port := range hostPorts(pod.Spec) {
 			if slices.Contains(wanted, port) {
@@ -117,7 +119,7 @@ func hostPorts(spec corev1.PodSpec) []string {
 	for _, c := range spec.Containers {
 		for _, p := range c.Ports {
 			if spec.HostNetwork {
-				p.HostPort = p.ContainerPort
+				p.HostPort = p.ContainerPort // as the API server defaults it in a Pod
 			}
 			if p.HostPort != 0 {
 				ports = append(ports, fmt.Sprintf("%d/%s", p.HostPort, cmp.Or(p.Protocol, corev1.ProtocolTCP)))

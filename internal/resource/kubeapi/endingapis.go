@@ -40,33 +40,34 @@ type EndingAPI struct {
 // ID is the same on every host.
 func (EndingAPIsReport) ID() resource.ID { return resource.ID{Kind: "ending-apis", Name: "machine"} }
 
-// Look reads the metrics. It reads the audit log only if a deprecated API is in use.
+// Look returns the deprecated APIs that the API server's metrics show as requested. If there are any, it adds their
+// clients from the audit log.
 func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	found, err := endingAPIs(ctx, c)
-	if err != nil || len(found) == 0 || r.AuditLog == "" {
-		return found, err
+	apis, err := endingAPIs(ctx, c)
+	if err != nil || len(apis) == 0 || r.AuditLog == "" {
+		return apis, err
 	}
 
 	log, err := env.Files.Open(r.AuditLog)
 	if errors.Is(err, fs.ErrNotExist) {
-		return found, nil
+		return apis, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	by, err := deprecatedAPIClients(log)
+	clientsByAPI, err := deprecatedAPIClients(log)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", r.AuditLog, err)
 	}
-	for i := range found {
-		found[i].By = by[found[i].Name]
+	for i := range apis {
+		apis[i].By = clientsByAPI[apis[i].Name]
 	}
-	return found, nil
+	return apis, nil
 }
 
 // metricLabel matches one label of a metric.
@@ -75,24 +76,24 @@ var metricLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
 // endingAPIs returns the APIs scheduled for removal that were requested from an API server.
 func endingAPIs(ctx context.Context, c *kube.Client) ([]EndingAPI, error) {
 	const metric = "apiserver_requested_deprecated_apis{"
-	found := []EndingAPI{}
+	apis := []EndingAPI{}
 	err := c.Metrics(ctx, func(line string) {
 		if !strings.HasPrefix(line, metric) {
 			return
 		}
-		of := map[string]string{}
-		for _, l := range metricLabel.FindAllStringSubmatch(line, -1) {
-			of[l[1]] = l[2]
+		labels := map[string]string{}
+		for _, match := range metricLabel.FindAllStringSubmatch(line, -1) {
+			labels[match[1]] = match[2]
 		}
-		if of["removed_release"] != "" {
-			found = append(found, EndingAPI{Name: apiName(of["group"], of["version"], of["resource"]),
-				Removed: of["removed_release"]})
+		if labels["removed_release"] != "" {
+			apis = append(apis, EndingAPI{Name: apiName(labels["group"], labels["version"], labels["resource"]),
+				Removed: labels["removed_release"]})
 		}
 	})
 
-	slices.SortFunc(found, func(a, b EndingAPI) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(apis, func(a, b EndingAPI) int { return strings.Compare(a.Name, b.Name) })
 	// The metric has one series per subresource, so remove duplicates.
-	return slices.CompactFunc(found, func(a, b EndingAPI) bool { return a.Name == b.Name }), err
+	return slices.CompactFunc(apis, func(a, b EndingAPI) bool { return a.Name == b.Name }), err
 }
 
 func apiName(group, version, of string) string {
@@ -102,26 +103,26 @@ func apiName(group, version, of string) string {
 // deprecatedAPIClients reads an audit log (audit.k8s.io/v1) and returns the clients of each API that is scheduled for
 // removal.
 func deprecatedAPIClients(log io.Reader) (map[string][]string, error) {
-	by := map[string][]string{}
+	clientsByAPI := map[string][]string{}
 	lines := bufio.NewReader(log)
 	for {
 		line, err := lines.ReadString('\n')
-		var e struct {
+		var event struct {
 			User      struct{ Username string }
 			UserAgent string
 			ObjectRef struct{ APIGroup, APIVersion, Resource string }
 		}
-		if strings.Contains(line, `"k8s.io/removed-release"`) && json.Unmarshal([]byte(line), &e) == nil {
-			program, _, _ := strings.Cut(e.UserAgent, " ")
-			name := apiName(e.ObjectRef.APIGroup, e.ObjectRef.APIVersion, e.ObjectRef.Resource)
-			who := e.User.Username +
-				" (" + program + ")"
-			if i, known := slices.BinarySearch(by[name], who); !known {
-				by[name] = slices.Insert(by[name], i, who)
+		if strings.Contains(line, `"k8s.io/removed-release"`) && json.Unmarshal([]byte(line), &event) == nil {
+			program, _, _ := strings.Cut(event.UserAgent, " ")
+			name := apiName(event.ObjectRef.APIGroup, event.ObjectRef.APIVersion, event.ObjectRef.Resource)
+			client := event.User.Username + " (" + program + ")"
+			if i, known := slices.BinarySearch(clientsByAPI[name], client); !known {
+				clientsByAPI[name] = slices.Insert(clientsByAPI[name], i, client)
 			}
 		}
+		// Check the error last, because a final line without a newline arrives together with io.EOF.
 		if errors.Is(err, io.EOF) {
-			return by, nil
+			return clientsByAPI, nil
 		}
 		if err != nil {
 			return nil, err

@@ -42,13 +42,14 @@ func keepLiveValues(want, live *unstructured.Unstructured, pointers []string) {
 	}
 }
 
-// keepLiveValue follows a pointer through both values. An index refers to want, and named items are matched by name. An
-// item that does not exist yet keeps its desired fields.
+// keepLiveValue copies the field at a JSON pointer (without the leading slash) from live to want, or removes it from
+// want if live lacks it. An index refers to want, and named items are matched by name. An item that does not exist yet
+// keeps its desired fields.
 func keepLiveValue(want, live any, pointer string) {
 	key, rest, deeper := strings.Cut(pointer, "/")
 	switch want := want.(type) {
 	case map[string]any:
-		key = strings.ReplaceAll(strings.ReplaceAll(key, "~1", "/"), "~0", "~")
+		key = strings.ReplaceAll(strings.ReplaceAll(key, "~1", "/"), "~0", "~") // RFC 6901 escapes
 		fields, _ := live.(map[string]any)
 		switch value, exists := fields[key]; {
 		case deeper:

@@ -33,7 +33,7 @@ func (j JoinToken) Make(ctx context.Context, env *resource.Env) (MadeToken, erro
 	if err != nil {
 		return MadeToken{}, err
 	}
-	made := MadeToken{token, env.Kernel.Now().Add(j.TTL).UTC().Truncate(time.Second)}
+	made := MadeToken{Token: token, Until: env.Kernel.Now().Add(j.TTL).UTC().Truncate(time.Second)}
 	id, secret, _ := strings.Cut(token, ".")
 	if _, err := c.Apply(ctx, tokenObject(id, secret, "Asked for by \"kubewright join-command\"", made.Until),
 		false); err != nil {

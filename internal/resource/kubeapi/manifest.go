@@ -51,19 +51,19 @@ func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Ob
 
 // fill replaces the placeholders in a manifest with their values.
 func fill(manifest string, values map[string]any) (string, error) {
-	var wrong error
+	var lastErr error
 	text := os.Expand(manifest, func(name string) string { // leaves $(NAME) for Kubernetes to expand
 		value, known := values[name]
 		if !known {
-			wrong = fmt.Errorf("unknown placeholder %q", name)
+			lastErr = fmt.Errorf("unknown placeholder %q", name)
 		}
 		b, err := json.Marshal(value)
 		if err != nil {
-			wrong = fmt.Errorf("encoding %s as JSON: %w", name, err)
+			lastErr = fmt.Errorf("encoding %s as JSON: %w", name, err)
 		}
 		return string(b)
 	})
-	return text, wrong
+	return text, lastErr
 }
 
 // label adds the managed-by and component labels to an object.

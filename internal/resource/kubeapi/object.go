@@ -108,6 +108,7 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 
+	// Skip the dry run if the shared list of the kind shows that the object is up to date.
 	switch live, err := k.findListed(ctx, env.Memo, c, kube.RefOf(want)); {
 	case err != nil:
 		return resource.Observed{}, k.failed("reading", err)
@@ -117,6 +118,8 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return k.observeChanges(ctx, c, want, env.Kernel.Now())
 }
 
+// observeChanges reads the object and compares it with want, by a dry run if necessary. The result holds the changed
+// fields, or the reason why the change is blocked.
 func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
 	resource.Observed, error,
 ) {
@@ -141,7 +144,7 @@ func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstru
 		return o, nil
 	case err != nil:
 		return resource.Observed{}, k.failed("dry run of applying", err)
-	case trial == live:
+	case trial == live: // no dry run was needed, because nothing changes
 		return k.guardPods(ctx, c, o, live, live)
 	}
 
@@ -189,24 +192,25 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		return k.failed("applying", err)
 	}
 
-	now, err := k.applyKeepingIgnored(ctx, c, want)
+	applied, err := k.applyKeepingIgnored(ctx, c, want)
 	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
 		return resource.TransientError{Err: k.failed("applying", err)}
 	}
 
-	deleted := kube.RefOf(want)
+	// The cases that do not return mean that the object or its namespace is being deleted.
+	terminating := kube.RefOf(want)
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-		deleted = kube.NamespaceRef(want.GetNamespace())
+		terminating = kube.NamespaceRef(want.GetNamespace())
 	case k.hasInvalidPatch(err):
 		return resource.BlockedError{Reason: k.patchRejection(err, want)}
 	case err != nil:
 		return k.failed("applying", err)
-	case now.GetDeletionTimestamp() == nil:
+	case applied.GetDeletionTimestamp() == nil:
 		return nil
 	}
-	why := deleted.String() + " is being deleted; it is re-created once the deletion is complete"
-	return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), deleted))}
+	why := terminating.String() + " is being deleted; it is re-created once the deletion is complete"
+	return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), terminating))}
 }
 
 // establishTime limits the wait for the kind of a new CustomResourceDefinition. With several API servers, a definition

@@ -101,39 +101,41 @@ func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Uns
 func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observed,
 	live, trial *unstructured.Unstructured) (resource.Observed, error) {
 	existing, ready := podCounts(live)
-	removes := existing > 0 && slices.ContainsFunc(resource.DetailsOf[[]fieldDiff](o), fieldDiff.inPodTemplate)
-	if kind := live.GetKind(); (kind != "DaemonSet" && kind != "Deployment") || (k.API.New && !removes) {
+	removesPods := existing > 0 && slices.ContainsFunc(resource.DetailsOf[[]fieldDiff](o), fieldDiff.inPodTemplate)
+	isWorkload := live.GetKind() == "DaemonSet" || live.GetKind() == "Deployment"
+	if !isWorkload || (k.API.New && !removesPods) {
 		return o, nil
 	}
 
-	if !removes {
+	if !removesPods { // at most a warning results, which is not worth a long wait
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, warningTime)
 		defer cancel()
 	}
 
-	r, err := c.ReplacementRefusal(ctx, trial)
+	refusal, err := c.ReplacementRefusal(ctx, trial)
 	switch {
-	case err != nil && removes:
+	case err != nil && removesPods:
 		return o, resource.TransientError{Err: err}
-	case r == nil:
+	case refusal == nil: // the Pods are admitted, or the check failed and could only have warned
 		return o, nil
 	}
 
-	remedy := c.Remedy(ctx, r, live.GetNamespace())
-	why := "the change would remove Pods, and their replacements would be rejected by " + r.String() + ". " + remedy
-	if removes && ready > 0 {
+	remedy := c.Remedy(ctx, refusal, live.GetNamespace())
+	why := "the change would remove Pods, and their replacements would be rejected by " + refusal.String() + ". " +
+		remedy
+	if removesPods && ready > 0 {
 		o.Blocked = why
-		o.Temporary = r.Unreachable
+		o.Temporary = refusal.Unreachable
 		return o, nil
 	}
 
-	if removes {
+	if removesPods {
 		// The webhook may be down because these Pods are. The step's other objects, such as a corrected ConfigMap, can
 		// still repair the Pods that exist, so only this change waits.
 		o.Values = map[string]string{postponedValue: why}
 	}
-	o.Warning = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), r)
+	o.Warning = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), refusal)
 	o.Remedy = remedy
 	return o, nil
 }

@@ -32,17 +32,19 @@ const (
 // serverMetadata lists the fields of metadata that the server sets.
 var serverMetadata = []string{"managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"}
 
-// objectChanges returns the fields that differ between two versions of an object, sorted by path.
+// objectChanges returns the fields that differ between two versions of an object, sorted by path. If more than
+// maxFields differ, one text diff of the whole object replaces them. Secret fields stay listed, because the masked text
+// would not show their changes.
 func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
-	is := userFields(live)
-	becomes := userFields(trial)
+	oldFields := userFields(live)
+	newFields := userFields(trial)
 	d := fieldDiffs{secrets: secrets(live.GetKind())}
-	d.compare("", is, becomes, true, true)
+	d.compare("", oldFields, newFields, true, true)
 	changed := d.found
-	hidden := slices.DeleteFunc(slices.Clone(changed), func(f fieldDiff) bool { return !f.secret })
-	if len(changed)-len(hidden) > maxFields {
-		changed = append(hidden, fieldDiff{Path: wholeObject, Old: yamlOf(d.secrets.masked("", is)),
-			New: yamlOf(d.secrets.masked("", becomes)), InOld: true, InNew: true})
+	secretChanges := slices.DeleteFunc(slices.Clone(changed), func(f fieldDiff) bool { return !f.secret })
+	if len(changed)-len(secretChanges) > maxFields {
+		changed = append(secretChanges, fieldDiff{Path: wholeObject, Old: yamlOf(d.secrets.masked("", oldFields)),
+			New: yamlOf(d.secrets.masked("", newFields)), InOld: true, InNew: true})
 	}
 	slices.SortStableFunc(changed, func(a, b fieldDiff) int { return strings.Compare(a.Path, b.Path) })
 	markReverts(changed, live, trial)
@@ -84,44 +86,46 @@ type fieldDiffs struct {
 	found   []fieldDiff
 }
 
-// compare records the differences at and below a path.
-func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool) {
-	if inIs == inBecomes && reflect.DeepEqual(is, becomes) {
+// compare records the differences at and below a path. inOld and inNew tell whether the field exists in each version.
+func (d *fieldDiffs) compare(path string, oldValue, newValue any, inOld, inNew bool) {
+	if inOld == inNew && reflect.DeepEqual(oldValue, newValue) {
 		return
 	}
 
-	isMap, ok1 := is.(map[string]any)
-	becomesMap, ok2 := becomes.(map[string]any)
-	if (ok1 || !inIs) && (ok2 || !inBecomes) && len(isMap)+len(becomesMap) > 0 {
-		for _, key := range keysOfBoth(isMap, becomesMap) {
-			a, inA := isMap[key]
-			b, inB := becomesMap[key]
-			d.compare(childPath(path, key), a, b, inA, inB)
+	// A missing map counts as an empty one, so that added and removed fields are listed individually.
+	oldMap, oldIsMap := oldValue.(map[string]any)
+	newMap, newIsMap := newValue.(map[string]any)
+	if (oldIsMap || !inOld) && (newIsMap || !inNew) && len(oldMap)+len(newMap) > 0 {
+		for _, key := range keysOfBoth(oldMap, newMap) {
+			oldChild, childInOld := oldMap[key]
+			newChild, childInNew := newMap[key]
+			d.compare(childPath(path, key), oldChild, newChild, childInOld, childInNew)
 		}
 		return
 	}
 
-	isList, ok1 := is.([]any)
-	becomesList, ok2 := becomes.([]any)
-	if ok1 && ok2 && d.compareLists(path, isList, becomesList) {
+	oldList, oldIsList := oldValue.([]any)
+	newList, newIsList := newValue.([]any)
+	if oldIsList && newIsList && d.compareLists(path, oldList, newList) {
 		return
 	}
-	d.add(path, is, becomes, inIs, inBecomes)
+	d.add(path, oldValue, newValue, inOld, inNew)
 }
 
-// add records a value that differs as a whole.
-func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
-	a := d.secrets.masked(path, is)
-	b := d.secrets.masked(path, becomes)
-	f := fieldDiff{Path: path, InOld: inIs, InNew: inBecomes}
-	if inIs {
-		f.Old = formatValue(a)
+// add records a value that differs as a whole, with secrets masked. inOld and inNew tell whether the field exists in
+// each version.
+func (d *fieldDiffs) add(path string, oldValue, newValue any, inOld, inNew bool) {
+	maskedOld := d.secrets.masked(path, oldValue)
+	maskedNew := d.secrets.masked(path, newValue)
+	f := fieldDiff{Path: path, InOld: inOld, InNew: inNew}
+	if inOld {
+		f.Old = formatValue(maskedOld)
 	}
-	if inBecomes {
-		f.New = formatValue(b)
+	if inNew {
+		f.New = formatValue(maskedNew)
 	}
 
-	f.secret = !reflect.DeepEqual(a, is) || !reflect.DeepEqual(b, becomes)
+	f.secret = !reflect.DeepEqual(maskedOld, oldValue) || !reflect.DeepEqual(maskedNew, newValue)
 	if f.secret && f.Old == f.New {
 		f.New = hiddenChanged
 	}
@@ -129,28 +133,28 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 }
 
 // compareLists compares two lists item by item, and reports whether their items could be matched by name or by index.
-func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
-	isItems := namedItems(is)
-	becomesItems := namedItems(becomes)
-	if isItems != nil && becomesItems != nil {
-		before := len(d.found)
-		for _, name := range keysOfBoth(isItems, becomesItems) {
-			a, inA := isItems[name]
-			b, inB := becomesItems[name]
-			if inA && inB {
-				d.compare(path+"["+name+"]", a, b, true, true)
+func (d *fieldDiffs) compareLists(path string, oldList, newList []any) bool {
+	oldByName := namedItems(oldList)
+	newByName := namedItems(newList)
+	if oldByName != nil && newByName != nil {
+		diffsBefore := len(d.found)
+		for _, name := range keysOfBoth(oldByName, newByName) {
+			oldItem, inOld := oldByName[name]
+			newItem, inNew := newByName[name]
+			if inOld && inNew {
+				d.compare(path+"["+name+"]", oldItem, newItem, true, true)
 			} else {
-				d.add(path+"["+name+"]", a, b, inA, inB)
+				d.add(path+"["+name+"]", oldItem, newItem, inOld, inNew)
 			}
 		}
-		return len(d.found) > before // otherwise only the order differs
+		return len(d.found) > diffsBefore // otherwise only the order differs
 	}
-	if len(is) != len(becomes) || !onlyMaps(is) || !onlyMaps(becomes) {
+	if len(oldList) != len(newList) || !onlyMaps(oldList) || !onlyMaps(newList) {
 		return false
 	}
 
-	for i := range is {
-		d.compare(path+"["+strconv.Itoa(i)+"]", is[i], becomes[i], true, true)
+	for i := range oldList {
+		d.compare(path+"["+strconv.Itoa(i)+"]", oldList[i], newList[i], true, true)
 	}
 	return true
 }
@@ -196,13 +200,14 @@ func formatValue(v any) string {
 		if len(v) == 0 {
 			return "[]"
 		}
-		if slices.ContainsFunc(v, func(item any) bool {
+		isNested := func(item any) bool {
 			switch item.(type) {
 			case map[string]any, []any:
 				return true
 			}
 			return false
-		}) {
+		}
+		if slices.ContainsFunc(v, isNested) {
 			return yamlOf(v)
 		}
 
@@ -231,9 +236,8 @@ type secrets string
 // hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"),
 // private keys, and flags and URLs that contain a secret.
 func (s secrets) hide(path, value string) bool {
-	if (s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData."))) ||
-		strings.Contains(value, "PRIVATE KEY-----") ||
-		embedsSecret(value) {
+	isSecretData := s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData."))
+	if isSecretData || strings.Contains(value, "PRIVATE KEY-----") || embedsSecret(value) {
 		return true
 	}
 	// Like kubectl, other tools keep a JSON copy of the object in an annotation.
@@ -241,17 +245,19 @@ func (s secrets) hide(path, value string) bool {
 		return true
 	}
 
-	// The value of an environment variable is judged by the variable's name: env[DB_PASSWORD].value.
+	// Reduce the path to its last name, in lower case and without separators. The value of an environment variable is
+	// judged by the variable's name: env[DB_PASSWORD].value becomes "dbpassword".
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(path, ".value"), "]"))
 	name = strings.NewReplacer("_", "", "-", "").Replace(name[strings.LastIndexAny(name, ".[")+1:])
-	// Users name variables and the keys of ConfigMaps. The same test would hide API fields such as secretName.
-	if (strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")) && resource.NamesSecret(name) {
+	// The broad test applies only to variables and the keys of ConfigMaps. It would hide API fields such as secretName.
+	namedByUser := strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")
+	if namedByUser && resource.NamesSecret(name) {
 		return true
 	}
 
 	return slices.ContainsFunc([]string{"token", "password", "passwd", "passphrase", "secret", "apikey", "accesskey",
-		"privatekey", "secretkey", "credentials"}, func(like string) bool {
-		return strings.HasSuffix(name, like)
+		"privatekey", "secretkey", "credentials"}, func(suffix string) bool {
+		return strings.HasSuffix(name, suffix)
 	})
 }
 
@@ -288,7 +294,8 @@ func (s secrets) masked(path string, v any) any {
 	return v
 }
 
-// change describes the difference. A change to a Pod template is disruptive.
+// change describes the difference for a plan, as a line diff if a value is long or has several lines. A change to a Pod
+// template is disruptive.
 func (f fieldDiff) change() resource.Change {
 	c := resource.Change{What: f.Path, Disturbs: f.inPodTemplate(), Reverts: f.Reverts}
 	c.NewImage = c.Disturbs && f.addsImage()
@@ -326,8 +333,8 @@ func imagesIn(text string) sets.Set[string] {
 }
 
 // quoteEmpty distinguishes an empty value from a missing one.
-func quoteEmpty(value string, there bool) string {
-	if value == "" && there {
+func quoteEmpty(value string, exists bool) string {
+	if value == "" && exists {
 		return `""`
 	}
 	return value

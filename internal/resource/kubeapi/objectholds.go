@@ -69,6 +69,7 @@ func appliedFields(manager string, live *unstructured.Unstructured, apiVersion s
 		if e["manager"] != manager || e["operation"] != "Apply" || e["subresource"] != nil {
 			continue
 		}
+		// A second entry, or one in another version or format, leaves the ownership unclear.
 		if fields != nil || e["apiVersion"] != apiVersion || e["fieldsType"] != "FieldsV1" {
 			return nil
 		}
@@ -98,45 +99,49 @@ func fieldApplied(owned map[string]any, live, want any) bool {
 	return false
 }
 
+// mapApplied is fieldApplied for a map. It reports whether every owned field is still wanted, and every wanted field
+// already has its value in live. See fieldApplied for the keys of owned.
 func mapApplied(owned, live, want map[string]any) bool {
 	for key := range owned {
 		name, ok := strings.CutPrefix(key, "f:")
 		if _, wanted := want[name]; key != "." && (!ok || !wanted) {
-			return false
+			return false // an apply may remove this field
 		}
 	}
 
 	for name, value := range want {
-		is, there := live[name]
-		field, known := owned["f:"+name]
-		below, ok := field.(map[string]any)
-		if !there || (known && !ok) || !fieldApplied(below, is, value) {
+		liveValue, exists := live[name]
+		field, isOwned := owned["f:"+name]
+		ownedChildren, ok := field.(map[string]any)
+		if !exists || (isOwned && !ok) || !fieldApplied(ownedChildren, liveValue, value) {
 			return false
 		}
 	}
 	return true
 }
 
+// listApplied is fieldApplied for a list. It reports whether live has the wanted items in the same order, and each
+// owned key matches exactly one of them. See fieldApplied for the keys of owned.
 func listApplied(owned map[string]any, live, want []any) bool {
 	if len(live) != len(want) {
 		return false
 	}
 
-	below := make([]map[string]any, len(live))
+	ownedByItem := make([]map[string]any, len(live))
 	for key, v := range owned {
 		if key == "." {
-			continue
+			continue // the list itself
 		}
 		fields, ok := v.(map[string]any)
-		at := itemAt(live, key)
-		if !ok || at < 0 {
+		index := itemAt(live, key)
+		if !ok || index < 0 {
 			return false
 		}
-		below[at] = fields
+		ownedByItem[index] = fields
 	}
 
 	for i := range live {
-		if !fieldApplied(below[i], live[i], want[i]) {
+		if !fieldApplied(ownedByItem[i], live[i], want[i]) {
 			return false
 		}
 	}
@@ -147,13 +152,13 @@ func listApplied(owned map[string]any, live, want []any) bool {
 // that were not applied are present in the live list with their default values.
 func itemAt(list []any, key string) int {
 	kind, text, _ := strings.Cut(key, ":")
-	var like any
-	if err := json.Unmarshal([]byte(text), &like); err != nil {
+	var pattern any
+	if err := json.Unmarshal([]byte(text), &pattern); err != nil {
 		return -1
 	}
 
-	keys, _ := like.(map[string]any)
-	is := func(item any) bool {
+	keys, _ := pattern.(map[string]any)
+	matches := func(item any) bool {
 		switch kind {
 		case "k":
 			m, ok := item.(map[string]any)
@@ -162,14 +167,14 @@ func itemAt(list []any, key string) int {
 			}
 			return ok && len(keys) > 0
 		case "v":
-			return reflect.DeepEqual(item, like)
+			return reflect.DeepEqual(item, pattern)
 		}
 		return false
 	}
 
-	at := slices.IndexFunc(list, is)
-	if at >= 0 && slices.ContainsFunc(list[at+1:], is) {
+	index := slices.IndexFunc(list, matches)
+	if index >= 0 && slices.ContainsFunc(list[index+1:], matches) {
 		return -1
 	}
-	return at
+	return index
 }

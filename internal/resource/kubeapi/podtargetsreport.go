@@ -46,48 +46,49 @@ const (
 // ID is the same on every host.
 func (r PodTargetsReport) ID() resource.ID { return resource.ID{Kind: "pod-targets", Name: "cluster"} }
 
-// Look selects the few target Pods by label, because a cluster may have a hundred thousand others.
+// Look returns the NetworkPolicies and the ready target Pods. It selects those few Pods by label, because a cluster may
+// have a hundred thousand others.
 func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 
-	found := PodTargets{Pods: []PodTarget{}}
-	labels := []string{dnsPods, metricsPods}
+	targets := PodTargets{Pods: []PodTarget{}}
+	selectors := []string{dnsPods, metricsPods}
 	policies := kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}
 	if r.SystemOnly {
 		policies.Namespace = metav1.NamespaceSystem
 	}
 
 	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
-		found.Policies = append(found.Policies, kube.NameOf(p))
+		targets.Policies = append(targets.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {
-			labels = []string{dnsPods} // a policy may block all other Pods
+			selectors = []string{dnsPods} // a policy may block all other Pods
 		}
 		if slices.Contains(p.Spec.PolicyTypes, "Egress") {
-			found.Restricted = append(found.Restricted, p.Namespace)
+			targets.Restricted = append(targets.Restricted, p.Namespace)
 		}
 	}); err != nil {
 		return nil, MarkTransient(err)
 	}
 
-	slices.Sort(found.Restricted)
-	found.Restricted = slices.Compact(found.Restricted)
-	slices.Sort(found.Policies)
+	slices.Sort(targets.Restricted)
+	targets.Restricted = slices.Compact(targets.Restricted)
+	slices.Sort(targets.Policies)
 
-	for _, l := range labels {
-		pods, err := c.Pods(ctx, metav1.NamespaceSystem, l, kube.Current)
+	for _, selector := range selectors {
+		pods, err := c.Pods(ctx, metav1.NamespaceSystem, selector, kube.Current)
 		if err != nil {
 			return nil, MarkTransient(err)
 		}
 		for _, p := range pods {
 			if t := podTarget(p); len(t.At) > 0 {
-				found.Pods = append(found.Pods, t)
+				targets.Pods = append(targets.Pods, t)
 			}
 		}
 	}
-	return found, nil
+	return targets, nil
 }
 
 // networkPolicy holds the fields of a NetworkPolicy that the report reads.

@@ -58,12 +58,12 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 		}
 		pending++
 		if pending > maxPendingRequests {
-			return
+			return // only count the rest, for the error below
 		}
-		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(u)}
-		f.Signer, _, _ = unstructured.NestedString(u.Object, "spec", "signerName")
-		f.User, _, _ = unstructured.NestedString(u.Object, "spec", "username")
-		found = append(found, f)
+		request := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(u)}
+		request.Signer, _, _ = unstructured.NestedString(u.Object, "spec", "signerName")
+		request.User, _, _ = unstructured.NestedString(u.Object, "spec", "username")
+		found = append(found, request)
 	}); err != nil {
 		return nil, MarkTransient(err)
 	}

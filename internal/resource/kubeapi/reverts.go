@@ -17,21 +17,21 @@ type ownedField struct{ manager, path string }
 // A manager that changes a value becomes its only owner, and loses it in the dry run that changes it back. A value that
 // an installer still owns was therefore not edited. Kubernetes keeps no record of a field that was deleted.
 func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
-	before := ownedFields(live)
-	after := ownedFields(trial)
-	installed := map[string]bool{}
-	for f := range before {
-		installed[f.path] = installed[f.path] || isInstaller(f.manager)
+	ownedBefore := ownedFields(live)
+	ownedAfter := ownedFields(trial)
+	ownedByInstaller := map[string]bool{}
+	for field := range ownedBefore {
+		ownedByInstaller[field.path] = ownedByInstaller[field.path] || isInstaller(field.manager)
 	}
 
-	for f := range before {
-		if after[f] || installed[f.path] {
-			continue
+	for field := range ownedBefore {
+		if ownedAfter[field] || ownedByInstaller[field.path] {
+			continue // the manager keeps the field, or the value is an installer's
 		}
 		for i, d := range diffs {
-			related := d.Path == wholeObject || isWithin(d.Path, f.path) || isWithin(f.path, d.Path)
-			if at, listed := slices.BinarySearch(d.Reverts, f.manager); related && !listed {
-				diffs[i].Reverts = slices.Insert(d.Reverts, at, f.manager)
+			related := d.Path == wholeObject || isWithin(d.Path, field.path) || isWithin(field.path, d.Path)
+			if at, listed := slices.BinarySearch(d.Reverts, field.manager); related && !listed {
+				diffs[i].Reverts = slices.Insert(d.Reverts, at, field.manager)
 			}
 		}
 	}
@@ -60,13 +60,14 @@ func ownedFields(u *unstructured.Unstructured) map[ownedField]bool {
 		entry, _ := item.(map[string]any)
 		manager, _ := entry["manager"].(string)
 		visitOwned(entry["fieldsV1"], u.Object, "", func(path string) {
-			owned[ownedField{printable(manager), path}] = true
+			owned[ownedField{manager: printable(manager), path: path}] = true
 		})
 	}
 	return owned
 }
 
-// visitOwned calls visit for each leaf of a field set. See fieldApplied for the format.
+// visitOwned calls visit with the path of each leaf of a managedFields set. value is the part of the object at path; it
+// is needed to name list items. See fieldApplied for the format of the set.
 func visitOwned(set, value any, path string, visit func(path string)) {
 	children, _ := set.(map[string]any)
 	if len(children) == 0 {

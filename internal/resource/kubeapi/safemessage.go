@@ -43,6 +43,7 @@ func SafeMessage(err error, object *unstructured.Unstructured) string {
 		if len(value) < minQuotedSecret {
 			continue
 		}
+		// The message may quote the value verbatim, or escaped as in Go or JSON.
 		inGo := strconv.Quote(value)
 		inJSON, _ := json.Marshal(value) // strings always encode
 		for _, form := range []string{value, inGo[1 : len(inGo)-1], string(inJSON[1 : len(inJSON)-1])} {

@@ -23,7 +23,8 @@ func (k Object) Patchable() bool {
 		"metallb", "traefik", "runtime-classes"}, k.Component()) && k.meta().Kind != secretKind
 }
 
-// HowToKeep names the setting in the cluster file that determines a field.
+// HowToKeep returns advice on how to keep a manual edit of a field that an apply would revert: usually the setting or
+// the patch to put in the cluster file. field is a path as the plan shows it, such as "spec.replicas".
 func (k Object) HowToKeep(field string) string {
 	r := k.Ref()
 	setting := map[string]string{

@@ -68,10 +68,10 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 			return
 		}
 		// Delete the request so that it is not signed later.
-		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), resource.AnswerTime)
+		cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resource.AnswerTime)
 		defer cancel()
-		if left := c.Delete(after, ref); left != nil {
-			err = errors.Join(err, fmt.Errorf("could not delete %s: %w", ref, left))
+		if deleteErr := c.Delete(cleanupCtx, ref); deleteErr != nil {
+			err = errors.Join(err, fmt.Errorf("could not delete %s: %w", ref, deleteErr))
 		}
 	}()
 
@@ -83,7 +83,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 	return u.waitSigned(ctx, env, c, ref)
 }
 
-// waitSigned waits until the certificate is issued.
+// waitSigned waits until the request at ref is signed, and returns the certificate as PEM.
 func (u UserCertificate) waitSigned(
 	ctx context.Context, env *resource.Env, c *kube.Client, ref kube.Ref,
 ) (certificate []byte, err error) {
@@ -92,10 +92,11 @@ func (u UserCertificate) waitSigned(
 		if err != nil {
 			return "", MarkTransient(fmt.Errorf("reading %s: %w", ref, err))
 		}
-		certificate, why = signedCertificate(live)
+		var refusal string
+		certificate, refusal = signedCertificate(live)
 		switch {
-		case why != "":
-			return "", fmt.Errorf("the certificate was not issued: %s", why)
+		case refusal != "":
+			return "", fmt.Errorf("the certificate was not issued: %s", refusal)
 		case certificate == nil:
 			return "waiting for kube-controller-manager to sign the certificate", nil
 		}

@@ -50,7 +50,7 @@ func Start(t testing.TB) Server {
 	return s
 }
 
-// New writes the credentials of a server, and starts nothing.
+// New picks a server's address and writes its CA certificate, key pair and kubeconfig. It starts nothing.
 func New(t testing.TB) Server {
 	t.Helper()
 	address := FreeAddress(t)
