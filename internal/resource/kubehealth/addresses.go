@@ -47,7 +47,7 @@ func (users addressUsers) add(p *corev1.Pod) {
 		return
 	}
 	for _, ip := range p.Status.PodIPs {
-		users[ip.IP] = append(users[ip.IP], PodOnNode{p.Namespace, p.Name, p.Spec.NodeName})
+		users[ip.IP] = append(users[ip.IP], PodOnNode{Namespace: p.Namespace, Name: p.Name, Node: p.Spec.NodeName})
 	}
 }
 
@@ -59,7 +59,7 @@ func (users addressUsers) shared() []SharedAddress {
 			pods := slices.SortedFunc(slices.Values(users[address]), func(a, b PodOnNode) int {
 				return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 			})
-			shared = append(shared, SharedAddress{address, pods})
+			shared = append(shared, SharedAddress{Address: address, Pods: pods})
 		}
 	}
 	return shared

@@ -44,7 +44,8 @@ const (
 // ID is the same on every host.
 func (AdmissionReport) ID() resource.ID { return resource.ID{Kind: "pod-admission", Name: "cluster"} }
 
-// Look makes all dry runs at the same time, since each may wait for a webhook that hangs.
+// Look returns the Pods that the API rejects in a dry run. It makes all dry runs at the same time, since each may wait
+// for a webhook that hangs.
 func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]RejectedPod, error) {
 		trials, err := r.trials(ctx, c)
@@ -61,7 +62,8 @@ func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		rejected := []RejectedPod{}
 		for i, t := range trials {
 			if rejections[i] != nil {
-				rejected = append(rejected, RejectedPod{t.namespace, t.workload, *rejections[i]})
+				rejected = append(rejected,
+					RejectedPod{Namespace: t.namespace, Workload: t.workload, Condition: *rejections[i]})
 			}
 		}
 		return rejected, nil
@@ -74,6 +76,7 @@ type trial struct {
 	pod                 map[string]any
 }
 
+// trials returns the Pods to create in a dry run: a sample Pod in each sample namespace, and the Pod of each workload.
 func (r AdmissionReport) trials(ctx context.Context, c *kube.Client) ([]trial, error) {
 	namespaces, err := sampleNamespaces(ctx, c)
 	if err != nil {
@@ -93,13 +96,15 @@ func (r AdmissionReport) trials(ctx context.Context, c *kube.Client) ([]trial, e
 			return nil, fmt.Errorf("reading %s: %w", ref, err)
 		}
 		if template, found, _ := unstructured.NestedMap(workload.Object, "spec", "template"); found {
-			trials = append(trials, trial{ref.Namespace, ref.String(), podIn(ref.Namespace, template)})
+			trials = append(trials,
+				trial{namespace: ref.Namespace, workload: ref.String(), pod: podIn(ref.Namespace, template)})
 		}
 	}
 	return trials, nil
 }
 
-// sampleNamespaces returns the namespaces in which the sample Pod is tried.
+// sampleNamespaces returns the namespaces in which the sample Pod is tried: default, kube-system, and one that is
+// selected by each webhook that can block new Pods.
 func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 	hooks, err := admissionWebhooks(ctx, c)
 	if err != nil {
@@ -109,7 +114,9 @@ func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 	names := []string{metav1.NamespaceDefault, metav1.NamespaceSystem}
 	for _, h := range hooks {
 		selector := h.namespaces()
-		if len(names) == maxSampleNamespaces || !h.failsClosed() || !h.hasRuleFor(CreatePods) || selector.Empty() {
+		canBlockPods := h.failsClosed() && h.hasRuleFor(CreatePods)
+		// An empty selector matches default, which is already listed.
+		if len(names) == maxSampleNamespaces || !canBlockPods || selector.Empty() {
 			continue
 		}
 		q := kube.Query{Labels: selector.String(), Fields: "status.phase=Active"}

@@ -40,10 +40,11 @@ type apiServiceObject struct {
 // ID is the same on every host.
 func (APIServicesReport) ID() resource.ID { return resource.ID{Kind: "api-services", Name: "cluster"} }
 
-// Look skips the APIs that the API server implements itself.
+// Look returns the aggregated APIs that are not Available. It skips the APIs without a Service, which the API server
+// implements itself.
 func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]APIService, error) {
-		list := []APIService{}
+		unavailable := []APIService{}
 		now := env.Kernel.Now()
 		var services []Service
 		ref := kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}
@@ -53,20 +54,22 @@ func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, er
 			}
 			why := "it has no Available condition"
 			since := o.Metadata.CreationTimestamp
-			if is := meta.FindStatusCondition(o.Status.Conditions, "Available"); is != nil {
-				why = kube.OneLine(resource.WithReason(is.Reason, is.Message))
-				since = is.LastTransitionTime
+			if available := meta.FindStatusCondition(o.Status.Conditions, "Available"); available != nil {
+				why = kube.OneLine(resource.WithReason(available.Reason, available.Message))
+				since = available.LastTransitionTime
 			}
-			list = append(list, APIService{kube.OneLine(o.Metadata.Name), *o.Spec.Service, why, now.Sub(since.Time)})
+			unavailable = append(unavailable, APIService{Name: kube.OneLine(o.Metadata.Name), Service: *o.Spec.Service,
+				Why: why, UnchangedFor: now.Sub(since.Time)})
 			services = append(services, *o.Spec.Service)
 		}); err != nil {
 			return nil, fmt.Errorf("listing APIServices: %w", err)
 		}
 
+		// A change of the Service's endpoints also counts as a change of the API.
 		states, err := backends(ctx, c, services)
-		for i, a := range list {
-			list[i].UnchangedFor = min(a.UnchangedFor, now.Sub(states[a.Service].changed))
+		for i, a := range unavailable {
+			unavailable[i].UnchangedFor = min(a.UnchangedFor, now.Sub(states[a.Service].changed))
 		}
-		return list, err
+		return unavailable, err
 	})
 }

@@ -14,9 +14,11 @@ import (
 // CreationTime is how long a scheduled Pod may wait for a container before it is reported, whatever the cause.
 const CreationTime = 30 * time.Second
 
-// judgeCreation describes a Pod whose next container is overdue. It ignores crashes and failed pulls.
+// judgeCreation describes a Pod whose next container is overdue. It ignores crashes and failed pulls. The verdict
+// is empty if the Pod is not overdue.
 func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	// The wait starts at the Pod's last progress: creation, scheduling, initialization or a finished init container.
 	since := later(p.CreationTimestamp.Time, kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time)
 	initialized := kube.PodCondition(p, corev1.PodInitialized)
 	since = later(since, initialized.LastTransitionTime.Time)
@@ -24,7 +26,7 @@ func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 		if done := c.State.Terminated; done != nil {
 			since = later(since, done.FinishedAt.Time)
 		} else if c.State.Running != nil && initialized.Status != corev1.ConditionTrue {
-			return verdict{}
+			return verdict{} // an init container may run for any length of time
 		}
 	}
 
@@ -34,19 +36,20 @@ func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 	if p.Status.StartTime == nil {
 		return verdict{stage: Creating, message: "Pending"}
 	}
-	if w := kube.FirstWaiting(p); w.Is(condition.Starting, condition.ContainerFailed, condition.NotReady) {
-		return verdict{stage: Creating, message: w.Message}
+	if waiting := kube.FirstWaiting(p); waiting.Is(condition.Starting, condition.ContainerFailed, condition.NotReady) {
+		return verdict{stage: Creating, message: waiting.Message}
 	}
 	return verdict{}
 }
 
-// explainCreations adds Kubernetes' events to the first failures at the stage Creating.
+// explainCreations appends Kubernetes' events to the messages of the first maxRequests failures at the stage Creating.
+// It modifies failures in place.
 func explainCreations(ctx context.Context, c *kube.Client, now time.Time, failures []StartFailure) {
 	var requests sync.WaitGroup
-	left := maxRequests
+	requestsLeft := maxRequests
 	for i, f := range failures {
-		if f.Stage == Creating && left > 0 {
-			left--
+		if f.Stage == Creating && requestsLeft > 0 {
+			requestsLeft--
 			requests.Go(func() {
 				failures[i].Message = c.Explain(ctx, f.Message, now, kube.PodRef(f.Namespace, f.Name))
 			})

@@ -29,15 +29,15 @@ func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[t
 	for _, reason := range reasons {
 		q := kube.Query{Fields: "type=Warning,reason=" + reason, Limit: maxEvents}
 		if err := kube.Visit(ctx, c, coreRef("Event", "", ""), q, func(e *corev1.Event) {
-			f, known := failures[e.InvolvedObject.UID]
-			if !known || e.FirstTimestamp.Time.Before(f.first) {
-				f.first = e.FirstTimestamp.Time
+			summary, known := failures[e.InvolvedObject.UID]
+			if !known || e.FirstTimestamp.Time.Before(summary.first) {
+				summary.first = e.FirstTimestamp.Time
 			}
-			if !e.LastTimestamp.Time.Before(f.last) {
-				f.last = e.LastTimestamp.Time
-				f.message = kube.OneLine(strings.TrimPrefix(e.Message, "(combined from similar events): "))
+			if !e.LastTimestamp.Time.Before(summary.last) {
+				summary.last = e.LastTimestamp.Time
+				summary.message = kube.OneLine(strings.TrimPrefix(e.Message, "(combined from similar events): "))
 			}
-			failures[e.InvolvedObject.UID] = f
+			failures[e.InvolvedObject.UID] = summary
 		}); err != nil {
 			return failures, fmt.Errorf("listing %s events: %w", reason, err)
 		}

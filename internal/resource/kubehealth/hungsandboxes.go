@@ -49,8 +49,9 @@ func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*cor
 	onNode := map[string]int{}
 	for _, p := range pods {
 		node := p.Spec.NodeName
-		if len(suspects) < maxRequests && onNode[node] < maxSuspectsPerNode && a.mayHang(p) &&
-			a.judgeSandbox(p).stage == "" {
+		sampleHasRoom := len(suspects) < maxRequests && onNode[node] < maxSuspectsPerNode
+		// A Pod for which judgeSandbox has a verdict is failing, not hanging.
+		if sampleHasRoom && a.mayHang(p) && a.judgeSandbox(p).stage == "" {
 			suspects = append(suspects, p)
 			onNode[node]++
 		}

@@ -21,7 +21,8 @@ type KubeletsReport struct {
 // ID is the same on every host.
 func (KubeletsReport) ID() resource.ID { return resource.ID{Kind: "kubelets", Name: "cluster"} }
 
-// Look returns an error if the API server itself fails.
+// Look pings the kubelets through the API server, and returns the reason for each node that was not reached. It returns
+// an error only if the API server itself fails.
 func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (map[string]string, error) {
 		ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)

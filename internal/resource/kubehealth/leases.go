@@ -79,7 +79,7 @@ type leaseObject struct {
 // ID is the same on every host.
 func (LeasesReport) ID() resource.ID { return resource.ID{Kind: "leader-leases", Name: "cluster"} }
 
-// Look returns at once if all Leases were renewed recently.
+// Look observes the Leases of all elections concurrently. It returns at once if all were renewed recently.
 func (r LeasesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	const limit = MaxLeaseWait + resource.AnswerTime
 	return query(ctx, env, r.API, limit, func(ctx context.Context, c *kube.Client) ([]Lease, error) {
@@ -95,13 +95,16 @@ func (r LeasesReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	})
 }
 
+// observe returns the state of the election's Lease. A Lease that appears stale is watched for up to e.Wait, because
+// its holder's clock may be wrong or a new leader may take over. It counts as fresh once its renewal time changes.
 func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.Time) (Lease, error) {
 	start := time.Now()
-	first, renewed, err := e.read(ctx, c, now)
+	first, firstRenewTime, err := e.read(ctx, c, now)
 	if err != nil || first.Fresh {
 		return first, err
 	}
 
+	// Check whether the API would reject a renewal, which would explain a stale Lease.
 	rejection := dryRun(ctx, c, map[string]any{
 		"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
 		"metadata": map[string]any{"namespace": e.Namespace, "name": e.Name},
@@ -113,17 +116,17 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 	}
 
 	for {
-		l, at, err := e.read(ctx, c, now)
-		l.Fresh = l.Holder != "" && !at.Equal(renewed)
-		if err != nil || l.Fresh {
-			return l, err
+		lease, renewTime, err := e.read(ctx, c, now)
+		lease.Fresh = lease.Holder != "" && !renewTime.Equal(firstRenewTime)
+		if err != nil || lease.Fresh {
+			return lease, err
 		}
 		if time.Since(start) >= wait {
-			l.Rejection = rejection
-			return l, nil
+			lease.Rejection = rejection
+			return lease, nil
 		}
 		if err := resource.Sleep(ctx, leasePoll); err != nil {
-			return l, err
+			return lease, err
 		}
 	}
 }
@@ -139,16 +142,16 @@ func (e Election) read(ctx context.Context, c *kube.Client, now func() time.Time
 		return Lease{}, time.Time{}, fmt.Errorf("reading %s: %w", ref, err)
 	}
 
-	l := Lease{
+	lease := Lease{
 		Exists: true, Holder: kube.OneLine(o.Spec.HolderIdentity), Age: now().Sub(o.Spec.RenewTime.Time),
 		HeldFor:  now().Sub(o.Spec.AcquireTime.Time),
 		Duration: time.Duration(o.Spec.LeaseDurationSeconds) * time.Second,
 	}
 
-	valid := l.Duration
-	if e.Duration > 0 {
-		valid = min(valid, e.Duration)
+	validFor := lease.Duration
+	if e.Duration > 0 { // the configured duration is known
+		validFor = min(validFor, e.Duration)
 	}
-	l.Fresh = l.Holder != "" && l.Age >= -clockTolerance && l.Age <= valid
-	return l, o.Spec.RenewTime.Time, nil
+	lease.Fresh = lease.Holder != "" && lease.Age >= -clockTolerance && lease.Age <= validFor
+	return lease, o.Spec.RenewTime.Time, nil
 }

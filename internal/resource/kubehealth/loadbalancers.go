@@ -48,34 +48,36 @@ func (LoadBalancersReport) ID() resource.ID {
 	return resource.ID{Kind: "load-balancers", Name: "cluster"}
 }
 
-// Look skips Services with a loadBalancerClass, which belong to another implementation.
+// Look returns the addresses of the ingress add-on, and the other LoadBalancer Services that are overdue for an
+// address. It skips Services with a loadBalancerClass, which belong to another implementation.
 func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (LoadBalancers, error) {
-		var found LoadBalancers
+		var result LoadBalancers
 		now := env.Kernel.Now()
 		selected := kube.Query{Fields: "spec.type=LoadBalancer"}
 		if err := kube.Visit(ctx, c, coreRef("Service", "", ""), selected, func(s *corev1.Service) {
-			name := Service{s.Namespace, s.Name}
+			name := Service{Namespace: s.Namespace, Name: s.Name}
 			addresses := s.Status.LoadBalancer.Ingress
 			switch {
 			case name == r.Ingress:
 				for _, a := range addresses {
-					found.Ingress = append(found.Ingress, kube.OneLine(cmp.Or(a.IP, a.Hostname)))
+					result.Ingress = append(result.Ingress, kube.OneLine(cmp.Or(a.IP, a.Hostname)))
 				}
 			case len(addresses) > 0, s.Spec.LoadBalancerClass != nil, s.DeletionTimestamp != nil:
+				// The Service is not waiting for an address from this implementation.
 			case now.Sub(s.CreationTimestamp.Time) > assignTime:
-				found.Count++
-				if found.Count <= maxPending {
-					found.Pending = append(found.Pending, PendingService{Service: name})
+				result.Count++
+				if result.Count <= maxPending {
+					result.Pending = append(result.Pending, PendingService{Service: name})
 				}
 			}
 		}); err != nil {
-			return found, fmt.Errorf("listing LoadBalancer Services: %w", err)
+			return result, fmt.Errorf("listing LoadBalancer Services: %w", err)
 		}
 
-		for i, p := range found.Pending {
-			found.Pending[i].Why = c.Explain(ctx, "", now, coreRef("Service", p.Namespace, p.Name))
+		for i, p := range result.Pending {
+			result.Pending[i].Why = c.Explain(ctx, "", now, coreRef("Service", p.Namespace, p.Name))
 		}
-		return found, nil
+		return result, nil
 	})
 }

@@ -58,6 +58,8 @@ func (r NamespacesReport) Look(ctx context.Context, env *resource.Env) (any, err
 	})
 }
 
+// stuckNamespace describes a namespace that is being deleted, and reports whether the deletion is overdue. The time
+// limit depends on what the deletion waits for; the shortest one applies.
 func stuckNamespace(n *corev1.Namespace, now time.Time) (s StuckNamespace, stuck bool) {
 	if n.DeletionTimestamp == nil {
 		return s, false
@@ -75,6 +77,7 @@ func stuckNamespace(n *corev1.Namespace, now time.Time) (s StuckNamespace, stuck
 			s.DiscoveryFails = true
 			limit = stuckOnDiscovery
 		case corev1.NamespaceContentRemaining:
+			// Pods may still be terminating, so this does not shorten the limit.
 		default:
 			limit = min(limit, stuckOnFinalizers)
 		}

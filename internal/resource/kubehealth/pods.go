@@ -60,37 +60,38 @@ const (
 // ID is the same on every host.
 func (PodsReport) ID() resource.ID { return resource.ID{Kind: "stuck-pods", Name: "cluster"} }
 
-// Look reads all Pods that have not finished. It reads events only if a Pod has no sandbox or is overdue.
+// Look reads all Pods that have not finished, and returns those that are unscheduled, fail to start or share an
+// address. It reads events only if a Pod has no sandbox or is overdue.
 func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime+eventsTime, func(ctx context.Context, c *kube.Client) (Pods, error) {
-		s := newPodSurvey(env.Kernel.Now())
-		if err := c.EachPod(ctx, "status.phase!=Succeeded,status.phase!=Failed", s.add); err != nil {
+		survey := newPodSurvey(env.Kernel.Now())
+		if err := c.EachPod(ctx, "status.phase!=Succeeded,status.phase!=Failed", survey.add); err != nil {
 			return Pods{}, fmt.Errorf("listing Pods: %w", err)
 		}
-		shared, err := confirmShared(ctx, c, s.addresses.shared())
+		shared, err := confirmShared(ctx, c, survey.addresses.shared())
 		if err != nil {
 			return Pods{}, err
 		}
-		result := Pods{Unscheduled: s.scheduling.unscheduled(), Shared: shared}
-		if s.skipped > 0 {
+		result := Pods{Unscheduled: survey.scheduling.unscheduled(), Shared: shared}
+		if survey.skipped > 0 {
 			result.Incomplete = fmt.Sprintf("%d Pods have not started, and only %d of them were examined",
-				len(s.starting)+s.skipped, len(s.starting))
+				len(survey.starting)+survey.skipped, len(survey.starting))
 		}
 
-		if slices.ContainsFunc(s.starting, lacksSandbox) {
-			limited, cancel := context.WithTimeout(ctx, eventsTime)
+		if slices.ContainsFunc(survey.starting, lacksSandbox) {
+			eventsCtx, cancel := context.WithTimeout(ctx, eventsTime)
 			defer cancel()
-			s.starts.sandboxes, err = readFailures(limited, c, sandboxFailureReasons()...)
+			survey.starts.sandboxes, err = readFailures(eventsCtx, c, sandboxFailureReasons()...)
 			if err == nil {
-				s.starts.hung, err = s.starts.findHung(limited, c, s.starting)
+				survey.starts.hung, err = survey.starts.findHung(eventsCtx, c, survey.starting)
 			}
 			if err != nil {
 				result.Incomplete = kube.OneLine(err.Error())
 			}
 		}
 
-		result.StartFailures = s.starts.failures(s.starting)
-		explainCreations(ctx, c, s.starts.now, result.StartFailures)
+		result.StartFailures = survey.starts.failures(survey.starting)
+		explainCreations(ctx, c, survey.starts.now, result.StartFailures)
 		return result, nil
 	})
 }
@@ -109,6 +110,8 @@ func newPodSurvey(now time.Time) *podSurvey {
 	return &podSurvey{scheduling: scheduling{now: now}, addresses: addressUsers{}, starts: newStartAnalysis(now)}
 }
 
+// add records a Pod in the summaries, unless it is being deleted. If the Pod has not started, add also keeps it for
+// later analysis, and clears its large fields.
 func (s *podSurvey) add(p *corev1.Pod) {
 	if p.DeletionTimestamp != nil {
 		return
@@ -119,6 +122,7 @@ func (s *podSurvey) add(p *corev1.Pod) {
 
 	switch {
 	case !isStarting(p):
+		// The summaries are enough for this Pod.
 	case len(s.starting) == maxStartingPods:
 		s.skipped++
 	default:
@@ -149,22 +153,25 @@ type scheduling struct {
 	working bool
 }
 
+// add records whether the default scheduler has recently bound a Pod, has ignored it, or has failed to bind it. It
+// skips the Pods that this scheduler is not meant to place: static Pods, gated Pods and those of other schedulers.
 func (s *scheduling) add(p *corev1.Pod) {
 	if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; static ||
 		p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
 		return
 	}
 
-	c := kube.PodCondition(p, corev1.PodScheduled)
+	scheduled := kube.PodCondition(p, corev1.PodScheduled)
 	switch {
-	case c.Status == corev1.ConditionTrue:
-		s.working = s.working || s.now.Sub(c.LastTransitionTime.Time) < reactionTime
+	case scheduled.Status == corev1.ConditionTrue:
+		s.working = s.working || s.now.Sub(scheduled.LastTransitionTime.Time) < reactionTime
 	case p.Spec.NodeName != "" || s.now.Sub(p.CreationTimestamp.Time) < reactionTime:
-	case c.Status == "" && !mayBeHeldBack(p):
+		// The Pod already has a node, or is too new to judge.
+	case scheduled.Status == "" && !mayBeHeldBack(p): // the scheduler has made no decision
 		s.stuck.add(p, "")
-	case c.Reason == corev1.PodReasonSchedulerError && strings.Contains(c.Message, "DefaultBinder"):
-		s.stuck.add(p, c.Message)
-		s.failed.add(p, c.Message)
+	case scheduled.Reason == corev1.PodReasonSchedulerError && strings.Contains(scheduled.Message, "DefaultBinder"):
+		s.stuck.add(p, scheduled.Message)
+		s.failed.add(p, scheduled.Message)
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 	maxRequests = 16
 )
 
-// query connects to the API and calls read with a time limit.
+// query connects to the API and calls read with a time limit. It reduces an error from read to one printable line.
 func query[T any](ctx context.Context, env *resource.Env, api kubeapi.API, limit time.Duration,
 	read func(context.Context, *kube.Client) (T, error),
 ) (any, error) {

@@ -43,7 +43,7 @@ type endpointSlice struct {
 	} `json:"endpoints"`
 }
 
-// backends reads the state of the Services, each once.
+// backends concurrently reads the state of the Services' endpoints. A Service that is listed twice is read once.
 func backends(ctx context.Context, c *kube.Client, services []Service) (map[Service]backend, error) {
 	result := map[Service]backend{}
 	started := map[Service]bool{}
@@ -70,6 +70,8 @@ func backends(ctx context.Context, c *kube.Client, services []Service) (map[Serv
 	return result, g.Wait()
 }
 
+// backend reads the Service and its EndpointSlices. The result has a problem if the Service is missing or has no ready
+// endpoint. An ExternalName Service needs no endpoints, and so has no problem.
 func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 	service, err := kube.Read[corev1.Service](ctx, c, coreRef("Service", s.Namespace, s.Name))
 	if kube.IsNotFound(err) {

@@ -67,16 +67,17 @@ func newStartAnalysis(now time.Time) startAnalysis {
 		running: map[string]bool{}}
 }
 
-// add records what a Pod shows about its node and its images.
+// add records a Pod as evidence of what works: when its node last created a sandbox or, for a host-network Pod, last
+// made such a Pod ready, and which images are running.
 func (a startAnalysis) add(p *corev1.Pod) {
-	times := a.lastSandbox
-	kind := corev1.PodReadyToStartContainers
+	lastByNode := a.lastSandbox
+	conditionType := corev1.PodReadyToStartContainers
 	if p.Spec.HostNetwork {
-		times = a.lastHostPod
-		kind = corev1.PodReady
+		lastByNode = a.lastHostPod
+		conditionType = corev1.PodReady
 	}
-	if c := kube.PodCondition(p, kind); c.Status == corev1.ConditionTrue {
-		times[p.Spec.NodeName] = later(times[p.Spec.NodeName], c.LastTransitionTime.Time)
+	if c := kube.PodCondition(p, conditionType); c.Status == corev1.ConditionTrue {
+		lastByNode[p.Spec.NodeName] = later(lastByNode[p.Spec.NodeName], c.LastTransitionTime.Time)
 	}
 
 	for _, c := range p.Status.ContainerStatuses {
@@ -113,7 +114,7 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 	for _, p := range pods {
 		v := cmp.Or(a.judge(p), a.judgeCreation(p))
 		if v.stage == "" {
-			continue
+			continue // not stuck
 		}
 		group := StartFailure{Node: p.Spec.NodeName, Stage: v.stage, NodeAtFault: v.nodeAtFault}
 		if _, known := index[group]; !known {
@@ -126,8 +127,10 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 	return list
 }
 
+// judge returns the first stage at which a Pod is stuck: the kubelet's first status, the sandbox, an image or a
+// container. The verdict is empty if the Pod is not stuck, or only for a reason of its own.
 func (a startAnalysis) judge(p *corev1.Pod) verdict {
-	if p.Status.StartTime == nil {
+	if p.Status.StartTime == nil { // the kubelet has not reported on the Pod
 		bound := later(p.CreationTimestamp.Time, kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time)
 		// A node that has just come back needs time for the Pods that were waiting for it.
 		since := later(bound, later(a.lastSandbox[p.Spec.NodeName], a.lastHostPod[p.Spec.NodeName]))
@@ -152,26 +155,27 @@ func (a startAnalysis) judge(p *corev1.Pod) verdict {
 	return verdict{}
 }
 
-// judgeSandbox compares only times from the node's own clock, except for the age of the last failure.
+// judgeSandbox returns a verdict if the creation of a Pod's sandbox keeps failing, and an empty one otherwise. It
+// compares only times from the node's own clock, except for the age of the last failure.
 func (a startAnalysis) judgeSandbox(p *corev1.Pod) verdict {
-	f, failed := a.sandboxes[p.UID]
-	if !failed || !lacksSandbox(p) || a.now.Sub(f.last) > sandboxEventAge {
+	events, failed := a.sandboxes[p.UID]
+	if !failed || !lacksSandbox(p) || a.now.Sub(events.last) > sandboxEventAge {
 		return verdict{}
 	}
 	// Earlier events are about an earlier sandbox, for example before a reboot.
-	first := later(f.first, sandboxMissingSince(p))
-	created := a.lastSandbox[p.Spec.NodeName]
-	if f.last.Sub(first) < sandboxRetries || !later(created, a.lastHostPod[p.Spec.NodeName]).Before(f.last) {
+	failingSince := later(events.first, sandboxMissingSince(p))
+	lastNodeProgress := later(a.lastSandbox[p.Spec.NodeName], a.lastHostPod[p.Spec.NodeName])
+	if events.last.Sub(failingSince) < sandboxRetries || !lastNodeProgress.Before(events.last) {
 		return verdict{} // the next attempt may succeed
 	}
-	return a.sandboxVerdict(p, first, f.message)
+	return a.sandboxVerdict(p, failingSince, events.message)
 }
 
 // sandboxVerdict decides whether the node is at fault for a sandbox that has failed since the given time.
 func (a startAnalysis) sandboxVerdict(p *corev1.Pod, first time.Time, message string) verdict {
 	// Another Pod's success proves little if it came with the first failures, as when addresses run out.
 	othersStart := a.lastSandbox[p.Spec.NodeName].After(first.Add(sandboxRetries))
-	return verdict{Sandbox, !othersStart && !hasSpecialSandbox(p, message), message}
+	return verdict{stage: Sandbox, nodeAtFault: !othersStart && !hasSpecialSandbox(p, message), message: message}
 }
 
 // hasSpecialSandbox reports whether a Pod's own settings can make its sandbox fail on a healthy node.
@@ -185,23 +189,25 @@ func hasSpecialSandbox(p *corev1.Pod, message string) bool {
 		containsAny(message, "OOM-killed", "memory limit", "FQDN", "seccomp", "apparmor")
 }
 
+// judgeContainer returns a verdict if a container waits for a reason that may lie with its node: a storage fault, or a
+// failing pull of an image that runs elsewhere. Otherwise the verdict is empty.
 func (a startAnalysis) judgeContainer(p *corev1.Pod, c corev1.ContainerStatus) verdict {
-	w := kube.Waiting(c)
-	switch message := w.Message; w.Reason {
+	waiting := kube.Waiting(c)
+	switch message := waiting.Message; waiting.Reason {
 	case condition.ImageUnreadable:
-		return verdict{Image, isStorageFault(message), message}
+		return verdict{stage: Image, nodeAtFault: isStorageFault(message), message: message}
 	case condition.ImagePullFailed:
-		if isStorageFault(message) || w.Is(condition.DiskError) {
-			return verdict{Image, true, message}
+		if isStorageFault(message) || waiting.Is(condition.DiskError) {
+			return verdict{stage: Image, nodeAtFault: true, message: message}
 		}
 		// If the image runs elsewhere, its name is right. The node may lack a route, a mirror or credentials.
-		unready := a.now.Sub(kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time)
-		if a.running[c.Image] && unready > pullRetries {
-			return verdict{Image, false, message}
+		unreadyFor := a.now.Sub(kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time)
+		if a.running[c.Image] && unreadyFor > pullRetries {
+			return verdict{stage: Image, nodeAtFault: false, message: message}
 		}
 	case condition.ContainerFailed:
 		if isStorageFault(message) {
-			return verdict{Container, true, message}
+			return verdict{stage: Container, nodeAtFault: true, message: message}
 		}
 	}
 	return verdict{}

@@ -49,7 +49,8 @@ func (w Webhook) NamedIn(message string) bool {
 // ID is the same on every host.
 func (WebhooksReport) ID() resource.ID { return resource.ID{Kind: "webhooks", Name: "cluster"} }
 
-// Look returns the mutating and then the validating webhooks.
+// Look returns the mutating and then the validating webhooks, each with the essential requests that it intercepts and
+// any problem of its Service.
 func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]Webhook, error) {
 		list := []Webhook{}
@@ -155,18 +156,19 @@ func (ConversionsReport) ID() resource.ID {
 	return resource.ID{Kind: "conversion-webhooks", Name: "cluster"}
 }
 
-// Look reads the definitions in small pages, because one schema can take a megabyte.
+// Look returns the conversion webhooks whose Service is missing or has no ready endpoint. It reads the definitions in
+// small pages, because one schema can take a megabyte.
 func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]Conversion, error) {
 		var services []Service
-		users := map[Service][]string{}
+		definitionsByService := map[Service][]string{}
 		ref := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}
 		if err := kube.Visit(ctx, c, ref, kube.Query{PageSize: 50}, func(d *resourceDefinition) {
 			if s := d.Spec.Conversion.Webhook.ClientConfig.Service; s != nil {
-				if users[*s] == nil {
+				if definitionsByService[*s] == nil {
 					services = append(services, *s)
 				}
-				users[*s] = append(users[*s], d.Metadata.Name)
+				definitionsByService[*s] = append(definitionsByService[*s], d.Metadata.Name)
 			}
 		}); err != nil {
 			return nil, fmt.Errorf("listing CustomResourceDefinitions: %w", err)
@@ -176,7 +178,7 @@ func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		list := []Conversion{}
 		for _, s := range services {
 			if problem := states[s].problem; problem != "" {
-				list = append(list, Conversion{users[s], problem})
+				list = append(list, Conversion{Definitions: definitionsByService[s], Problem: problem})
 			}
 		}
 		return list, err

@@ -85,7 +85,8 @@ func (WorkloadsReport) ID() resource.ID {
 	return resource.ID{Kind: "blocked-workloads", Name: "cluster"}
 }
 
-// Look reads events only if a DaemonSet or StatefulSet lacks Pods, because those kinds have no failure condition.
+// Look returns the blocked workloads. It reads events only if a DaemonSet or StatefulSet lacks Pods, because those
+// kinds have no failure condition.
 func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
 		scan := workloadScan{now: env.Kernel.Now(), blocked: []BlockedWorkload{}}
@@ -117,7 +118,8 @@ type workloadIdentity struct {
 	uid types.UID
 }
 
-// add classifies a workload by its status.
+// add records a workload as blocked if it has no ready replica, reports a failure, or is ignored by its controller. A
+// DaemonSet or StatefulSet that lacks Pods is kept for addFailedCreates, because only events show its failures.
 func (s *workloadScan) add(kind string, w *workloadObject) {
 	ref := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: w.Metadata.Namespace, Name: w.Metadata.Name}
 	if w.isUnready(s.now) && s.unready < maxUnready {
@@ -150,7 +152,9 @@ func (s *workloadScan) addFailedCreates(ctx context.Context, c *kube.Client) err
 			s.blocked = append(s.blocked, BlockedWorkload{Ref: w.ref, Failure: f.message})
 		}
 	}
-	if len(s.blocked) > s.unready && errors.Is(err, kube.ErrTruncated) { // the check fails either way
+	// Unread events do not matter once a workload is known to be blocked: the check fails either way.
+	foundBlocked := len(s.blocked) > s.unready
+	if foundBlocked && errors.Is(err, kube.ErrTruncated) {
 		return nil
 	}
 	return err

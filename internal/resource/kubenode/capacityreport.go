@@ -44,7 +44,8 @@ const capacityTime = 15 * time.Second
 // ID is the same on every host.
 func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Name: "cluster"} }
 
-// Look reads nodes and Pods.
+// Look works out whether another worker would take the Pods that are pending for lack of CPU or memory. If not, it
+// searches a sample of the workers for idle ones.
 func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, capacityTime)
 	defer cancel()
@@ -62,13 +63,13 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
-	var used map[string]int64
-	if len(nodes) > capacity.MaxSample {
-		used = usedCPU(ctx, c)
+	var cpuByNode map[string]int64
+	if len(nodes) > capacity.MaxSample { // metrics only serve to choose the sample
+		cpuByNode = usedCPU(ctx, c)
 	}
 
 	var workers []capacity.Worker
-	for _, n := range capacity.Sample(nodes, used, len(starved) > 0) {
+	for _, n := range capacity.Sample(nodes, cpuByNode, len(starved) > 0) {
 		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
 		if err != nil {
 			return nil, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
@@ -76,11 +77,11 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !slices.Contains(r.Staying, n.Name)})
 	}
 
-	found := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
-	if found.Pending.Like == "" {
-		found.Idle = capacity.FindIdle(workers)
+	result := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
+	if result.Pending.Like == "" { // no additional worker would take a pending Pod
+		result.Idle = capacity.FindIdle(workers)
 	}
-	return found, nil
+	return result, nil
 }
 
 // nodes returns the workers that accept Pods, in the order of Workers.

@@ -29,7 +29,8 @@ type CriticalPodsRun struct {
 // ID is named after the node.
 func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-pods", Name: p.Node} }
 
-// Check examines the node's node-critical DaemonSet Pods that use the host network and do not mount a runtime's paths.
+// Check reports the first container of a critical Pod on the node that is not ready under p.Runtime. Critical Pods are
+// the node-critical DaemonSet Pods that use the host network and do not mount a runtime's paths.
 func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -48,18 +49,18 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (conditio
 			continue
 		}
 
-		for _, s := range pod.Status.ContainerStatuses {
-			if s.Ready && strings.HasPrefix(s.ContainerID, p.Runtime+"://") {
+		for _, status := range pod.Status.ContainerStatuses {
+			if status.Ready && strings.HasPrefix(status.ContainerID, p.Runtime+"://") {
 				continue
 			}
 			why := fmt.Sprintf("Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
-			w := kube.Waiting(s)
-			if w.Failed() {
-				why += ": " + w.Message
+			waiting := kube.Waiting(status)
+			if waiting.Failed() {
+				why += ": " + waiting.Message
 			}
 			// A kubelet may not read events, so only the node's conditions can be quoted.
 			why = c.Explain(limited, why, env.Kernel.Now(), kube.NodeRef(p.Node))
-			return condition.New(cmp.Or(w.Reason, condition.NotReady), "Pod "+kube.NameOf(pod), why), nil
+			return condition.New(cmp.Or(waiting.Reason, condition.NotReady), "Pod "+kube.NameOf(pod), why), nil
 		}
 	}
 	return condition.Condition{}, nil

@@ -90,7 +90,8 @@ type nodeDetails struct {
 	Queued bool `json:"queued,omitempty"`
 }
 
-// Observe records nodeDetails. A missing node is Absent.
+// Observe records the node's state as nodeDetails, with only the labels and taints that are wanted or that Kubewright
+// set earlier. A missing node is Absent.
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := Read(ctx, env, n.API, n.Name)
 	if n.API.NotCreatedYet(err) || (err == nil && live == nil) {
@@ -100,7 +101,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		return resource.Observed{}, err
 	}
 
-	d := nodeDetails{
+	details := nodeDetails{
 		Labels: map[string]string{}, SetLabels: splitList(live.Annotations[labelsAnnotation]),
 		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
 		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
@@ -108,19 +109,19 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		Queued: HasTaint(live, QueuedTaint),
 	}
 
-	for _, key := range union(n.labelNames(), d.SetLabels) {
+	for _, key := range union(n.labelNames(), details.SetLabels) {
 		if value, ok := live.Labels[key]; ok {
-			d.Labels[key] = value
+			details.Labels[key] = value
 		}
 	}
 
-	wanted := union(n.taintNames(), d.SetTaints)
+	managedTaints := union(n.taintNames(), details.SetTaints)
 	for _, t := range live.Spec.Taints {
-		if slices.Contains(wanted, taintName(t)) {
-			d.Taints[taintName(t)] = t.Value
+		if slices.Contains(managedTaints, taintName(t)) {
+			details.Taints[taintName(t)] = t.Value
 		}
 	}
-	return resource.Observed{State: resource.Present}.WithDetails(d), nil
+	return resource.Observed{State: resource.Present}.WithDetails(details), nil
 }
 
 // runtimeName returns the name of the container runtime that a node reports.
@@ -163,7 +164,7 @@ func (n Node) taintNames() []string {
 	return names
 }
 
-// Diff lists each label and taint that changes.
+// Diff lists what changes on the node: its registration, labels, taints, kubelet, runtime and return to service.
 func (n Node) Diff(o resource.Observed) []resource.Change {
 	d := resource.DetailsOf[nodeDetails](o)
 	registered := o.State != resource.Absent
@@ -178,6 +179,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	}
 	changes = append(changes, n.returnToServiceChanges(d)...)
 
+	// Any other change updates the annotations too, so they are listed only if nothing else changes.
 	if len(changes) > 0 {
 		return changes
 	}
@@ -295,9 +297,9 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 ) {
 	why, err := resource.Poll(ctx, env, RegisterPause, RegisterTime, func(ctx context.Context) (string, error) {
 		c, live, err = Read(ctx, env, n.API, n.Name)
-		_, passes := errors.AsType[resource.TransientError](err)
+		_, transient := errors.AsType[resource.TransientError](err)
 		switch {
-		case passes:
+		case transient:
 			return err.Error(), nil
 		case err == nil && live == nil:
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
@@ -330,9 +332,11 @@ func (n Node) explainUnregistered(ctx context.Context, env *resource.Env, why st
 // patch returns the JSON merge patch for the node. Null values remove labels and annotations. The list of taints is
 // replaced as a whole, so the patch is valid only for this resource version.
 func (n Node) patch(live *corev1.Node) map[string]any {
-	was := live.Annotations
+	liveAnnotations := live.Annotations
+
+	// Remove the labels and taints that Kubewright set earlier, and then add the wanted ones.
 	labels := map[string]any{}
-	for _, key := range splitList(was[labelsAnnotation]) {
+	for _, key := range splitList(liveAnnotations[labelsAnnotation]) {
 		labels[key] = nil
 	}
 
@@ -342,11 +346,12 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 
 	taints := slices.DeleteFunc(slices.Clone(live.Spec.Taints), func(t corev1.Taint) bool {
 		name := taintName(t)
-		return slices.Contains(splitList(was[taintsAnnotation]), name) || slices.Contains(n.taintNames(), name) ||
-			t.Key == QueuedTaint
+		return slices.Contains(splitList(liveAnnotations[taintsAnnotation]), name) ||
+			slices.Contains(n.taintNames(), name) || t.Key == QueuedTaint
 	})
-
 	taints = append(taints, lists.Map(n.Taints, Taint.Core)...)
+
+	// Record what Kubewright sets now, so that a later run can remove it.
 	annotations := map[string]any{labelsAnnotation: nil, taintsAnnotation: nil}
 	if len(n.Labels) > 0 {
 		annotations[labelsAnnotation] = strings.Join(n.labelNames(), ",")
@@ -359,7 +364,7 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	}
 
 	spec := map[string]any{"taints": taints}
-	if IsLeaving(live) {
+	if IsLeaving(live) { // the node stays after all, so undo the cordon of its drain
 		annotations[LeavingAnnotation] = nil
 		spec["unschedulable"] = nil
 	}

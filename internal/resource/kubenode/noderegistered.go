@@ -30,12 +30,12 @@ func (n Registered) ID() resource.ID { return resource.ID{Kind: "node-registered
 // Observe queries the API. The value "registered" is "no" only if an API server confirms that the node is missing. The
 // state is always Present, because plans show no reason for the creation of an absent resource.
 func (n Registered) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	live, asked, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
+	live, answered, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	return resource.Observed{State: resource.Present,
-		Values: map[string]string{"registered": resource.YesNo(live != nil || !asked)}}, nil
+		Values: map[string]string{"registered": resource.YesNo(live != nil || !answered)}}, nil
 }
 
 // Diff reports the kubelet restart and its effect on Pods.
@@ -65,13 +65,14 @@ func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 		why, RegisterTime)
 }
 
+// wait polls until the Node exists. After the limit, it returns the reason why it is still waiting.
 func (n Registered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
 	return resource.Poll(ctx, env, RegisterPause, limit, func(ctx context.Context) (string, error) {
-		live, asked, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
+		live, answered, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
 		switch {
 		case err != nil || live != nil:
 			return "", err
-		case !asked:
+		case !answered:
 			return "no API server is reachable to confirm that node " + n.Node + " is registered", nil
 		}
 		return "the kubelet has not registered node " + n.Node, nil

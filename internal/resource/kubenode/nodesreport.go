@@ -71,40 +71,41 @@ func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 // maxNodeReason is the number of characters that are kept of the reason that a kubelet gives.
 const maxNodeReason = 2000
 
+// nodeFound summarizes a Node: its readiness, pressure conditions, taints that keep Pods away, internal IPs and roles.
 func nodeFound(n *corev1.Node) NodeFound {
-	f := NodeFound{
+	summary := NodeFound{
 		Name: n.Name, Cordoned: n.Spec.Unschedulable, PodRanges: PodRanges(n),
 		Kubelet: n.Status.NodeInfo.KubeletVersion, Runtime: n.Status.NodeInfo.ContainerRuntimeVersion,
 		Uninitialized: HasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
 	}
 
-	f.Ready, f.Why = nodeReady(n)
-	f.Why = kube.OneLineOf(f.Why, maxNodeReason)
+	summary.Ready, summary.Why = nodeReady(n)
+	summary.Why = kube.OneLineOf(summary.Why, maxNodeReason)
 	for _, kind := range []corev1.NodeConditionType{
 		corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure,
 	} {
 		if kube.NodeCondition(n, kind).Status == corev1.ConditionTrue {
-			f.Pressure = append(f.Pressure, string(kind))
+			summary.Pressure = append(summary.Pressure, string(kind))
 		}
 	}
 
 	for _, t := range n.Spec.Taints {
 		if t.Effect != corev1.TaintEffectPreferNoSchedule {
-			f.Taints = append(f.Taints, t.Key+":"+string(t.Effect))
+			summary.Taints = append(summary.Taints, t.Key+":"+string(t.Effect))
 		}
 	}
 
 	for _, a := range n.Status.Addresses {
 		if a.Type == corev1.NodeInternalIP && a.Address != "" {
-			f.Addresses = append(f.Addresses, a.Address)
+			summary.Addresses = append(summary.Addresses, a.Address)
 		}
 	}
 
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, "node-role.kubernetes.io/"); ok && role != "" {
-			f.Roles = append(f.Roles, role)
+			summary.Roles = append(summary.Roles, role)
 		}
 	}
-	slices.Sort(f.Roles)
-	return f
+	slices.Sort(summary.Roles)
+	return summary
 }

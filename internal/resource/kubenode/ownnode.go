@@ -41,16 +41,16 @@ func Read(ctx context.Context, env *resource.Env, a kubeapi.API, name string) (
 }
 
 // ReadOwn returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
-// responds, asked is false and the result is inconclusive.
+// responds, answered is false and the result is inconclusive.
 //
 // Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
 // query at once. Callers that remove something based on the result must read uncached.
-func ReadOwn(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
-	live *corev1.Node, asked bool, err error,
+func ReadOwn(ctx context.Context, env *resource.Env, a kubeapi.API, node string, freshness kube.Freshness) (
+	live *corev1.Node, answered bool, err error,
 ) {
 	c, err := AsKubelet(ctx, env, a, node)
 	if err == nil {
-		live, err = c.Node(ctx, node, read)
+		live, err = c.Node(ctx, node, freshness)
 	}
 	switch {
 	case err == nil:
@@ -58,5 +58,5 @@ func ReadOwn(ctx context.Context, env *resource.Env, a kubeapi.API, node string,
 	case kube.IsNotFound(err):
 		return nil, true, nil
 	}
-	return nil, false, ctx.Err()
+	return nil, false, ctx.Err() // only a cancellation counts as an error
 }

@@ -34,13 +34,14 @@ type MissingPath struct {
 // ID is the same on every host.
 func (PathsReport) ID() resource.ID { return resource.ID{Kind: "node-paths", Name: "machine"} }
 
-// Look reads the kubelet's configuration on the host, because the cluster file may not be applied yet.
+// Look returns the missing files, the dangling links and the disk space among the paths that the kubelet needs. It
+// reads the kubelet's configuration on the host, because the cluster file may not be applied yet.
 func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	const kubeletDir = resource.DefaultKubeletRoot
 	config := struct {
 		ResolvConf string `json:"resolvConf"`
 		PodLogsDir string `json:"podLogsDir"`
-	}{"/etc/resolv.conf", "/var/log/pods"}
+	}{ResolvConf: "/etc/resolv.conf", PodLogsDir: "/var/log/pods"} // the kubelet's defaults
 	content, err := resource.ReadIfExists(env, kubeletDir+"/config.yaml")
 	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
 		return Paths{}, err
@@ -57,11 +58,12 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	dirs = append(dirs, r.Dirs...)
 	for _, path := range slices.Concat(files, dirs) {
 		if path == "" {
-			continue
+			continue // for example, an empty resolvConf
 		}
 		info, err := env.Files.Stat(path)
-		if (errors.Is(err, fs.ErrNotExist) && slices.Contains(files, path)) || (info.Link != "" && dangles(env, path)) {
-			result.Missing = append(result.Missing, MissingPath{path, info.Link})
+		missingFile := errors.Is(err, fs.ErrNotExist) && slices.Contains(files, path) // directories need not exist yet
+		if missingFile || (info.Link != "" && dangles(env, path)) {
+			result.Missing = append(result.Missing, MissingPath{Path: path, Target: info.Link})
 		}
 	}
 

@@ -45,6 +45,8 @@ func (p Rejoined) Check(ctx context.Context, env *resource.Env) (condition.Condi
 	return why, nil
 }
 
+// check returns the reason why the node or its network Pods are not ready since the reboot, or the zero Condition if
+// they are. It compares boot IDs first, because the Node's status may date from before the reboot.
 func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	boot, err := resource.KernelBootID(env)
 	if err != nil {
@@ -110,6 +112,7 @@ func notRunning(ctx context.Context, env *resource.Env, pod *corev1.Pod) string 
 		return "is not ready"
 	}
 
+	// The Pod's status may date from before the reboot, so confirm it with the container runtime.
 	for _, s := range pod.Status.ContainerStatuses {
 		_, id, _ := strings.Cut(s.ContainerID, "://")
 		if c, err := env.CRI.Container(ctx, id); err != nil || c.GetState() != cri.ContainerState_CONTAINER_RUNNING {

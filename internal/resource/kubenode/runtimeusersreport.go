@@ -29,7 +29,8 @@ func (RuntimeUsersReport) ID() resource.ID {
 	return resource.ID{Kind: "runtime-users", Name: "cluster"}
 }
 
-// Look examines all Pods. It includes terminated Pods, because a CronJob will run again.
+// Look describes the Pods that mount a path of the runtime that their node will stop using, grouped by controller and
+// path. It includes terminated Pods, because a CronJob will run again.
 func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
@@ -37,7 +38,7 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	}
 
 	type use struct{ path, namespace, controller string }
-	users := map[use][]string{}
+	podsByUse := map[use][]string{}
 	err = c.EachPod(ctx, "", func(pod *corev1.Pod) {
 		for _, volume := range pod.Spec.Volumes {
 			if volume.HostPath == nil {
@@ -47,8 +48,8 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 			if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 				u.controller = owner.Name
 			}
-			if of := runtimeAt(u.path); of != "" && of == r.Leaves[pod.Spec.NodeName] {
-				users[u] = append(users[u], kube.NameOf(pod))
+			if runtime := runtimeAt(u.path); runtime != "" && runtime == r.Leaves[pod.Spec.NodeName] {
+				podsByUse[u] = append(podsByUse[u], kube.NameOf(pod))
 			}
 		}
 	})
@@ -56,13 +57,14 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
 
-	found := []string{}
-	for u, pods := range users {
-		found = append(found, fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",
-			u.path, runtimeAt(u.path), words.Join(pods, kubeapi.MaxNames)))
+	messages := []string{}
+	for u, pods := range podsByUse {
+		messages = append(messages,
+			fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",
+				u.path, runtimeAt(u.path), words.Join(pods, kubeapi.MaxNames)))
 	}
-	slices.Sort(found)
-	return found, nil
+	slices.Sort(messages)
+	return messages, nil
 }
 
 // runtimeAt returns the name of the container runtime to which a host path usually belongs, or "" if there is none.

@@ -27,7 +27,7 @@ func LacksTaints(node *corev1.Node, taints []Taint) bool {
 	})
 }
 
-// AddTaints returns the patch that sets some of the taints of a Node resource ahead of it.
+// AddTaints returns a merge patch that sets taints before the Node resource does, and records them as Kubewright's.
 func AddTaints(live *corev1.Node, taints []Taint) map[string]any {
 	names := lists.Map(taints, Taint.name)
 	others := lists.Filter(live.Spec.Taints, func(t corev1.Taint) bool { return !slices.Contains(names, taintName(t)) })
@@ -46,7 +46,7 @@ type UntaintedReport struct {
 // ID is the same on every host.
 func (UntaintedReport) ID() resource.ID { return resource.ID{Kind: "untainted-nodes", Name: "cluster"} }
 
-// Look queries the API.
+// Look returns the names of the Ready nodes that lack one of their taints.
 func (r UntaintedReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
@@ -99,7 +99,7 @@ const patchAtOnce = 8
 // ID is the same on every host.
 func (Queue) ID() resource.ID { return resource.ID{Kind: "drain-queue", Name: "cluster"} }
 
-// Look changes the taints.
+// Look adds QueuedTaint to the nodes in q.Nodes, and removes it from all others.
 func (q Queue) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := q.API.Open(ctx, env)
 	if err != nil {
