@@ -30,7 +30,8 @@ const leftOpen = 2 * time.Second
 // Exec runs programs on the local host.
 type Exec struct{}
 
-// Run runs a program in its own process group, and kills the whole group when ctx is done.
+// Run runs a program in its own process group, and kills the whole group when ctx is done. A non-zero exit code
+// is returned in the Output, not as an error.
 func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error) {
 	program, err := lookUp(c.Name)
 	if err != nil {
@@ -38,6 +39,7 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	}
 
 	cmd := exec.CommandContext(ctx, program, c.Args...)
+	// Fix the PATH and the locale: an SSH session's PATH may lack root's directories, and callers parse the output.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "PATH=") || strings.HasPrefix(v, "LC_") || strings.HasPrefix(v, "LANG")
 	})
@@ -55,12 +57,12 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	if ctx.Err() != nil {
 		return o, fmt.Errorf("running %s: %w", c.Name, ctx.Err())
 	}
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
 		// For a program killed by a signal, use the exit code that shells report.
-		if s, ok := failed.Sys().(syscall.WaitStatus); ok && s.Signaled() {
+		if s, ok := exitErr.Sys().(syscall.WaitStatus); ok && s.Signaled() {
 			o.Code = 128 + int(s.Signal())
 		} else {
-			o.Code = failed.ExitCode()
+			o.Code = exitErr.ExitCode()
 		}
 		return o, nil
 	}

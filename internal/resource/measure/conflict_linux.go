@@ -20,22 +20,23 @@ import (
 // Conflicts sends ARP probes (RFC 5227) or neighbor solicitations for addresses that this machine has or will have, and
 // waits for replies for the given time. It skips addresses outside this machine's networks, and assigned IPv6
 // addresses, for which the kernel detects duplicates itself. keepalived disables that detection for a virtual IP.
-func (Local) Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
+func (Local) Conflicts(ctx context.Context, addresses []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
 	macs := localMACs()
-	for _, a := range own {
+	for _, a := range addresses {
 		find := findARPLink
 		if a.Is6() {
 			find = findNDPLink
 		}
 		link, err := find(a)
 		if link == nil && err == nil {
-			continue
+			continue // there is no interface on which to probe for it
 		}
 
 		c := Conflict{Address: a}
 		switch {
 		case err != nil:
+			// The failed search for the interface is recorded below.
 		case a.Is6():
 			c.Hardware, err = probeIPv6Address(ctx, link, a, wait)
 		default:
@@ -67,26 +68,26 @@ func findARPLink(a netip.Addr) (netlink.Link, error) {
 		return nil, err
 	}
 
-	var near netlink.Link
+	var sameSubnet netlink.Link
 	for _, l := range links {
 		if len(l.Attrs().HardwareAddr) != 6 || l.Attrs().RawFlags&unix.IFF_NOARP != 0 {
 			continue
 		}
-		all, err := netlink.AddrList(l, netlink.FAMILY_V4)
+		addresses, err := netlink.AddrList(l, netlink.FAMILY_V4)
 		if err != nil {
 			return nil, err
 		}
 
-		for _, has := range all {
-			if ip, ok := netip.AddrFromSlice(has.IP.To4()); ok && ip == a {
+		for _, assigned := range addresses {
+			if ip, ok := netip.AddrFromSlice(assigned.IP.To4()); ok && ip == a {
 				return l, nil
 			}
-			if near == nil && has.IPNet.Contains(a.AsSlice()) {
-				near = l
+			if sameSubnet == nil && assigned.IPNet.Contains(a.AsSlice()) {
+				sameSubnet = l
 			}
 		}
 	}
-	return near, nil
+	return sameSubnet, nil
 }
 
 // The packet length in bytes and the opcodes of ARP over Ethernet (RFC 826).
@@ -108,21 +109,25 @@ func arpProbe(hardware net.HardwareAddr, a netip.Addr) []byte {
 
 // conflictingMAC returns the sender's MAC address if the ARP packet b shows another machine using address a. Otherwise
 // it returns nil.
-func conflictingMAC(b []byte, own []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
-	if len(b) < arpLength || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 ||
-		!bytes.Equal(b[14:18], a.AsSlice()) ||
-		slices.ContainsFunc(own, func(o net.HardwareAddr) bool { return bytes.Equal(b[8:14], o) }) {
+func conflictingMAC(b []byte, ownMACs []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
+	if len(b) < arpLength || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 {
+		return nil // not ARP for IPv4 over Ethernet
+	}
+	senderMAC := b[8:14]
+	senderIP := b[14:18]
+	if !bytes.Equal(senderIP, a.AsSlice()) ||
+		slices.ContainsFunc(ownMACs, func(o net.HardwareAddr) bool { return bytes.Equal(senderMAC, o) }) {
 		return nil
 	}
 	if op := binary.BigEndian.Uint16(b[6:]); op != arpReply && op != arpRequest {
 		return nil
 	}
-	return net.HardwareAddr(bytes.Clone(b[8:14]))
+	return net.HardwareAddr(bytes.Clone(senderMAC))
 }
 
 // probeIPv4Address sends ARP probes for a, and returns the MAC address of another machine that uses it, or "" if none
-// replies in time. own lists this machine's MAC addresses.
-func probeIPv4Address(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a netip.Addr,
+// replies in time. ownMACs lists this machine's MAC addresses.
+func probeIPv4Address(ctx context.Context, link netlink.Link, ownMACs []net.HardwareAddr, a netip.Addr,
 	wait time.Duration) (string, error) {
 	protocol := htons(unix.ETH_P_ARP)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(protocol))
@@ -143,7 +148,7 @@ func probeIPv4Address(ctx context.Context, link netlink.Link, own []net.Hardware
 			return "", fmt.Errorf("sending an ARP probe on %s: %w", link.Attrs().Name, err)
 		}
 
-		other, err := awaitConflict(ctx, fd, own, a, time.Now().Add(wait/2))
+		other, err := awaitConflict(ctx, fd, ownMACs, a, time.Now().Add(wait/2))
 		if err != nil {
 			return "", err
 		}
@@ -156,7 +161,7 @@ func probeIPv4Address(ctx context.Context, link netlink.Link, own []net.Hardware
 
 // awaitConflict reads ARP packets from the socket fd until one shows another machine using address a, and returns that
 // machine's MAC address. It returns nil at the deadline.
-func awaitConflict(ctx context.Context, fd int, own []net.HardwareAddr, a netip.Addr,
+func awaitConflict(ctx context.Context, fd int, ownMACs []net.HardwareAddr, a netip.Addr,
 	deadline time.Time) (net.HardwareAddr, error) {
 	buffer := make([]byte, 1<<11)
 	for {
@@ -173,7 +178,7 @@ func awaitConflict(ctx context.Context, fd int, own []net.HardwareAddr, a netip.
 		if err != nil {
 			return nil, err
 		}
-		if other := conflictingMAC(packet, own, a); other != nil {
+		if other := conflictingMAC(packet, ownMACs, a); other != nil {
 			return other, nil
 		}
 	}

@@ -20,25 +20,25 @@ import (
 // findNDPLink returns the Ethernet interface with an IPv6 address in the same /64 as a. It returns nil if there is
 // none, or if this machine has the address itself, because the kernel has then checked it for duplicates.
 func findNDPLink(a netip.Addr) (netlink.Link, error) {
-	all, err := netlink.AddrList(nil, netlink.FAMILY_V6)
+	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V6)
 	if err != nil {
 		return nil, err
 	}
 
-	index := 0
-	for _, has := range all {
-		switch ip, _ := netip.AddrFromSlice(has.IP); {
+	linkIndex := 0 // interface indexes start at 1, so 0 means none
+	for _, assigned := range addresses {
+		switch ip, _ := netip.AddrFromSlice(assigned.IP); {
 		case ip == a:
 			return nil, nil
-		case index == 0 && netip.PrefixFrom(ip, 64).Contains(a):
-			index = has.LinkIndex
+		case linkIndex == 0 && netip.PrefixFrom(ip, 64).Contains(a):
+			linkIndex = assigned.LinkIndex
 		}
 	}
 
-	if index == 0 {
+	if linkIndex == 0 {
 		return nil, nil
 	}
-	l, err := netlink.LinkByIndex(index)
+	l, err := netlink.LinkByIndex(linkIndex)
 	if err != nil || len(l.Attrs().HardwareAddr) != 6 || l.Attrs().RawFlags&unix.IFF_NOARP != 0 {
 		return nil, err
 	}
@@ -83,10 +83,11 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 
-	group := netip.MustParseAddr("ff02::1:ff00:0").As16() // the solicited-node address ends like a
+	// The solicited-node multicast address ends in the last three bytes of a (RFC 4291).
+	group := netip.MustParseAddr("ff02::1:ff00:0").As16()
 	copy(group[13:], a.AsSlice()[13:])
 	via := &ipv6.ControlMessage{HopLimit: ndpHopLimit, IfIndex: link.Attrs().Index}
-	b := make([]byte, 1<<11)
+	buffer := make([]byte, 1<<11)
 
 	// Probe twice, in case one packet is lost.
 	for range 2 {
@@ -96,10 +97,11 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 			return "", fmt.Errorf("sending a neighbor solicitation on %s: %w", link.Attrs().Name, err)
 		}
 
+		// Read until the advertisement arrives or a read fails, normally at the deadline.
 		for err = conn.SetReadDeadline(time.Now().Add(wait / 2)); err == nil; {
 			var n int
-			n, _, err = conn.ReadFrom(b)
-			if other := advertisedMAC(b[:max(n, 0)], a); other != nil {
+			n, _, err = conn.ReadFrom(buffer)
+			if other := advertisedMAC(buffer[:max(n, 0)], a); other != nil {
 				return other.String(), nil
 			}
 		}

@@ -54,6 +54,7 @@ func (d *Datagrams) AwaitUDP(texts []string, limit time.Duration) (missing []str
 
 	missing = slices.Clone(texts)
 	buffer := make([]byte, 512)
+	// Read until all texts have arrived or a read fails, normally at the deadline.
 	for err = socket.SetDeadline(time.Now().Add(limit)); err == nil && len(missing) > 0; {
 		var n int
 		if n, err = socket.Read(buffer); err == nil {

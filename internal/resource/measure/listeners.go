@@ -73,7 +73,8 @@ const (
 	noPeer    = "07"
 )
 
-// parseSockets parses a socket table in /proc/net (Documentation/networking/proc_net_tcp.rst).
+// parseSockets returns the listening TCP sockets or the unconnected UDP sockets of a table in /proc/net
+// (Documentation/networking/proc_net_tcp.rst).
 func parseSockets(r io.Reader, network string) ([]socket, error) {
 	var list []socket
 	lines := bufio.NewScanner(r)
@@ -90,7 +91,8 @@ func parseSockets(r io.Reader, network string) ([]socket, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, socket{Listener{Network: network, Address: address, Port: port}, fields[9]})
+		listener := Listener{Network: network, Address: address, Port: port}
+		list = append(list, socket{Listener: listener, inode: fields[9]})
 	}
 	return list, lines.Err()
 }
@@ -131,14 +133,14 @@ func socketOwners(proc string) (map[string]process, error) {
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
-			continue
+			continue // not a process
 		}
 
 		name, inodes := processSockets(filepath.Join(proc, e.Name()))
 		for _, inode := range inodes {
 			// For a shared socket, the lowest PID is usually the owner, and the other processes inherited it.
 			if owner, taken := owners[inode]; !taken || pid < owner.pid {
-				owners[inode] = process{name, pid}
+				owners[inode] = process{name: name, pid: pid}
 			}
 		}
 	}

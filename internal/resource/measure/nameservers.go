@@ -30,30 +30,33 @@ func (Local) NameServers(ctx context.Context, servers []string, name string, lim
 	return list
 }
 
+// askNameServer sends a query to one DNS server, and returns its response time or the reason why it did not respond.
 func askNameServer(ctx context.Context, server, name string, limit time.Duration) NameServer {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	r := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		if _, err := netip.ParseAddrPort(server); err == nil {
 			return (&net.Dialer{}).DialContext(ctx, network, server)
 		}
 		return (&net.Dialer{}).DialContext(ctx, network, net.JoinHostPort(server, "53"))
 	}}
 	start := time.Now()
-	_, err := r.LookupNS(limited, name)
+	_, err := resolver.LookupNS(limited, name)
 
-	n := NameServer{Address: server, Took: time.Since(start)}
-	// NXDOMAIN and a refusal both count as a response.
-	if failed, ok := errors.AsType[*net.DNSError](err); (ok && !failed.IsNotFound &&
-		(failed.IsTimeout || (failed.IsTemporary && failed.Err != "server misbehaving"))) || (err != nil && !ok) {
-		n.Took = 0
-		n.Why = err.Error()
-		if ok {
-			n.Why = failed.Err
+	result := NameServer{Address: server, Took: time.Since(start)}
+	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
+	// NXDOMAIN, a refusal and SERVFAIL ("server misbehaving") all count as a response.
+	noResponse := isDNSErr && !dnsErr.IsNotFound &&
+		(dnsErr.IsTimeout || (dnsErr.IsTemporary && dnsErr.Err != "server misbehaving"))
+	if noResponse || (err != nil && !isDNSErr) {
+		result.Took = 0
+		result.Why = err.Error()
+		if isDNSErr {
+			result.Why = dnsErr.Err
 		}
 	}
-	return n
+	return result
 }
 
 // Resolves reports whether the machine's resolver finds an address for a name. It returns an error if the lookup has no

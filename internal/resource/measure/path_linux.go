@@ -58,47 +58,50 @@ const (
 var commonMTUs = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472,
 	1476, 1480, 1492, 1500, 8900, 8950, 9000}
 
+// measure fills in p: the route's MTU, the round-trip time, and the largest packet that reaches p.To. If that is less
+// than the route's MTU, it also tests whether Path MTU discovery works.
 func (p *Path) measure(ctx context.Context) error {
 	mtu, err := routeMTU(p.To)
 	if err != nil {
 		return fmt.Errorf("looking up the route to %s: %w", p.To, err)
 	}
 	p.Sends = mtu
-	c, err := listen(ctx, p.To)
+	conn, err := listen(ctx, p.To)
 	if err != nil {
 		return fmt.Errorf("opening an ICMP socket: %w", err)
 	}
-	defer func() { _ = c.Close() }()
+	defer func() { _ = conn.Close() }()
 
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // interrupts a read
 	defer stop()
 
-	e := echo{c: c, to: p.To, id: uint16(os.Getpid())}
-	p.Took, p.Answers, err = e.try(ctx, smallPacket, firstReplyTimeout)
+	pinger := echo{c: conn, to: p.To, id: uint16(os.Getpid())}
+	p.Took, p.Answers, err = pinger.try(ctx, smallPacket, firstReplyTimeout)
 	if err != nil || !p.Answers {
 		return err
 	}
 	wait := max(minReplyTimeout, 5*p.Took)
-	if _, whole, err := e.try(ctx, mtu, wait); err != nil || whole {
+	if _, fullSizeArrives, err := pinger.try(ctx, mtu, wait); err != nil || fullSizeArrives {
 		p.Carries = mtu
 		return err
 	}
 
 	// Binary-search for the smallest size that gets no reply.
-	shorter := slices.DeleteFunc(slices.Clone(commonMTUs), func(n int) bool { return n >= mtu })
-	var failed error
-	n := sort.Search(len(shorter), func(i int) bool {
-		_, arrives, err := e.try(ctx, shorter[i], wait)
-		failed = errors.Join(failed, err)
+	smallerMTUs := slices.DeleteFunc(slices.Clone(commonMTUs),
+		func(firstTooLarge int) bool { return firstTooLarge >= mtu })
+	var probeErr error
+	firstTooLarge := sort.Search(len(smallerMTUs), func(i int) bool {
+		_, arrives, err := pinger.try(ctx, smallerMTUs[i], wait)
+		probeErr = errors.Join(probeErr, err)
 		return !arrives
 	})
-	if n > 0 {
-		p.Carries = shorter[n-1]
+	if firstTooLarge > 0 {
+		p.Carries = smallerMTUs[firstTooLarge-1]
 	}
-	if failed == nil {
-		p.Told, failed = pmtuDiscoveryWorks(ctx, p.To, mtu, wait)
+	if probeErr == nil {
+		p.Told, probeErr = pmtuDiscoveryWorks(ctx, p.To, mtu, wait)
 	}
-	return failed
+	return probeErr
 }
 
 // pmtuDiscoveryWorks reports whether the network answers an oversized packet with an ICMP error and the kernel lowers
@@ -134,13 +137,13 @@ func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.D
 			option = unix.IPV6_MTU
 		}
 
-		var now int
-		if failed := errors.Join(raw.Control(func(fd uintptr) {
-			now, err = unix.GetsockoptInt(int(fd), level, option)
-		}), err); failed != nil {
-			return false, failed
+		var pathMTU int
+		if readErr := errors.Join(raw.Control(func(fd uintptr) {
+			pathMTU, err = unix.GetsockoptInt(int(fd), level, option)
+		}), err); readErr != nil {
+			return false, readErr
 		}
-		if now < mtu {
+		if pathMTU < mtu {
 			return true, nil
 		}
 	}
@@ -210,19 +213,21 @@ func (e *echo) try(ctx context.Context, length int, wait time.Duration) (time.Du
 	return 0, false, nil
 }
 
+// once sends one echo request of the given total length, and waits for its reply. It returns the round-trip time, and
+// whether the reply arrived. A packet that is too large to send counts as unanswered.
 func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.Duration, bool, error) {
-	header := ipv4.HeaderLen
-	asks := icmp.Type(ipv4.ICMPTypeEcho)
+	ipHeader := ipv4.HeaderLen
+	requestType := icmp.Type(ipv4.ICMPTypeEcho)
 	if e.to.Is6() {
-		header = ipv6.HeaderLen
-		asks = ipv6.ICMPTypeEchoRequest
+		ipHeader = ipv6.HeaderLen
+		requestType = ipv6.ICMPTypeEchoRequest
 	}
 
 	const icmpHeader = 8
 	e.seq++
-	m := icmp.Message{Type: asks, Body: &icmp.Echo{ID: int(e.id), Seq: int(e.seq),
-		Data: make([]byte, length-header-icmpHeader)}}
-	b, err := m.Marshal(nil) // the kernel computes the ICMPv6 checksum
+	m := icmp.Message{Type: requestType, Body: &icmp.Echo{ID: int(e.id), Seq: int(e.seq),
+		Data: make([]byte, length-ipHeader-icmpHeader)}}
+	request, err := m.Marshal(nil) // the kernel computes the ICMPv6 checksum
 	if err != nil {
 		return 0, false, err
 	}
@@ -231,19 +236,20 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 	if err := e.c.SetDeadline(start.Add(wait)); err != nil {
 		return 0, false, err
 	}
+	// Check ctx after SetDeadline, which may have overwritten the past deadline that a cancellation sets.
 	if ctx.Err() != nil {
 		return 0, false, ctx.Err()
 	}
 
-	if _, err := e.c.WriteTo(b, &net.IPAddr{IP: e.to.AsSlice()}); errors.Is(err, unix.EMSGSIZE) {
+	if _, err := e.c.WriteTo(request, &net.IPAddr{IP: e.to.AsSlice()}); errors.Is(err, unix.EMSGSIZE) {
 		return 0, false, nil
 	} else if err != nil {
 		return 0, false, err
 	}
 
-	in := make([]byte, 1<<16)
+	buffer := make([]byte, 1<<16)
 	for {
-		n, from, err := e.c.ReadFrom(in)
+		n, from, err := e.c.ReadFrom(buffer)
 		switch {
 		case ctx.Err() != nil:
 			return 0, false, ctx.Err()
@@ -252,7 +258,7 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 		case err != nil:
 			return 0, false, err
 		}
-		if a, ok := from.(*net.IPAddr); ok && e.isReply(a.IP, in[:n]) {
+		if a, ok := from.(*net.IPAddr); ok && e.isReply(a.IP, buffer[:n]) {
 			return time.Since(start), true, nil
 		}
 	}

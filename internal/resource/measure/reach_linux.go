@@ -37,25 +37,28 @@ func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]R
 	return list, errors.Join(failed...)
 }
 
+// reach tries the target until an attempt succeeds, and otherwise reports the obstacle of the last attempt. An error
+// means that the probe itself failed or was canceled.
 func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) {
 	r := Reached{Target: t}
 	for _, wait := range attemptTimeouts {
 		err := t.try(ctx, namespace, wait)
-		met, ok := errors.AsType[*obstacleError](err)
+		obstacleErr, isObstacle := errors.AsType[*obstacleError](err)
 		switch {
 		case ctx.Err() != nil:
 			return r, ctx.Err()
 		case err == nil:
 			return Reached{Target: t}, nil
-		case !ok:
+		case !isObstacle:
 			return r, err
 		}
-		r.Obstacle = met.obstacle
-		r.Why = met.why
+		r.Obstacle = obstacleErr.obstacle
+		r.Why = obstacleErr.why
 	}
 
 	// Try TCP too, to detect a filter that blocks only UDP.
-	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
+	dnsUnanswered := t.Name != "" && r.Obstacle != NoName
+	if dnsUnanswered && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
 		r.Why += "; the server is reachable over TCP, so UDP is blocked"
 	}
 	return r, ctx.Err()
@@ -69,7 +72,8 @@ type obstacleError struct {
 
 func (e *obstacleError) Error() string { return e.why }
 
-// try makes one attempt.
+// try makes one attempt from a network namespace: a DNS query if the target has a name, and a TCP connection otherwise.
+// It returns an obstacleError if the target was not reached.
 func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration) error {
 	var fd int
 	if err := runInNamespace(namespace, func() (err error) {
@@ -78,21 +82,22 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 	}); err != nil {
 		return err
 	}
-	s := os.NewFile(uintptr(fd), t.At.String())
-	defer func() { _ = s.Close() }()
-	if err := s.SetDeadline(time.Now().Add(wait)); err != nil {
+	conn := os.NewFile(uintptr(fd), t.At.String())
+	defer func() { _ = conn.Close() }()
+	if err := conn.SetDeadline(time.Now().Add(wait)); err != nil {
 		return err
 	}
 
-	stop := context.AfterFunc(ctx, func() { _ = s.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // interrupts the wait
 	defer stop()
 	if t.Name != "" {
-		return t.obstacle(s, lookUp(s, t.Name, t.IPv6))
+		return t.obstacle(conn, lookUp(conn, t.Name, t.IPv6))
 	}
-	return t.obstacle(s, waitConnected(s))
+	return t.obstacle(conn, waitConnected(conn))
 }
 
-// connect starts connecting a new socket, in the calling thread's network namespace.
+// connect starts connecting a new non-blocking socket in the calling thread's network namespace, and returns its file
+// descriptor. It uses UDP for a DNS target, which has a name, and TCP otherwise.
 func (t Target) connect() (int, error) {
 	kind := unix.SOCK_STREAM
 	domain := unix.AF_INET
@@ -135,52 +140,54 @@ func waitConnected(s *os.File) error {
 		return err
 	}
 
-	var failed error
-	waited := raw.Write(func(fd uintptr) bool {
+	var connectErr error
+	// raw.Write calls the function again whenever the socket becomes writable, until it returns true.
+	waitErr := raw.Write(func(fd uintptr) bool {
 		code, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)
 		if err == nil && code != 0 {
 			err = unix.Errno(code)
 		}
-		failed = err
-		if failed != nil {
+		connectErr = err
+		if connectErr != nil {
 			return true
 		}
-		_, err = unix.Getpeername(int(fd))
+		_, err = unix.Getpeername(int(fd)) // succeeds only once connected
 		return err == nil
 	})
-	return errors.Join(failed, waited)
+	return errors.Join(connectErr, waitErr)
 }
 
 // obstacle converts a socket error to an obstacleError. It returns nil if the target was reached.
 func (t Target) obstacle(s *os.File, err error) error {
-	if _, told := errors.AsType[*obstacleError](err); err == nil || told {
+	if _, isObstacle := errors.AsType[*obstacleError](err); err == nil || isObstacle {
 		return err
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return &obstacleError{NoAnswer, "no response"}
+		return &obstacleError{obstacle: NoAnswer, why: "no response"}
 	}
-	by := lastICMPError(s)
-	if errors.Is(err, unix.ECONNREFUSED) && !by.from.IsValid() && t.Name == "" {
-		return nil
+	icmpErr := lastICMPError(s)
+	if errors.Is(err, unix.ECONNREFUSED) && !icmpErr.from.IsValid() && t.Name == "" {
+		return nil // a TCP reset, which proves that the target was reached
 	}
-	return unreachable(err, by)
+	return unreachable(err, icmpErr)
 }
 
 // unreachable returns the obstacleError for a failed connection, including the sender of the ICMP error if there was
 // one.
-func unreachable(err error, by icmpError) error {
+func unreachable(err error, icmpErr icmpError) error {
 	errno, ok := errors.AsType[unix.Errno](err)
 	switch {
 	case !ok:
 		return err
-	case by.from.IsValid() && by.rejects:
-		return &obstacleError{Rejected, fmt.Sprintf("rejected by %s (%v)", by.from, errno)}
-	case by.from.IsValid():
-		return &obstacleError{NoRoute, fmt.Sprintf("%s reports that the target is unreachable (%v)", by.from, errno)}
+	case icmpErr.from.IsValid() && icmpErr.rejects:
+		return &obstacleError{obstacle: Rejected, why: fmt.Sprintf("rejected by %s (%v)", icmpErr.from, errno)}
+	case icmpErr.from.IsValid():
+		return &obstacleError{obstacle: NoRoute,
+			why: fmt.Sprintf("%s reports that the target is unreachable (%v)", icmpErr.from, errno)}
 	case errno == unix.EACCES || errno == unix.EPERM:
-		return &obstacleError{Rejected, errno.Error()}
+		return &obstacleError{obstacle: Rejected, why: errno.Error()}
 	case errno == unix.ETIMEDOUT:
-		return &obstacleError{NoAnswer, "no response"}
+		return &obstacleError{obstacle: NoAnswer, why: "no response"}
 	}
-	return &obstacleError{NoRoute, errno.Error()}
+	return &obstacleError{obstacle: NoRoute, why: errno.Error()}
 }

@@ -75,6 +75,7 @@ func parseICMPError(data []byte) (icmpError, bool) {
 	code := data[extendedErrCode]
 	sender := data[extendedErrSize:]
 
+	// The sender is a struct sockaddr_in or sockaddr_in6, whose address starts at byte 4 or 8.
 	switch {
 	case origin == unix.SO_EE_ORIGIN_ICMP && len(sender) >= 8 && binary.NativeEndian.Uint16(sender) == unix.AF_INET:
 		unreachable := data[extendedErrType] == uint8(ipv4.ICMPTypeDestinationUnreachable)

@@ -17,27 +17,27 @@ func (Local) Rooms(dirs ...string) ([]Room, error) {
 		readOnly bool
 	}
 
-	seen := map[mount]bool{}
+	listed := map[mount]bool{}
 	for _, dir := range dirs {
-		var s unix.Statfs_t
-		var on unix.Stat_t
-		if err := unix.Stat(dir, &on); errors.Is(err, fs.ErrNotExist) {
+		var fsStat unix.Statfs_t
+		var dirStat unix.Stat_t
+		if err := unix.Stat(dir, &dirStat); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
 			return list, fmt.Errorf("checking %s: %w", dir, err)
 		}
-		if err := unix.Statfs(dir, &s); err != nil {
+		if err := unix.Statfs(dir, &fsStat); err != nil {
 			return list, fmt.Errorf("checking the file system of %s: %w", dir, err)
 		}
 
-		m := mount{on.Dev, s.Flags&unix.ST_RDONLY != 0}
-		if seen[m] {
+		m := mount{device: dirStat.Dev, readOnly: fsStat.Flags&unix.ST_RDONLY != 0}
+		if listed[m] {
 			continue
 		}
-		seen[m] = true
+		listed[m] = true
 		list = append(list, Room{
-			Dir: dir, Size: s.Blocks * uint64(s.Bsize), Free: s.Bavail * uint64(s.Bsize), Files: s.Files,
-			FreeFiles: s.Ffree, ReadOnly: m.readOnly,
+			Dir: dir, Size: fsStat.Blocks * uint64(fsStat.Bsize), Free: fsStat.Bavail * uint64(fsStat.Bsize),
+			Files: fsStat.Files, FreeFiles: fsStat.Ffree, ReadOnly: m.readOnly,
 		})
 	}
 	return list, nil

@@ -23,6 +23,7 @@ const (
 // Sync measures the latency of synced writes in a directory. It stops after limit or after 22 MiB. The test file is
 // unlinked, so nothing remains even after a crash.
 func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
+	// The directory may not exist yet, so use its nearest existing ancestor.
 	for {
 		_, err := os.Stat(dir)
 		if err == nil {
@@ -34,14 +35,14 @@ func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, 
 		dir = filepath.Dir(dir)
 	}
 
-	var on unix.Statfs_t
-	if err := unix.Statfs(dir, &on); err != nil {
+	var fsStat unix.Statfs_t
+	if err := unix.Statfs(dir, &fsStat); err != nil {
 		return Syncs{}, fmt.Errorf("checking the file system of %s: %w", dir, err)
 	}
-	s := Syncs{Dir: dir, Size: on.Blocks * uint64(on.Bsize)}
+	result := Syncs{Dir: dir, Size: fsStat.Blocks * uint64(fsStat.Bsize)}
 	f, err := createUnlinked(dir)
 	if err != nil {
-		return s, err
+		return result, err
 	}
 	defer func() { _ = f.Close() }()
 
@@ -50,21 +51,21 @@ func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, 
 		piece[i] = byte(i * 7) // not zeros, which a disk could skip
 	}
 
-	var took []time.Duration
-	for end := time.Now().Add(limit); time.Now().Before(end) && len(took)*syncedSize < mostSynced; {
+	var latencies []time.Duration
+	for end := time.Now().Add(limit); time.Now().Before(end) && len(latencies)*syncedSize < mostSynced; {
 		if err := ctx.Err(); err != nil {
-			return s, err
+			return result, err
 		}
 		if _, err := f.Write(piece); err != nil {
-			return s, fmt.Errorf("writing in %s: %w", dir, err)
+			return result, fmt.Errorf("writing in %s: %w", dir, err)
 		}
 		start := time.Now()
 		if err := unix.Fdatasync(int(f.Fd())); err != nil {
-			return s, fmt.Errorf("syncing a file in %s: %w", dir, err)
+			return result, fmt.Errorf("syncing a file in %s: %w", dir, err)
 		}
-		took = append(took, time.Since(start))
+		latencies = append(latencies, time.Since(start))
 	}
-	return withPercentiles(s, took), nil
+	return withPercentiles(result, latencies), nil
 }
 
 // createUnlinked creates a file in dir that has no directory entry.
