@@ -591,7 +591,10 @@ func (v *validation) checkRegistries(list []Registry) {
 
 // withoutSecrets hides the parts of a URL that may contain a password: the user information and the query.
 func withoutSecrets(address string) string {
-	if before, _, found := strings.Cut(address, "?"); found {
+	if before, after, found := strings.Cut(address, "?"); found {
+		if strings.Contains(after, "@") {
+			return "…" // the question mark may be part of a password, or the at sign part of the query
+		}
 		address = before + "?…"
 	}
 	if i := strings.LastIndex(address, "@"); i >= 0 {

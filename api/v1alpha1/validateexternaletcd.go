@@ -49,7 +49,7 @@ func (v *validation) checkExternalEndpoints(endpoints, eventsEndpoints []string)
 
 		switch {
 		case !isEndpoint(endpoint):
-			v.wrongOrMissing(field, endpoint, "a client URL such as https://etcd1.example.com:2379")
+			v.wrongOrMissing(field, withoutSecrets(endpoint), "a client URL such as https://etcd1.example.com:2379")
 		case slices.Contains(all[:i], endpoint):
 			v.reject(field, "", "%s is given twice", endpoint)
 		}
