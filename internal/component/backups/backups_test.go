@@ -105,6 +105,8 @@ func TestCalendar(t *testing.T) {
 		{"30 */6 * * 1-5", "OnCalendar=Mon,Tue,Wed,Thu,Fri *-*-* 00,06,12,18:30:00", 54 * time.Hour},
 		{"5 4 1,15 * *", "OnCalendar=*-*-01,15 04:05:00", 17 * 24 * time.Hour},
 		{"5 4 1 * sun", "OnCalendar=Sun *-*-* 04:05:00\nOnCalendar=*-*-01 04:05:00", 7 * 24 * time.Hour},
+		{"5 4 1-31 * sun", "OnCalendar=*-*-* 04:05:00", 24 * time.Hour},
+		{"5 4 1 * 0-6", "OnCalendar=*-*-* 04:05:00", 24 * time.Hour},
 		{"0 9 * jan,jul *", "OnCalendar=*-01,07-* 09:00:00", 24 * time.Hour},
 	} {
 		got, longest, err := calendar(c.schedule)

@@ -76,8 +76,15 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	weekdays := numbers(spec.Dow, 0, 6)
 	time := numbers(spec.Hour, 0, 23) + ":" + numbers(spec.Minute, 0, 59) + ":00"
 	month := numbers(spec.Month, 1, 12)
+
 	// If both the day of the month and the day of the week are restricted, cron runs when either matches. If one is *,
-	// only the other applies.
+	// only the other applies. A range such as 1-31 counts as a restriction, and matches every day.
+	const writtenAsStar = 1 << 63 // the parser sets this bit
+	eitherMatches := (spec.Dom|spec.Dow)&writtenAsStar == 0
+	if eitherMatches && (days == "*" || weekdays == "*") {
+		days = "*"
+		weekdays = "*"
+	}
 	if weekdays != "*" {
 		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", weekdayNames(weekdays), month, time)
 	}
