@@ -45,9 +45,12 @@ func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 
 // Steps returns a step for each reachable control plane node, and findings about the backup configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	// The backup key is missing in a cluster that predates backups, until all control plane nodes are reachable.
-	if in.Cluster.Etcd.External.Wanted() || in.Shared[credential.BackupKey] == "" {
+	if in.Cluster.Etcd.External.Wanted() {
 		return nil, noUpgradeBackup(in, "your responsibility, because etcd is external")
+	}
+	// The backup key is missing in a cluster that predates backups, until all control plane nodes are reachable.
+	if in.Shared[credential.BackupKey] == "" {
+		return nil, noUpgradeBackup(in, "not set up until all control plane nodes are reachable")
 	}
 	if in.Cluster.Backup.Disabled {
 		return oldBackups(in), noUpgradeBackup(in, "disabled (backup.disabled)")
