@@ -35,19 +35,20 @@ func calico(c *cluster.Cluster) plugin {
 	switch kind, _ := c.Network.Calico.Tunnel(); kind {
 	case v1alpha1.VXLAN:
 		p.overhead4 = overhead
-		p.overhead6 = overhead + 20
+		p.overhead6 = overhead + 20 // the outer IPv6 header is 20 bytes longer
 		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
 		p.vxlan4 = "vxlan.calico"
 		p.vxlan6 = "vxlan-v6.calico"
 		p.hint += "UDP port 4789 is open between them"
 		return p
 	case v1alpha1.IPIP:
-		p.overhead4 = 20
+		p.overhead4 = 20 // one more IPv4 header
 		p.hint += "TCP port 179 and IP protocol 4 are allowed between them"
-	default:
+	default: // no encapsulation
 		p.hint += "TCP port 179 is open between them; without encapsulation, any routers between them must be BGP peers"
 	}
 
+	// Without VXLAN, BIRD distributes the routes over BGP.
 	process := "bird"
 	if _, v6 := families(c.Network); v6 {
 		process = "" // bird6 also listens on the port
@@ -104,34 +105,34 @@ func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
 // calicoRollouts returns the rollout of calico-node, which Pods depend on, and the rollouts of Calico's other
 // workloads.
 func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []workload.Rollout) {
-	of := func(kind, name string) workload.Rollout {
+	rollout := func(kind, name string) workload.Rollout {
 		return workload.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name}
 	}
 	if c.Network.Calico.Typha > 0 {
-		others = append(others, of("Deployment", "calico-typha"))
+		others = append(others, rollout("Deployment", "calico-typha"))
 	}
 	if c.Network.UsesCalico() {
-		nodes = append(nodes, of("DaemonSet", "calico-node"))
+		nodes = append(nodes, rollout("DaemonSet", "calico-node"))
 	}
 	if c.Network.Plugin == v1alpha1.Calico {
-		others = append(others, of("Deployment", "calico-kube-controllers"))
+		others = append(others, rollout("Deployment", "calico-kube-controllers"))
 	}
 	return nodes, others
 }
 
 // calicoSteps returns the cluster-wide steps that install or remove Calico.
 func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
-	n := in.Cluster.Network
-	if !n.UsesCalico() {
+	network := in.Cluster.Network
+	if !network.UsesCalico() {
 		return calicoRemovalSteps(in), nil
 	}
-	r, problems := releaseOf(in)
+	release, problems := releaseOf(in)
 	if len(problems) > 0 {
 		return nil, problems
 	}
 
 	var stepErr error
-	step := func(name string, list []map[string]any) plan.Step {
+	dataStep := func(name string, list []map[string]any) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name},
 			Order: plan.Order{Needs: []plan.Goal{component.Access}}}
 		objects, err := asObjects(in, calicoDataOwner, list)
@@ -140,19 +141,21 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return s
 	}
 
-	definitions := step(definitionsStep, r.definitions)
-	pools := step(poolsStep, calicoPools(n))
-	objects, err := calicoWorkloads(in, r)
+	definitions := dataStep(definitionsStep, release.definitions)
+	pools := dataStep(poolsStep, calicoPools(network))
+	objects, err := calicoWorkloads(in, release)
 	if err = errors.Join(stepErr, err); err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 
-	nodes, others := calicoRollouts(in.Cluster, in.API)
-	all := in.OnlyObjects(calicoOwner, objects)
+	nodeRollouts, otherRollouts := calicoRollouts(in.Cluster, in.API)
+	resources := in.OnlyObjects(calicoOwner, objects)
+	appliers := slices.Clip(resources[:len(resources)-1])
+	pruner := resources[len(resources)-1:]
 	workloads := plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: slices.Clip(all[:len(all)-1]),
-		Health:    plan.Health{Ensures: component.AsProbes(nodes)},
+		Resources: appliers,
+		Health:    plan.Health{Ensures: component.AsProbes(nodeRollouts)},
 		Order:     plan.Order{Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked}},
 	}
 
@@ -166,9 +169,9 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	// longer do.
 	steps := []plan.Step{definitions, pools, workloads}
 	switch {
-	case n.Plugin != v1alpha1.Calico:
+	case network.Plugin != v1alpha1.Calico: // Calico only enforces policies, and needs no pools
 		steps = []plan.Step{definitions, workloads}
-	case speaksBGP(n) && in.Running:
+	case speaksBGP(network) && in.Running:
 		// Felix restarts when the encapsulation changes, but its Pod stays Ready for three more probes.
 		pools.Ensures = workloads.Ensures
 		pools.HealthyFor = 25 * time.Second
@@ -176,8 +179,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	// Prune last, because Typha must keep running while any node uses it.
-	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: all[len(all)-1:],
-		Health: plan.Health{Ensures: component.AsProbes(others)}})
+	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: pruner,
+		Health: plan.Health{Ensures: component.AsProbes(otherRollouts)}})
 	for i := 1; i < len(steps); i++ {
 		steps[i].Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
 	}
@@ -189,24 +192,24 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 func calicoRemovalSteps(in component.Context) []plan.Step {
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
 		Resources: in.OnlyObjects(calicoOwner, nil), Order: plan.Order{Needs: []plan.Goal{component.Access}}}
-	var steps []plan.Step
+	var hostSteps []plan.Step
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
-		k := in.Hosts[h.Name].Kubernetes
-		if k.Calico == nil {
+		node := in.Hosts[h.Name].Kubernetes
+		if node.Calico == nil {
 			continue
 		}
-		if k.Joined && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
+		if node.Joined && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
 			workloads.Requires = append(workloads.Requires, plan.After(plan.StepID{Host: h.Name, Name: AddressStep}))
 		}
-		steps = append(steps, plan.Step{
+		hostSteps = append(hostSteps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: leftStep},
 			Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(workloads.StepID)}},
-			Resources: []resource.Resource{podnetwork.Calico{Record: *k.Calico, Gone: true}},
+			Resources: []resource.Resource{podnetwork.Calico{Record: *node.Calico, Gone: true}},
 		})
 	}
 
-	if len(steps) == 0 {
+	if len(hostSteps) == 0 {
 		return nil
 	}
-	return append([]plan.Step{workloads}, steps...)
+	return append([]plan.Step{workloads}, hostSteps...)
 }

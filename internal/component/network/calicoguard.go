@@ -18,31 +18,32 @@ import (
 // calicoGuard returns findings about the disruption caused by adding, removing or reconfiguring Calico in a running
 // cluster.
 func calicoGuard(in component.Context) []plan.Finding {
-	n := in.Cluster.Network
-	var had *facts.Calico
-	joined := false
+	network := in.Cluster.Network
+	var recorded *facts.Calico
+	anyJoined := false
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if k := in.Hosts[h.Name].Kubernetes; k.Joined {
-			joined = true
-			had = cmp.Or(had, k.Calico)
+			anyJoined = true
+			recorded = cmp.Or(recorded, k.Calico)
 		}
 	}
 
-	routed := had != nil && len(had.BlockSizes) > 0
+	// Block sizes are recorded only if Calico is the network plugin, and not if it only enforces policies.
+	calicoIsCurrentPlugin := recorded != nil && len(recorded.BlockSizes) > 0
 	switch {
-	case !joined || !in.Running:
+	case !anyJoined || !in.Running: // there are no Pods to disrupt
 
-	case routed != (n.Plugin == v1alpha1.Calico):
+	case calicoIsCurrentPlugin != (network.Plugin == v1alpha1.Calico):
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
-				"plugins, Calico does not assign addresses from each node's Pod CIDR", n.Plugin),
+				"plugins, Calico does not assign addresses from each node's Pod CIDR", network.Plugin),
 			Remedy: "Revert the change. To use NetworkPolicies with flannel or routed, set network.policy: true",
 			Reason: condition.PluginChange,
 			Loss:   "Pods cannot reach each other until you have rebooted every node"}}
 
-	case routed:
-		for _, cidr := range slices.Sorted(maps.Keys(had.BlockSizes)) {
-			if size := had.BlockSizes[cidr]; size != blockSizes(n)[cidr] {
+	case calicoIsCurrentPlugin:
+		for _, cidr := range slices.Sorted(maps.Keys(recorded.BlockSizes)) {
+			if size := recorded.BlockSizes[cidr]; size != blockSizes(network)[cidr] {
 				return []plan.Finding{{Blocks: true,
 					Message: fmt.Sprintf("Calico has allocated %s in /%d blocks: neither the Pod CIDR nor the block "+
 						"size can be changed", cidr, size),
@@ -50,22 +51,22 @@ func calicoGuard(in component.Context) []plan.Finding {
 			}
 		}
 
-		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
+		if kind, _ := network.Calico.Tunnel(); kind != recorded.Tunnel {
 			return []plan.Finding{{Warning: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
 				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s",
-				had.Tunnel, kind, pluginOf(in.Cluster).hint)}}
+				recorded.Tunnel, kind, pluginOf(in.Cluster).hint)}}
 		}
 
-	case n.Policy && had == nil:
+	case network.Policy && recorded == nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will be enforced (network.policy): " + evictions}}
 
-	case n.Plugin == v1alpha1.NoPlugin && had != nil:
+	case network.Plugin == v1alpha1.NoPlugin && recorded != nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
 				"own network plugin"}}
 
-	case !n.Policy && had != nil:
+	case !network.Policy && recorded != nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictions}}
 	}
@@ -85,7 +86,8 @@ func checkIPSets(in component.Context) []plan.Finding {
 		if n := in.Cluster.Network; n.UsesCalico() && in.Hosts[h.Name].CalicoSetRevision > upstreamSetRevision {
 			// A pulled bundle can hold a built image, whose source is a Go module instead of an image digest.
 			image, _ := in.BundleOf(h).Image("calico/node")
-			if strings.Contains(image.Source, "@sha256:") && n.Calico.Manifest == "" {
+			usesUpstreamImage := strings.Contains(image.Source, "@sha256:") && n.Calico.Manifest == ""
+			if usesUpstreamImage {
 				nodes = append(nodes, h.Name)
 			}
 		}

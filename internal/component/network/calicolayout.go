@@ -24,8 +24,8 @@ var calicoPrograms = map[string]struct{ command, probe string }{
 // checkContainerLayout refuses a container that the manifest starts or probes differently from Kubewright, such as the
 // subcommands of the combined image calico/calico.
 func checkContainerLayout(name string, container map[string]any) error {
-	known, used := calicoPrograms[name]
-	if !used {
+	expected, deployed := calicoPrograms[name]
+	if !deployed {
 		return nil
 	}
 
@@ -33,15 +33,15 @@ func checkContainerLayout(name string, container map[string]any) error {
 		path    []string
 		program string
 	}{
-		{[]string{"command"}, known.command},
+		{[]string{"command"}, expected.command},
 		{[]string{"args"}, ""},
-		{[]string{"livenessProbe", "exec", "command"}, known.probe},
-		{[]string{"readinessProbe", "exec", "command"}, known.probe},
+		{[]string{"livenessProbe", "exec", "command"}, expected.probe},
+		{[]string{"readinessProbe", "exec", "command"}, expected.probe},
 	} {
-		words, _, _ := unstructured.NestedStringSlice(container, field.path...)
-		if len(words) > 0 && path.Base(words[0]) != field.program {
+		arguments, _, _ := unstructured.NestedStringSlice(container, field.path...)
+		if len(arguments) > 0 && path.Base(arguments[0]) != field.program {
 			return fmt.Errorf("%w: container %s has %.60q in its %s, which Kubewright does not run", errUnknownLayout,
-				name, words[0], field.path[0])
+				name, arguments[0], field.path[0])
 		}
 	}
 	return nil

@@ -43,16 +43,16 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 // calicoConfiguration returns Calico's CNI configuration for a node. Kubewright writes it instead of Calico's
 // installer, because it differs between nodes and so that apply can repair it.
 func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resource {
-	n := in.Cluster.Network
-	v4, v6 := families(n)
-	// if 0, Felix detects the MTU
-	name := "k8s-pod-network"
-	mtu := n.MTU
+	network := in.Cluster.Network
+	v4, v6 := families(network)
+	networkName := "k8s-pod-network"
+	mtu := network.MTU // if 0, Felix detects the MTU
 	ipam := map[string]any{"type": "calico-ipam",
 		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
-	if n.Plugin != v1alpha1.Calico {
+	if network.Plugin != v1alpha1.Calico {
+		// Calico only enforces policies, so Pods get their addresses from the node's Pod CIDRs.
 		var ranges [][]map[string]string
-		for _, p := range cluster.Prefixes(n.PodRanges) {
+		for _, p := range cluster.Prefixes(network.PodRanges) {
 			subnet := "usePodCidr"
 			if p.Addr().Is6() {
 				subnet += "IPv6"
@@ -60,13 +60,13 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 			ranges = append(ranges, []map[string]string{{"subnet": subnet}})
 		}
 		// Using the same network name keeps the addresses of existing Pods on the bridge allocated.
-		name = cniNetwork
+		networkName = cniNetwork
 		ipam = map[string]any{"type": "host-local", "ranges": ranges}
 		mtu = podMTU(in, h)
 	}
 
 	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers always encode
-		"cniVersion": "1.0.0", "name": name,
+		"cniVersion": "1.0.0", "name": networkName,
 		"plugins": []map[string]any{
 			{
 				"type": "calico", "datastore_type": "kubernetes", "mtu": mtu, "ipam": ipam,

@@ -44,40 +44,40 @@ func asObjects(in component.Context, owner string, list []map[string]any) (objec
 }
 
 // calicoWorkloads returns Calico's workloads and their RBAC objects.
-func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, error) {
-	n := in.Cluster.Network
+func calicoWorkloads(in component.Context, release calicoRelease) ([]kubeapi.Object, error) {
+	network := in.Cluster.Network
 	manifests := []string{nodeManifest}
-	if n.Calico.Typha > 0 {
+	if network.Calico.Typha > 0 {
 		manifests = append(manifests, typhaManifest)
 	}
-	if n.Plugin == v1alpha1.Calico {
+	if network.Plugin == v1alpha1.Calico {
 		manifests = append(manifests, controllersManifest)
 	}
 
-	var started any
-	if speaksBGP(n) { // not -bird-ready: the first node to start BGP has no peer and would stall the rollout
-		started = map[string]any{"periodSeconds": 5, "timeoutSeconds": 20, "failureThreshold": 60,
+	var startupProbe any
+	if speaksBGP(network) { // not -bird-ready: the first node to start BGP has no peer and would stall the rollout
+		startupProbe = map[string]any{"periodSeconds": 5, "timeoutSeconds": 20, "failureThreshold": 60,
 			"exec": map[string]any{"command": []string{"/bin/calico-node", "-bird-live"}}}
 	}
 
 	values := map[string]any{
 		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
-		"env": calicoEnv(in.Cluster), "started": started, "replicas": n.Calico.Typha,
+		"env": calicoEnv(in.Cluster), "started": startupProbe, "replicas": network.Calico.Typha,
 		"tokens": in.Keys.At(rotation.ServiceAccounts, rotation.Issued),
 	}
 	for container := range calicoImages() {
-		values[container] = r.images[container]
+		values[container] = release.images[container]
 	}
 
-	roles, rolesErr := asObjects(in, calicoOwner, r.roles)
+	roles, rolesErr := asObjects(in, calicoOwner, release.roles)
 	objects, err := kubeapi.ObjectsOf(in.API, calicoOwner, strings.Join(manifests, "---\n"), values)
 	return append(roles, objects...), errors.Join(rolesErr, err)
 }
 
 // calicoEnv returns the environment of calico-node (docs.tigera.io/calico/3.28/reference/configure-calico-node).
 func calicoEnv(c *cluster.Cluster) []any {
-	n := c.Network
-	v4, v6 := families(n)
+	network := c.Network
+	v4, v6 := families(network)
 	env := map[string]string{
 		"KUBERNETES_SERVICE_HOST": c.Endpoint.Name, "KUBERNETES_SERVICE_PORT": strconv.Itoa(c.Cluster.APIServer.Port),
 		"DATASTORE_TYPE": "kubernetes", "WAIT_FOR_DATASTORE": "true", "CLUSTER_TYPE": "k8s",
@@ -91,11 +91,11 @@ func calicoEnv(c *cluster.Cluster) []any {
 		"FELIX_XDPENABLED": "false", "FELIX_BPFENABLED": "false",
 	}
 
-	if n.Calico.Typha > 0 {
+	if network.Calico.Typha > 0 {
 		env["FELIX_TYPHAK8SSERVICENAME"] = "calico-typha"
 	}
-	if n.Plugin == v1alpha1.Calico {
-		maps.Copy(env, routingEnv(n, v4, v6))
+	if network.Plugin == v1alpha1.Calico {
+		maps.Copy(env, routingEnv(network, v4, v6))
 	} else {
 		env["CALICO_NETWORKING_BACKEND"] = "none"
 		env["USE_POD_CIDR"] = "true"
@@ -117,15 +117,16 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 		env["CALICO_NETWORKING_BACKEND"] = "bird"
 	}
 
-	for name, has := range map[string]bool{"IP": v4, "IP6": v6} {
+	for name, familyEnabled := range map[string]bool{"IP": v4, "IP6": v6} {
 		env[name] = "none"
-		if has {
+		if familyEnabled {
 			env[name] = "autodetect"
 			env[name+"_AUTODETECTION_METHOD"] = "kubernetes-internal-ip"
 		}
 	}
 
 	if !v4 {
+		// The router ID defaults to the IPv4 address. Without one, derive it from the node name.
 		env["CALICO_ROUTER_ID"] = "hash"
 	}
 	if mtu := strconv.Itoa(n.MTU); n.MTU > 0 {
@@ -142,7 +143,7 @@ func calicoPools(n v1alpha1.Network) (pools []map[string]any) {
 	for _, cidr := range slices.Sorted(maps.Keys(sizes)) {
 		spec := map[string]any{"cidr": cidr, "blockSize": sizes[cidr], "natOutgoing": *n.Masquerade,
 			"vxlanMode": "Never", "ipipMode": "Never"}
-		if kind, across := n.Calico.Tunnel(); across {
+		if kind, crossSubnetOnly := n.Calico.Tunnel(); crossSubnetOnly {
 			spec[kind+"Mode"] = "CrossSubnet"
 		} else if kind != "none" {
 			spec[kind+"Mode"] = "Always"

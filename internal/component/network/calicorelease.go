@@ -38,17 +38,18 @@ func calicoImages() map[string]string {
 
 // releaseOf returns the Calico release from the manifest that the cluster file names, or else the bundled release.
 func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
-	own := in.Cluster.Network.Calico.Manifest
+	userManifest := in.Cluster.Network.Calico.Manifest
 	text := bundledRelease
-	if own != "" {
+	if userManifest != "" {
 		text = in.Cluster.CalicoManifest
 	}
 
-	r, err := readRelease(text)
+	release, err := readRelease(text)
+	// The bundled release takes its images from the bundle. A user's manifest must name all of them itself.
 	for _, container := range slices.Sorted(maps.Keys(calicoImages())) {
-		if part, _ := in.Bundle.Image(calicoImages()[container]); own == "" {
-			r.images[container] = part.Name
-		} else if err == nil && r.images[container] == "" {
+		if part, _ := in.Bundle.Image(calicoImages()[container]); userManifest == "" {
+			release.images[container] = part.Name
+		} else if err == nil && release.images[container] == "" {
 			err = fmt.Errorf("the manifest has no container named %s", container)
 		}
 	}
@@ -57,10 +58,11 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 		if errors.Is(err, errUnknownLayout) {
 			remedy += " before v3.33. A new cluster can instead list any release in manifests, with provides: network"
 		}
-		return r, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v", own, err),
+		return release, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v",
+			userManifest, err),
 			Remedy: remedy}}
 	}
-	return r, Lacking(in.Cluster, in.Bundle)
+	return release, Lacking(in.Cluster, in.Bundle)
 }
 
 // Lacking returns a blocking finding if the cluster needs Calico from the bundle and the bundle does not contain it.
@@ -71,15 +73,17 @@ func Lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 	return []plan.Finding{component.Lacks(c, b, "Calico")}
 }
 
+// readRelease extracts the CRDs, the ClusterRoles and the container images from an upstream Calico manifest. It returns
+// an error if they do not fit the workloads that Kubewright deploys for Calico.
 func readRelease(manifest []byte) (calicoRelease, error) {
-	r := calicoRelease{images: map[string]string{}}
+	release := calicoRelease{images: map[string]string{}}
 	documents := yaml.NewYAMLToJSONDecoder(bytes.NewReader(manifest))
-	for n := 1; ; n++ {
+	for documentNumber := 1; ; documentNumber++ {
 		var object map[string]any
 		if err := documents.Decode(&object); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return r, fmt.Errorf("document %d: %w", n, err)
+			return release, fmt.Errorf("document %d: %w", documentNumber, err)
 		}
 
 		switch object["kind"] {
@@ -87,9 +91,9 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 			// The API omits this field when it is false, so every plan would need a dry run to confirm that nothing
 			// differs.
 			unstructured.RemoveNestedField(object, "spec", "preserveUnknownFields")
-			r.definitions = append(r.definitions, object)
+			release.definitions = append(release.definitions, object)
 		case "ClusterRole":
-			r.roles = append(r.roles, object)
+			release.roles = append(release.roles, object)
 		}
 
 		for _, field := range []string{"initContainers", "containers"} {
@@ -97,16 +101,16 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 			for _, item := range containers {
 				container, _ := item.(map[string]any)
 				name, _ := container["name"].(string)
-				r.images[name], _ = container["image"].(string)
+				release.images[name], _ = container["image"].(string)
 				if err := checkContainerLayout(name, container); err != nil {
-					return r, err
+					return release, err
 				}
 			}
 		}
 	}
 
-	if len(r.definitions) == 0 || len(r.roles) == 0 {
-		return r, errors.New("the manifest lacks Calico's CRDs or ClusterRoles")
+	if len(release.definitions) == 0 || len(release.roles) == 0 {
+		return release, errors.New("the manifest lacks Calico's CRDs or ClusterRoles")
 	}
-	return r, r.checkObjectLayout()
+	return release, release.checkObjectLayout()
 }

@@ -48,6 +48,7 @@ func VXLANPort(c *cluster.Cluster) (port int, always bool) {
 	return 0, false
 }
 
+// images returns the short names of the bundle images that the Pod network needs on a host.
 func images(in component.Context, h v1alpha1.Host) (names []string) {
 	n := in.Cluster.Network
 	if !in.Cluster.IsNode(h) {

@@ -20,6 +20,7 @@ import (
 //go:embed flannel.yaml
 var flannelManifest string
 
+// flannel returns the plugin for flannel. Only its VXLAN backend needs a port and adds overhead.
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, syncPodCIDR: flannelSubnet,
@@ -39,17 +40,18 @@ func flannel(c *cluster.Cluster) plugin {
 	return p
 }
 
+// flannelObjects returns flannel's API objects, filled in with its configuration and the bundle's image.
 func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	image, err := image(in.Bundle, "flannel")
 	if err != nil {
 		return nil, err
 	}
-	b, err := json.MarshalIndent(flannelConfiguration(in.Cluster), "", "  ")
+	encoded, err := json.MarshalIndent(flannelConfiguration(in.Cluster), "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("cannot encode the flannel configuration: %w", err)
 	}
 
-	configuration := string(b) + "\n"
+	configuration := string(encoded) + "\n"
 	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
 		"configuration":  configuration,
 		"digest":         resource.DigestOf([]byte(configuration)),
@@ -108,26 +110,27 @@ type flannelBackend struct {
 // overhead is the number of bytes that flannel reserves for VXLAN (pkg/backend/vxlan/device.go).
 const overhead = 50
 
+// flannelConfiguration returns flannel's net-conf.json for the cluster's network settings.
 func flannelConfiguration(c *cluster.Cluster) flannelConfig {
-	n := c.Network
+	network := c.Network
 	// Use the same backend as kube-proxy, so that one tool shows all rules.
 	config := flannelConfig{EnableNFTables: c.ProxyMode() == v1alpha1.NFTables,
-		Backend: flannelBackend{Type: n.Flannel.Backend}}
-	for _, r := range n.PodRanges {
-		if strings.Contains(r, ":") {
+		Backend: flannelBackend{Type: network.Flannel.Backend}}
+	for _, cidr := range network.PodRanges {
+		if strings.Contains(cidr, ":") {
 			config.EnableIPv6 = true
-			config.IPv6Network = r
+			config.IPv6Network = cidr
 		} else {
 			config.EnableIPv4 = true
-			config.Network = r
+			config.Network = cidr
 		}
 	}
 
-	if n.Flannel.Backend == v1alpha1.VXLAN {
-		config.Backend.Port = n.Flannel.Port
-		config.Backend.DirectRouting = n.Flannel.DirectRouting
-		if n.MTU > 0 {
-			config.Backend.MTU = n.MTU + overhead
+	if network.Flannel.Backend == v1alpha1.VXLAN {
+		config.Backend.Port = network.Flannel.Port
+		config.Backend.DirectRouting = network.Flannel.DirectRouting
+		if network.MTU > 0 {
+			config.Backend.MTU = network.MTU + overhead // flannel subtracts the overhead again
 		}
 	}
 	return config
@@ -152,9 +155,9 @@ func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
 // With CNI 1.1.0 the runtime calls STATUS, so a node is not Ready until flanneld has a subnet. The plugins in all
 // bundles support STATUS. Older runtimes, which ignore cniVersions, use 1.0.0.
 func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
-	mtu := ""
+	mtuField := ""
 	if size := podMTU(in, h); size > 0 && (in.Cluster.Network.MTU > 0 || PodOverhead(in.Cluster) > overhead) {
-		mtu = fmt.Sprintf(",\n        \"mtu\": %d", size)
+		mtuField = fmt.Sprintf(",\n        \"mtu\": %d", size)
 	}
 
 	directory := files.Directory{Path: "/run/flannel", Purge: true}
@@ -169,7 +172,7 @@ func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
         "hairpinMode": true,
         "isDefaultGateway": true,
         "forceAddress": true,
-        "ipMasq": false`+mtu+`
+        "ipMasq": false`+mtuField+`
       }
     },
     {

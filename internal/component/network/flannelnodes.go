@@ -35,8 +35,12 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 			return plan.Step{StepID: plan.StepID{Host: h.Name, Name: name}, Resources: []resource.Resource{r},
 				Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}}}
 		}
-		if a := c.PodFamilyAddresses(h); len(a) == 2 && splitInterfaces(f, a) == "" {
-			s := step(flannelAddressStep, podnetwork.FlannelAddress{Node: h.Name, API: asKubelet(in, h), Address: a[1],
+		// A dual-stack node must tell flannel its second address. flannelFindings reports addresses on different
+		// interfaces.
+		if nodeAddresses := c.PodFamilyAddresses(h); len(nodeAddresses) == 2 &&
+			splitInterfaces(f, nodeAddresses) == "" {
+			s := step(flannelAddressStep, podnetwork.FlannelAddress{Node: h.Name, API: asKubelet(in, h),
+				Address: nodeAddresses[1],
 				Joining: !f.Kubernetes.Joined})
 			if f.Kubernetes.Joined {
 				s.Group = cluster.GroupOf(h)
@@ -82,7 +86,7 @@ func splitInterfaces(f facts.Host, addresses []netip.Addr) string {
 // flannelFindings returns the findings about hosts on which flannel cannot use the node's addresses, or loses its
 // routes.
 func flannelFindings(in component.Context) (list []plan.Finding) {
-	var networkd []string
+	var networkdHosts []string
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		if split := splitInterfaces(f, in.Cluster.PodFamilyAddresses(h)); split != "" {
@@ -92,16 +96,17 @@ func flannelFindings(in component.Context) (list []plan.Finding) {
 				Remedy:  "Set the host's internalAddresses to an IPv4 and an IPv6 address of the same interface"})
 		}
 		if f.Networkd {
-			networkd = append(networkd, h.Name)
+			networkdHosts = append(networkdHosts, h.Name)
 		}
 	}
 
-	if !routesDirectly(in.Cluster) || len(networkd) == 0 {
+	if !routesDirectly(in.Cluster) || len(networkdHosts) == 0 {
 		return list
 	}
 	return append(list, plan.Finding{
 		Message: "network.flannel.directRouting is unsafe with systemd-networkd, which runs on " +
-			words.Join(networkd, maxNamedNodes) + `: a restart of systemd-networkd or "netplan apply" removes the ` +
+			words.Join(networkdHosts,
+				maxNamedNodes) + `: a restart of systemd-networkd or "netplan apply" removes the ` +
 			"routes to the Pods on other nodes",
 		Remedy: `Turn directRouting off, or run "kubewright apply" after each such restart. If all nodes share a ` +
 			"subnet, you can use network.flannel.backend: host-gw, which restores its routes"})

@@ -37,25 +37,26 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 		return nil
 	}
 
-	for _, a := range in.Cluster.PodFamilyAddresses(h) {
+	for _, address := range in.Cluster.PodFamilyAddresses(h) {
 		family := "IPv4"
-		unrouted := f.NoDefaultRoute.IPv4
-		if a.Is6() {
+		noDefaultRoute := f.NoDefaultRoute.IPv4
+		if address.Is6() {
 			family = "IPv6"
-			unrouted = f.NoDefaultRoute.IPv6
+			noDefaultRoute = f.NoDefaultRoute.IPv6
 		}
-		if unrouted {
+		if noDefaultRoute {
 			list = append(list, plan.Finding{Host: h.Name,
 				Message: fmt.Sprintf("the host has no %[1]s default route, so it cannot reach %[1]s Services, and its "+
 					"Pods cannot reach other networks over %[1]s", family),
 				Remedy: "Add an " + family + " default route to the host's network configuration"})
 		}
 
-		if mtu, overhead := f.MTUOf(a), PodOverhead(in.Cluster); a.Is6() && mtu > 0 && mtu-overhead < minIPv6MTU {
-			name, _, _ := f.InterfaceOf(a)
+		if mtu, overhead := f.MTUOf(address), PodOverhead(in.Cluster); address.Is6() && mtu > 0 &&
+			mtu-overhead < minIPv6MTU {
+			interfaceName, _, _ := f.InterfaceOf(address)
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: fmt.Sprintf("%s has an MTU of %d, which leaves %d bytes for Pods, and IPv6 needs %d",
-					name, mtu, mtu-overhead, minIPv6MTU),
+					interfaceName, mtu, mtu-overhead, minIPv6MTU),
 				Remedy: fmt.Sprintf("Increase the interface's MTU to at least %d, or use a Pod network without VXLAN",
 					minIPv6MTU+overhead)})
 		}

@@ -22,13 +22,13 @@ func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
 	}
 
 	p := flannel(c)
-	for _, t := range f.PodNetwork.Tunnels {
-		limit := t.ParentMTU - p.overhead4 // the kernel accepts no more
-		if t.Name == p.vxlan6 {
-			limit = t.ParentMTU - p.overhead6
+	for _, tunnel := range f.PodNetwork.Tunnels {
+		limit := tunnel.ParentMTU - p.overhead4 // the kernel accepts no more
+		if tunnel.Name == p.vxlan6 {
+			limit = tunnel.ParentMTU - p.overhead6
 		}
-		if want := min(cmp.Or(c.Network.MTU, limit), limit); want > 0 && want != t.MTU {
-			list = append(list, kernel.LinkMTU{Link: t.Name, MTU: want})
+		if want := min(cmp.Or(c.Network.MTU, limit), limit); want > 0 && want != tunnel.MTU {
+			list = append(list, kernel.LinkMTU{Link: tunnel.Name, MTU: want})
 		}
 	}
 	return list

@@ -126,11 +126,11 @@ func Overhead(c *cluster.Cluster, to netip.Addr) int {
 
 // Steps returns the cluster-wide steps, the steps for each reachable node, and their findings.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	p := pluginOf(in.Cluster)
+	selected := pluginOf(in.Cluster)
 	var objects []kubeapi.Object
-	if p.objects != nil {
+	if selected.objects != nil {
 		var err error
-		if objects, err = p.objects(in); err != nil {
+		if objects, err = selected.objects(in); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
 				Remedy: component.Recreate(in.Bundle)}}
 		}
@@ -144,65 +144,66 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
-		Health:    plan.Health{Ensures: component.AsProbes(p.workloads(in.Cluster, in.API))},
+		Health:    plan.Health{Ensures: component.AsProbes(selected.workloads(in.Cluster, in.API))},
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
 			Provides: []plan.Goal{component.Networked}},
 	})
 
 	problems = slices.Concat(calicoGuard(in), checkIPSets(in), interruptions(in))
 	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
-		return steps, problems
+		return steps, problems // the user's plugin configures the nodes
 	}
 
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if in.Cluster.Network.UsesCalico() {
 			steps = append(steps, calicoRecord(in, h))
 		}
-		steps = append(steps, configuration(in, p, h))
-		// A node that is joining now has no Pods yet.
-		if in.Hosts[h.Name].Kubernetes.Joined && (!p.ownAddresses || in.Restored != nil) {
-			steps = append(steps, addresses(in, p, h))
+		steps = append(steps, configuration(in, selected, h))
+		// A node that is joining now has no Pods yet. A plugin with its own IPAM needs the step only after a restore.
+		if in.Hosts[h.Name].Kubernetes.Joined && (!selected.ownAddresses || in.Restored != nil) {
+			steps = append(steps, addresses(in, selected, h))
 		}
 		problems = append(problems, ipv6Findings(in, h)...)
 	}
 
-	if p.nodeSteps != nil {
-		steps = append(steps, p.nodeSteps(in)...)
+	if selected.nodeSteps != nil {
+		steps = append(steps, selected.nodeSteps(in)...)
 	}
-	if p.problems != nil {
-		problems = append(problems, p.problems(in)...)
+	if selected.problems != nil {
+		problems = append(problems, selected.problems(in)...)
 	}
 	return steps, problems
 }
 
-// configuration returns the step that writes the CNI configuration on a node.
+// configuration returns the step that writes the CNI configuration on a node. A link that sorts first in the CNI
+// directory selects the configuration that the runtime uses.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep},
+	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep},
 		// Pods of different plugins may not reach each other.
 		Disruption: plan.Disruption{Rollout: in.Rollout(h), Together: files.Link{Path: first}.ID()},
 		Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 	if p.needsNodeObject {
-		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
+		step.Needs = append(step.Needs, component.Kubelet(h.Name), component.Access)
 	}
 	if p.files != nil {
-		s.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
+		step.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
 	}
 
 	if !in.Cluster.Network.UsesCalico() {
-		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})
-		return s
+		step.Resources = append(step.Resources, files.Link{Path: first, Target: p.configuration})
+		return step
 	}
-	s.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
+	step.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
 
 	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
-	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
+	calicoResources := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
 	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
 		// Pods on the bridge treat the node's whole Pod CIDR as on-link, but Calico's Pods are not on the bridge.
-		own = slices.Insert(own, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
-		s.Requires = append(s.Requires, plan.After(plan.StepID{Host: in.Executor, Name: calicoStep}))
+		calicoResources = slices.Insert(calicoResources, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
+		step.Requires = append(step.Requires, plan.After(plan.StepID{Host: in.Executor, Name: calicoStep}))
 	}
-	s.Resources = append(own, s.Resources...)
-	return s
+	step.Resources = append(calicoResources, step.Resources...)
+	return step
 }
 
 // addresses returns the step that brings a node's Pods in line with its Pod CIDR, which changes if the Node object is

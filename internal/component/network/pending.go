@@ -22,22 +22,23 @@ func Pending(in component.Context, h v1alpha1.Host) []component.Pending {
 // outdatedPods returns the settings that a host's Pods get only when they are re-created: the MTU and the name server.
 func outdatedPods(in component.Context, h v1alpha1.Host) (list []component.Pending) {
 	c := in.Cluster
-	mtu := newPodMTU(in, h)
+	wantedMTU := newPodMTU(in, h)
 	dnsField := "kubelet.clusterDNS"
-	servers := c.ClusterDNS()
+	wantedServers := c.ClusterDNS()
 	if cache := c.DNSCacheAddress(); cache.IsValid() {
-		servers = []string{cache.String()}
+		wantedServers = []string{cache.String()}
 	}
+	// Attribute a new name server to the node-local cache if that is enabled, or is still on the host.
 	if c.DNSCacheAddress().IsValid() || len(in.Hosts[h.Name].DNSCache) > 0 {
 		dnsField = "addons.nodeLocalDNS"
 	}
 
 	for _, pods := range in.Hosts[h.Name].PodNetwork.Pods {
-		if mtu > 0 && pods.MTU > 0 && pods.MTU != mtu {
+		if wantedMTU > 0 && pods.MTU > 0 && pods.MTU != wantedMTU {
 			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
-				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, mtu)})
+				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, wantedMTU)})
 		}
-		if pods.NameServer != "" && !slices.Contains(servers, pods.NameServer) {
+		if pods.NameServer != "" && !slices.Contains(wantedServers, pods.NameServer) {
 			list = append(list, component.Pending{Field: dnsField, Needs: condition.NeedsNewPods, Pods: pods,
 				State: "Pods keep the name server " + pods.NameServer})
 		}
@@ -51,17 +52,18 @@ func outdatedPodCIDRs(c *cluster.Cluster, state facts.PodNetwork) (list []compon
 		return nil
 	}
 
-	for _, r := range state.Ranges {
+	for _, podCIDR := range state.Ranges {
 		field := "network.nodeMask"
-		mask := c.Network.NodeMask
-		if r.Addr().Is6() {
+		wantedMask := c.Network.NodeMask
+		if podCIDR.Addr().Is6() {
 			field = "network.nodeMaskIPv6"
-			mask = c.Network.NodeMaskIPv6
+			wantedMask = c.Network.NodeMaskIPv6
 		}
 
-		if r.Bits() != mask {
-			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", r.Bits(), mask)
-			if mask < r.Bits() { // several nodes share one bit of the allocator, and deleting any of them clears it
+		if podCIDR.Bits() != wantedMask {
+			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", podCIDR.Bits(), wantedMask)
+			// Several nodes then share one bit of the allocator, and deleting any of them clears it.
+			if wantedMask < podCIDR.Bits() {
 				text += "; once one is removed, a new node can get an overlapping Pod CIDR until the controller " +
 					"managers restart"
 			}
@@ -74,31 +76,31 @@ func outdatedPodCIDRs(c *cluster.Cluster, state facts.PodNetwork) (list []compon
 // leftovers returns the settings whose previous values have left interfaces, routes or rules on a node. Each condition
 // must be false after a reboot, or "node reboot --needed" would select the node forever.
 func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pending) {
-	has := func(parts ...facts.NetworkPart) bool {
+	hostHasAny := func(parts ...facts.NetworkPart) bool {
 		return slices.ContainsFunc(parts, func(p facts.NetworkPart) bool { return slices.Contains(state.Parts, p) })
 	}
-	n := c.Network
-	mode := c.KubeProxy.Mode
-	if mode == "" && has(facts.ProxyNFTables) { // the default mode differs between clusters
-		mode = v1alpha1.NFTables
+	network := c.Network
+	proxyMode := c.KubeProxy.Mode
+	if proxyMode == "" && hostHasAny(facts.ProxyNFTables) { // the default mode differs between clusters
+		proxyMode = v1alpha1.NFTables
 	}
-	isFlannel := n.Plugin == v1alpha1.Flannel && !patchesFlannel(c)
-	isCalico := n.Plugin == v1alpha1.Calico
+	isFlannel := network.Plugin == v1alpha1.Flannel && !patchesFlannel(c)
+	isCalico := network.Plugin == v1alpha1.Calico
 
 	// The user's own flannel would write the subnet file again, which the apply removes.
-	dropsFlannel := n.Plugin == v1alpha1.NoPlugin && (has(facts.OwnFlannel) || len(state.Ranges) == 0)
-	replacesFlannel := isCalico || dropsFlannel || n.Plugin == v1alpha1.Routed
-	hasFlannelState := len(state.Tunnels) > 0 || has(facts.FlannelNFTables, facts.FlannelIPTables)
+	dropsFlannel := network.Plugin == v1alpha1.NoPlugin && (hostHasAny(facts.OwnFlannel) || len(state.Ranges) == 0)
+	replacesFlannel := isCalico || dropsFlannel || network.Plugin == v1alpha1.Routed
+	hasFlannelState := len(state.Tunnels) > 0 || hostHasAny(facts.FlannelNFTables, facts.FlannelIPTables)
 
 	// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
 	hasRulesOfPreviousMode := false
-	switch mode {
+	switch proxyMode {
 	case v1alpha1.NFTables:
-		hasRulesOfPreviousMode = isFlannel && !c.KubeProxy.Disabled && has(facts.FlannelIPTables)
+		hasRulesOfPreviousMode = isFlannel && !c.KubeProxy.Disabled && hostHasAny(facts.FlannelIPTables)
 	case v1alpha1.IPVS:
-		hasRulesOfPreviousMode = has(facts.ProxyIPTables)
+		hasRulesOfPreviousMode = hostHasAny(facts.ProxyIPTables)
 	case v1alpha1.IPTables:
-		hasRulesOfPreviousMode = has(facts.ProxyIPVS)
+		hasRulesOfPreviousMode = hostHasAny(facts.ProxyIPVS)
 	}
 
 	for _, rule := range []struct {
@@ -109,16 +111,16 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 		{"network.flannel.backend", "flannel's tunnel remains",
 			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
 		{"network.masquerade", "flannel's masquerading rules remain",
-			isFlannel && !*n.Masquerade && has(facts.FlannelMasquerades)},
-		{"network.policy", "the bridge " + bridge + " remains", n.Policy && has(facts.PodBridge)},
+			isFlannel && !*network.Masquerade && hostHasAny(facts.FlannelMasquerades)},
+		{"network.policy", "the bridge " + bridge + " remains", network.Policy && hostHasAny(facts.PodBridge)},
 		// Newer releases of Felix also create routes without VXLAN.
 		{"network.calico.encapsulation", "the routes for VXLAN remain",
-			speaksBGP(n) && n.Calico.Manifest == "" && has(facts.CalicoVXLANRoutes)},
+			speaksBGP(network) && network.Calico.Manifest == "" && hostHasAny(facts.CalicoVXLANRoutes)},
 		{"network.calico.encapsulation", "the routes from BGP remain",
-			isCalico && !speaksBGP(n) && has(facts.CalicoBGPRoutes)},
+			isCalico && !speaksBGP(network) && hostHasAny(facts.CalicoBGPRoutes)},
 		{"kubeProxy.mode", "rules of the previous mode remain", hasRulesOfPreviousMode},
-		{"kubeProxy.disabled", "kube-proxy's rules remain", c.KubeProxy.Disabled && !has(facts.ProxyPod) &&
-			has(facts.ProxyNFTables, facts.ProxyIPTables, facts.ProxyIPVS)},
+		{"kubeProxy.disabled", "kube-proxy's rules remain", c.KubeProxy.Disabled && !hostHasAny(facts.ProxyPod) &&
+			hostHasAny(facts.ProxyNFTables, facts.ProxyIPTables, facts.ProxyIPVS)},
 	} {
 		if rule.applies {
 			list = append(list, component.Pending{Field: rule.field, Needs: condition.NeedsReboot, State: rule.state})
@@ -143,9 +145,11 @@ func interruptions(in component.Context) (list []plan.Finding) {
 			slices.ContainsFunc(state.Tunnels, func(t facts.Tunnel) bool { return t.Port != c.Network.Flannel.Port }) {
 			warn("network.flannel.port", "Pods cannot reach other nodes until flannel has restarted on all nodes")
 		}
-		nftables := slices.Contains(state.Parts, facts.ProxyNFTables)
-		other := slices.Contains(state.Parts, facts.ProxyIPTables) || slices.Contains(state.Parts, facts.ProxyIPVS)
-		if !c.KubeProxy.Disabled && nftables != other && nftables != (c.ProxyMode() == v1alpha1.NFTables) {
+		hasNFTablesRules := slices.Contains(state.Parts, facts.ProxyNFTables)
+		hasOtherRules := slices.Contains(state.Parts, facts.ProxyIPTables) ||
+			slices.Contains(state.Parts, facts.ProxyIPVS)
+		currentModeKnown := hasNFTablesRules != hasOtherRules // the node has rules of exactly one kind
+		if !c.KubeProxy.Disabled && currentModeKnown && hasNFTablesRules != (c.ProxyMode() == v1alpha1.NFTables) {
 			warn("kubeProxy.mode", "new connections to Services fail on each node while kube-proxy replaces its rules")
 		}
 	}

@@ -79,9 +79,9 @@ func mtuOf(in component.Context, h v1alpha1.Host) int {
 // bridge (cni0) as flannel, so the addresses of existing Pods stay allocated when the plugin changes. A re-registered
 // node may get a new Pod CIDR, so its bridge may need a new address (forceAddress).
 func routedConfiguration(mtu int) string {
-	size := ""
+	mtuField := ""
 	if mtu > 0 {
-		size = fmt.Sprintf("\n      \"mtu\": %d,", mtu)
+		mtuField = fmt.Sprintf("\n      \"mtu\": %d,", mtu)
 	}
 
 	return `{
@@ -94,7 +94,7 @@ func routedConfiguration(mtu int) string {
       "isDefaultGateway": true,
       "forceAddress": true,
       "hairpinMode": true,
-      "ipMasq": false,` + size + `
+      "ipMasq": false,` + mtuField + `
       "ipam": {
         "type": "host-local",
         "ranges": ` + podnetwork.PodRangesHere + `
@@ -129,6 +129,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 			"file.")
 	for _, pods := range cluster.Prefixes(c.Network.PodRanges) {
 		family, multicast := tableOf(pods)
+		// Declare the table first, so that deleting it succeeds even if it does not exist.
 		line("table %s %s", family, masqueradeTable)
 		line("delete table %s %s", family, masqueradeTable)
 		line("table %s %s {", family, masqueradeTable)
@@ -153,22 +154,22 @@ func masqueradeRules(c *cluster.Cluster) string {
 
 // routesWanted returns a reminder that routers need routes to the Pods of joining nodes.
 func routesWanted(in component.Context) []plan.Finding {
-	var names []string
+	var joining []string
 	for _, h := range in.Cluster.Nodes() {
 		if f, answered := in.Hosts[h.Name]; answered && !f.Kubernetes.Joined {
-			names = append(names, h.Name)
+			joining = append(joining, h.Name)
 		}
 	}
 
-	if len(names) == 0 {
+	if len(joining) == 0 {
 		return nil
 	}
 
-	who := strings.Join(names, ", ")
-	if len(names) > 8 {
-		who = fmt.Sprintf("%s and %d others", strings.Join(names[:7], ", "), len(names)-7)
+	nodeList := strings.Join(joining, ", ")
+	if len(joining) > 8 {
+		nodeList = fmt.Sprintf("%s and %d others", strings.Join(joining[:7], ", "), len(joining)-7)
 	}
-	return []plan.Finding{{Message: "your routers need routes to the Pods on " + who +
+	return []plan.Finding{{Message: "your routers need routes to the Pods on " + nodeList +
 		": network.plugin is routed, and each node gets its own Pod CIDR",
 		Remedy: "Once the nodes are registered, run \"kubewright network routes\" in another terminal while " +
 			"\"kubewright apply\" waits for CoreDNS, and add the routes to your routers. Until then, Pods cannot " +

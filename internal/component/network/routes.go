@@ -23,34 +23,34 @@ type Route struct {
 	Via netip.Addr `json:"via"`
 }
 
-// Routes returns the routes to the nodes' Pod CIDRs, sorted by destination. without holds an explanation for each route
-// that is missing.
-func Routes(nodes []kubenode.NodeFound) (routes []Route, without []string) {
-	for _, n := range nodes {
-		if len(n.PodRanges) == 0 {
-			without = append(without, n.Name+" has no Pod CIDR yet")
+// Routes returns the routes to the nodes' Pod CIDRs, sorted by destination. missing holds an explanation for each route
+// that cannot be determined.
+func Routes(nodes []kubenode.NodeFound) (routes []Route, missing []string) {
+	for _, node := range nodes {
+		if len(node.PodRanges) == 0 {
+			missing = append(missing, node.Name+" has no Pod CIDR yet")
 		}
 
-		for _, text := range n.PodRanges {
+		for _, text := range node.PodRanges {
 			to, err := netip.ParsePrefix(text)
 			if err != nil {
-				without = append(without, fmt.Sprintf("%s has the invalid Pod CIDR %q", n.Name, text))
+				missing = append(missing, fmt.Sprintf("%s has the invalid Pod CIDR %q", node.Name, text))
 				continue
 			}
-			via := cluster.AddressInFamily(n.Addresses, to.Addr())
+			via := cluster.AddressInFamily(node.Addresses, to.Addr())
 			if !via.IsValid() {
-				without = append(without, fmt.Sprintf("%s has no address in the IP family of its Pod CIDR %s", n.Name,
-					to))
+				missing = append(missing, fmt.Sprintf("%s has no address in the IP family of its Pod CIDR %s",
+					node.Name, to))
 				continue
 			}
-			routes = append(routes, Route{n.Name, to, via})
+			routes = append(routes, Route{Node: node.Name, To: to, Via: via})
 		}
 	}
 
 	slices.SortFunc(routes, func(a, b Route) int {
 		return cmp.Or(a.To.Addr().Compare(b.To.Addr()), a.To.Bits()-b.To.Bits())
 	})
-	return routes, without
+	return routes, missing
 }
 
 // RouteFormats returns the functions that print routes, by format name.
@@ -91,13 +91,13 @@ func asFRR(out io.Writer, routes []Route) error {
 func asBIRD(out io.Writer, routes []Route) error {
 	var b strings.Builder
 	for _, family := range []string{"ipv4", "ipv6"} {
-		of := slices.DeleteFunc(slices.Clone(routes),
+		familyRoutes := slices.DeleteFunc(slices.Clone(routes),
 			func(r Route) bool { return r.To.Addr().Is4() != (family == "ipv4") })
-		if len(of) == 0 {
+		if len(familyRoutes) == 0 {
 			continue
 		}
 		fmt.Fprintf(&b, "protocol static kubernetes_pods_%s {\n    %s;\n", family, family)
-		for _, r := range of {
+		for _, r := range familyRoutes {
 			fmt.Fprintf(&b, "    route %s via %s; # %s\n", r.To, r.Via, r.Node)
 		}
 		b.WriteString("}\n")

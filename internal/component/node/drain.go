@@ -29,21 +29,21 @@ func drainStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 	return s
 }
 
-// taintStep returns the step that evicts the Pods which do not tolerate a node's new taints. It waits for the nodes
-// that join, which may be meant for them.
+// taintStep returns the step that evicts the Pods which do not tolerate a node's new taints. It waits for the joining
+// nodes, because the evicted Pods may be meant to move there.
 func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 	d.TaintOnly = true
 	s := evictionStep(in, h, d)
-	joined := plan.Prerequisite{Name: "the new nodes", Ended: true}
+	newNodes := plan.Prerequisite{Name: "the new nodes", Ended: true}
 	for _, other := range in.Cluster.Hosts {
 		if f, answered := in.Hosts[other.Name]; answered && !f.Kubernetes.Joined && in.Cluster.IsNode(other) {
-			joined.Of = append(joined.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})
+			newNodes.Of = append(newNodes.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})
 		}
 	}
 
 	s.Needs = append(s.Needs, component.Kubelet(h.Name))
-	if len(joined.Of) > 0 {
-		s.Requires = []plan.Prerequisite{joined}
+	if len(newNodes.Of) > 0 {
+		s.Requires = []plan.Prerequisite{newNodes}
 	}
 	return s
 }
@@ -63,18 +63,18 @@ func EvictingTaints(h v1alpha1.Host) []kubenode.Taint {
 	return lists.Filter(taints(h), func(t kubenode.Taint) bool { return t.Effect == string(v1alpha1.NoExecute) })
 }
 
-// taintingDrains returns, for each node that gets NoExecute taints, a drain with them and with the nodes that share
-// them.
+// taintingDrains returns a drain for each node that is about to get NoExecute taints, by node name. Each drain lists
+// the taints, and all nodes that get the same taints.
 func taintingDrains(in component.Context) map[string]drain.Drain {
 	hosts := lists.Filter(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return in.Untainted[h.Name] })
-	together := map[string][]string{}
+	nodesByTaints := map[string][]string{}
 	drains := map[string]drain.Drain{}
 	for _, h := range hosts {
 		key := fmt.Sprint(EvictingTaints(h))
-		together[key] = append(together[key], h.Name)
+		nodesByTaints[key] = append(nodesByTaints[key], h.Name)
 	}
 	for _, h := range hosts {
-		drains[h.Name] = drain.Drain{Taints: EvictingTaints(h), Together: together[fmt.Sprint(EvictingTaints(h))]}
+		drains[h.Name] = drain.Drain{Taints: EvictingTaints(h), Together: nodesByTaints[fmt.Sprint(EvictingTaints(h))]}
 	}
 	return drains
 }

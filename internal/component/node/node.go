@@ -38,47 +38,47 @@ func Component() component.Component {
 	return component.Component{Name: "nodes", Steps: Steps}
 }
 
-// Steps returns the steps for each reachable node.
+// Steps returns the steps that update the Node object of each reachable node, and that drain it first if necessary.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	unreachable := in.Unreachable()
-	tainting := taintingDrains(in)
+	taintDrains := taintingDrains(in)
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			continue
 		}
 
-		d, getsTaints := tainting[h.Name]
-		d.API = in.API
-		d.Node = h.Name
-		d.Returns = true
-		d.Unreachable = unreachable
-		steps = append(steps, hostSteps(in, h, d, getsTaints)...)
+		nodeDrain, getsTaints := taintDrains[h.Name] // a node without new taints starts from an empty drain
+		nodeDrain.API = in.API
+		nodeDrain.Node = h.Name
+		nodeDrain.Returns = true // the node runs Pods again later in this run
+		nodeDrain.Unreachable = unreachable
+		steps = append(steps, hostSteps(in, h, nodeDrain, getsTaints)...)
 	}
 	return steps, nil
 }
 
 // hostSteps returns the step for a host's Node object. If the node must be drained or gets NoExecute taints, a step
-// that evicts its Pods with d comes first.
-func hostSteps(in component.Context, h v1alpha1.Host, d drain.Drain, getsTaints bool) []plan.Step {
-	s := objectStep(in, h)
+// that evicts its Pods with nodeDrain comes first.
+func hostSteps(in component.Context, h v1alpha1.Host, nodeDrain drain.Drain, getsTaints bool) []plan.Step {
+	update := objectStep(in, h)
 	var eviction plan.Step
 	switch {
 	case transition.Drains(in, h):
-		eviction = drainStep(in, h, d)
+		eviction = drainStep(in, h, nodeDrain)
 	case getsTaints:
-		eviction = taintStep(in, h, d)
+		eviction = taintStep(in, h, nodeDrain)
 	case component.Provided(in.Cluster).Plugin:
 		// A provider may select nodes by their labels. A drain waits for the providers anyway.
-		return in.CheckAfterProviders(s, "readiness of", in.Hosts[h.Name].Kubernetes.Joined)
+		return in.CheckAfterProviders(update, "readiness of", in.Hosts[h.Name].Kubernetes.Joined)
 	default:
-		return []plan.Step{s}
+		return []plan.Step{update}
 	}
 
 	if getsTaints {
-		s.Requires = []plan.Prerequisite{plan.After(eviction.StepID)}
+		update.Requires = []plan.Prerequisite{plan.After(eviction.StepID)}
 	}
-	return []plan.Step{eviction, s}
+	return []plan.Step{eviction, update}
 }
 
 // objectStep returns the step that updates a host's Node object, uncordons it and waits until it is Ready.
