@@ -29,11 +29,13 @@ func ProbeConnections(all []Connection, collect Collect) (results []Connection) 
 	return results
 }
 
-// probeTCP needs no listeners, because a refused connection has reached its host.
-func probeTCP(all []Connection, collect Collect) (results []Connection) {
+// probeTCP dials each connection from its source host, and returns the connections whose two hosts both reported, with
+// Failure set if the dial failed. It needs no listeners, because a refused connection has reached its host.
+func probeTCP(connections []Connection, collect Collect) (results []Connection) {
 	targets := map[string][]measure.Target{}
-	for _, c := range all {
+	for _, c := range connections {
 		targets[c.From] = append(targets[c.From], measure.Target{At: c.At})
+		// Query the destination too, even without targets, to learn whether it is up.
 		if targets[c.To] == nil {
 			targets[c.To] = []measure.Target{}
 		}
@@ -42,9 +44,9 @@ func probeTCP(all []Connection, collect Collect) (results []Connection) {
 	reached := query[[]measure.Reached](collect, targets, func(_ string, to []measure.Target) resource.Report {
 		return kernel.ReachReport{Targets: to}
 	})
-	for _, c := range all {
+	for _, c := range connections {
 		r, probed := lists.Find(reached[c.From], func(r measure.Reached) bool { return r.At == c.At })
-		if _, up := reached[c.To]; up && probed {
+		if _, destinationUp := reached[c.To]; destinationUp && probed {
 			c.Failure = r.Why
 			results = append(results, c)
 		}
@@ -52,12 +54,13 @@ func probeTCP(all []Connection, collect Collect) (results []Connection) {
 	return results
 }
 
-// probeUDP opens one port on each receiver, sends the senders' names to it, and queries which names are missing.
-func probeUDP(all []Connection, collect Collect) (results []Connection) {
+// probeUDP opens one port on each receiver, sends the senders' names to it, and queries which names are missing. It
+// returns the connections whose two hosts both reported, with Failure set if the name did not arrive.
+func probeUDP(connections []Connection, collect Collect) (results []Connection) {
 	ports := map[string]netip.AddrPort{}
 	targets := map[string][]netip.AddrPort{}
 	senders := map[string][]string{}
-	for _, c := range all {
+	for _, c := range connections {
 		ports[c.To] = c.At
 		senders[c.To] = append(senders[c.To], c.From)
 		targets[c.From] = append(targets[c.From], c.At)
@@ -72,7 +75,7 @@ func probeUDP(all []Connection, collect Collect) (results []Connection) {
 	missing := query[[]string](collect, senders, func(_ string, names []string) resource.Report {
 		return kernel.AwaitUDPReport{Texts: names, Limit: datagramTime}
 	})
-	for _, c := range all {
+	for _, c := range connections {
 		if names, listened := missing[c.To]; listened && sent[c.From] {
 			if slices.Contains(names, c.From) {
 				c.Failure = "no packet arrived"
@@ -91,10 +94,10 @@ func query[Result, Input any](collect Collect, inputs map[string]Input,
 	for host, in := range inputs {
 		reports[host] = []resource.Report{report(host, in)}
 	}
-	for host, found := range collect(reports) {
-		var r Result
-		if found.Get(reports[host][0].ID(), &r) == "" {
-			results[host] = r
+	for host, hostResults := range collect(reports) {
+		var result Result
+		if hostResults.Get(reports[host][0].ID(), &result) == "" {
+			results[host] = result
 		}
 	}
 	return results

@@ -57,20 +57,22 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 	}
 
 	set := connectionSet{cluster: c, hosts: hosts, addresses: addresses, tested: tested, added: map[Connection]bool{}}
-	planes := c.With(v1alpha1.ControlPlane)
+	controlPlanes := c.With(v1alpha1.ControlPlane)
 	nodes := c.Nodes()
-	for _, e := range c.EtcdClusters() {
-		set.add("tcp", e.ClientPort, planes, e.Hosts...)
-		set.add("tcp", e.PeerPort, e.Hosts, e.Hosts...)
+	for _, etcd := range c.EtcdClusters() {
+		set.add("tcp", etcd.ClientPort, controlPlanes, etcd.Hosts...)
+		set.add("tcp", etcd.PeerPort, etcd.Hosts, etcd.Hosts...)
 	}
 
-	set.add("tcp", c.Cluster.APIServer.Port, nodes, planes...)
-	set.add("tcp", kubeletPort, planes, nodes...)
-	if port, always := network.VXLANPort(c); always {
-		// On other nodes, the kernel already uses the port.
+	set.add("tcp", c.Cluster.APIServer.Port, nodes, controlPlanes...)
+	set.add("tcp", kubeletPort, controlPlanes, nodes...)
+	if port, alwaysTunnels := network.VXLANPort(c); alwaysTunnels {
+		// Only new nodes can receive the test packets. On other nodes, the kernel already uses the port.
 		receivers := lists.Filter(nodes, func(h v1alpha1.Host) bool { return tested[h.Name] && IsNew(hosts[h.Name]) })
 		set.add("udp", port, nodes[:min(len(nodes), udpSenders)], receivers...)
-		for i := range receivers { // the rules between workers may differ from those for the first nodes
+		// Each new node also sends to the next, because the rules between workers may differ from those for the first
+		// nodes.
+		for i := range receivers {
 			set.add("udp", port, receivers[i:i+1], receivers[(i+1)%len(receivers)])
 		}
 	}
@@ -123,8 +125,9 @@ func (s *connectionSet) canSend(h v1alpha1.Host) bool {
 	return s.addresses[h.Name].IsValid() && !stopsFirewall
 }
 
-// testedHosts returns the node addresses of the reachable hosts that take part in the test, and the selected ones among
-// these hosts. Of too many workers, it takes an even sample.
+// testedHosts returns the node addresses of the reachable hosts that take part in the connection test, and the names of
+// the selected hosts among them. Selected and unselected hosts are sampled separately: of more than maxTested, it takes
+// an even sample, plus all hosts that run static Pods.
 func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(facts.Host) bool,
 ) (addresses map[string]netip.Addr, tested map[string]bool) {
 	addresses = map[string]netip.Addr{}
@@ -133,11 +136,13 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 		group := lists.Filter(c.Hosts, func(h v1alpha1.Host) bool { return selected(hosts[h.Name]) == isSelected })
 		stride := (len(group) + maxTested - 1) / maxTested
 		for i, h := range group {
-			a, _ := netip.ParseAddr(cluster.NodeAddress(h))
-			if !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) || (i%stride != 0 && !c.RunsStaticPods(h)) {
+			address, _ := netip.ParseAddr(cluster.NodeAddress(h))
+			hasAddress := slices.Contains(hosts[h.Name].Addresses, address.Unmap()) // false for an unreachable host
+			inSample := i%stride == 0 || c.RunsStaticPods(h)
+			if !hasAddress || !inSample {
 				continue
 			}
-			addresses[h.Name] = a.Unmap()
+			addresses[h.Name] = address.Unmap()
 			if isSelected {
 				tested[h.Name] = true
 			}
@@ -149,49 +154,56 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 // ClosedPorts returns the findings of a plan about failed connections. They block a new cluster as a whole. In a
 // running cluster, they block only the hosts that join, and only warn if a sick member is the likelier cause.
 func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
-	byHost := map[string][]Connection{}
+	failedByHost := map[string][]Connection{}
 	running := inventory.Bootstrapped(hosts)
 	type use struct {
 		host string
 		port uint16
 	}
 
-	useOf := func(r Connection) use {
+	// A connection is attributed to its new host, preferably the destination. In a new cluster, the empty host stands
+	// for the whole cluster.
+	useOf := func(result Connection) use {
 		switch {
 		case !running:
-			return use{"", r.At.Port()}
-		case IsNew(hosts[r.To]):
-			return use{r.To, r.At.Port()}
+			return use{host: "", port: result.At.Port()}
+		case IsNew(hosts[result.To]):
+			return use{host: result.To, port: result.At.Port()}
 		}
-		return use{r.From, r.At.Port()}
+		return use{host: result.From, port: result.At.Port()}
 	}
 
-	withMember := func(r Connection) bool { return running && IsNew(hosts[r.From]) != IsNew(hosts[r.To]) }
-	ofEtcd := map[int]bool{} // a new member that cannot reach all others endangers the quorum
+	linksNewHostAndMember := func(result Connection) bool {
+		return running && IsNew(hosts[result.From]) != IsNew(hosts[result.To])
+	}
+	isEtcdPort := map[int]bool{} // a new member that cannot reach all others endangers the quorum
 	for _, e := range c.EtcdClusters() {
-		ofEtcd[e.ClientPort] = true
-		ofEtcd[e.PeerPort] = true
+		isEtcdPort[e.ClientPort] = true
+		isEtcdPort[e.PeerPort] = true
 	}
 
-	works := map[use]bool{}
-	for _, r := range results {
-		if u := useOf(r); r.Failure != "" {
-			byHost[u.host] = append(byHost[u.host], r)
-		} else if withMember(r) && !ofEtcd[int(u.port)] {
-			works[u] = true
+	// If a new host has a working connection with one member on a port, then a failure with another member on that port
+	// is likely that member's fault.
+	worksWithSomeMember := map[use]bool{}
+	for _, result := range results {
+		if u := useOf(result); result.Failure != "" {
+			failedByHost[u.host] = append(failedByHost[u.host], result)
+		} else if linksNewHostAndMember(result) && !isEtcdPort[int(u.port)] {
+			worksWithSomeMember[u] = true
 		}
 	}
 
-	for _, host := range slices.Sorted(maps.Keys(byHost)) {
-		f := plan.Finding{Host: host, Reason: condition.PortUnreachable, Message: DescribeClosed(byHost[host]),
-			Remedy: ClosedRemedy}
-		f.Blocks = slices.ContainsFunc(byHost[host],
-			func(r Connection) bool { return !withMember(r) || !works[useOf(r)] })
-		f.Warning = !f.Blocks
-		if f.Blocks {
-			f.Loss = "hosts may fail to join, or their Pods may be unreachable"
+	for _, host := range slices.Sorted(maps.Keys(failedByHost)) {
+		finding := plan.Finding{Host: host, Reason: condition.PortUnreachable,
+			Message: DescribeClosed(failedByHost[host]), Remedy: ClosedRemedy}
+		finding.Blocks = slices.ContainsFunc(failedByHost[host], func(result Connection) bool {
+			return !linksNewHostAndMember(result) || !worksWithSomeMember[useOf(result)]
+		})
+		finding.Warning = !finding.Blocks
+		if finding.Blocks {
+			finding.Loss = "hosts may fail to join, or their Pods may be unreachable"
 		}
-		findings = append(findings, f)
+		findings = append(findings, finding)
 	}
 	return findings
 }
@@ -207,7 +219,7 @@ func DescribeClosed(failed []Connection) string {
 	for _, r := range failed {
 		port := component.Port{Protocol: r.Protocol, Number: int(r.At.Port())}.String()
 		pair := r.From + " to " + r.To
-		if pairs[port] == nil {
+		if pairs[port] == nil { // only the first failure of a port shows its error
 			ports = append(ports, port)
 			pair = fmt.Sprintf("%s (%s: %s)", pair, r.At.Addr(), r.Failure)
 		}

@@ -24,44 +24,46 @@ func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 		return nil
 	}
 
-	var users, planes []string
+	var endpointUsers, controlPlanes []string
 	for _, h := range c.Nodes() {
-		switch k := hosts[h.Name].Kubernetes; {
-		case k.Adoption != "", k.API && hosts[h.Name].Identity.Cluster == "":
+		switch node := hosts[h.Name].Kubernetes; {
+		case node.Adoption != "", node.API && hosts[h.Name].Identity.Cluster == "":
 			return nil // kubeadm's certificates lack the name that the probe verifies
-		case c.UsesEndpoint(h) && k.Joined:
-			users = append(users, h.Name)
-		case slices.Contains(h.Roles, v1alpha1.ControlPlane) && k.API:
-			planes = append(planes, h.Name)
+		case c.UsesEndpoint(h) && node.Joined:
+			endpointUsers = append(endpointUsers, h.Name)
+		case slices.Contains(h.Roles, v1alpha1.ControlPlane) && node.API:
+			controlPlanes = append(controlPlanes, h.Name)
 		}
 	}
 
 	switch {
-	case len(planes) == 0: // no API server is running
+	case len(controlPlanes) == 0: // no API server is running
 		return nil
-	case len(users) > 0:
-		return users[:min(len(users), maxEndpointProbers)]
+	case len(endpointUsers) > 0:
+		return endpointUsers[:min(len(endpointUsers), maxEndpointProbers)]
 	}
-	return planes[:1]
+	return controlPlanes[:1]
 }
 
 // UnreachableEndpoint returns a finding if some hosts cannot reach the cluster's API servers through the endpoint.
-func UnreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[string]string) []plan.Finding {
-	var from []string
-	why := ""
-	for _, host := range asked {
+// unhealthy holds the error of each prober that failed, by host name.
+func UnreachableEndpoint(c *cluster.Cluster, probers []string, unhealthy map[string]string) []plan.Finding {
+	var failedProbers []string
+	lastFailure := ""
+	for _, host := range probers {
 		if unhealthy[host] != "" {
-			from = append(from, host)
-			why = unhealthy[host]
+			failedProbers = append(failedProbers, host)
+			lastFailure = unhealthy[host]
 		}
 	}
 
-	if len(from) == 0 {
+	if len(failedProbers) == 0 {
 		return nil
 	}
 	return []plan.Finding{{Reason: condition.APIUnavailable,
 		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
-			c.PublicAddress(), strings.Join(from, ", "), strings.TrimPrefix(why, c.PublicAddress()+": ")),
+			c.PublicAddress(), strings.Join(failedProbers, ", "), strings.TrimPrefix(lastFailure,
+				c.PublicAddress()+": ")),
 		Warning: true, // nodes that use the endpoint cannot reach the API
 		Remedy: "Check that your load balancer is running and has the control planes as backends; \"kubewright " +
 			"endpoint config\" prints a configuration for it",

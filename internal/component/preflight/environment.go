@@ -59,20 +59,20 @@ func pathsReport(host string, f facts.Host, etcd []cluster.EtcdCluster) kubenode
 
 // nameServerQueries returns the name servers that each node queries. Only a few of a server's users query it.
 func nameServerQueries(c *cluster.Cluster, hosts map[string]facts.Host) map[string][]string {
-	users := map[string][]string{}
+	nodesByServer := map[string][]string{}
 	for _, h := range c.Hosts {
 		if f, reachable := hosts[h.Name]; reachable && c.IsNode(h) {
 			for _, server := range lists.AppendNew(f.DNS.Reachable(), upstreams(c)...) {
-				users[server] = append(users[server], h.Name)
+				nodesByServer[server] = append(nodesByServer[server], h.Name)
 			}
 		}
 	}
 
 	queries := map[string][]string{}
-	for server, nodes := range users {
-		n := min(len(nodes), nodesPerNameServer)
-		for i := range n { // from the first node to the last, which are often in different networks
-			node := nodes[i*(len(nodes)-1)/max(1, n-1)]
+	for server, nodes := range nodesByServer {
+		samples := min(len(nodes), nodesPerNameServer)
+		for i := range samples { // from the first node to the last, which are often in different networks
+			node := nodes[i*(len(nodes)-1)/max(1, samples-1)]
 			queries[node] = append(queries[node], server)
 		}
 	}
@@ -94,28 +94,30 @@ func EnvironmentFindings(c *cluster.Cluster, found map[string]resource.Found) (f
 	return append(findings, nameServerFindings(c, found)...)
 }
 
-func pathFindings(host string, found resource.Found) (findings []plan.Finding) {
+// pathFindings returns findings about a host's missing paths and unwritable file systems, from its PathsReport.
+func pathFindings(host string, results resource.Found) (findings []plan.Finding) {
 	id := kubenode.PathsReport{}.ID()
-	if why := found.Failed[id.String()]; why != "" {
+	if failure := results.Failed[id.String()]; failure != "" {
 		return []plan.Finding{plan.NewFinding(plan.SeverityWarning, host, condition.New(condition.NotChecked, "",
-			"could not check the paths that Pods need: "+why), "Check that path on the host")}
+			"could not check the paths that Pods need: "+failure), "Check that path on the host")}
 	}
 
 	var paths kubenode.Paths
-	_ = found.Get(id, &paths) // an unreachable host has its own finding
-	for _, m := range paths.Missing {
+	_ = results.Get(id, &paths) // an unreachable host has its own finding
+	for _, missing := range paths.Missing {
 		state := "does not exist"
 		remedy := "Restore the file, or correct the setting that names it"
-		if m.Target != "" {
-			state = "is a dangling symbolic link to " + m.Target
+		if missing.Target != "" {
+			state = "is a dangling symbolic link to " + missing.Target
 			remedy = "Restore the link's target, or replace the link"
 		}
 		findings = append(findings, plan.NewFinding(plan.SeverityError, host,
-			condition.Newf(condition.PathMissing, m.Path, "%s %s, so new Pods cannot start", m.Path, state), remedy))
+			condition.Newf(condition.PathMissing, missing.Path, "%s %s, so new Pods cannot start", missing.Path, state),
+			remedy))
 	}
 
-	for _, r := range paths.Rooms {
-		if fault, remedy := Unwritable(r); fault.Failed() {
+	for _, room := range paths.Rooms {
+		if fault, remedy := Unwritable(room); fault.Failed() {
 			findings = append(findings, plan.NewFinding(plan.SeverityError, host, fault, remedy))
 		}
 	}
@@ -147,29 +149,30 @@ func FreeSpace(dir string) string {
 	return fmt.Sprintf(`Delete files from that file system ("df -h %s" shows it), or enlarge it`, dir)
 }
 
-// nameServerFindings reports the servers that responded to none of the nodes that queried them.
-func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (findings []plan.Finding) {
-	silent := map[string]condition.Condition{}
+// nameServerFindings reports the name servers that responded to none of the nodes that queried them. The findings are
+// warnings, or errors for CoreDNS's upstream servers if none of these responds.
+func nameServerFindings(c *cluster.Cluster, reports map[string]resource.Found) (findings []plan.Finding) {
+	faultByServer := map[string]condition.Condition{}
 	responded := map[string]bool{}
 	for _, h := range c.Hosts {
 		var results []measure.NameServer
-		_ = found[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
-		for _, r := range results {
-			fault := silent[r.Address].WithPeers(h.Name)
-			fault.Subject = r.Address
-			fault.Message = r.Why
-			silent[r.Address] = fault
-			responded[r.Address] = responded[r.Address] || r.Why == ""
+		_ = reports[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
+		for _, result := range results {
+			fault := faultByServer[result.Address].WithPeers(h.Name)
+			fault.Subject = result.Address
+			fault.Message = result.Why
+			faultByServer[result.Address] = fault
+			responded[result.Address] = responded[result.Address] || result.Why == ""
 		}
 	}
 
-	resolves := slices.ContainsFunc(upstreams(c), func(server string) bool { return responded[server] })
-	for _, server := range slices.Sorted(maps.Keys(silent)) {
+	anyUpstreamResponds := slices.ContainsFunc(upstreams(c), func(server string) bool { return responded[server] })
+	for _, server := range slices.Sorted(maps.Keys(faultByServer)) {
 		if responded[server] {
 			continue
 		}
 
-		fault := silent[server]
+		fault := faultByServer[server]
 		severity := plan.SeverityWarning
 		source := "the hosts' resolver settings"
 		effect := ""
@@ -177,7 +180,7 @@ func nameServerFindings(c *cluster.Cluster, found map[string]resource.Found) (fi
 		if slices.Contains(upstreams(c), server) {
 			fault.Reason = condition.UpstreamDNSDown
 			source = "addons.coreDNS.upstream"
-			if !resolves {
+			if !anyUpstreamResponds {
 				severity = plan.SeverityError
 				effect = ", so Pods cannot resolve external names"
 			}

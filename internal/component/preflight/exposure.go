@@ -18,22 +18,23 @@ import (
 // joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved.
 func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	port, _ := network.VXLANPort(c)
-	var exposed, alternatives []string
+	usesVXLAN := port != 0
+	var exposed, privateAddresses []string
 	for _, h := range c.Nodes() {
 		f := hosts[h.Name]
 		if !IsNew(f) {
 			continue
 		}
 
-		for _, node := range c.PodFamilyAddresses(h) {
-			own := lists.Filter(f.Addresses, func(a netip.Addr) bool { return a.Is4() == node.Is4() })
+		for _, nodeAddress := range c.PodFamilyAddresses(h) {
+			sameFamily := lists.Filter(f.Addresses, func(a netip.Addr) bool { return a.Is4() == nodeAddress.Is4() })
 			// VXLAN listens on all addresses of the family, and not only on the node address.
-			open := func(a netip.Addr) bool { return isPublic(a) && (port != 0 || a == node) }
-			if a, found := lists.Find(own, open); found {
+			isExposed := func(a netip.Addr) bool { return isPublic(a) && (usesVXLAN || a == nodeAddress) }
+			if a, found := lists.Find(sameFamily, isExposed); found {
 				exposed = append(exposed, fmt.Sprintf("%s (%s)", h.Name, a))
 			}
-			if a, found := lists.Find(own, netip.Addr.IsPrivate); found && isPublic(node) {
-				alternatives = append(alternatives, fmt.Sprintf("%s has %s", h.Name, a))
+			if a, found := lists.Find(sameFamily, netip.Addr.IsPrivate); found && isPublic(nodeAddress) {
+				privateAddresses = append(privateAddresses, fmt.Sprintf("%s has %s", h.Name, a))
 			}
 		}
 	}
@@ -42,19 +43,19 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		return nil
 	}
 	ports := "the network plugin's ports"
-	if port != 0 {
+	if usesVXLAN {
 		ports = fmt.Sprintf("%d/udp", port)
 	}
 
-	f := plan.Finding{Warning: true, Reason: condition.PodNetworkPublic,
+	warning := plan.Finding{Warning: true, Reason: condition.PodNetworkPublic,
 		Message: "the Pod network will be open on public addresses: anyone who reaches " + ports + " on " +
 			words.Join(exposed, 3) + " may be able to send packets to Pods",
 		Remedy: "In a firewall around the cluster, allow " + ports + " only between the nodes"}
-	if len(alternatives) > 0 {
-		f.Remedy += ". To keep Pod traffic on a private network, also set internalAddresses: " +
-			words.Join(alternatives, 3)
+	if len(privateAddresses) > 0 {
+		warning.Remedy += ". To keep Pod traffic on a private network, also set internalAddresses: " +
+			words.Join(privateAddresses, 3)
 	}
-	return []plan.Finding{f}
+	return []plan.Finding{warning}
 }
 
 // isPublic reports whether an address is outside the ranges for private networks (RFC 1918, 4193, 6598 and 2544).

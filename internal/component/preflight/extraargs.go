@@ -14,18 +14,18 @@ import (
 // not resolve inside a container.
 func extraArgs(c *cluster.Cluster) []plan.Finding {
 	var problems []plan.Finding
-	for _, o := range component.AllOptions(c) {
-		for _, said := range staticpod.SwitchedOff(o.Args) {
-			problems = append(problems, plan.Finding{Message: o.Field + ".extraArgs." + said,
+	for _, options := range component.AllOptions(c) {
+		for _, warning := range staticpod.SwitchedOff(options.Args) {
+			problems = append(problems, plan.Finding{Message: options.Field + ".extraArgs." + warning,
 				Remedy: "Remove it from the cluster file unless this is intended"})
 		}
 
-		for _, f := range staticpod.Files(o.Args) {
-			if !path.IsAbs(f.Path) {
+		for _, file := range staticpod.Files(options.Args) {
+			if !path.IsAbs(file.Path) {
 				problems = append(problems, plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", o.Field,
-						f.Flag,
-						f.Path),
+					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", options.Field,
+						file.Flag,
+						file.Path),
 					Remedy: "Copy the file to the hosts with \"files\" in the cluster file, and use its path " +
 						"on the hosts"})
 			}

@@ -77,9 +77,9 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 
 	for _, h := range c.Hosts {
 		f, reachable := hosts[h.Name]
-		if f.Kubernetes.Formed ||
-			f.Kubernetes.Joined ||
-			(!reachable && slices.Contains(h.Roles, v1alpha1.ControlPlane)) {
+		runsCluster := f.Kubernetes.Formed || f.Kubernetes.Joined
+		mayRunCluster := !reachable && slices.Contains(h.Roles, v1alpha1.ControlPlane)
+		if runsCluster || mayRunCluster {
 			return nil
 		}
 	}
@@ -91,26 +91,28 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 // already have more nodes than that if its network plugin allocates addresses itself.
 func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	nodes := c.Nodes()
-	joining := slices.ContainsFunc(nodes, func(h v1alpha1.Host) bool {
+	anyJoining := slices.ContainsFunc(nodes, func(h v1alpha1.Host) bool {
 		f, reachable := hosts[h.Name]
 		return reachable && !f.Kubernetes.Joined
 	})
-	if !c.Adopted || !joining {
+	if !c.Adopted || !anyJoining {
 		return nil
 	}
 
-	joined := lists.Count(nodes, func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Joined })
-	for _, p := range cluster.Prefixes(c.Network.PodRanges) {
+	joinedCount := lists.Count(nodes, func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Joined })
+	for _, podRange := range cluster.Prefixes(c.Network.PodRanges) {
 		mask := c.Network.NodeMask
-		if p.Addr().Is6() {
+		if podRange.Addr().Is6() {
 			mask = c.Network.NodeMaskIPv6
 		}
-		if bits := mask - p.Bits(); bits >= 0 && joined <= 1<<bits && len(nodes) > 1<<bits {
+		// The range holds 1<<bits node CIDRs. If more nodes have joined already, the plugin evidently does not use
+		// them.
+		if bits := mask - podRange.Bits(); bits >= 0 && joinedCount <= 1<<bits && len(nodes) > 1<<bits {
 			return []plan.Finding{{Blocks: true, Reason: condition.PodCIDRFull,
 				Remedy: "Remove the new nodes that do not fit from the cluster file",
 				Loss:   "those nodes run no Pods, unless the network plugin allocates addresses itself",
 				Message: fmt.Sprintf("the Pod CIDR %s fits %d nodes with a /%d each, and there would be %d",
-					p, 1<<bits, mask, len(nodes))}}
+					podRange, 1<<bits, mask, len(nodes))}}
 		}
 	}
 	return nil

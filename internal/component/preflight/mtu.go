@@ -16,32 +16,34 @@ import (
 // not lowered automatically: one misconfigured node would reconfigure all others, and do so again whenever it is
 // unreachable.
 func SmallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	var smallest plan.Finding
-	least := 0
-	most := 0
+	var finding plan.Finding
+	smallestPodMTU := 0 // stays 0 if no node's MTU is known
+	largestPodMTU := 0
 	for _, h := range c.Nodes() {
-		a, _ := netip.ParseAddr(cluster.NodeAddress(h))
-		mtu := hosts[h.Name].MTUOf(a)
-		if mtu == 0 {
+		address, _ := netip.ParseAddr(cluster.NodeAddress(h))
+		mtu := hosts[h.Name].MTUOf(address)
+		if mtu == 0 { // unknown
 			continue
 		}
 
-		fits := mtu - network.PodOverhead(c)
-		most = max(most, fits)
-		if least == 0 || fits < least {
-			name, _, _ := hosts[h.Name].InterfaceOf(a)
-			least = fits
-			smallest = plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
-				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, mtu),
-				Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
+		podMTU := mtu - network.PodOverhead(c)
+		largestPodMTU = max(largestPodMTU, podMTU)
+		if smallestPodMTU == 0 || podMTU < smallestPodMTU {
+			interfaceName, _, _ := hosts[h.Name].InterfaceOf(address)
+			smallestPodMTU = podMTU
+			finding = plan.Finding{Reason: condition.MTUMismatch, Host: h.Name,
+				Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets",
+					interfaceName, mtu),
+				Remedy: fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file",
+					podMTU)}
 		}
 	}
 
 	if c.Network.MTU > 0 {
-		most = c.Network.MTU
+		largestPodMTU = c.Network.MTU
 	}
-	if least == 0 || least >= most || c.Network.Plugin == v1alpha1.NoPlugin {
+	if smallestPodMTU == 0 || smallestPodMTU >= largestPodMTU || c.Network.Plugin == v1alpha1.NoPlugin {
 		return nil
 	}
-	return []plan.Finding{smallest}
+	return []plan.Finding{finding}
 }

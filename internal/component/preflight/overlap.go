@@ -48,7 +48,7 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for i, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		prefix, _ := netip.ParsePrefix(cidr) // the cluster file was validated
-		r := clusterRange{prefix, i < len(c.Network.PodRanges)}
+		r := clusterRange{Prefix: prefix, pods: i < len(c.Network.PodRanges)}
 		var conflicts, covered []plan.Finding
 		for _, h := range c.Hosts {
 			inside, covering := r.overlappingNetworks(c, h, hosts[h.Name], nodeAddresses)
@@ -68,6 +68,8 @@ func Overlaps(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	return list
 }
 
+// finding returns the finding about the addresses, routes and name servers of a host that overlap r. relation is the
+// verb of its message, such as "overlaps".
 func (r clusterRange) finding(host, relation string, items []overlap, remedy string) plan.Finding {
 	name := "Service"
 	field := "serviceRanges"
@@ -77,13 +79,13 @@ func (r clusterRange) finding(host, relation string, items []overlap, remedy str
 	}
 
 	var texts []string
-	var c condition.Condition
+	var captured condition.Condition
 	for _, o := range items {
 		texts = append(texts, o.text)
-		c = c.WithPeers(o.captures)
+		captured = captured.WithPeers(o.captures)
 	}
 
-	return plan.Finding{Reason: condition.NetworkOverlap, Host: host, Subject: r.String(), Peer: c.Peer,
+	return plan.Finding{Reason: condition.NetworkOverlap, Host: host, Subject: r.String(), Peer: captured.Peer,
 		Message: fmt.Sprintf("the %s CIDR %s %s %s", name, r.Prefix, relation,
 			strings.Join(words.Truncate(texts, maxOverlaps), ", ")),
 		Remedy: remedy + ", or change network." + field + " before you create the cluster"}
@@ -93,26 +95,27 @@ func (r clusterRange) finding(host, relation string, items []overlap, remedy str
 // larger network through a gateway separately, because the cluster's more specific routes and rules take precedence.
 func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f facts.Host,
 	nodeAddresses map[string]bool) (inside, covering []overlap) {
-	for _, n := range f.Networks {
-		if !n.Prefix.Overlaps(r.Prefix) {
+	for _, network := range f.Networks {
+		if !network.Prefix.Overlaps(r.Prefix) {
 			continue
 		}
 
-		covers := n.Prefix.Bits() < r.Bits()
+		largerThanRange := network.Prefix.Bits() < r.Bits()
 		switch {
-		case !n.Route:
+		case !network.Route: // an address of an interface
 			// A user's network plugin puts addresses from the CIDRs on virtual interfaces with unknown names.
-			plugins := c.Network.Plugin == v1alpha1.NoPlugin && !n.Physical && !covers &&
-				!slices.Contains(h.InternalAddresses, n.Prefix.Addr().String())
-			if !plugins && !isDNSCache(c, f, n.Prefix.Addr()) {
+			belongsToPlugin := c.Network.Plugin == v1alpha1.NoPlugin && !network.Physical && !largerThanRange &&
+				!slices.Contains(h.InternalAddresses, network.Prefix.Addr().String())
+			if !belongsToPlugin && !isDNSCache(c, f, network.Prefix.Addr()) {
 				inside = append(inside,
-					overlap{fmt.Sprintf("the address %s of interface %s", n.Prefix, n.Link), n.Prefix.String()})
+					overlap{text: fmt.Sprintf("the address %s of interface %s", network.Prefix, network.Link),
+						captures: network.Prefix.String()})
 			}
 		case !c.IsNode(h): // the cluster's routes and rules exist only on nodes
-		case covers && (n.Gateway.IsValid() || n.Link == ""):
-			covering = append(covering, overlap{text: describeRoute(n)})
-		case covers || !r.leadsToCluster(c.Network, n, nodeAddresses):
-			inside = append(inside, overlap{describeRoute(n), n.Prefix.String()})
+		case largerThanRange && (network.Gateway.IsValid() || network.Link == ""):
+			covering = append(covering, overlap{text: describeRoute(network)})
+		case largerThanRange || !r.leadsToCluster(c.Network, network, nodeAddresses):
+			inside = append(inside, overlap{text: describeRoute(network), captures: network.Prefix.String()})
 		}
 	}
 	return inside, covering

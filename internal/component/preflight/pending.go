@@ -18,7 +18,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
-// pendingOn is the one source of pending settings for the plan, status and "node reboot --needed".
+// pendingOn returns the settings that an apply alone does not put into effect on a host. It is the one source of
+// pending settings for the plan, status and "node reboot --needed".
 func pendingOn(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host) []component.Pending {
 	if !hosts[h.Name].Kubernetes.Joined {
 		return nil
@@ -26,9 +27,11 @@ func pendingOn(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Host)
 
 	list := network.Pending(component.Context{Cluster: c, Hosts: hosts}, h)
 	state := hosts[h.Name].PodNetwork
-	limits := strings.TrimSpace(cluster.LimitDirectives(c.PreparationOf(h)))
+	wantedLimits := strings.TrimSpace(cluster.LimitDirectives(c.PreparationOf(h)))
 	for _, pods := range state.Pods {
-		if state.Limits != "" && (pods.OldLimits || state.Limits != limits) {
+		// Pods are outdated if they predate the host's setting, or if that setting is about to change. Empty Limits and
+		// a nil Confines mean that the setting is unknown.
+		if state.Limits != "" && (pods.OldLimits || state.Limits != wantedLimits) {
 			list = append(list, component.Pending{Field: "hostPreparation.ulimits", Needs: condition.NeedsNewPods,
 				Pods: pods, State: "Pods keep their previous ulimits and openFiles"})
 		}
@@ -49,23 +52,25 @@ func NeedsReboot(c *cluster.Cluster, hosts map[string]facts.Host, h v1alpha1.Hos
 
 // PendingSettings returns a warning for each setting that needs more than an apply to take effect.
 func PendingSettings(c *cluster.Cluster, hosts map[string]facts.Host) (list []plan.Finding) {
-	var all []pendingSetting
+	var settings []pendingSetting
 	for _, h := range c.Hosts {
-		for _, p := range pendingOn(c, hosts, h) {
-			i := slices.IndexFunc(all, func(s pendingSetting) bool { return s.Field == p.Field && s.State == p.State })
+		for _, pending := range pendingOn(c, hosts, h) {
+			i := slices.IndexFunc(settings, func(setting pendingSetting) bool {
+				return setting.Field == pending.Field && setting.State == pending.State
+			})
 			if i < 0 {
-				i = len(all)
-				all = append(all, pendingSetting{Pending: p})
+				i = len(settings)
+				settings = append(settings, pendingSetting{Pending: pending})
 			}
-			s := &all[i]
-			s.hosts = append(s.hosts, h.Name)
-			s.pods = append(s.pods, p.Pods.Names...)
-			s.count += p.Pods.Count
+			setting := &settings[i]
+			setting.hosts = append(setting.hosts, h.Name)
+			setting.pods = append(setting.pods, pending.Pods.Names...)
+			setting.count += pending.Pods.Count
 		}
 	}
 
-	for _, s := range all {
-		list = append(list, s.finding())
+	for _, setting := range settings {
+		list = append(list, setting.finding())
 	}
 	return list
 }
@@ -77,6 +82,8 @@ type pendingSetting struct {
 	count       int // of Pods, including those without an entry in pods
 }
 
+// finding returns the warning about the setting, with the action that puts it into effect: a reboot, new Pods or new
+// Node objects.
 func (s pendingSetting) finding() plan.Finding {
 	needs := "a reboot"
 	remedy := `run "kubewright node reboot --needed"`
@@ -110,20 +117,21 @@ func OverlappingNodes(n v1alpha1.Network, nodes []kubenode.NodeFound) (list []pl
 	owners := map[netip.Prefix][]string{}
 	for _, node := range nodes {
 		for _, cidr := range node.PodRanges {
-			r, _ := netip.ParsePrefix(cidr) // an invalid prefix overlaps nothing
-			owners[r] = append(owners[r], node.Name)
+			prefix, _ := netip.ParsePrefix(cidr) // an invalid prefix overlaps nothing
+			owners[prefix] = append(owners[prefix], node.Name)
 		}
 	}
 
+	// In sorted order, a CIDR precedes those within it, so each is compared only with the last outermost CIDR.
 	var outer netip.Prefix
-	for _, r := range slices.SortedFunc(maps.Keys(owners), netip.Prefix.Compare) {
-		for _, name := range owners[r] {
-			if !outer.Overlaps(r) {
-				outer = r
+	for _, prefix := range slices.SortedFunc(maps.Keys(owners), netip.Prefix.Compare) {
+		for _, name := range owners[prefix] {
+			if !outer.Overlaps(prefix) {
+				outer = prefix
 				continue
 			}
 			list = append(list, plan.Finding{Host: name, Blocks: true, Reason: condition.NeedsNewNode,
-				Message: fmt.Sprintf("its Pod CIDR %s overlaps %s of %s", r, outer, owners[outer][0]),
+				Message: fmt.Sprintf("its Pod CIDR %s overlaps %s of %s", prefix, outer, owners[outer][0]),
 				Remedy:  "Renumber the node: " + renumbering})
 		}
 	}

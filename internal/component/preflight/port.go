@@ -27,19 +27,20 @@ func ListenPorts(c component.Context, h v1alpha1.Host) []component.Port {
 // PortConflicts describes each needed port that an unrelated process is using.
 func PortConflicts(needed []component.Port, listeners []measure.Listener) []string {
 	var list []string
-	for _, p := range needed {
+	for _, port := range needed {
 		i := slices.IndexFunc(listeners, func(l measure.Listener) bool {
-			ours := strings.HasPrefix(l.Process, p.Process) || (p.Process == component.Kernel && l.PID == 0)
-			return l.Network == p.Protocol && int(l.Port) == p.Number && !ours
+			isExpectedProcess := strings.HasPrefix(l.Process, port.Process) ||
+				(port.Process == component.Kernel && l.PID == 0)
+			return l.Network == port.Protocol && int(l.Port) == port.Number && !isExpectedProcess
 		})
 		if i < 0 {
 			continue
 		}
-		who := component.Kernel
-		if l := listeners[i]; l.PID != 0 {
-			who = fmt.Sprintf("%s (process %d)", l.Process, l.PID)
+		owner := component.Kernel
+		if l := listeners[i]; l.PID != 0 { // kernel sockets have no PID
+			owner = fmt.Sprintf("%s (process %d)", l.Process, l.PID)
 		}
-		list = append(list, fmt.Sprintf("%s by %s", p, who))
+		list = append(list, fmt.Sprintf("%s by %s", port, owner))
 	}
 	return list
 }
@@ -50,21 +51,21 @@ func PortConflicts(needed []component.Port, listeners []measure.Listener) []stri
 func PortsInUse(c component.Context) []plan.Finding {
 	var list []plan.Finding
 	for _, h := range c.Cluster.Hosts {
-		has := c.Hosts[h.Name].Listeners
-		if len(has) == 0 {
+		listeners := c.Hosts[h.Name].Listeners
+		if len(listeners) == 0 { // collected only on hosts that belong to no cluster
 			continue
 		}
 
-		var who []string
+		var conflicts []string
 		for _, p := range ListenPorts(c, h) {
-			if process := has[p.String()]; process != "" {
-				who = append(who, p.String()+" by "+process)
+			if process := listeners[p.String()]; process != "" {
+				conflicts = append(conflicts, p.String()+" by "+process)
 			}
 		}
 
-		if len(who) > 0 {
+		if len(conflicts) > 0 {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-				Message: PortsMessage + strings.Join(who, "; "), Remedy: PortsRemedy,
+				Message: PortsMessage + strings.Join(conflicts, "; "), Remedy: PortsRemedy,
 				Reason: condition.PortInUse,
 				Loss:   "components that need these ports on " + h.Name + " may fail to start"})
 		}

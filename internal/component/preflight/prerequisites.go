@@ -17,15 +17,15 @@ import (
 
 // ToInstall returns a finding for each missing component, with the values that its installer needs.
 func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode.Prerequisites) []plan.Finding {
-	install := "Install it now, then run \"kubewright status\". Use these values: "
+	remedyIntro := "Install it now, then run \"kubewright status\". Use these values: "
 	if len(c.Manifests)+len(c.Charts) > 0 {
-		install = `If a manifest or chart installs it, add "provides" to that entry. Otherwise install it with: `
+		remedyIntro = `If a manifest or chart installs it, add "provides" to that entry. Otherwise install it with: `
 	}
-	pods := "Pod CIDR " + strings.Join(c.Network.PodRanges, ",")
-	api := ""
+	podCIDRHint := "Pod CIDR " + strings.Join(c.Network.PodRanges, ",")
+	apiHint := ""
 	if c.KubeProxy.Disabled { // without kube-proxy, the Service default/kubernetes does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
-		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,
+		apiHint = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,
 			port)
 	}
 
@@ -35,8 +35,8 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 			Reason: condition.NotInstalled,
 			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods " +
 				"stay Pending",
-			Remedy: install + pods + "; Service CIDR " + strings.Join(c.Network.ServiceRanges, ",") +
-				mtuForPlugin(c, hosts) + api,
+			Remedy: remedyIntro + podCIDRHint + "; Service CIDR " + strings.Join(c.Network.ServiceRanges, ",") +
+				mtuForPlugin(c, hosts) + apiHint,
 		})
 	}
 
@@ -45,7 +45,7 @@ func ToInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubenode
 			Reason: condition.NotInstalled,
 			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods " +
 				"stay Pending",
-			Remedy: install + "cluster name " + c.Name + "; " + pods + api,
+			Remedy: remedyIntro + "cluster name " + c.Name + "; " + podCIDRHint + apiHint,
 		})
 	}
 	return list
@@ -71,16 +71,16 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	if c.Network.MTU > 0 {
 		return fmt.Sprintf("; Pod MTU %d", c.Network.MTU)
 	}
-	var all []int
+	var nodeMTUs []int
 	for _, h := range c.Nodes() {
 		a, _ := netip.ParseAddr(cluster.NodeAddress(h))
 		if mtu := hosts[h.Name].MTUOf(a); mtu > 0 {
-			all = append(all, mtu)
+			nodeMTUs = append(nodeMTUs, mtu)
 		}
 	}
 
-	if len(all) == 0 {
+	if len(nodeMTUs) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; node MTU %d (before encapsulation)", slices.Min(all))
+	return fmt.Sprintf("; node MTU %d (before encapsulation)", slices.Min(nodeMTUs))
 }

@@ -44,29 +44,29 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		return nil
 	}
 
-	var named, left []string
+	var requested, remaining []string
 	for _, h := range c.Hosts {
 		if _, listed := request.Hosts[h.Name]; !listed {
 			continue
 		}
-		named = append(named, h.Name)
+		requested = append(requested, h.Name)
 		if f, answered := hosts[h.Name]; !answered || !request.Rebooted(h.Name, f) {
-			left = append(left, h.Name)
+			remaining = append(remaining, h.Name)
 		}
 	}
 
-	message := fmt.Sprintf("a reboot of %s is unfinished", words.Count(len(named), "host"))
-	if len(left) > 0 {
-		message += " (still to do: " + words.Join(left, 5) + ")"
+	message := fmt.Sprintf("a reboot of %s is unfinished", words.Count(len(requested), "host"))
+	if len(remaining) > 0 {
+		message += " (still to do: " + words.Join(remaining, 5) + ")"
 	}
 	const cancel = `"kubewright node reboot --cancel"`
-	if len(named) == 0 {
+	if len(requested) == 0 {
 		return []plan.Finding{{Reason: condition.RebootUnfinished,
 			Message: "a reboot is unfinished, and its hosts have left the cluster file",
 			Remedy:  "Run " + cancel}}
 	}
 
-	arguments := strings.Join(named, " ")
+	arguments := strings.Join(requested, " ")
 	if request.Scope == facts.RebootAll || request.Scope == facts.RebootNeeded {
 		arguments = "--" + string(request.Scope)
 	}
