@@ -31,45 +31,46 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 // changeStep turns the step that installs a runtime into one that migrates the host's Pods from the old runtime.
 // Nothing of the new runtime is installed before the host's disruption slot. The old runtime is pruned afterwards, like
 // any other orphaned resource.
-func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
+func changeStep(in component.Context, h v1alpha1.Host, step plan.Step) plan.Step {
 	from := formerRuntime(in, h)
 	to := in.Cluster.RuntimeOf(h)
 	images := imagesOf(in, h)
-	s.Resources = append(s.Resources, engineOf(to).images(in, h, images))
+	step.Resources = append(step.Resources, engineOf(to).images(in, h, images))
 	if copiesImages(from, to) && !in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		copied := container.ImagesCopied{Root: to.Root, Ctr: bundle.ProgramPath("ctr")}
-		for _, i := range images {
-			copied.Own = append(copied.Own, i.Name)
+		for _, image := range images {
+			copied.Own = append(copied.Own, image.Name)
 		}
-		s.Resources = append(s.Resources, copied)
+		step.Resources = append(step.Resources, copied)
 	}
 
 	if selected := selectCollected(in, h); selected.forProvider {
-		s.Resources = append(s.Resources, collectedResource(in, h, selected))
+		step.Resources = append(step.Resources, collectedResource(in, h, selected))
 	}
-	changed := container.RuntimeSwitch{From: from.Name, To: to.Name, Pods: engineOf(from).pods}
+	runtimeSwitch := container.RuntimeSwitch{From: from.Name, To: to.Name, Pods: engineOf(from).pods}
 	if from.Name == v1alpha1.Docker {
-		changed.Unmount = changed.Pods.Namespaces // Docker never unmounts the host's network namespace
+		runtimeSwitch.Unmount = runtimeSwitch.Pods.Namespaces // Docker never unmounts the host's network namespace
 	}
-	s.Resources = append(s.Resources, changed)
+	step.Resources = append(step.Resources, runtimeSwitch)
 
 	// The probes test the new runtime, so they say nothing about the host's health before the change.
-	s.Ensures, s.Restores = nil, s.Ensures
-	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
+	step.Restores = step.Ensures
+	step.Ensures = nil
+	step.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
 	if !transition.ChangesRuntimeLast(in, h) { // the host's other steps run afterwards and make it healthy
-		s.Provides = append(s.Provides, component.Images(h.Name))
-		s.Stops = stoppedWithPods(in, h)
-		return s
+		step.Provides = append(step.Provides, component.Images(h.Name))
+		step.Stops = stoppedWithPods(in, h)
+		return step
 	}
 
-	s.Restarts = stoppedWithPods(in, h)
-	s.Needs = append(append(s.Needs, transition.Settled(in, h)...), component.Images(h.Name),
+	step.Restarts = stoppedWithPods(in, h)
+	step.Needs = append(append(step.Needs, transition.Settled(in, h)...), component.Images(h.Name),
 		component.APIServer(h.Name), component.Drained(h.Name))
-	s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
+	step.Provides = append(step.Provides, component.PodsRestarted(h.Name))
 	if in.Hosts[h.Name].Kubernetes.Joined && in.Cluster.IsNode(h) {
-		s.Restores = append(s.Restores, criticalPods(in, h))
+		step.Restores = append(step.Restores, criticalPods(in, h))
 	}
-	return s
+	return step
 }
 
 func criticalPods(in component.Context, h v1alpha1.Host) resource.Probe {
@@ -97,9 +98,10 @@ func copiesImages(from, to v1alpha1.Runtime) bool {
 func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	from := formerRuntime(in, h)
 	to := in.Cluster.RuntimeOf(h)
-	kubelet := in.Hosts[h.Name].Kubernetes.KubeletVersion
+	kubeletVersion := in.Hosts[h.Name].Kubernetes.KubeletVersion
 	change := from.Name + " will be replaced by " + to.Name
-	if kubelet != "" && semver.MajorMinor(kubelet) != semver.MajorMinor(transition.ControlPlaneBundle(in).Kubernetes) {
+	if kubeletVersion != "" &&
+		semver.MajorMinor(kubeletVersion) != semver.MajorMinor(transition.ControlPlaneBundle(in).Kubernetes) {
 		return plan.Finding{Host: h.Name, Blocks: true,
 			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
 			Remedy: "Keep runtime.name: " + from.Name +
@@ -114,7 +116,8 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if refusal := externalDockerConflict(in, h); refusal != nil {
 		return *refusal
 	}
-	if strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/") {
+	rootsOverlap := strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/")
+	if rootsOverlap {
 		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Set runtime.root to a separate directory",
 			Message: fmt.Sprintf("%s, but the two runtimes cannot share the directory %s", change, from.Root)}
 	}
@@ -129,28 +132,29 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
 
-	pods := "all Pods on the host restart without a drain"
-	images := "images that are not in the bundle are pulled again"
+	podEffect := "all Pods on the host restart without a drain"
+	imageEffect := "images that are not in the bundle are pulled again"
 	if transition.Drains(in, h) {
-		pods = "the node is drained, and its remaining Pods restart"
+		podEffect = "the node is drained, and its remaining Pods restart"
 	}
 	if copiesImages(from, to) {
-		images = "images are copied"
+		imageEffect = "images are copied"
 	}
 
-	rest := fmt.Sprintf(
+	cleanupEffect := fmt.Sprintf(
 		"Afterwards %s is removed with everything in %s, including containers and volumes that do not belong to Pods",
 		from.Name, from.Root)
 	if keepsContainerd(in, h) {
-		rest = "The bundle's containerd stays installed, because Docker runs on it"
+		cleanupEffect = "The bundle's containerd stays installed, because Docker runs on it"
 	} else if from.Docker.External {
-		stays := "Docker stays installed, and runs on the bundle's containerd instead of its own: " +
+		dockerEffect := "Docker stays installed, and runs on the bundle's containerd instead of its own: " +
 			container.ConfigPath +
 			" is replaced, and Docker and your other containers may restart"
-		rest += ". " + stays
+		cleanupEffect += ". " + dockerEffect
 		if from.Name == v1alpha1.Docker {
-			rest = stays
+			cleanupEffect = dockerEffect
 		}
 	}
-	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, pods, images, rest)}
+	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, podEffect,
+		imageEffect, cleanupEffect)}
 }

@@ -29,9 +29,11 @@ func CollectedComponent() component.Component {
 	return component.Component{Name: CollectedImages, Steps: collectedSteps}
 }
 
+// collectedSteps returns a step for each reachable node that loads the collected images of manifests and charts, and
+// warnings about the images that nodes must pull instead.
 func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
-	set := in.Cluster.Applications
-	if len(set.Manifests)+len(set.Charts) == 0 {
+	applications := in.Cluster.Applications
+	if len(applications.Manifests)+len(applications.Charts) == 0 {
 		return nil, nil // earlier images are orphaned, which unpins them
 	}
 
@@ -45,7 +47,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		}
 
 		if len(selected.images)+len(in.Hosts[h.Name].Kubernetes.CollectedImages) == 0 {
-			continue
+			continue // nothing to load or to unpin
 		}
 		if selected.forProvider && transition.ChangesRuntime(in, h) {
 			continue // changeStep loads the images
@@ -66,7 +68,7 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		}
 		steps = append(steps, s)
 	}
-	return steps, collectedFindings(set.Collected, unloadable)
+	return steps, collectedFindings(applications.Collected, unloadable)
 }
 
 // selection holds the collected images for one host.
@@ -82,41 +84,43 @@ type selection struct {
 }
 
 // selectCollected returns the collected images that a host can run, except those that it gets from the bundle anyway.
-func selectCollected(in component.Context, h v1alpha1.Host) (s selection) {
-	all := in.Cluster.Applications.Collected
-	s.known = all != nil && all.Err == nil
-	if !s.known || !in.Cluster.IsNode(h) {
-		return s
+func selectCollected(in component.Context, h v1alpha1.Host) (selected selection) {
+	collection := in.Cluster.Applications.Collected
+	selected.known = collection != nil && collection.Err == nil
+	if !selected.known || !in.Cluster.IsNode(h) {
+		return selected
 	}
 
-	s.unloadable = map[string]obstacle{}
-	own := namesOf(imagesOf(in, h))
-	b := in.BundleOf(h)
-	for _, image := range all.Images {
-		if slices.Contains(own, image.Name) || (!image.ControlPlanes && !slices.Contains(h.Roles, v1alpha1.Worker)) {
+	selected.unloadable = map[string]obstacle{}
+	bundledNames := namesOf(imagesOf(in, h))
+	hostBundle := in.BundleOf(h)
+	for _, image := range collection.Images {
+		mayRunHere := image.ControlPlanes || slices.Contains(h.Roles, v1alpha1.Worker)
+		if slices.Contains(bundledNames, image.Name) || !mayRunHere {
 			continue
 		}
-		manifest := image.Manifests[b.Platform]
-		if part, found := b.ImageNamed(image.Name); found {
+		manifest := image.Manifests[hostBundle.Platform]
+		if part, found := hostBundle.ImageNamed(image.Name); found {
 			manifest = part.Digest
 		}
 
 		switch {
 		case manifest == "":
-			s.unloadable[image.Name] = obstacle{why: "the collection does not have them for " + b.Platform}
+			selected.unloadable[image.Name] = obstacle{why: "the collection does not have them for " +
+				hostBundle.Platform}
 		case in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker && strings.Contains(image.Name, "@"):
-			s.unloadable[image.Name] = obstacle{"Docker cannot load an image under a digest",
-				"Name the images by their tags, and collect them again"}
+			selected.unloadable[image.Name] = obstacle{why: "Docker cannot load an image under a digest",
+				remedy: "Name the images by their tags, and collect them again"}
 		default:
-			s.images = append(s.images, containerd.Image{Name: image.Name, Manifest: manifest})
-			s.users = append(s.users, image.Users...)
+			selected.images = append(selected.images, containerd.Image{Name: image.Name, Manifest: manifest})
+			selected.users = append(selected.users, image.Users...)
 		}
 	}
 
-	s.users = slices.Compact(slices.Sorted(slices.Values(s.users)))
+	selected.users = slices.Compact(slices.Sorted(slices.Values(selected.users)))
 	providers := application.Providers(in.Cluster.Cluster)
-	s.forProvider = slices.ContainsFunc(s.users, func(entry string) bool { return providers[entry] })
-	return s
+	selected.forProvider = slices.ContainsFunc(selected.users, func(entry string) bool { return providers[entry] })
+	return selected
 }
 
 // obstacle keeps a host from loading an image. Its remedy is empty if collecting for more platforms helps.
@@ -140,15 +144,18 @@ func collectedNames(in component.Context, h v1alpha1.Host) []string {
 	return in.Hosts[h.Name].Kubernetes.CollectedImages
 }
 
-func collectedResource(in component.Context, h v1alpha1.Host, s selection) (r collected.Images) {
-	if !s.known {
+// collectedResource returns the resource that loads the selected images into a host's runtime. If the collection is
+// unknown, the resource is empty, and the host keeps the images that it has.
+func collectedResource(in component.Context, h v1alpha1.Host, selected selection) (r collected.Images) {
+	if !selected.known {
 		return r
 	}
 
-	r.Names = namesOf(s.images)
-	switch images := engineOf(in.Cluster.RuntimeOf(h)).images(in, h, s.images).(type) {
+	r.Names = namesOf(selected.images)
+	switch images := engineOf(in.Cluster.RuntimeOf(h)).images(in, h, selected.images).(type) {
 	case containerd.Images:
-		images.Collected, images.Spared = true, namesOf(imagesOf(in, h))
+		images.Collected = true
+		images.Spared = namesOf(imagesOf(in, h)) // the bundle's images stay pinned
 		r.Containerd = &images
 	case crio.Images:
 		r.CRIO = &images
@@ -160,26 +167,28 @@ func collectedResource(in component.Context, h v1alpha1.Host, s selection) (r co
 }
 
 // collectedFindings warns about images that nodes have to pull although the cluster has a collection.
-func collectedFindings(c *application.Collected, unloadable map[obstacle][]string) (findings []plan.Finding) {
-	if c == nil {
+func collectedFindings(collection *application.Collected, unloadable map[obstacle][]string) (findings []plan.Finding) {
+	if collection == nil {
 		return nil
 	}
 
-	again := fmt.Sprintf("Run \"%s\" on a connected machine", c.Command)
+	collectAgain := fmt.Sprintf("Run \"%s\" on a connected machine", collection.Command)
 	warn := func(message, remedy string) {
 		findings = append(findings, plan.Finding{Application: CollectedImages, Message: message, Remedy: remedy})
 	}
-	if c.Err != nil {
-		warn("no collected images are loaded, because the collection is unreadable: "+c.Err.Error(), again)
+	if collection.Err != nil {
+		warn("no collected images are loaded, because the collection is unreadable: "+collection.Err.Error(),
+			collectAgain)
 	}
-	if len(c.Outdated) > 0 {
-		warn("nodes may have to pull the images of "+words.List(c.Outdated, 5)+
-			", which changed after the images were collected", again)
+	if len(collection.Outdated) > 0 {
+		warn("nodes may have to pull the images of "+words.List(collection.Outdated, 5)+
+			", which changed after the images were collected", collectAgain)
 	}
 
 	byText := func(a, b obstacle) int { return cmp.Compare(a.why, b.why) }
 	for _, reason := range slices.SortedFunc(maps.Keys(unloadable), byText) {
-		remedy := again + ", with --platform for every platform of the nodes, unless these nodes do not run the images"
+		remedy := collectAgain +
+			", with --platform for every platform of the nodes, unless these nodes do not run the images"
 		slices.Sort(unloadable[reason])
 		warn("some nodes must pull "+words.List(unloadable[reason], 5)+", because "+reason.why,
 			cmp.Or(reason.remedy, remedy))

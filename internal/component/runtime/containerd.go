@@ -52,15 +52,15 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
 			list = append(append(list, config), registries(in.Cluster)...)
-			restart := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
-			read := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
-			for _, file := range read {
+			restartOn := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
+			readAtStart := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
+			for _, file := range readAtStart {
 				list = append(list, file)
-				restart = append(restart, file.ID())
+				restartOn = append(restartOn, file.ID())
 			}
 
-			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart}
-			// The time of the directory shows that a drop-in was deleted.
+			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restartOn}
+			// The modification time of the directory shows that a drop-in was deleted.
 			inputs := systemd.InputsOf(service, append(resource.TrustStores(), systemd.ContainerdDropIns)...)
 			return append(list, unit, service, inputs)
 		},
@@ -136,9 +136,9 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 // containerdService returns the upstream unit (containerd.service of v2.4), with the open files limit from the cluster
 // file.
 func containerdService(in component.Context, h v1alpha1.Host, f facts.Host) string {
-	spared := "OOMScoreAdjust=-999\n"
+	oomDirective := "OOMScoreAdjust=-999\n"
 	if !f.RaisePriority {
-		spared = "" // systemd would fail to start the unit
+		oomDirective = "" // systemd would fail to start the unit
 	}
 
 	return `# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file, or put more beside it with "systemctl edit".
@@ -163,7 +163,7 @@ LimitNPROC=infinity
 LimitCORE=infinity
 # Containers inherit these. Programs that need more than the first raise it themselves, as containerd does.
 ` + cluster.LimitDirectives(in.Cluster.PreparationOf(h)) + `TasksMax=infinity
-` + spared + in.Cluster.RuntimeSliceDirective(h) + `
+` + oomDirective + in.Cluster.RuntimeSliceDirective(h) + `
 [Install]
 WantedBy=multi-user.target
 `

@@ -50,31 +50,35 @@ func crioEngine(r v1alpha1.Runtime) engine {
 	return e
 }
 
+// crioResources returns the resources that configure and run the bundle's CRI-O. pause is the name of the sandbox
+// image. A change of the registries or the pinned images only reloads CRI-O; a change of its configuration or unit
+// restarts it.
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
-	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
+	f := in.Hosts[h.Name]
+	root := in.Cluster.RuntimeOf(h).Root
 	conmon, _ := hostimage.Find(in.BundleOf(h), "conmon") // present in every bundle with CRI-O
 	launcher := files.Link{Path: conmonDir, Target: conmon.Dir() + bundle.LaunchersDir}
 	list := slices.Concat([]resource.Resource{conmon, launcher}, crioDirectories(root), crioCAs(in.Cluster),
 		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})
 	runc := bundle.ProgramPath("runc")
-	if !f.RaisePriority {
+	if !f.RaisePriority { // the host lacks CAP_SYS_RESOURCE, as in a container
 		wrapper := crioRunc()
 		list = append(list, wrapper)
 		runc = wrapper.Path
 	}
 
-	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
+	readAtStart := append(component.DropIns(in.Cluster, h, crioUnit),
 		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))+
 			crioHandlers(in.Cluster.RuntimeOf(h).Handlers)),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, h, f)))
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = crioProxyPath
-		atStart = append(atStart, file)
+		readAtStart = append(readAtStart, file)
 	}
 
 	unit := systemd.Unit{Name: crioUnit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{files.Program{Name: "crio"}.ID()}}
-	for _, file := range atStart {
+	for _, file := range readAtStart {
 		list = append(list, file)
 		unit.RestartOn = append(unit.RestartOn, file.ID())
 	}

@@ -36,7 +36,7 @@ func crioMirrors(r cluster.Registry) (mirrors []crioMirror, unusable []string) {
 			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
 		if location, usable := v1alpha1.CRIOMirrorLocation(u); usable {
-			mirrors = append(mirrors, crioMirror{u.Host, location, u.Scheme == "http"})
+			mirrors = append(mirrors, crioMirror{host: u.Host, location: location, http: u.Scheme == "http"})
 		} else {
 			unusable = append(unusable, address)
 		}

@@ -29,7 +29,7 @@ const (
 
 // dockerEngine returns the engine for cri-dockerd with the bundle's Docker or an external Docker.
 func dockerEngine(r v1alpha1.Runtime) engine {
-	known := facts.RuntimeNamed(v1alpha1.Docker)
+	dockerRuntime := facts.RuntimeNamed(v1alpha1.Docker)
 	e := engine{
 		pods:     dockerPods(r),
 		packages: containerdEngine(r).packages,
@@ -43,8 +43,8 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 			return append(list, criDockerdResources(in, h, pause)...)
 		},
 		ensures: []resource.Probe{
-			systemd.UnitActive{Name: facts.DockerUnit}, systemd.UnitActive{Name: known.Unit},
-			container.RuntimeAnswers{Name: criDockerd, Socket: known.Endpoint(), OwnDocker: !r.Docker.External},
+			systemd.UnitActive{Name: facts.DockerUnit}, systemd.UnitActive{Name: dockerRuntime.Unit},
+			container.RuntimeAnswers{Name: criDockerd, Socket: dockerRuntime.Endpoint(), OwnDocker: !r.Docker.External},
 		},
 		images: func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
 			// On an adopted node, images with the bundle's names were pulled for the cluster, and may be replaced.
@@ -64,12 +64,12 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 // dockerPods describes how to remove Docker's Pods. With the bundle's Docker, which is removed too, all containers are
 // stopped. With an external Docker, only the kubelet's containers are.
 func dockerPods(r v1alpha1.Runtime) container.Pods {
-	known := facts.RuntimeNamed(v1alpha1.Docker)
+	dockerRuntime := facts.RuntimeNamed(v1alpha1.Docker)
 	// If the network plugin fails, the first attempt stops only the sandbox.
-	remove := strings.Join(removePods(known), " ")
+	remove := strings.Join(removePods(dockerRuntime), " ")
 	remove += " || " + remove
-	p := container.Pods{
-		Kubelet: kubeletUnit, Runtime: known.Unit, Slice: "kubepods.slice", Mounts: []string{kubeletRoot},
+	pods := container.Pods{
+		Kubelet: kubeletUnit, Runtime: dockerRuntime.Unit, Slice: "kubepods.slice", Mounts: []string{kubeletRoot},
 		Tasks:      criDockerdRoot + "/sandbox",
 		Namespaces: criDockerdRoot + "/", // matches nothing: Pod namespaces share a directory with the user's
 	}
@@ -77,40 +77,42 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 	if !r.Docker.External {
 		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
 		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " stop $id; done"
-		p.Tasks = dockerState + "/containerd/daemon/io.containerd.runtime.v2.task/moby"
-		p.Mounts = append(p.Mounts, r.Root+"/overlay2", r.Root+"/containers")
-		p.Namespaces = dockerState + "/netns/"
+		pods.Tasks = dockerState + "/containerd/daemon/io.containerd.runtime.v2.task/moby"
+		pods.Mounts = append(pods.Mounts, r.Root+"/overlay2", r.Root+"/containers")
+		pods.Namespaces = dockerState + "/netns/"
 	}
-	p.Remove = []string{"sh", "-c", "systemctl start " + facts.DockerUnit + "; " + remove}
-	return p
+	pods.Remove = []string{"sh", "-c", "systemctl start " + facts.DockerUnit + "; " + remove}
+	return pods
 }
 
 // criDockerdResources returns the resources for cri-dockerd. The unit is upstream's (packaging/systemd in cri-dockerd),
 // without socket activation.
 func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
-	known := facts.RuntimeNamed(v1alpha1.Docker)
+	dockerRuntime := facts.RuntimeNamed(v1alpha1.Docker)
 	tools, _ := hostimage.Find(in.BundleOf(h), "cri-dockerd-tools") // present in every bundle with cri-dockerd
 	list := []resource.Resource{tools, files.Directory{Path: criDockerdRoot, Purge: true}}
-	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
+	for _, file := range component.DropIns(in.Cluster, h, dockerRuntime.Unit) {
 		list = append(list, file)
 	}
 
-	return append(list, dockerService(in, h, known.Unit, `Description=CRI for Docker
+	return append(list, dockerService(in, h, dockerRuntime.Unit, `Description=CRI for Docker
 Wants=`+facts.DockerUnit+`
 After=`+facts.DockerUnit+`
 
 [Service]
 Environment=PATH=`+facts.SystemPath+":"+facts.ToolsDir+":"+tools.Dir()+bundle.LaunchersDir+`
-ExecStart=`+bundle.ProgramPath(criDockerd)+` --container-runtime-endpoint=`+known.Endpoint()+` \
+ExecStart=`+bundle.ProgramPath(criDockerd)+` --container-runtime-endpoint=`+dockerRuntime.Endpoint()+` \
   --pod-infra-container-image=`+pause+` --network-plugin=cni --streaming-bind-addr=127.0.0.1 \
   --ipv6-dual-stack=`+strconv.FormatBool(len(in.Cluster.Network.PodRanges) > 1)+` $CRI_DOCKERD_OPTS
-ExecStopPost=-/bin/rm -f `+known.Socket+`
+ExecStopPost=-/bin/rm -f `+dockerRuntime.Socket+`
 `, files.Program{Name: criDockerd}.ID())...)
 }
 
 // dockerService returns the resources for the unit of dockerd, its containerd or cri-dockerd. Containers keep running
-// when any of them restarts.
-func dockerService(in component.Context, h v1alpha1.Host, name, head string, reads ...resource.ID) []resource.Resource {
+// when any of them restarts. head holds the unit's own directives, and ends within its [Service] section. A change of a
+// resource in restartOn restarts the unit.
+func dockerService(in component.Context, h v1alpha1.Host, name, head string,
+	restartOn ...resource.ID) []resource.Resource {
 	if in.Hosts[h.Name].RaisePriority { // otherwise systemd would fail to start the unit
 		head += "OOMScoreAdjust=-999\n"
 	}
@@ -126,11 +128,11 @@ LimitNPROC=infinity
 [Install]
 WantedBy=multi-user.target
 `)
-	reads = append(slices.Clone(reads), unit.ID())
+	restartOn = append(slices.Clone(restartOn), unit.ID())
 	for _, file := range component.DropIns(in.Cluster, h, name) {
-		reads = append(reads, file.ID())
+		restartOn = append(restartOn, file.ID())
 	}
 
-	service := systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: reads}
+	service := systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: restartOn}
 	return []resource.Resource{unit, service, systemd.InputsOf(service)}
 }

@@ -51,13 +51,13 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 			files.NewFile(dir+"/kubewright.conf", dockerHeader+"[Scope]\nDelegate=blkio cpuacct devices\n"))
 	}
 
-	reads := []resource.ID{home.ID(), config.ID()}
-	proxy := ""
+	restartOn := []resource.ID{home.ID(), config.ID()}
+	proxyDirective := ""
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = "/etc/docker/proxy.env"
 		list = append(list, file)
-		reads = append(reads, file.ID())
-		proxy = "EnvironmentFile=" + file.Path + "\n"
+		restartOn = append(restartOn, file.ID())
+		proxyDirective = "EnvironmentFile=" + file.Path + "\n"
 	}
 
 	return slices.Concat(list, dockerCAs(in.Cluster), dockerContainerd(in, h, r),
@@ -67,10 +67,10 @@ After=network.target `+facts.DockerContainerdUnit+`
 
 [Service]
 Environment=PATH=`+facts.DockerHome+"/usr/sbin:"+facts.DockerHome+"/usr/bin:"+facts.SystemPath+":"+facts.ToolsDir+`
-`+proxy+`ExecStart=`+facts.DockerHome+`/usr/sbin/dockerd $DOCKER_OPTS
+`+proxyDirective+`ExecStart=`+facts.DockerHome+`/usr/sbin/dockerd $DOCKER_OPTS
 # It looks at every container before it is ready.
 TimeoutStartSec=10min
-`, reads...))
+`, restartOn...))
 }
 
 // dockerConfig returns the content of daemon.json.
@@ -93,7 +93,7 @@ func dockerConfig(c *cluster.Cluster, h v1alpha1.Host, r v1alpha1.Runtime, f fac
 		"bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false, "ip-masq": false,
 	}
 
-	if !f.RaisePriority {
+	if !f.RaisePriority { // the host cannot lower OOM scores, so a runc wrapper limits them
 		config["default-runtime"] = "restricted"
 		config["runtimes"] = map[string]any{"restricted": map[string]string{"path": dockerRuncPath}}
 	}
@@ -107,20 +107,20 @@ func dockerJSON(config map[string]any) string {
 
 // dockerLogOptions returns the options that make Docker rotate logs according to the kubelet's settings. Docker rotates
 // slightly earlier, because the kubelet's own attempt would fail.
-func dockerLogOptions(kubelet map[string]any) map[string]string {
+func dockerLogOptions(kubeletConfig map[string]any) map[string]string {
 	// the kubelet's defaults
-	size := int64(10 << 20)
-	count := "5"
-	if q, err := quantity.ParseQuantity(fmt.Sprint(kubelet["containerLogMaxSize"])); err == nil {
-		size = q.Value()
+	maxSize := int64(10 << 20)
+	maxFiles := "5"
+	if q, err := quantity.ParseQuantity(fmt.Sprint(kubeletConfig["containerLogMaxSize"])); err == nil {
+		maxSize = q.Value()
 	}
-	if n := kubelet["containerLogMaxFiles"]; n != nil {
-		count = fmt.Sprint(n)
+	if n := kubeletConfig["containerLogMaxFiles"]; n != nil {
+		maxFiles = fmt.Sprint(n)
 	}
-	if size <= 0 { // no rotation
+	if maxSize <= 0 { // no rotation
 		return map[string]string{}
 	}
-	return map[string]string{"max-size": fmt.Sprint(size - size/100), "max-file": count}
+	return map[string]string{"max-size": fmt.Sprint(maxSize - maxSize/100), "max-file": maxFiles}
 }
 
 // dockerContainerd returns the resources for Docker's own containerd. It shares no path with containerd.service,

@@ -61,16 +61,18 @@ func bundledDockerConflicts(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
 	return nil
 }
 
+// ignoredMirrors warns about the registry mirrors that Docker cannot use, and about usable mirrors for which
+// credentials are set, because Docker sends only those for docker.io.
 func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 	var ignored []string
-	for _, r := range c.Registries {
-		for _, m := range r.Mirrors {
-			host, usable := dockerMirror(r, m)
-			hasLogin := func(o cluster.Registry) bool { return o.Host == host && o.Credentials != nil }
+	for _, registry := range c.Registries {
+		for _, mirror := range registry.Mirrors {
+			host, usable := dockerMirror(registry, mirror)
+			hasLogin := func(other cluster.Registry) bool { return other.Host == host && other.Credentials != nil }
 			switch {
 			case !usable:
-				ignored = append(ignored, r.Host)
-			case r.Credentials != nil || slices.ContainsFunc(c.Registries, hasLogin):
+				ignored = append(ignored, registry.Host)
+			case registry.Credentials != nil || slices.ContainsFunc(c.Registries, hasLogin):
 				list = append(list, plan.Finding{Message: "Docker logs in to the mirror " + host +
 					" only with the credentials for docker.io",
 					Remedy: "Use a mirror that you trust with those credentials and that needs no others"})
@@ -88,36 +90,38 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 
 // checkExternalDocker returns the findings that prevent a host's own Docker from running Pods.
 func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
-	d := f.Docker
+	hostDocker := f.Docker
 	check := externalCheck{name: v1alpha1.Docker, service: "docker", inUse: f.Kubernetes.Runtime}
-	set := func(setting string) string {
+	remedyFor := func(setting string) string {
 		return "Set " + setting + " in " + facts.DockerConfig + ", and restart Docker"
 	}
-	if !check.responds(d.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO, d.External, d.Unreachable) {
+	if !check.responds(hostDocker.Bundled ||
+		f.Kubernetes.Runtime == v1alpha1.CRIO, hostDocker.External, hostDocker.Unreachable) {
 		return check.findings
 	}
 
-	if semver.Compare("v"+d.API, "v"+oldestDockerAPI) < 0 || semver.Compare("v"+d.OldestAPI, "v"+newestDockerAPI) > 0 {
+	if semver.Compare("v"+hostDocker.API, "v"+oldestDockerAPI) < 0 ||
+		semver.Compare("v"+hostDocker.OldestAPI, "v"+newestDockerAPI) > 0 {
 		check.unfit(fmt.Sprintf(
 			"the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
-			d.OldestAPI, d.API,
+			hostDocker.OldestAPI, hostDocker.API,
 			oldestDockerAPI, newestDockerAPI),
 			"Install a Docker release that supports one of these versions (Docker 23 or later)")
 	}
 
-	check.cgroupDriver(d.CgroupDriver, set(`"exec-opts": ["native.cgroupdriver=systemd"]`))
+	check.cgroupDriver(hostDocker.CgroupDriver, remedyFor(`"exec-opts": ["native.cgroupdriver=systemd"]`))
 	for _, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		p, _ := netip.ParsePrefix(cidr) // the cluster file was validated
-		if slices.ContainsFunc(d.Networks, p.Overlaps) {
+		if slices.ContainsFunc(hostDocker.Networks, p.Overlaps) {
 			check.unfit("a Docker network on the host overlaps the cluster's CIDR "+cidr,
 				`Remove that network ("docker network ls" lists them), or move docker0 by setting "bip" in `+
 					facts.DockerConfig)
 		}
 	}
 
-	if d.LogDriver != "json-file" {
-		check.note("the host's Docker uses the log driver "+d.LogDriver+", so \"kubectl logs\" does not work",
-			set(`"log-driver": "json-file"`))
+	if hostDocker.LogDriver != "json-file" {
+		check.note("the host's Docker uses the log driver "+hostDocker.LogDriver+", so \"kubectl logs\" does not work",
+			remedyFor(`"log-driver": "json-file"`))
 	}
 	return check.findings
 }

@@ -45,8 +45,10 @@ func (c *externalCheck) unfit(message, remedy string) {
 	c.findings = append(c.findings, plan.Finding{Blocks: c.inUse != c.name, Message: message, Remedy: remedy})
 }
 
-// responds reports whether the external runtime has reported its settings, and adds a finding otherwise.
-func (c *externalCheck) responds(bundled, installed bool, unreachable string) bool {
+// responds reports whether the external runtime has reported its settings, and adds a finding otherwise. bundled is
+// true if the host has a runtime from the bundle instead, and connectError is the reason why an installed runtime did
+// not respond, if any.
+func (c *externalCheck) responds(bundled, installed bool, connectError string) bool {
 	switch field, title := "runtime."+c.service+".external", titleOf(c.name); {
 	case bundled:
 		c.findings = append(c.findings, plan.Finding{Blocks: true,
@@ -54,8 +56,8 @@ func (c *externalCheck) responds(bundled, installed bool, unreachable string) bo
 			Remedy:  "Remove the host from the cluster, install " + title + ", and add it again"})
 	case !installed:
 		c.unfit(field+" is true, but the host has no "+c.service+".service", "Install "+title+", or remove "+field)
-	case unreachable != "":
-		c.unfit("the host's "+title+" is not responding: "+unreachable,
+	case connectError != "":
+		c.unfit("the host's "+title+" is not responding: "+connectError,
 			`Run "systemctl enable --now `+c.service+`" on the host`)
 	default:
 		return true
@@ -74,6 +76,7 @@ func (c *externalCheck) cgroupDriver(driver, remedy string) {
 // directory, because Kubewright does not write its configuration.
 func ignoredSettings(c *cluster.Cluster, h v1alpha1.Host, root string) []plan.Finding {
 	r := c.RuntimeOf(h)
+	// A setting counts only if it differs from its default: the two directories below, and 3 concurrent downloads.
 	ignored := map[string]bool{
 		"runtime.root":                     r.Root != root && r.Root != "/var/lib/docker" && r.Root != "/var/lib/crio",
 		"runtime.maxConcurrentDownloads":   r.MaxConcurrentDownloads != 3,

@@ -23,8 +23,8 @@ func onExternalCRIO(e engine) engine {
 		return loginsAndDropIns(in.Cluster, h, crioUnit)
 	}
 	e.images = func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
-		own := in.Hosts[h.Name].CRIO
-		return crio.Images{Images: images, Root: own.Root, RunRoot: own.RunRoot, Importer: crio.Skopeo}
+		hostCRIO := in.Hosts[h.Name].CRIO
+		return crio.Images{Images: images, Root: hostCRIO.Root, RunRoot: hostCRIO.RunRoot, Importer: crio.Skopeo}
 	}
 
 	// podman shares the storage and the state of crun or runc, so Pods are counted by their UTS namespaces. Containers
@@ -40,33 +40,38 @@ for n in /run/utsns/*; do umount -l "$n"; rm -f "$n"; done
 	return e
 }
 
+// externalCRIOFindings returns the findings that prevent a host's own CRI-O from running Pods, and warnings about its
+// version, its pause image and the settings that have no effect on it.
 func externalCRIOFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	f := in.Hosts[h.Name]
-	own := f.CRIO
+	hostCRIO := f.CRIO
 	check := externalCheck{name: v1alpha1.CRIO, service: "crio", inUse: f.Kubernetes.Runtime}
-	set := func(setting string) string { return "Set " + setting + " in /etc/crio/crio.conf.d, and restart CRI-O" }
-	if own.External && !own.Skopeo {
+	remedyFor := func(setting string) string {
+		return "Set " + setting +
+			" in /etc/crio/crio.conf.d, and restart CRI-O"
+	}
+	if hostCRIO.External && !hostCRIO.Skopeo {
 		check.unfit("the host lacks skopeo, which loads the bundle's images into its CRI-O",
 			"Install the package skopeo")
 	}
 
-	if check.responds(own.Bundled, own.External, own.Unreachable) {
-		check.cgroupDriver(own.CgroupDriver, set(`cgroup_manager = "systemd"`))
-		if own.StorageDriver != "overlay" || own.ImageStore != "" {
+	if check.responds(hostCRIO.Bundled, hostCRIO.External, hostCRIO.Unreachable) {
+		check.cgroupDriver(hostCRIO.CgroupDriver, remedyFor(`cgroup_manager = "systemd"`))
+		if hostCRIO.StorageDriver != "overlay" || hostCRIO.ImageStore != "" {
 			check.unfit("the host's CRI-O has a separate image store, or another storage driver than overlay",
-				set(`storage_driver = "overlay" and imagestore = ""`))
+				remedyFor(`storage_driver = "overlay" and imagestore = ""`))
 		}
-		if minor := semver.MajorMinor(in.Bundle.Kubernetes); "v"+own.Minor != minor {
-			check.note("upstream does not support the host's CRI-O v"+own.Minor+" with Kubernetes "+minor,
+		if minor := semver.MajorMinor(in.Bundle.Kubernetes); "v"+hostCRIO.Minor != minor {
+			check.note("upstream does not support the host's CRI-O v"+hostCRIO.Minor+" with Kubernetes "+minor,
 				"Drain the node, and install CRI-O "+minor)
 		}
-		if pause, _ := in.BundleOf(h).Image("pause"); own.PauseImage != pause.Name {
-			check.note("the host's CRI-O needs a registry for its pause image "+own.PauseImage,
-				set("pause_image = "+quote(pause.Name)))
+		if pause, _ := in.BundleOf(h).Image("pause"); hostCRIO.PauseImage != pause.Name {
+			check.note("the host's CRI-O needs a registry for its pause image "+hostCRIO.PauseImage,
+				remedyFor("pause_image = "+quote(pause.Name)))
 		}
 	}
 
-	list := append(check.findings, ignoredSettings(in.Cluster, h, own.Root)...)
+	list := append(check.findings, ignoredSettings(in.Cluster, h, hostCRIO.Root)...)
 	for i := range list {
 		list[i].Host = h.Name
 	}

@@ -81,6 +81,8 @@ scheduling:
   nodeSelector: ${selector}
 `
 
+// classSteps returns the step that creates a RuntimeClass for each runtime handler, and prunes those of removed
+// handlers. Each class selects the nodes that have its handler. It returns no step if there are no handlers.
 func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var classes []kubeapi.Object
 	for _, name := range in.Cluster.RuntimeHandlers() {

@@ -24,9 +24,10 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.P
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
 
-	// With standalone control planes, the first rollouts would time out while slow workers are prepared.
-	if in.Hosts[h.Name].Kubernetes.Joined ||
-		(!in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h)) {
+	// Workloads wait for the images on joined nodes. In a new cluster with standalone control planes they wait for all
+	// nodes, because the first rollouts would otherwise time out while slow workers are prepared.
+	inNewStandaloneCluster := !in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h)
+	if in.Hosts[h.Name].Kubernetes.Joined || inNewStandaloneCluster {
 		s.Provides = append(s.Provides, component.NodeImages)
 	}
 	return s

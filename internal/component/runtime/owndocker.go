@@ -38,19 +38,20 @@ func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 // externalDockerConflict returns a blocking finding if a host's own Docker conflicts with the configured runtime or its
 // root directory, and nil otherwise.
 func externalDockerConflict(in component.Context, h v1alpha1.Host) *plan.Finding {
-	to := in.Cluster.RuntimeOf(h)
-	d := in.Hosts[h.Name].Docker
+	wanted := in.Cluster.RuntimeOf(h)
+	hostDocker := in.Hosts[h.Name].Docker
 	switch {
-	case !d.External || to.Name == v1alpha1.Docker:
-	case to.Name != v1alpha1.Containerd:
+	case !hostDocker.External || wanted.Name == v1alpha1.Docker: // no conflict
+	case wanted.Name != v1alpha1.Containerd:
 		return &plan.Finding{Host: h.Name, Blocks: true,
 			Message: "the host has its own Docker, and the only other runtime that can run alongside it is containerd",
-			Remedy:  "Switch to containerd first, and uninstall Docker before you switch to " + to.Name}
-	case to.Root != d.ContainerdRoot:
+			Remedy:  "Switch to containerd first, and uninstall Docker before you switch to " + wanted.Name}
+	case wanted.Root != hostDocker.ContainerdRoot:
 		return &plan.Finding{Host: h.Name, Blocks: true,
-			Message: "runtime.root is " + to.Root + ", but the host's own Docker would lose its containerd data in " +
-				d.ContainerdRoot,
-			Remedy: "Set runtime.root of this host to " + d.ContainerdRoot +
+			Message: "runtime.root is " + wanted.Root +
+				", but the host's own Docker would lose its containerd data in " +
+				hostDocker.ContainerdRoot,
+			Remedy: "Set runtime.root of this host to " + hostDocker.ContainerdRoot +
 				". To move it, uninstall Docker and run apply once before you change the setting"}
 	}
 	return nil

@@ -50,10 +50,10 @@ func cniDirectories() []resource.Resource {
 // them to this cluster's.
 func earlierCNI(in component.Context, h v1alpha1.Host) (list []resource.Resource) {
 	for _, file := range in.Hosts[h.Name].Kubernetes.EarlierCNI {
-		read := slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(file))
-		wanted := slices.ContainsFunc(in.Cluster.Files,
+		runtimeReadsIt := slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(file))
+		inClusterFile := slices.ContainsFunc(in.Cluster.Files,
 			func(f cluster.File) bool { return f.Path == file && !f.InOtherPool(h) })
-		if read && !wanted && file < facts.FirstCNI && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
+		if runtimeReadsIt && !inClusterFile && file < facts.FirstCNI && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
 			list = append(list, files.SetAside{Path: file})
 		}
 	}

@@ -50,55 +50,58 @@ func registries(c *cluster.Cluster) []resource.Resource {
 // A fixed Authorization header would hide a Pod's imagePullSecrets, which containerd sends only after a 401. However,
 // containerd tries the next host after any failure. A host with credentials is therefore listed twice: first with the
 // header, then without.
-func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
+func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	withLogin := func(address string, of cluster.Registry, settings func()) {
-		if of.Credentials == nil {
+	writeLoginTable := func(address string, entry cluster.Registry, writeSettings func()) {
+		if entry.Credentials == nil {
 			return
 		}
 		table := "host." + quote(address+"#login") // keys must be unique; containerd drops the fragment
 		line("\n[%s]", table)
-		settings()
+		writeSettings()
 		line("\n[%s.header]", table)
-		line("Authorization = %s", quote(basic(of)))
+		line("Authorization = %s", quote(basic(entry)))
 	}
 
 	line("# Kubewright wrote this, and writes it again when it is changed here: change registries in the cluster file.")
-	trust(line, []cluster.Registry{r}, r.Insecure)
-	seen := map[string]bool{}
-	for _, m := range r.Mirrors {
-		u, err := url.Parse(m)
-		if err != nil || seen[m] {
+	trust(line, []cluster.Registry{registry}, registry.Insecure)
+	listedMirrors := map[string]bool{}
+	for _, mirror := range registry.Mirrors {
+		mirrorURL, err := url.Parse(mirror)
+		if err != nil || listedMirrors[mirror] {
 			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
 
-		seen[m] = true
-		own, known := byHost[u.Host]
-		settings := func() {
+		listedMirrors[mirror] = true
+		mirrorEntry, hasEntry := byHost[mirrorURL.Host]
+		writeSettings := func() {
 			line(`capabilities = ["pull", "resolve"]`)
-			if strings.HasPrefix(u.Path, "/v2/") {
+			if strings.HasPrefix(mirrorURL.Path, "/v2/") {
 				line("override_path = true") // the path already includes the API root, as with Harbor proxies
 			}
-			if u.Scheme == "https" { // with TLS settings, containerd would try https for an http mirror
-				of := []cluster.Registry{r}
-				if known && own.Host != r.Host {
-					of = append(of, own)
+			if mirrorURL.Scheme == "https" { // with TLS settings, containerd would try https for an http mirror
+				entries := []cluster.Registry{registry}
+				if hasEntry && mirrorEntry.Host != registry.Host {
+					entries = append(entries, mirrorEntry)
 				}
-				trust(line, of, own.Insecure)
+				trust(line, entries, mirrorEntry.Insecure)
 			}
 		}
 
-		withLogin(m, own, settings)
-		line("\n[host.%s]", quote(m))
-		settings()
+		writeLoginTable(mirror, mirrorEntry, writeSettings)
+		line("\n[host.%s]", quote(mirror))
+		writeSettings()
 	}
 
-	address, unverified := serverOf(r.Host)
-	if seen[address] {
+	address, unverified := serverOf(registry.Host)
+	if listedMirrors[address] {
 		address += "#server" // the registry is also listed as its own mirror
 	}
-	withLogin(address, r, func() { trust(line, []cluster.Registry{r}, r.Insecure || unverified) })
+	writeLoginTable(address, registry, func() {
+		trust(line, []cluster.Registry{registry}, registry.Insecure ||
+			unverified)
+	})
 	return b.String()
 }
 
@@ -117,10 +120,11 @@ func serverOf(host string) (address string, unverified bool) {
 	return "http://" + host, port != "80"
 }
 
-// trust writes the TLS verification settings for a host.
-func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
+// trust writes the TLS verification settings for a host in hosts.toml, using line: the CAs of all the given registries,
+// and skip_verify if insecure is true.
+func trust(line func(string, ...any), registries []cluster.Registry, insecure bool) {
 	var paths []string
-	for _, r := range of {
+	for _, r := range registries {
 		if len(r.CAs) > 0 {
 			paths = append(paths, quote(containerdCAsPath(r)))
 		}
@@ -143,9 +147,9 @@ func basic(r cluster.Registry) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.Credentials.Username+":"+r.Password))
 }
 
-// AffectedRegistries returns the registries whose pulls may depend on the changed resources, given by their IDs. These
-// are the one that a path names, which may have left the cluster file, and all in the file, which may use it as a
-// mirror.
+// AffectedRegistries returns the hosts of the registries whose pulls may depend on the changed resources, given by
+// their IDs. If a registry setting changed, these are the registry that its path names, which may have left the cluster
+// file, and all registries in the file, which may use that registry as a mirror.
 func AffectedRegistries(c *cluster.Cluster, changed []string) (hosts []string) {
 	for _, id := range changed {
 		for _, path := range []string{registriesDir + "/", crioCAsDir + "/", dockerCAsDir + "/", crioRegistriesPath,

@@ -74,28 +74,29 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 
-		e := engineOf(in.Cluster.RuntimeOf(h))
+		hostEngine := engineOf(in.Cluster.RuntimeOf(h))
 		if keepsContainerd(in, h) {
-			e = onContainerd(e, in, h)
+			hostEngine = onContainerd(hostEngine, in, h)
 		}
-		programs, pause, lacking := parts(in, h, e)
+		programs, pause, lacking := parts(in, h, hostEngine)
 		if len(lacking) > 0 {
 			return nil, lacking
 		}
 
 		problems = append(problems, handlerFindings(in, h)...)
-		if e.findings != nil {
-			problems = append(problems, e.findings(in, h)...)
+		if hostEngine.findings != nil {
+			problems = append(problems, hostEngine.findings(in, h)...)
 		}
 
-		s, findings := runtimeStep(in, h, e, programs, pause)
+		step, findings := runtimeStep(in, h, hostEngine, programs, pause)
 		problems = append(problems, findings...)
-		steps = append(steps, s)
+		steps = append(steps, step)
 		if transition.RuntimeUnproven(in, h) {
 			steps = append(steps, proofStep(in, h))
 		}
+		// During a runtime change, the runtime step itself loads the images into the new runtime.
 		if !transition.ChangesRuntime(in, h) {
-			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
+			steps = append(steps, imagesStep(in, h, hostEngine, plan.After(step.StepID)))
 		} else if transition.ChangesRuntimeLast(in, h) { // until then, new Pods start under the old runtime
 			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
@@ -142,7 +143,7 @@ func runtimeStep(in component.Context, h v1alpha1.Host, e engine, programs []res
 func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource.Resource, pause string,
 	problems []plan.Finding) {
 	b := in.BundleOf(h)
-	lacks := func(what string) {
+	reportMissing := func(what string) {
 		problems = append(problems,
 			plan.Finding{Blocks: true,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s", b.Kubernetes,
@@ -151,18 +152,18 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 	}
 
 	for _, name := range e.programs {
-		p, found := component.Program(b, name)
+		program, found := component.Program(b, name)
 		if !found {
-			lacks("binary " + name)
+			reportMissing("binary " + name)
 		}
 		// Network plugin installers overwrite portmap, loopback and others with their own versions.
-		p.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
-		programs = append(append(programs, component.Members(b, name)...), p)
+		program.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
+		programs = append(append(programs, component.Members(b, name)...), program)
 	}
 
 	image, found := b.Image("pause")
 	if !found {
-		lacks("pause image")
+		reportMissing("pause image")
 	}
 	return programs, image.Name, problems
 }

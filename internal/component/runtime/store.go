@@ -48,6 +48,7 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
+	// The rebuild needs the user's consent only if it may lose images that the bundle cannot restore.
 	finding.Warning = store.OnlyBundle
 	if !store.OnlyBundle {
 		finding.Reason = condition.CorruptStore
@@ -69,7 +70,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 		Message: corruptStore(f), Remedy: manualRebuild(c, h, f)}
 	const effect = " to set the store aside and reload the bundle's images. All Pods on the host restart"
 	switch {
-	case finding.Remedy != "":
+	case finding.Remedy != "": // only the user can rebuild the store
 	case store.OnlyBundle:
 		finding.Remedy = `Run "kubewright apply"` + effect
 	default:
@@ -85,12 +86,13 @@ func corruptStore(f facts.Host) string {
 
 // manualRebuild returns what the user must do about a corrupt store, or "" if apply can rebuild it.
 func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
-	k := f.Kubernetes
-	if k.Runtime == v1alpha1.Containerd {
-		if len(k.Store.Sharing) == 0 {
+	node := f.Kubernetes
+	if node.Runtime == v1alpha1.Containerd {
+		if len(node.Store.Sharing) == 0 {
 			return ""
 		}
-		return "Containers in containerd namespace " + strings.Join(k.Store.Sharing, ", ") + " also run from it, and " +
+		return "Containers in containerd namespace " + strings.Join(node.Store.Sharing,
+			", ") + " also run from it, and " +
 			"Kubewright does not stop them. Reboot the host first"
 	}
 
@@ -98,7 +100,7 @@ func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
 	if r := c.RuntimeOf(h); r.External() {
 		dir = titleOf(r.Name) + "'s data directory"
 	}
-	units := append([]string{kubeletUnit}, facts.RuntimeNamed(k.Runtime).Units()...)
+	units := append([]string{kubeletUnit}, facts.RuntimeNamed(node.Runtime).Units()...)
 	return fmt.Sprintf("Kubewright cannot rebuild this store. On the host, run \"systemctl disable %s\", "+
 		"reboot, and move the contents of %s elsewhere, which loses all images. The host can then be set up again "+
 		"as usual",
