@@ -24,9 +24,10 @@ import (
 //
 // A bundle that disagrees with the cluster file blocks the plan, except in a restore, which must not wait for a bundle.
 func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) (history.Versions, []plan.Finding) {
-	stage, problems := w.Stage(wanted)
+	stage, stageFindings := w.Stage(wanted)
 	versions, downgrades := w.compareWithInstalled(stage.Bundle, recorded)
 	findings := w.mismatches(wanted)
+	// The other bundles that the upgrade passes through must have the chosen patches too.
 	for _, b := range lists.AppendNew(w.Path(wanted), stage.Bundle) {
 		if b != wanted && !w.Restoring {
 			findings = append(findings, w.missingPatches(b)...)
@@ -40,9 +41,9 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 		f.Warning = w.Restoring
 	}
 
-	blocked := slices.ContainsFunc(slices.Concat(problems, findings),
+	clusterBlocked := slices.ContainsFunc(slices.Concat(stageFindings, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
-	if len(downgrades) > 0 && !blocked {
+	if len(downgrades) > 0 && !clusterBlocked {
 		findings = append(findings, plan.Finding{Reason: condition.Downgrade, Warning: true,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s downgrades %s, which may undo security fixes. To keep "+
 				"them, use the cluster file and the bundle of the last apply; see \"kubewright history\"",
@@ -59,26 +60,29 @@ func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
 	request := b.Request()
 	request.Versions = chosen
 	for _, name := range v1alpha1.PatchableComponents() {
-		want := chosen[name]
-		has := bundled[name]
+		chosenVersion := chosen[name]
+		bundledVersion := bundled[name]
 		untested := b.UntestedVersions[name] != ""
-		f := plan.Finding{Subject: name}
+		finding := plan.Finding{Subject: name}
 		switch {
-		case want == has || (want == "" && !untested):
-			continue
-		case has == "" || patch.IsNewer(want, has):
-			f = lacksPatch(b, name, request)
-		case want == "" || (untested && patch.IsNewer(has, want)):
-			f.Message = fmt.Sprintf("the bundle %s has the untested %s %s, which the cluster file does not choose",
-				b.Name(), name, has)
-			f.Remedy = fmt.Sprintf("To use it, set versions.%s: %s. Otherwise run %s; if another cluster needs this "+
-				"bundle, use a separate --store", name, has, request)
-		default:
-			f.Message = patch.Misfit(name, want, has, b.Kubernetes)
-			f.Remedy = fmt.Sprintf("Remove versions.%s from the cluster file, or choose a newer patch of %s", name,
-				semver.MajorMinor(has))
+		case chosenVersion == bundledVersion || (chosenVersion == "" && !untested):
+			continue // the bundle has the chosen version
+		case bundledVersion == "" || patch.IsNewer(chosenVersion, bundledVersion):
+			finding = lacksPatch(b, name, request)
+		case chosenVersion == "" || (untested && patch.IsNewer(bundledVersion, chosenVersion)):
+			finding.Message = fmt.Sprintf(
+				"the bundle %s has the untested %s %s, which the cluster file does not choose",
+				b.Name(), name, bundledVersion)
+			finding.Remedy = fmt.Sprintf(
+				"To use it, set versions.%s: %s. Otherwise run %s; if another cluster needs this "+
+					"bundle, use a separate --store", name, bundledVersion, request)
+		default: // the chosen version is not a newer patch of the bundle's
+			finding.Message = patch.Misfit(name, chosenVersion, bundledVersion, b.Kubernetes)
+			finding.Remedy = fmt.Sprintf("Remove versions.%s from the cluster file, or choose a newer patch of %s",
+				name,
+				semver.MajorMinor(bundledVersion))
 		}
-		findings = append(findings, f)
+		findings = append(findings, finding)
 	}
 	return findings
 }
@@ -110,25 +114,26 @@ func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string
 	target := b.Versions()
 	needed := w.Cluster.OptionalComponents()
 	maps.DeleteFunc(target, func(name, _ string) bool {
-		// Stage reports changes of Kubernetes.
+		// Stage reports changes of Kubernetes, and unused optional components are not installed.
 		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))
 	})
 
 	// The record also covers unreachable hosts, but earlier releases keep none.
-	newest := maps.Collect(maps.All(recorded))
-	if runs, _ := w.newestEtcd(); semver.Compare(runs, newest["etcd"]) > 0 && !w.Cluster.Etcd.External.Wanted() {
-		newest["etcd"] = runs
+	newestInstalled := maps.Collect(maps.All(recorded))
+	if runningEtcd, _ := w.newestEtcd(); semver.Compare(runningEtcd, newestInstalled["etcd"]) > 0 &&
+		!w.Cluster.Etcd.External.Wanted() {
+		newestInstalled["etcd"] = runningEtcd
 	}
 
 	var downgrades []string
 	for _, name := range target.Names() {
-		if isOlder(target[name], newest[name]) {
-			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, newest[name], target[name]))
+		if isOlder(target[name], newestInstalled[name]) {
+			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, newestInstalled[name], target[name]))
 		} else {
-			newest[name] = target[name]
+			newestInstalled[name] = target[name]
 		}
 	}
-	return history.Versions{During: newest, After: target}, downgrades
+	return history.Versions{During: newestInstalled, After: target}, downgrades
 }
 
 // isOlder reports whether a and b are valid upstream or Debian versions, and a is the older one.

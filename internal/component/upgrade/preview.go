@@ -28,32 +28,34 @@ type Preview struct {
 // API before a minor upgrade.
 func (v Preview) Reports() map[string][]resource.Report {
 	c := v.Cluster
-	all := map[string][]resource.Report{}
+	reports := map[string][]resource.Report{}
 	for _, h := range c.Hosts {
-		if is := v.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && v.To != "" && is != v.To {
-			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
+		if current := v.Hosts[h.Name].Kubernetes.KubeletVersion; current != "" && v.To != "" && current != v.To {
+			reports[h.Name] = append(reports[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
 		}
 	}
 
-	if !slices.ContainsFunc(v.Servers(), func(s Server) bool { return s.EffectiveMinor < Minor(v.To) }) {
-		return all
+	isMinorUpgrade := slices.ContainsFunc(v.Servers(), func(s Server) bool { return s.EffectiveMinor < Minor(v.To) })
+	if !isMinorUpgrade {
+		return reports
 	}
 
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		if !v.Hosts[h.Name].Kubernetes.API {
 			continue
 		}
-		apis := kubeapi.EndingAPIsReport{API: kubeapi.API{Servers: []string{c.APIServer(h)}}}
+		endingAPIs := kubeapi.EndingAPIsReport{API: kubeapi.API{Servers: []string{c.APIServer(h)}}}
 		if !c.Audit.Disabled {
-			apis.AuditLog = controlplane.AuditLog
+			endingAPIs.AuditLog = controlplane.AuditLog
 		}
-		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
+		reports[h.Name] = append(reports[h.Name], endingAPIs) // each API server counts only its own requests
 		if h.Name == component.Executor(c, v.Hosts) {
-			all[h.Name] = append(all[h.Name], v.drainReport(apis.API), kubenode.NodesReport{API: apis.API},
-				drain.EvictionsReport{API: apis.API})
+			reports[h.Name] = append(reports[h.Name], v.drainReport(endingAPIs.API),
+				kubenode.NodesReport{API: endingAPIs.API},
+				drain.EvictionsReport{API: endingAPIs.API})
 		}
 	}
-	return all
+	return reports
 }
 
 // drainReport returns the report on the drains, which the first plan of a minor upgrade does not contain yet.

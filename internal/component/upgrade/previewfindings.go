@@ -29,68 +29,73 @@ const MinImageFree = 0.15
 // Findings returns the pre-upgrade warnings derived from the hosts' reports, in the order of the cluster file.
 func (v Preview) Findings() []plan.Finding {
 	var list []plan.Finding
-	ending := map[string]kubeapi.EndingAPI{}
+	endingAPIs := map[string]kubeapi.EndingAPI{}
 	reports := v.Reports()
 	for _, h := range v.Cluster.Hosts {
-		if why := v.Lost[h.Name]; why != "" {
-			list = append(list, v.previewFailed(h.Name, why, reports[h.Name]...))
+		if failure := v.Lost[h.Name]; failure != "" {
+			list = append(list, v.previewFailed(h.Name, failure, reports[h.Name]...))
 			continue
 		}
 
 		var (
-			rooms      []measure.Room
-			apis       []kubeapi.EndingAPI
-			hindrances []string
-			nodes      []kubenode.NodeFound
-			obstacles  []drain.Obstacle
+			rooms         []measure.Room
+			apis          []kubeapi.EndingAPI
+			drainWarnings []string
+			nodes         []kubenode.NodeFound
+			obstacles     []drain.Obstacle
 		)
-		into := map[string]any{
+		resultByKind := map[string]any{
 			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
-			drain.Report{}.ID().Kind: &hindrances, kubenode.NodesReport{}.ID().Kind: &nodes,
+			drain.Report{}.ID().Kind: &drainWarnings, kubenode.NodesReport{}.ID().Kind: &nodes,
 			drain.EvictionsReport{}.ID().Kind: &obstacles,
 		}
 
 		for _, r := range reports[h.Name] {
-			if why := v.Found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
-				list = append(list, v.previewFailed(h.Name, why, r))
+			if failure := v.Found[h.Name].Get(r.ID(), resultByKind[r.ID().Kind]); failure != "" {
+				list = append(list, v.previewFailed(h.Name, failure, r))
 			}
 		}
 
-		for _, a := range apis {
-			a.By = slices.Compact(slices.Sorted(slices.Values(append(a.By, ending[a.Name].By...))))
-			ending[a.Name] = a
+		// Merge the clients of each API across the API servers.
+		for _, api := range apis {
+			api.By = slices.Compact(slices.Sorted(slices.Values(append(api.By, endingAPIs[api.Name].By...))))
+			endingAPIs[api.Name] = api
 		}
 
-		for _, why := range hindrances {
-			list = append(list, plan.Finding{Warning: true, Message: why})
+		for _, message := range drainWarnings {
+			list = append(list, plan.Finding{Warning: true, Message: message})
 		}
 		list = slices.Concat(list, v.drainObstacles(obstacles), v.diskSpace(h.Name, rooms), v.skew(nodes))
 	}
-	return append(removedAPIProblems(ending, Minor(v.To)), list...)
+	return append(removedAPIProblems(endingAPIs, Minor(v.To)), list...)
 }
 
-// drainObstacles warns about what would stop the drains, which follow the stage without a way back. System Pods that
-// cannot be replaced, and workloads that are down to one ready replica, block the upgrade unless that stage has begun.
+// drainObstacles warns about what would stop the drains, which follow the irreversible stage of a minor upgrade. System
+// Pods that cannot be replaced, and workloads that are down to one ready replica, block the upgrade unless that stage
+// has begun.
 func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	servers := v.Servers()
-	begun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
-	drained := v.drainReport(kubeapi.API{}).Nodes
+	stageBegun := slices.ContainsFunc(servers,
+		func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
+	nodesToDrain := v.drainReport(kubeapi.API{}).Nodes
 
 	var list []plan.Finding
-	for _, o := range obstacles {
-		f := plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy}
+	for _, obstacle := range obstacles {
+		finding := plan.Finding{Warning: true, Message: obstacle.String(), Remedy: obstacle.Remedy}
 		switch {
-		case o.Degraded != "" && !slices.Contains(drained, o.Node):
-			continue
-		case begun:
-		case o.Degraded != "":
-			f = plan.Finding{Blocks: true, Message: f.Message, Remedy: f.Remedy, Reason: condition.Interruption,
-				Subject: o.Degraded, Peer: o.Node, Loss: "the workload is interrupted"}
-		case o.Irreplaceable:
-			f = plan.Finding{Blocks: true, Message: f.Message, Remedy: f.Remedy, Reason: condition.PodsRejected,
-				Loss: "the upgrade may stop halfway, when a rollback already requires restoring a backup"}
+		case obstacle.Degraded != "" && !slices.Contains(nodesToDrain, obstacle.Node):
+			continue // the last replica is on a node that is not drained
+		case stageBegun: // too late to block, so only warn
+		case obstacle.Degraded != "":
+			finding = plan.Finding{Blocks: true, Message: finding.Message, Remedy: finding.Remedy,
+				Reason: condition.Interruption, Subject: obstacle.Degraded, Peer: obstacle.Node,
+				Loss: "the workload is interrupted"}
+		case obstacle.Irreplaceable:
+			finding = plan.Finding{Blocks: true, Message: finding.Message, Remedy: finding.Remedy,
+				Reason: condition.PodsRejected,
+				Loss:   "the upgrade may stop halfway, when a rollback already requires restoring a backup"}
 		}
-		list = append(list, f)
+		list = append(list, finding)
 	}
 	return list
 }
@@ -115,7 +120,8 @@ func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 // imageSize returns the disk space needed for the image layers that the target version has and the host's current
 // version does not.
 func (v Preview) imageSize(f facts.Host) (size int64) {
-	has := map[string]bool{}
+	countedLayers := map[string]bool{}
+	// The first pass only marks the layers of the current version. The second adds up the remaining layers.
 	for _, version := range []string{f.Kubernetes.KubeletVersion, v.To} {
 		size = 0
 		i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool {
@@ -125,10 +131,10 @@ func (v Preview) imageSize(f facts.Host) (size int64) {
 			continue
 		}
 
-		for _, p := range v.Bundles[i].Parts {
-			for _, blob := range p.Blobs {
-				if p.Kind == bundle.Image && !has[blob.Digest.Hex] {
-					has[blob.Digest.Hex] = true
+		for _, part := range v.Bundles[i].Parts {
+			for _, blob := range part.Blobs {
+				if part.Kind == bundle.Image && !countedLayers[blob.Digest.Hex] {
+					countedLayers[blob.Digest.Hex] = true
 					size += containerd.UnpackedFactor * blob.Size
 				}
 			}
@@ -140,39 +146,41 @@ func (v Preview) imageSize(f facts.Host) (size int64) {
 // skew warns about nodes that will not be upgraded and would exceed the supported version skew. A skipped
 // worker blocks the upgrade, which would otherwise count as a success.
 func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
+	// Nodes with the same cause and kubelet version share one finding.
 	type group struct {
 		why, remedy, kubelet string
 		blocks               bool
 	}
 
-	var order []group
-	names := map[group][]string{}
-	for _, n := range nodes {
-		if _, upgraded := v.Hosts[n.Name]; upgraded || !semver.IsValid(n.Kubelet) ||
-			Minor(v.To)-Minor(n.Kubelet) <= MaxKubeletSkew {
+	var groups []group
+	nodesByGroup := map[group][]string{}
+	for _, node := range nodes {
+		if _, willBeUpgraded := v.Hosts[node.Name]; willBeUpgraded || !semver.IsValid(node.Kubelet) ||
+			Minor(v.To)-Minor(node.Kubelet) <= MaxKubeletSkew {
 			continue
 		}
 
-		g := group{"is not in the cluster file", "Upgrade the node first, or delete it", n.Kubelet, false}
-		if v.Cluster.Host(n.Name) != nil {
+		g := group{why: "is not in the cluster file", remedy: "Upgrade the node first, or delete it",
+			kubelet: node.Kubelet}
+		if v.Cluster.Host(node.Name) != nil {
 			g.why = "is unreachable"
 			g.remedy = "Bring the host back first, or remove it from the cluster file"
 		}
-		if v.Skipped.Has(n.Name) {
+		if v.Skipped.Has(node.Name) {
 			g.why = "is skipped"
 			g.blocks = true
 		}
-		if names[g] == nil {
-			order = append(order, g)
+		if nodesByGroup[g] == nil {
+			groups = append(groups, g)
 		}
-		names[g] = append(names[g], n.Name)
+		nodesByGroup[g] = append(nodesByGroup[g], node.Name)
 	}
 
 	var list []plan.Finding
-	for _, g := range order {
+	for _, g := range groups {
 		message := fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+
-			"minor versions behind %s", names[g][0], g.why, g.kubelet, MaxKubeletSkew, v.To)
-		if others := names[g][1:]; len(others) > 0 {
+			"minor versions behind %s", nodesByGroup[g][0], g.why, g.kubelet, MaxKubeletSkew, v.To)
+		if others := nodesByGroup[g][1:]; len(others) > 0 {
 			message += "; the same applies to " + words.Join(others, kubeapi.MaxNames)
 		}
 		list = append(list, plan.Finding{Warning: !g.blocks, Blocks: g.blocks, Message: message, Remedy: g.remedy})
@@ -193,21 +201,21 @@ func (v Preview) previewFailed(host, why string, failed ...resource.Report) plan
 }
 
 // removedAPIProblems reports clients that use APIs which the target minor version no longer serves.
-func removedAPIProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
+func removedAPIProblems(endingAPIs map[string]kubeapi.EndingAPI, targetMinor int) []plan.Finding {
 	var problems []plan.Finding
-	for _, name := range slices.Sorted(maps.Keys(ending)) {
-		a := ending[name]
-		if Minor("v"+a.Removed) > to {
+	for _, name := range slices.Sorted(maps.Keys(endingAPIs)) {
+		api := endingAPIs[name]
+		if Minor("v"+api.Removed) > targetMinor {
 			continue
 		}
-		by := "the audit log does not identify the clients"
-		if len(a.By) > 0 {
-			by = "used by " + strings.Join(a.By, ", ")
+		clients := "the audit log does not identify the clients"
+		if len(api.By) > 0 {
+			clients = "used by " + strings.Join(api.By, ", ")
 		}
 		problems = append(problems,
 			plan.Finding{Warning: true,
-				Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s", a.Name, a.Removed,
-					by)})
+				Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s",
+					api.Name, api.Removed, clients)})
 	}
 	return problems
 }

@@ -24,29 +24,29 @@ import (
 // CheckSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
 // through, starting with the target version. It also warns about those versions that are untested.
 func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	list := settings(c, withSettings(c, bundle.NewSet(wanted, w.Bundles...)))
-	others, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
-	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
+	findings := settings(c, withSettings(c, bundle.NewSet(wanted, w.Bundles...)))
+	intermediate, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
+	for _, b := range append([]*bundle.Bundle{wanted}, intermediate...) {
 		for _, warning := range b.UntestedWarnings() {
-			list = lists.AppendNew(list, plan.Finding{Message: warning})
+			findings = lists.AppendNew(findings, plan.Finding{Message: warning})
 		}
 		if b.Kubernetes != c.Bundle.Kubernetes { // the components check the current bundle themselves
-			s := bundle.NewSet(b)
-			list = slices.Concat(list, network.Lacking(c.Cluster, s), runtime.Lacking(c.Cluster, s),
-				registry.Lacking(c.Cluster, s), addons.Lacking(c.Cluster, s))
+			set := bundle.NewSet(b)
+			findings = slices.Concat(findings, network.Lacking(c.Cluster, set), runtime.Lacking(c.Cluster, set),
+				registry.Lacking(c.Cluster, set), addons.Lacking(c.Cluster, set))
 		}
 	}
 
-	for _, b := range others {
-		list = append(list, settings(c, withSettings(c, bundle.NewSet(b, w.Bundles...)))...)
+	for _, b := range intermediate {
+		findings = append(findings, settings(c, withSettings(c, bundle.NewSet(b, w.Bundles...)))...)
 	}
 
 	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
 	// it.
 	if c.NextBundle != nil {
-		list = append(list, settings(c, withSettings(c, c.Bundle))...)
+		findings = append(findings, settings(c, withSettings(c, c.Bundle))...)
 	}
-	return list
+	return findings
 }
 
 // withSettings returns the bundle against which the cluster file's settings are checked: the reference or, if that has
@@ -69,38 +69,42 @@ func withSettings(c component.Context, s *bundle.Set) *bundle.Bundle {
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
 // It skips programs whose settings were not recorded; for a pulled bundle, it warns about that.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	s := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
+	check := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
 		emulated: c.NextBundle != nil && wanted.Kubernetes == c.Bundle.Kubernetes}
-	f := c.Cluster.Cluster
-	for _, o := range component.AllOptions(c.Cluster) {
-		of := "kubernetes"
-		if o.Program == "etcd" {
-			of = "etcd"
+	spec := c.Cluster.Cluster
+	for _, options := range component.AllOptions(c.Cluster) {
+		bundlePart := "kubernetes"
+		if options.Program == "etcd" {
+			bundlePart = "etcd"
 		}
-		s.flags(of, o.Program, o.Field+".extraArgs", o.Args)
+		check.flags(bundlePart, options.Program, options.Field+".extraArgs", options.Args)
 	}
 
-	if s.emulated {
-		s.alphaAPIs(f.APIServer.ExtraArgs["runtime-config"])
+	if check.emulated {
+		check.alphaAPIs(spec.APIServer.ExtraArgs["runtime-config"])
 	}
-	for prefix, p := range f.Scopes {
-		if prefix == "" || !maps.Equal(p.Kubelet.ExtraArgs, f.Kubelet.ExtraArgs) {
-			s.flags("kubernetes", "kubelet", prefix+"kubelet.extraArgs", p.Kubelet.ExtraArgs)
+	for prefix, scope := range spec.Scopes {
+		// The empty prefix is the top level. Other scopes are checked only where they differ from it, so that an
+		// inherited mistake is reported once.
+		if prefix == "" || !maps.Equal(scope.Kubelet.ExtraArgs, spec.Kubelet.ExtraArgs) {
+			check.flags("kubernetes", "kubelet", prefix+"kubelet.extraArgs", scope.Kubelet.ExtraArgs)
 		}
-		if prefix == "" || !reflect.DeepEqual(p.Kubelet.Config, f.Kubelet.Config) {
-			s.config("kubelet", prefix+"kubelet.config", "KubeletConfiguration", p.Kubelet.Config)
+		if prefix == "" || !reflect.DeepEqual(scope.Kubelet.Config, spec.Kubelet.Config) {
+			check.config("kubelet", prefix+"kubelet.config", "KubeletConfiguration", scope.Kubelet.Config)
 		}
 	}
 
-	if !f.KubeProxy.Disabled {
-		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)
+	if !spec.KubeProxy.Disabled {
+		check.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", spec.KubeProxy.Config)
 	}
-	if len(s.unchecked) > 0 && wanted.Pulled() {
-		s.warn(strings.Join(s.unchecked, ", "), "not checked against Kubernetes %s, because the workstation that "+
-			"pulled the bundle could not run its binaries; an unknown flag or feature gate prevents a program from "+
-			"starting. To have them checked, pull the bundle on a %s workstation", wanted.Kubernetes, wanted.Platform)
+	if len(check.unchecked) > 0 && wanted.Pulled() {
+		check.warn(strings.Join(check.unchecked, ", "),
+			"not checked against Kubernetes %s, because the workstation that "+
+				"pulled the bundle could not run its binaries; an unknown flag or feature gate prevents a program from "+
+				"starting. To have them checked, pull the bundle on a %s workstation", wanted.Kubernetes,
+			wanted.Platform)
 	}
-	return s.problems
+	return check.problems
 }
 
 type settingsCheck struct {
@@ -123,9 +127,11 @@ func (s *settingsCheck) warn(at, format string, a ...any) {
 	s.problems = append(s.problems, plan.Finding{Message: at + " in the cluster file: " + fmt.Sprintf(format, a...)})
 }
 
-// flags checks the flags of a program.
-func (s *settingsCheck) flags(of, program, field string, args map[string]string) {
-	known, version := s.bundle.Settings(of)
+// flags reports the flags in args that a program does not have or has deprecated. bundlePart names the part of the
+// bundle that holds the program, and field is the path of args in the cluster file. If the bundle has no record of the
+// program's flags, field is added to s.unchecked instead.
+func (s *settingsCheck) flags(bundlePart, program, field string, args map[string]string) {
+	known, version := s.bundle.Settings(bundlePart)
 	if known == nil || known.Flags[program] == nil {
 		if len(args) > 0 {
 			s.unchecked = append(s.unchecked, field)
@@ -133,41 +139,44 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		return
 	}
 
-	who := program + " " + version
-	emulates := s.emulated && of == "kubernetes" && program != "kubelet"
+	programVersion := program + " " + version
+	emulates := s.emulated && bundlePart == "kubernetes" && program != "kubelet"
 	for _, name := range slices.Sorted(maps.Keys(args)) {
-		at := field + "." + name
+		flagPath := field + "." + name
 		flag, found := known.Flags[program][name]
 		switch {
 		case emulates: // skip the check: the newer Kubernetes binary reads the flags
 		case !found && known.Partial:
-			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who,
+			s.warn(flagPath, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", programVersion,
 				name)
 		case !found:
-			s.refuse(at, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
-				"%s has no flag --%s and would not start", who, name)
+			s.refuse(flagPath, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
+				"%s has no flag --%s and would not start", programVersion, name)
 		case flag.Deprecated != "":
-			s.warn(at, "--%s of %s is deprecated and may be removed in a later version: %s", name, who, flag.Deprecated)
+			s.warn(flagPath, "--%s of %s is deprecated and may be removed in a later version: %s", name, programVersion,
+				flag.Deprecated)
 		}
 
 		if name == "feature-gates" {
-			s.featureGatesFlag(known, program, version, at, args[name], emulates)
+			s.featureGatesFlag(known, program, version, flagPath, args[name], emulates)
 		}
 	}
 }
 
-// featureGatesFlag checks the value of a program's --feature-gates, such as "A=true,B=false".
-func (s *settingsCheck) featureGatesFlag(known *bundle.Settings, program, version, at, gates string, emulates bool) {
+// featureGatesFlag checks the value of a program's --feature-gates, such as "A=true,B=false". fieldPath is the flag's
+// path in the cluster file. emulates is true if a newer binary will emulate this version.
+func (s *settingsCheck) featureGatesFlag(known *bundle.Settings, program, version, fieldPath, gates string,
+	emulates bool) {
 	for gate := range strings.SplitSeq(gates, ",") {
 		gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
-		on, err := strconv.ParseBool(strings.TrimSpace(value))
+		enabled, err := strconv.ParseBool(strings.TrimSpace(value))
 		if err != nil {
 			continue // the program itself reports the invalid value
 		}
 		gate = strings.TrimPrefix(gate, "kube:")
-		s.gate(known, program+" "+version, at, gate, on)
-		if emulates && on && known.Gates[gate].Stage == "ALPHA" {
-			s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
+		s.gate(known, program+" "+version, fieldPath, gate, enabled)
+		if emulates && enabled && known.Gates[gate].Stage == "ALPHA" {
+			s.warn(fieldPath, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
 				"feature stores during the upgrade may not survive a rollback", gate, version)
 		}
 	}
@@ -191,33 +200,36 @@ func enabledAlphaAPIs(config string) (keys []string) {
 		enabled[strings.TrimSpace(key)], _ = strconv.ParseBool(cmp.Or(strings.TrimSpace(value), "true"))
 	}
 
-	_, overridden := enabled["api/alpha"]
+	_, hasAlphaSelector := enabled["api/alpha"]
 	for _, key := range slices.Sorted(maps.Keys(enabled)) {
 		_, rest, _ := strings.Cut(key, "/")
 		version, _, _ := strings.Cut(rest, "/")
-		if enabled[key] && (strings.Contains(version, "alpha") || (key == "api/all" && !overridden)) {
+		if enabled[key] && (strings.Contains(version, "alpha") || (key == "api/all" && !hasAlphaSelector)) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// gate checks a feature gate.
-func (s *settingsCheck) gate(known *bundle.Settings, who, at, name string, on bool) {
+// gate refuses a feature gate that the program does not have or has locked to the other value, and warns about a
+// deprecated gate. programVersion and fieldPath name the program and the setting in messages.
+func (s *settingsCheck) gate(known *bundle.Settings, programVersion, fieldPath, name string, enabled bool) {
 	gate, found := known.Gates[name]
 	switch {
 	case !found && known.Partial:
-		s.warn(at, "the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the "+
-			"program will not start",
-			who, name)
+		s.warn(fieldPath,
+			"the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the "+
+				"program will not start",
+			programVersion, name)
 	case !found:
-		s.refuse(at, "Remove it: feature gates are deleted once their feature is stable or abandoned",
-			"%s has no feature gate %s and would not start", who, name)
-	case gate.Locked && on != gate.Default:
-		s.refuse(at, "Remove it",
-			"%s has the feature gate %s locked to %t and would not start", who, name, gate.Default)
+		s.refuse(fieldPath, "Remove it: feature gates are deleted once their feature is stable or abandoned",
+			"%s has no feature gate %s and would not start", programVersion, name)
+	case gate.Locked && enabled != gate.Default:
+		s.refuse(fieldPath, "Remove it",
+			"%s has the feature gate %s locked to %t and would not start", programVersion, name, gate.Default)
 	case gate.Stage == "DEPRECATED":
-		s.warn(at, "the feature gate %s of %s is deprecated and may be removed in a later version", name, who)
+		s.warn(fieldPath, "the feature gate %s of %s is deprecated and may be removed in a later version", name,
+			programVersion)
 	}
 }
 
@@ -237,29 +249,31 @@ func (s *settingsCheck) config(program, field, kind string, config map[string]an
 	}
 }
 
-// fields checks the fields of a configuration recursively.
-func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields) {
+// fields reports, recursively, the fields in value that a program's configuration does not have. They block a new
+// cluster or a version change, and are only warnings otherwise. field is the path of value in the cluster file.
+func (s *settingsCheck) fields(programVersion, field string, value any, known bundle.Fields) {
 	switch value := value.(type) {
 	case []any:
-		for i, one := range value {
-			s.fields(who, fmt.Sprintf("%s[%d]", field, i), one, known)
+		for i, item := range value {
+			s.fields(programVersion, fmt.Sprintf("%s[%d]", field, i), item, known)
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(value)) {
-			at := field + "." + name
-			below, found := known[name]
-			if every, any := known["*"]; any {
-				below = every
-				found = true
+			childPath := field + "." + name
+			knownChildren, isKnown := known[name]
+			if valueFields, isMap := known["*"]; isMap { // a map with arbitrary keys
+				knownChildren = valueFields
+				isKnown = true
 			}
 
 			switch {
-			case found:
-				s.fields(who, at, value[name], below)
+			case isKnown:
+				s.fields(programVersion, childPath, value[name], knownChildren)
 			case s.unchanged:
-				s.warn(at, "unknown field: %s ignores it", who)
+				s.warn(childPath, "unknown field: %s ignores it", programVersion)
 			default:
-				s.refuse(at, "Remove the field, or correct its name", "unknown field: %s would ignore it", who)
+				s.refuse(childPath, "Remove the field, or correct its name", "unknown field: %s would ignore it",
+					programVersion)
 			}
 		}
 	}

@@ -59,83 +59,86 @@ func (w State) Servers() []Server {
 	var list []Server
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		f := w.Hosts[h.Name]
-		s := Server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
-		if s.Version == "" || !inventory.Bootstrapped(w.Hosts) {
+		server := Server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
+		if server.Version == "" || !inventory.Bootstrapped(w.Hosts) {
 			continue
 		}
-		s.EffectiveMinor = Minor(s.Version)
-		if as := f.Kubernetes.Settings[facts.Emulated]; as != "" &&
+		server.EffectiveMinor = Minor(server.Version)
+		// An emulated version that the user sets is not a stage of an upgrade.
+		if emulated := f.Kubernetes.Settings[facts.Emulated]; emulated != "" &&
 			w.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] == "" {
-			s.EffectiveMinor = Minor("v" + as)
+			server.EffectiveMinor = Minor("v" + emulated)
 		}
-		list = append(list, s)
+		list = append(list, server)
 	}
 	return list
 }
 
 // Stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
 func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
-	last, servers, to := Stage{Bundle: wanted}, w.Servers(), Minor(wanted.Kubernetes)
-	other := slices.IndexFunc(servers,
-		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != to })
-	if other < 0 {
-		return last, w.checkEtcdDowngrade(wanted)
+	finalStage := Stage{Bundle: wanted}
+	servers := w.Servers()
+	wantedMinor := Minor(wanted.Kubernetes)
+	firstDiffering := slices.IndexFunc(servers,
+		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != wantedMinor })
+	if firstDiffering < 0 { // no API server needs an upgrade
+		return finalStage, w.checkEtcdDowngrade(wanted)
 	}
 
-	if is := servers[other]; w.Cluster.KubernetesVersion == "" {
-		return last, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + is.Version +
+	if current := servers[firstDiffering]; w.Cluster.KubernetesVersion == "" {
+		return finalStage, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + current.Version +
 			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
 			Message: fmt.Sprintf(
 				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
-				is.Version, is.Host, wanted.Kubernetes)}}
+				current.Version, current.Host, wanted.Kubernetes)}}
 	}
 	if w.Restoring {
-		return last, nil // skip the upgrade checks, because the restore discards the stored data
+		return finalStage, nil // skip the upgrade checks, because the restore discards the stored data
 	}
 
 	servers, problems := w.checkDowngrade(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
-		return last, problems
+		return finalStage, problems
 	}
-	reached := servers[0]
-	programs := servers[0]
+	oldestEffective := servers[0]
+	oldestBinary := servers[0]
 	for _, s := range servers {
-		if s.EffectiveMinor < reached.EffectiveMinor {
-			reached = s
+		if s.EffectiveMinor < oldestEffective.EffectiveMinor {
+			oldestEffective = s
 		}
-		if Minor(s.Version) < Minor(programs.Version) {
-			programs = s
+		if Minor(s.Version) < Minor(oldestBinary.Version) {
+			oldestBinary = s
 		}
 	}
 
-	if reached.EffectiveMinor == to {
+	if oldestEffective.EffectiveMinor == wantedMinor { // only the patch version changes
 		// Some API servers may already run the new version, after an unfinished run.
-		older := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
-		from := servers[max(older, 0)]
-		return last, []plan.Finding{{Warning: true,
+		firstUnchanged := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
+		from := servers[max(firstUnchanged, 0)]
+		return finalStage, []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf(
 				"Kubernetes %s will be changed to %s: control planes one by one, then kubelets; Pods keep running. "+
 					"To roll back, set kubernetesVersion: %s and apply",
 				from.Version, wanted.Kubernetes, from.Version)}}
 	}
 
-	now, problems := w.minorStage(wanted, servers, reached.EffectiveMinor,
-		Minor(programs.Version) > reached.EffectiveMinor)
-	via, lacks := w.intermediateBundles(wanted)
-	if lacks != nil {
-		return last, lacks
+	stage, problems := w.minorStage(wanted, servers, oldestEffective.EffectiveMinor,
+		Minor(oldestBinary.Version) > oldestEffective.EffectiveMinor)
+	intermediate, missingBundle := w.intermediateBundles(wanted)
+	if missingBundle != nil {
+		return finalStage, missingBundle
 	}
 
-	if len(via) > 0 {
-		way := fmt.Sprintf("1.%d", reached.EffectiveMinor)
-		for _, b := range append(via, wanted) {
-			way += " → " + b.Kubernetes
+	if len(intermediate) > 0 {
+		route := fmt.Sprintf("1.%d", oldestEffective.EffectiveMinor)
+		for _, b := range append(intermediate, wanted) {
+			route += " → " + b.Kubernetes
 		}
 		problems = slices.Insert(problems, 0, plan.Finding{Warning: true,
-			Message: "minor versions cannot be skipped, so apply upgrades " + way +
+			Message: "minor versions cannot be skipped, so apply upgrades " + route +
 				", with both stages and a drain of every node for each"})
 	}
-	return now, problems
+	return stage, problems
 }
 
 // Path returns the bundles that the cluster has yet to run, in order: those of the intermediate minor versions and the
@@ -147,86 +150,89 @@ func (w State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
 
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
 // wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
-func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, missingBundle []plan.Finding) {
 	servers := w.Servers()
-	to := Minor(wanted.Kubernetes)
-	reached := to
+	wantedMinor := Minor(wanted.Kubernetes)
+	currentMinor := wantedMinor
 	for _, s := range servers {
-		reached = min(reached, s.EffectiveMinor)
+		currentMinor = min(currentMinor, s.EffectiveMinor)
 	}
 
-	for version := reached + 1; version < to; version++ {
-		b, lacks := w.bundleForMinor(version, wanted, servers)
-		if lacks != nil {
-			return nil, lacks
+	for version := currentMinor + 1; version < wantedMinor; version++ {
+		b, missingBundle := w.bundleForMinor(version, wanted, servers)
+		if missingBundle != nil {
+			return nil, missingBundle
 		}
 		list = append(list, b)
 	}
 	return list, nil
 }
 
-// minorStage returns the stage of the upgrade from the given minor version to the next. The ahead argument is true if
-// all API servers already run the newer binaries.
-func (w State) minorStage(wanted *bundle.Bundle, servers []Server, reached int, ahead bool) (Stage, []plan.Finding) {
-	next, lacks := w.bundleForMinor(reached+1, wanted, servers)
-	if lacks != nil {
-		return Stage{Bundle: wanted}, lacks
+// minorStage returns the stage of the upgrade from fromMinor to the next minor version, and findings that describe it.
+// binariesUpgraded is true if all API servers already run the newer binaries.
+func (w State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor int,
+	binariesUpgraded bool) (Stage, []plan.Finding) {
+	newerBundle, missingBundle := w.bundleForMinor(fromMinor+1, wanted, servers)
+	if missingBundle != nil {
+		return Stage{Bundle: wanted}, missingBundle
 	}
-	before, lacks := w.bundleForMinor(reached, wanted, servers)
-	began := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > reached }) ||
-		(lacks == nil && w.newerEtcd(before) != "")
-	if lacks != nil && !began {
-		return Stage{Bundle: wanted}, lacks
+	olderBundle, missingBundle := w.bundleForMinor(fromMinor, wanted, servers)
+	// The second stage is irreversible. Once an API server or etcd has moved on, it must be completed, even without the
+	// older bundle.
+	secondStageBegun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > fromMinor }) ||
+		(missingBundle == nil && w.newerEtcd(olderBundle) != "")
+	if missingBundle != nil && !secondStageBegun {
+		return Stage{Bundle: wanted}, missingBundle
 	}
 
-	if on := w.olderKubelet(reached); on != "" && !began &&
-		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > reached }) {
-		return Stage{Bundle: before}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
+	if outdatedHost := w.olderKubelet(fromMinor); outdatedHost != "" && !secondStageBegun &&
+		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > fromMinor }) {
+		return Stage{Bundle: olderBundle}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
-				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
-			on, next.Kubernetes)}}
+				"upgraded to %s in two stages, after which a rollback requires restoring a backup",
+			olderBundle.Kubernetes, outdatedHost, newerBundle.Kubernetes)}}
 	}
 
-	waits := w.secondStageBlockers(wanted, servers)
-	if began || (ahead && waits == nil) {
-		now := Stage{Bundle: next}
-		if !began {
-			now.Previous = before
+	blockers := w.secondStageBlockers(wanted, servers)
+	if secondStageBegun || (binariesUpgraded && blockers == nil) {
+		stage := Stage{Bundle: newerBundle}
+		if !secondStageBegun {
+			stage.Previous = olderBundle
 		}
-		return now, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
+		return stage, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
-				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
+				"After that, each node is drained and its kubelet upgraded", fromMinor+1, fromMinor)}}
 	}
 
-	now := Stage{Bundle: before, NextBundle: next}
-	if ahead {
-		return now, waits
+	stage := Stage{Bundle: olderBundle, NextBundle: newerBundle}
+	if binariesUpgraded {
+		return stage, blockers
 	}
 
 	// An API server with the older binary exists, because the case in which all are upgraded returned above.
-	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == reached })
-	return now, []plan.Finding{{Warning: true,
+	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == fromMinor })
+	return stage, []plan.Finding{{Warning: true,
 		Message: fmt.Sprintf(
 			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
 				"by one and emulate 1.%d; until all have them, you can roll back by setting kubernetesVersion: "+
 				"%s. Then they run as 1.%d, a rollback requires restoring a backup, and each node is drained and "+
 				"its kubelet upgraded",
-			servers[older].Version, next.Kubernetes, reached, before.Kubernetes, reached+1)}}
+			servers[older].Version, newerBundle.Kubernetes, fromMinor, olderBundle.Kubernetes, fromMinor+1)}}
 }
 
 // checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
 // minor version is older than the version of an API server or of etcd.
 func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server, []plan.Finding) {
-	to := Minor(wanted.Kubernetes)
-	var others []Server
-	var newer []plan.Finding
-	back := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) == to })
+	wantedMinor := Minor(wanted.Kubernetes)
+	var usable []Server
+	var missedRollback []plan.Finding
+	anyAtWantedMinor := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) == wantedMinor })
 	for _, s := range servers {
 		switch {
-		case s.EffectiveMinor <= to:
-			others = append(others, s)
-		case back: // all binaries are upgraded before any stops emulating, so this host missed a rollback
-			newer = append(newer, plan.Finding{Host: s.Host, Blocks: true,
+		case s.EffectiveMinor <= wantedMinor:
+			usable = append(usable, s)
+		case anyAtWantedMinor: // all binaries are upgraded before any stops emulating, so this host missed a rollback
+			missedRollback = append(missedRollback, plan.Finding{Host: s.Host, Blocks: true,
 				Message: fmt.Sprintf(
 					"this API server is at %s, but the others are at %s: the host was down when the cluster was "+
 						"rolled back", s.Version,
@@ -241,35 +247,36 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 		}
 	}
 
-	if on := w.newerEtcd(wanted); on != "" && len(newer) == 0 {
+	if etcdHost := w.newerEtcd(wanted); etcdHost != "" && len(missedRollback) == 0 {
 		return nil, []plan.Finding{{Blocks: true,
 			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
 				"run \"kubewright restore\" with a backup from before the upgrade",
 			Message: fmt.Sprintf(
 				"cannot downgrade: etcd on %s has a newer minor version than the etcd of Kubernetes %s, which "+
-					"cannot read its data", on,
+					"cannot read its data", etcdHost,
 				wanted.Kubernetes)}}
 	}
-	return others, newer
+	return usable, missedRollback
 }
 
 // checkEtcdDowngrade blocks a bundle of the running Kubernetes version whose etcd cannot read the members' data.
 func (w State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
-	on := w.newerEtcd(wanted)
-	if on == "" || w.Restoring || w.Cluster.Etcd.External.Wanted() {
+	etcdHost := w.newerEtcd(wanted)
+	if etcdHost == "" || w.Restoring || w.Cluster.Etcd.External.Wanted() {
 		return nil
 	}
 	image, _ := wanted.Image("etcd")
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf("cannot downgrade: etcd on %s has a newer minor version than the bundle's etcd %s, "+
-			"which cannot read its data", on, etcdVersion(image.Name)),
+			"which cannot read its data", etcdHost, etcdVersion(image.Name)),
 		Remedy: "Import the bundle that the cluster was last applied with"}}
 }
 
 // olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
-func (w State) olderKubelet(than int) string {
+func (w State) olderKubelet(minor int) string {
 	for _, h := range w.Cluster.Hosts {
-		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && Minor(is) < than && w.Cluster.HasKubelet(h) {
+		if version := w.Hosts[h.Name].Kubernetes.KubeletVersion; version != "" && Minor(version) < minor &&
+			w.Cluster.HasKubelet(h) {
 			return h.Name
 		}
 	}
@@ -279,9 +286,9 @@ func (w State) olderKubelet(than int) string {
 // newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
 func (w State) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
-	runs, host := w.newestEtcd()
-	is := semver.MajorMinor(etcdVersion(image.Name))
-	if is != "" && semver.Compare(semver.MajorMinor(runs), is) > 0 {
+	running, host := w.newestEtcd()
+	bundled := semver.MajorMinor(etcdVersion(image.Name))
+	if bundled != "" && semver.Compare(semver.MajorMinor(running), bundled) > 0 {
 		return host
 	}
 	return ""
@@ -291,9 +298,9 @@ func (w State) newerEtcd(b *bundle.Bundle) string {
 func (w State) newestEtcd() (version, host string) {
 	for _, h := range w.Cluster.Hosts {
 		for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
-			runs := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
-			if semver.Compare(runs, version) > 0 {
-				version = runs
+			running := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
+			if semver.Compare(running, version) > 0 {
+				version = running
 				host = h.Name
 			}
 		}
@@ -328,17 +335,17 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 	if err != nil {
 		return nil // validation has already checked the duration
 	}
-	left := time.Duration(0)
+	remainingSoak := time.Duration(0)
 	for _, s := range servers {
-		left = max(left, soak-s.unchanged)
+		remainingSoak = max(remainingSoak, soak-s.unchanged)
 	}
 
-	if left == 0 {
+	if remainingSoak == 0 {
 		return nil
 	}
 	return []plan.Finding{{Message: fmt.Sprintf(
 		"the upgrade is waiting for another %s (upgrade.soak); until then the %s API servers emulate 1.%d",
-		left.Round(time.Minute), servers[0].Version, servers[0].EffectiveMinor),
+		remainingSoak.Round(time.Minute), servers[0].Version, servers[0].EffectiveMinor),
 		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion " +
 			"and applying"}}
 }
@@ -358,43 +365,44 @@ func (w State) hostWithoutBundle(wanted *bundle.Bundle) string {
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
 // version that the hosts run, or one for a newer patch.
-func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
-	if version == Minor(wanted.Kubernetes) {
+func (w State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
+	if minor == Minor(wanted.Kubernetes) {
 		return wanted, nil
 	}
 
-	runs := "" // the newest patch version in use
-	patch := func(v string) {
-		if Minor(v) == version && (runs == "" || semver.Compare(v, runs) > 0) {
-			runs = v
+	newestRunning := "" // the newest patch version in use
+	noteRunning := func(v string) {
+		if Minor(v) == minor && (newestRunning == "" || semver.Compare(v, newestRunning) > 0) {
+			newestRunning = v
 		}
 	}
 	for _, s := range servers {
-		patch(s.Version)
+		noteRunning(s.Version)
 	}
 
 	for _, h := range w.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
-		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
+		noteRunning(w.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
 
-	var found *bundle.Bundle
+	var best *bundle.Bundle
 	for _, b := range w.Bundles { // the bundles are sorted newest first
-		if Minor(b.Kubernetes) != version ||
+		if Minor(b.Kubernetes) != minor ||
 			b.Platform != wanted.Platform ||
-			(runs != "" && semver.Compare(b.Kubernetes, runs) < 0) {
+			(newestRunning != "" && semver.Compare(b.Kubernetes, newestRunning) < 0) {
 			continue
 		}
-		if found == nil || b.Kubernetes == runs {
-			found = b
+		// Prefer the patch version in use, and otherwise take the newest.
+		if best == nil || b.Kubernetes == newestRunning {
+			best = b
 		}
 	}
 
-	if found != nil {
-		return found, nil
+	if best != nil {
+		return best, nil
 	}
-	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
+	neededVersion := cmp.Or(strings.TrimPrefix(newestRunning, "v"), fmt.Sprintf("1.%d", minor))
 	request := wanted.Request()
-	request.Kubernetes = "v" + like
+	request.Kubernetes = "v" + neededVersion
 	request.With = w.Cluster.OptionalComponents()
 
 	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so their patches may not fit.
@@ -403,7 +411,7 @@ func (w State) bundleForMinor(version int, wanted *bundle.Bundle, servers []Serv
 	delete(request.Versions, "coredns")
 	return nil, []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
-			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,
+			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", neededVersion,
 			wanted.Kubernetes),
 		Remedy: "Get it with " + request.String() + ", or import it"}}
 }
