@@ -91,6 +91,8 @@ func RemovalComponent() component.Component {
 	return component.Component{Name: "removal of add-ons", Steps: removalSteps}
 }
 
+// removalSteps returns the step that deletes the objects of all add-ons that are turned off, and the RuntimeClasses if
+// no runtime handlers remain.
 func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	removed := objectset.RemovedAddons{Pruner: objectset.Pruner{API: in.API}}
 	for _, a := range all() {

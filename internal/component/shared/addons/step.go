@@ -66,39 +66,40 @@ func (a Addon) resources(in component.Context, c Content) ([]resource.Resource, 
 	if err != nil {
 		return nil, err
 	}
-	own, err := kubeapi.ObjectsOf(api, a.Component, c.Manifest, c.Values)
+	templated, err := kubeapi.ObjectsOf(api, a.Component, c.Manifest, c.Values)
 	if err != nil {
 		return nil, err
 	}
 
+	// The claim checks for another installation. It does not list Namespaces and CRDs among its objects.
 	var namespaces, others []resource.Resource
-	var refs []kube.Ref
-	objects := slices.Concat(upstream, own)
-	for _, o := range objects {
-		r := o.Ref()
-		switch r.Kind {
+	var claimed []kube.Ref
+	objects := slices.Concat(upstream, templated)
+	for _, object := range objects {
+		ref := object.Ref()
+		switch ref.Kind {
 		case "Namespace": // it may exist already, with the user's objects
-			namespaces = append(namespaces, o)
+			namespaces = append(namespaces, object)
 			continue
 		case definitionKind:
-			others = append(others, addon.Definition{Object: o, Version: c.Versions[r.Name]})
+			others = append(others, addon.Definition{Object: object, Version: c.Versions[ref.Name]})
 			continue
 		case "Secret":
-			others = append(others, addon.RandomSecret{Object: o, Key: c.SecretKey, DaemonSet: c.SecretReader})
+			others = append(others, addon.RandomSecret{Object: object, Key: c.SecretKey, DaemonSet: c.SecretReader})
 		case "StorageClass":
-			others = append(others, addon.Class{Object: o, Annotations: []string{
+			others = append(others, addon.Class{Object: object, Annotations: []string{
 				"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}})
 		case "IngressClass":
-			others = append(others, addon.Class{Object: o,
+			others = append(others, addon.Class{Object: object,
 				Annotations: []string{"ingressclass.kubernetes.io/is-default-class"}})
 		default:
-			others = append(others, o)
+			others = append(others, object)
 		}
-		refs = append(refs, r)
+		claimed = append(claimed, ref)
 	}
 
 	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
-		Image: path.Base(a.Images[0]), Objects: refs, Conflicts: c.Conflicts, Controllers: c.Controllers}
+		Image: path.Base(a.Images[0]), Objects: claimed, Conflicts: c.Conflicts, Controllers: c.Controllers}
 	set := in.ObjectSet(a.Component, objects).Around(api, slices.Concat(namespaces, others, c.After)...)
 	return append([]resource.Resource{claim}, set...), nil
 }

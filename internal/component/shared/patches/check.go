@@ -23,8 +23,8 @@ func checkResult(kind string, original, result []byte) error {
 	}
 
 	if typed := newTyped(kind); typed != nil {
-		unknown, err := json.UnmarshalStrict(result, typed)
-		if err = errors.Join(append(unknown, err)...); err != nil {
+		strictErrors, err := json.UnmarshalStrict(result, typed)
+		if err = errors.Join(append(strictErrors, err)...); err != nil {
 			return err
 		}
 	}
@@ -92,8 +92,8 @@ func reservedFields(object map[string]any) map[string]any {
 		})
 	}
 
-	selected, _ := valueAt(object, "spec.selector.matchLabels").(map[string]any)
-	reserve("spec.template.metadata.labels", func(key string) bool { return selected[key] != nil })
+	selectorLabels, _ := valueAt(object, "spec.selector.matchLabels").(map[string]any)
+	reserve("spec.template.metadata.labels", func(key string) bool { return selectorLabels[key] != nil })
 	return reserved
 }
 

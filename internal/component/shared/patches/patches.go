@@ -31,15 +31,15 @@ type target struct {
 	slot *resource.Resource
 }
 
-// Apply patches the objects in the steps, in place, and returns a blocking finding for each patch that fails. The
-// argument findings holds those of the components.
-func Apply(c *cluster.Cluster, steps []plan.Step, findings []plan.Finding) (failures []plan.Finding) {
+// Apply patches the objects in the steps, in place, and returns a blocking finding for each patch that fails.
+// componentFindings holds the findings that came with the steps.
+func Apply(c *cluster.Cluster, steps []plan.Step, componentFindings []plan.Finding) (failures []plan.Finding) {
 	if len(c.Patches) == 0 {
 		return nil
 	}
 
 	// A component that blocks the cluster may have omitted its objects.
-	incomplete := slices.ContainsFunc(findings, func(f plan.Finding) bool {
+	objectsMayBeMissing := slices.ContainsFunc(componentFindings, func(f plan.Finding) bool {
 		return f.Blocks && f.Host == "" && f.Loss == "" && f.Application == ""
 	})
 	targets := targetsIn(steps)
@@ -47,8 +47,8 @@ func Apply(c *cluster.Cluster, steps []plan.Step, findings []plan.Finding) (fail
 		t, err := find(targets, p.Target)
 		if err == nil {
 			err = t.patch(p, c.PatchName(i))
-		} else if incomplete {
-			continue
+		} else if objectsMayBeMissing {
+			continue // the target may be among the omitted objects
 		}
 		if err != nil {
 			failures = append(failures, plan.Finding{Blocks: true, Reason: condition.InvalidPatch,
@@ -128,7 +128,7 @@ const configurationAnnotation = "kubewright.dev/patched-config"
 // markConfiguration annotates the Pod templates of add-ons with a patched ConfigMap. The rolling restart makes the
 // patch take effect, and exposes an invalid one while other Pods still run.
 func markConfiguration(targets []*target) {
-	configuration := map[string][]byte{}
+	patchedDataByComponent := map[string][]byte{}
 	for _, t := range targets {
 		if t.ref.Kind != "ConfigMap" {
 			continue
@@ -136,12 +136,12 @@ func markConfiguration(targets []*target) {
 		before, _ := decode(t.unpatched)["data"].(map[string]any)
 		after, _ := decode(t.Object.Object)["data"].(map[string]any)
 		if !reflect.DeepEqual(before, after) {
-			configuration[t.Component()] = fmt.Appendf(configuration[t.Component()], "%q", after)
+			patchedDataByComponent[t.Component()] = fmt.Appendf(patchedDataByComponent[t.Component()], "%q", after)
 		}
 	}
 
 	for _, t := range targets {
-		if data := configuration[t.Component()]; data != nil {
+		if data := patchedDataByComponent[t.Component()]; data != nil {
 			t.Object, _ = t.WithPodAnnotation(configurationAnnotation, resource.DigestOf(data))
 		}
 	}

@@ -18,8 +18,8 @@ func Managers(c *cluster.Cluster, h v1alpha1.Host) facts.Managers {
 // StaleCheckpoints reports whether a host's kubelet has CPU or memory manager checkpoint files that would keep it from
 // starting with the desired settings.
 func StaleCheckpoints(c component.Context, h v1alpha1.Host) bool {
-	is := c.Hosts[h.Name].Kubernetes.Checkpoints
-	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, Managers(c.Cluster, h))) > 0
+	current := c.Hosts[h.Name].Kubernetes.Checkpoints
+	return current != facts.Checkpoints{} && len(checkpoint.Stale(current, Managers(c.Cluster, h))) > 0
 }
 
 // DropsCheckpointsLast reports whether a kubelet's stale CPU or memory manager checkpoints are deleted after all other

@@ -38,9 +38,9 @@ func steady(c component.Context, h v1alpha1.Host) bool {
 // The node is not drained if its Pods could not move to another node, or if its static Pods cannot be updated until the
 // kubelet has restarted.
 func Drains(c component.Context, h v1alpha1.Host) bool {
-	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.RunsStaticPods(h)
-	changes := ChangesRuntimeLast(c, h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
-	return (Outdated(c, h) || changes || DropsCheckpointsLast(c, h)) && (!staticPods || ManagesPods(c, h)) &&
+	hasStaticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.RunsStaticPods(h)
+	changesRuntime := ChangesRuntimeLast(c, h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
+	return (Outdated(c, h) || changesRuntime || DropsCheckpointsLast(c, h)) && (!hasStaticPods || ManagesPods(c, h)) &&
 		PodsCanMove(c.Cluster, h)
 }
 
@@ -58,22 +58,23 @@ func PodsCanMove(c *cluster.Cluster, h v1alpha1.Host) bool {
 // API server or etcd member in another disruption group is still to be restarted, because each group limits only the
 // disruptions of its own hosts.
 func Settled(c component.Context, h v1alpha1.Host) []plan.Goal {
-	list := []plan.Goal{component.Upgraded, component.RuntimesProven, component.Writable}
-	carriers := c.Cluster.With(v1alpha1.ControlPlane)
-	for _, e := range c.Cluster.EtcdClusters() {
-		for _, m := range e.Hosts {
-			list = append(list, component.Member(e, m.Name))
+	goals := []plan.Goal{component.Upgraded, component.RuntimesProven, component.Writable}
+	staticPodHosts := c.Cluster.With(v1alpha1.ControlPlane)
+	for _, etcd := range c.Cluster.EtcdClusters() {
+		for _, member := range etcd.Hosts {
+			goals = append(goals, component.Member(etcd, member.Name))
 		}
-		carriers = slices.Concat(carriers, e.Hosts)
+		staticPodHosts = slices.Concat(staticPodHosts, etcd.Hosts)
 	}
 
+	// Also wait for the static Pods to restart in the groups that precede this host's group.
 	order := []string{cluster.ControlPlanes, cluster.EtcdHosts, cluster.Balancers, cluster.Workers}
-	earlier := order[:slices.Index(order, cluster.RoleGroupOf(h))]
-	for _, m := range carriers {
-		g := component.PodsRestarted(m.Name)
-		if slices.Contains(earlier, cluster.RoleGroupOf(m)) && !slices.Contains(list, g) {
-			list = append(list, g)
+	earlierGroups := order[:slices.Index(order, cluster.RoleGroupOf(h))]
+	for _, other := range staticPodHosts {
+		goal := component.PodsRestarted(other.Name)
+		if slices.Contains(earlierGroups, cluster.RoleGroupOf(other)) && !slices.Contains(goals, goal) {
+			goals = append(goals, goal)
 		}
 	}
-	return list
+	return goals
 }

@@ -41,14 +41,14 @@ func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f fac
 	}
 
 	member := f.Kubernetes.EtcdOf(e.Name)
-	r := etcdmember.Retired{DataDir: cmp.Or(member.DataDir, e.DataDir), Name: host, PeerURL: member.PeerURL,
+	retired := etcdmember.Retired{DataDir: cmp.Or(member.DataDir, e.DataDir), Name: host, PeerURL: member.PeerURL,
 		MemberID: member.ID}
 	if e.Events() {
-		r.Client = etcdmember.EventsClient
-		r.Dissolved = len(e.Hosts) == 0
+		retired.Client = etcdmember.EventsClient
+		retired.Dissolved = len(e.Hosts) == 0
 	}
 	for _, h := range e.Hosts {
-		r.Servers = append(r.Servers, e.ClientURL(h))
+		retired.Servers = append(retired.Servers, e.ClientURL(h))
 	}
-	return []resource.Resource{r}
+	return []resource.Resource{retired}
 }

@@ -7,8 +7,8 @@ import (
 
 // ChangesRuntime reports whether a host currently uses a container runtime other than the desired one.
 func ChangesRuntime(c component.Context, h v1alpha1.Host) bool {
-	is := c.Hosts[h.Name].Kubernetes.Runtime
-	return is != "" && is != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
+	current := c.Hosts[h.Name].Kubernetes.Runtime
+	return current != "" && current != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
 }
 
 // ChangesRuntimeLast reports whether a host changes its runtime last, after all other changes and a drain. An unhealthy

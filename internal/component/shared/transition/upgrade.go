@@ -28,10 +28,11 @@ func EmulatedVersion(c component.Context) string {
 
 // ReplacesAPIServer reports whether a host's API server runs or emulates a version other than the desired one.
 func ReplacesAPIServer(c component.Context, f facts.Host) bool {
-	is := component.APIVersion(f)
-	own := c.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] != "" // the user sets the emulated version
-	return is != "" && (is != ControlPlaneBundle(c).Kubernetes ||
-		(!own && f.Kubernetes.Settings[facts.Emulated] != EmulatedVersion(c)))
+	current := component.APIVersion(f)
+	userEmulates := c.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] !=
+		"" // the user sets the emulated version
+	return current != "" && (current != ControlPlaneBundle(c).Kubernetes ||
+		(!userEmulates && f.Kubernetes.Settings[facts.Emulated] != EmulatedVersion(c)))
 }
 
 // Upgrades reports whether any API server of a running cluster runs or emulates a version other than the desired one.
@@ -49,14 +50,14 @@ func Outdated(c component.Context, h v1alpha1.Host) bool {
 // ReplacesMember reports whether the etcd member on a host with a healthy API server gets a new version or new CAs.
 func ReplacesMember(c component.Context, f facts.Host) bool {
 	image, _ := c.Bundle.Image("etcd")
-	is := f.Kubernetes.Manifests[facts.MainEtcd+".yaml"]
-	return c.Restore == nil && f.Kubernetes.API && f.Kubernetes.Etcd.Quorum && is != "" &&
-		(is != image.Name || f.Kubernetes.Settings[facts.EtcdKeys] != c.Keys.Accepts(rotation.Etcd))
+	currentImage := f.Kubernetes.Manifests[facts.MainEtcd+".yaml"]
+	return c.Restore == nil && f.Kubernetes.API && f.Kubernetes.Etcd.Quorum && currentImage != "" &&
+		(currentImage != image.Name || f.Kubernetes.Settings[facts.EtcdKeys] != c.Keys.Accepts(rotation.Etcd))
 }
 
 // OlderKubelet reports whether a host's kubelet has an older minor version than the bundle.
 func OlderKubelet(c component.Context, h v1alpha1.Host) bool {
-	is := c.Hosts[h.Name].Kubernetes.KubeletVersion
-	return c.Restore == nil && is != "" &&
-		semver.Compare(semver.MajorMinor(is), semver.MajorMinor(c.Bundle.Kubernetes)) < 0
+	current := c.Hosts[h.Name].Kubernetes.KubeletVersion
+	return c.Restore == nil && current != "" &&
+		semver.Compare(semver.MajorMinor(current), semver.MajorMinor(c.Bundle.Kubernetes)) < 0
 }
