@@ -22,6 +22,8 @@ func Component() component.Component {
 	return component.Component{Name: "providers", Steps: steps, Ports: ports}
 }
 
+// steps returns the step that waits for the providers: the manifests and charts that install the network plugin or the
+// cloud controller manager. It returns no step if the cluster has no providers.
 func steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	names := application.Providers(in.Cluster.Cluster)
 	if len(names) == 0 {
@@ -45,16 +47,16 @@ func ports(in component.Context, h v1alpha1.Host) (all []component.Port) {
 	if !in.Cluster.IsNode(h) {
 		return nil
 	}
-	var listed []string
-	for _, m := range in.Cluster.Manifests {
-		listed = append(listed, m.Ports...)
+	var portRanges []string
+	for _, manifest := range in.Cluster.Manifests {
+		portRanges = append(portRanges, manifest.Ports...)
 	}
 
-	for _, c := range in.Cluster.Charts {
-		listed = append(listed, c.Ports...)
+	for _, chart := range in.Cluster.Charts {
+		portRanges = append(portRanges, chart.Ports...)
 	}
 
-	for _, text := range listed {
+	for _, text := range portRanges {
 		r, _ := v1alpha1.ParsePortRange(text) // the cluster file is valid
 		p := component.Port{Protocol: r.Protocol, Number: r.First, Open: true}
 		if r.Last > r.First {

@@ -75,24 +75,26 @@ func leaving(in component.Context) (list []plan.Finding) {
 	return list
 }
 
+// resources returns the binaries, settings, certificate, data directory and units of the registry on a host. A new
+// certificate reloads the registry, and a change of its other inputs restarts it.
 func resources(in component.Context, h v1alpha1.Host, users files.File) []resource.Resource {
-	r := in.Cluster.Registry
+	spec := in.Cluster.Registry
 	program, _ := component.Program(in.BundleOf(h), distribution)
-	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(r, h))}
-	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
-		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
+	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(spec, h))}
+	readAtStart := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
+		files.NewFile(facts.UnitDir+"/"+Unit, service(spec))}
 
 	// never purged, because the images are user data
-	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user}
+	data := files.Directory{Path: spec.DataDir, Mode: 0o700, Owner: user}
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: []resource.ID{data.ID()},
 		ReloadOn: []resource.ID{certificate.ID()}}
-	for _, one := range read {
-		unit.RestartOn = append(unit.RestartOn, one.ID())
+	for _, input := range readAtStart {
+		unit.RestartOn = append(unit.RestartOn, input.ID())
 	}
 
-	return slices.Concat([]resource.Resource{mount.Required{Dir: r.DataDir}, files.Directory{Path: configDir}, data,
-		certificate}, read,
-		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(r)), unit})
+	return slices.Concat([]resource.Resource{mount.Required{Dir: spec.DataDir}, files.Directory{Path: configDir}, data,
+		certificate}, readAtStart,
+		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(spec)), unit})
 }
 
 // request returns the request for a registry host's certificate. It covers the shared address and the host's own, so
@@ -111,22 +113,24 @@ func request(r v1alpha1.OwnRegistry, h v1alpha1.Host) pki.Request {
 	return wanted
 }
 
+// settingsFile returns the settings of the registry on a host, including its replication peers and the addresses from
+// which they may connect.
 func settingsFile(in component.Context, h v1alpha1.Host) files.File {
 	c := in.Cluster
-	s := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
+	settings := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
 		Program: bundle.ProgramPath(distribution), DataDir: c.Registry.DataDir, RunDir: runDir, CA: cluster.RegistryCA,
 		Certificate: path.Join(runDir, path.Base(certificatePath)), UsersFile: path.Join(runDir, path.Base(usersPath)),
 		Private: c.Registry.PullCredentials != nil}
 	for _, peer := range c.With(v1alpha1.RegistryRole) {
 		if peer.Name != h.Name {
-			s.Peers[peer.Name] = c.RegistryAt(peer)
+			settings.Peers[peer.Name] = c.RegistryAt(peer)
 		}
 	}
 
-	if len(s.Peers) > 0 {
-		s.Sources = source.Allowed(c, in.Hosts, c.With(v1alpha1.RegistryRole))
+	if len(settings.Peers) > 0 {
+		settings.Sources = source.Allowed(c, in.Hosts, c.With(v1alpha1.RegistryRole))
 	}
-	return jsonFile(settingsPath, s)
+	return jsonFile(settingsPath, settings)
 }
 
 func usersFile(c *cluster.Cluster) files.File {

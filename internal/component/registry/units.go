@@ -16,6 +16,7 @@ const (
 const handOver = "+/bin/cp --remove-destination --no-preserve=mode " + certificatePath + ".key " + certificatePath +
 	".crt " + usersPath + " " + runDir
 
+// service returns the systemd unit that runs the registry.
 func service(r v1alpha1.OwnRegistry) string {
 	return `# Kubewright wrote this, and writes it again when it is changed here: add to it with "systemctl edit".
 [Unit]
@@ -53,6 +54,7 @@ ExecStopPost=+/bin/systemctl --no-block --job-mode=ignore-requirements start ` +
 ` + sandbox(r)
 }
 
+// sandbox returns the directives that confine both registry units to an unprivileged user and the data directory.
 func sandbox(r v1alpha1.OwnRegistry) string {
 	return `
 User=` + user + `

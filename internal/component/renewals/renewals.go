@@ -32,16 +32,17 @@ type permissions struct {
 
 // StepsAfter returns a renewal step for each host that has certificates in the other steps.
 func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, problems []plan.Finding) {
-	byHost := certifying(others)
+	certificateSteps := certifying(others)
 	// Registries on control plane nodes request no certificates, but their peers need the recorded addresses while they
 	// are unreachable.
-	recorded := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
-	granted := permissions{grants: grants(in, byHost), sources: source.Allowed(in.Cluster, in.Hosts, recorded)}
+	hostsWithSources := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
+	granted := permissions{grants: grants(in, certificateSteps), sources: source.Allowed(in.Cluster, in.Hosts,
+		hostsWithSources)}
 	for _, h := range in.Cluster.Hosts {
-		if len(byHost[h.Name]) == 0 {
+		if len(certificateSteps[h.Name]) == 0 {
 			continue
 		}
-		s, err := step(in, h, byHost[h.Name], granted)
+		s, err := step(in, h, certificateSteps[h.Name], granted)
 		if err != nil {
 			return nil, []plan.Finding{{Host: h.Name, Blocks: true,
 				Message: "internal error, please report it: cannot encode the certificate renewal settings: " +
@@ -72,17 +73,18 @@ func certifying(steps []plan.Step) map[string][]plan.Step {
 }
 
 // grants returns the certificate requests that control plane nodes sign for other hosts, by host and resource ID.
-func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[string]pki.Request {
-	all := map[string]map[string]pki.Request{}
+// certificateSteps holds the steps with certificates of each reachable host.
+func grants(in component.Context, certificateSteps map[string][]plan.Step) map[string]map[string]pki.Request {
+	requests := map[string]map[string]pki.Request{}
 	records := source.Recorded(in.Cluster, in.Hosts)
 	for _, h := range signingClients(in.Cluster) {
-		steps := byHost[h.Name]
-		_, answered := in.Hosts[h.Name]
-		if !answered {
+		steps := certificateSteps[h.Name]
+		_, reachable := in.Hosts[h.Name]
+		if !reachable {
 			steps = ifReachable(in, h.Name)
 		}
 
-		all[h.Name] = map[string]pki.Request{}
+		requests[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				certificate, ok := anyStage(r).(resource.Certified)
@@ -92,14 +94,14 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 				id := r.ID().String()
 				request := certificate.Requested()
 				// an etcd peer certificate may contain an address that only the host itself reports
-				if !answered {
+				if !reachable {
 					request.Addresses = records.Certified(h.Name, id, request.Addresses)
 				}
-				all[h.Name][id] = request
+				requests[h.Name][id] = request
 			}
 		}
 	}
-	return all
+	return requests
 }
 
 // ifReachable returns the steps with certificates that an unreachable host would have if it were reachable. A host must
@@ -116,10 +118,10 @@ func ifReachable(in component.Context, host string) (steps []plan.Step) {
 	return steps
 }
 
-// step returns the renewal step for a host. It runs after the steps that it is derived from, so that the timer never
-// carries out a change that failed during an apply.
-func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (plan.Step, error) {
-	hostSettings, err := settings(in, h, from, granted)
+// step returns the step that installs the renewal timer on a host, and the signer if the host signs for others. It runs
+// after the host's certificateSteps, so that the timer never carries out a change that failed during an apply.
+func step(in component.Context, h v1alpha1.Host, certificateSteps []plan.Step, granted permissions) (plan.Step, error) {
+	hostSettings, err := settings(in, h, certificateSteps, granted)
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -131,24 +133,25 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 	file := files.NewFile(renewal.SettingsPath, string(text)+"\n")
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
+	renewalStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
 	if !in.Urgent { // the step waits for the backup step, which must not delay an urgent rotation
-		s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have moved to the kubelet CA
+		renewalStep.Provides = []plan.Goal{component.KeysInUse} // a certificate may have moved to the kubelet CA
 	}
 
-	for _, other := range from {
-		s.Requires = append(s.Requires, plan.After(other.StepID))
+	for _, other := range certificateSteps {
+		renewalStep.Requires = append(renewalStep.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {
 			if existing, ok := r.(files.OwnProgram); ok { // reuse the copy that the backup step installs
 				program = existing
-				s.Resources = nil
+				renewalStep.Resources = nil
 			}
 		}
 	}
 
-	s.Resources = append(append(s.Resources, file), timer(program.Path, in.Cluster.CertificateValidity())...)
+	renewalStep.Resources = append(append(renewalStep.Resources, file), timer(program.Path,
+		in.Cluster.CertificateValidity())...)
 	if signs(in.Cluster, h) {
-		s.Resources = append(s.Resources, signer(program.Path, granted)...)
+		renewalStep.Resources = append(renewalStep.Resources, signer(program.Path, granted)...)
 	}
-	return s, nil
+	return renewalStep, nil
 }

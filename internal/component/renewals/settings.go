@@ -22,30 +22,33 @@ import (
 
 // settings returns the renewal settings for a host. They omit anything that is valid for only one apply, because the
 // next apply would then change them.
-func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (renewal.Settings, error) {
-	b := settingsBuilder{cluster: in.Cluster, host: h}
+func settings(in component.Context, h v1alpha1.Host, certificateSteps []plan.Step,
+	granted permissions) (renewal.Settings, error) {
+	builder := settingsBuilder{cluster: in.Cluster, host: h}
 	// Go backward, so that the kubelet restarts last. Otherwise it would start Pods that are then stopped again.
-	for _, step := range slices.Backward(from) {
-		b.addStep(step)
+	for _, step := range slices.Backward(certificateSteps) {
+		builder.addStep(step)
 	}
 
-	s := b.settings
-	s.Host = h.Name
+	result := builder.settings
+	result.Host = h.Name
+	// A host with CA keys signs certificates itself. Other hosts request them from the control plane nodes.
 	if hasKeys(h) {
-		s.Lock = lock(in.Cluster)
-		s.Grants = granted.grants
-		s.Sources = granted.sources
-		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
-		return s, b.err
+		result.Lock = lock(in.Cluster)
+		result.Grants = granted.grants
+		result.Sources = granted.sources
+		result.APIServer = resource.StaticPod{Name: "kube-apiserver"}
+		return result, builder.err
 	}
 
 	if addresses, restricted := granted.sources[h.Name]; restricted {
-		s.Sources = source.Addresses{h.Name: addresses}
+		result.Sources = source.Addresses{h.Name: addresses}
 	}
 	for _, plane := range in.Cluster.With(v1alpha1.ControlPlane) {
-		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(v1alpha1.SignerPort)))
+		result.Signers = append(result.Signers, net.JoinHostPort(cluster.NodeAddress(plane),
+			strconv.Itoa(v1alpha1.SignerPort)))
 	}
-	return s, b.err
+	return result, builder.err
 }
 
 // settingsBuilder collects the parts of a host's renewal settings that come from its steps.
@@ -59,14 +62,14 @@ type settingsBuilder struct {
 // addStep adds a step's certificates and the resources that read them. If a renewal restarts such a reader, it also
 // adds the step's probes.
 func (b *settingsBuilder) addStep(step plan.Step) {
-	var leaves []resource.ID
-	restarts := false
+	var certificateIDs []resource.ID
+	hasReader := false
 	for _, r := range step.Resources {
 		if certified(r) {
-			leaves = append(leaves, r.ID())
+			certificateIDs = append(certificateIDs, r.ID())
 			b.settings.Certificates = append(b.settings.Certificates, b.keepError(resource.Encode(anyStage(r))))
-		} else if reader := readerOf(r, leaves); reader != nil {
-			restarts = true
+		} else if reader := readerOf(r, certificateIDs); reader != nil {
+			hasReader = true
 			b.settings.Readers = append(b.settings.Readers, b.keepError(resource.Encode(reader)))
 		}
 		if certificate, ok := r.(credential.Certificate); ok {
@@ -75,10 +78,11 @@ func (b *settingsBuilder) addStep(step plan.Step) {
 	}
 
 	// skip registries: they are only reloaded, and replication may lag for other reasons
-	if !restarts || step.Group == cluster.RegistryHosts {
+	if !hasReader || step.Group == cluster.RegistryHosts {
 		return
 	}
 	for _, probe := range step.Ensures {
+		// Omit the probes that succeed only once a certain resource is in its desired state.
 		if _, followsManifest := probe.(resource.Follower); !followsManifest {
 			b.settings.Probes = append(b.settings.Probes, b.keepError(resource.Encode(probe)))
 		}
@@ -126,24 +130,24 @@ func anyStage(r resource.Resource) resource.Resource {
 	return r
 }
 
-// readerOf returns r if any of the certificates in leaves triggers it, and nil otherwise. A unit is returned with only
-// those certificates as restart triggers.
-func readerOf(r resource.Resource, leaves []resource.ID) resource.Resource {
-	t, ok := r.(resource.Triggered)
+// readerOf returns r if a change of any of the certificates triggers it, and nil otherwise. A unit is returned with
+// only those certificates as restart triggers.
+func readerOf(r resource.Resource, certificates []resource.ID) resource.Resource {
+	triggered, ok := r.(resource.Triggered)
 	if !ok {
 		return nil
 	}
 
-	other := func(id resource.ID) bool { return !slices.Contains(leaves, id) }
-	by := slices.DeleteFunc(slices.Clone(t.TriggeredBy()), other)
-	if len(by) == 0 {
+	isUnrelated := func(id resource.ID) bool { return !slices.Contains(certificates, id) }
+	triggers := slices.DeleteFunc(slices.Clone(triggered.TriggeredBy()), isUnrelated)
+	if len(triggers) == 0 {
 		return nil
 	}
-	if u, ok := r.(systemd.Unit); ok {
+	if unit, ok := r.(systemd.Unit); ok {
 		// Pods are stopped first only during upgrades
-		u.RestartOn = by
-		u.EndFirst = nil
-		return u
+		unit.RestartOn = triggers
+		unit.EndFirst = nil
+		return unit
 	}
 	return r
 }

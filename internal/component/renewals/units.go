@@ -23,6 +23,8 @@ const (
 // lifetime.
 func period(validity time.Duration) time.Duration { return min(validity/30, 15*time.Minute) }
 
+// timer returns the resources for the renewal service and the timer that starts it. program is the path of the
+// Kubewright binary on the host, and validity is the lifetime of certificates.
 func timer(program string, validity time.Duration) []resource.Resource {
 	return activated("kubewright-renewal.service", fmt.Sprintf(`[Unit]
 Description=Renew the certificates of the host
@@ -47,6 +49,8 @@ WantedBy=timers.target
 `, period(validity).Seconds()))
 }
 
+// signer returns the resources for the socket on which a control plane node signs certificates for hosts without CA
+// keys, and for the service that handles each connection. program is the path of the Kubewright binary on the host.
 func signer(program string, granted permissions) []resource.Resource {
 	return activated("kubewright-signer@.service", fmt.Sprintf(`[Unit]
 Description=Sign a certificate of an etcd host

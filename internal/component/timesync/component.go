@@ -16,7 +16,7 @@ func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Compone
 		Name:          "time synchronization",
 		PreparesHosts: true,
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
-			return Steps(Input{c, func(host string) bool {
+			return Steps(Input{Context: c, Provided: func(host string) bool {
 				return provides(c.BundleOf(*c.Cluster.Host(host)), c.Hosts[host])
 			}})
 		},

@@ -30,14 +30,18 @@ type daemon struct {
 	image *files.HostImage
 }
 
+// daemonOf returns the bundle's chrony, or the distribution's if the bundle has none.
 func daemonOf(in component.Context, h v1alpha1.Host, f facts.Host) daemon {
 	if image, found := hostimage.Find(in.BundleOf(h), "chrony"); found {
-		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift", client, &image}
+		return daemon{unit: Unit, config: "/etc/kubewright/chrony.conf", drift: stateDir + "/drift", client: client,
+			image: &image}
 	}
 	if f.Packages == "dnf" {
-		return daemon{"chronyd.service", "/etc/chrony.conf", "/var/lib/chrony/drift", "chronyc", nil}
+		return daemon{unit: "chronyd.service", config: "/etc/chrony.conf", drift: "/var/lib/chrony/drift",
+			client: "chronyc"}
 	}
-	return daemon{"chrony.service", "/etc/chrony/chrony.conf", "/var/lib/chrony/chrony.drift", "chronyc", nil}
+	return daemon{unit: "chrony.service", config: "/etc/chrony/chrony.conf", drift: "/var/lib/chrony/chrony.drift",
+		client: "chronyc"}
 }
 
 // otherDaemons are competing time daemons, which would fight with chrony over the clock. They are declared as stopped
@@ -45,7 +49,9 @@ func daemonOf(in component.Context, h v1alpha1.Host, f facts.Host) daemon {
 var otherDaemons = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service",
 	"openntpd.service"}
 
-// resources returns the resources that run chrony with the given configuration.
+// resources returns the resources that run chrony with the given configuration. They also stop all other time daemons,
+// including the chrony that is not used, the bundle's or the distribution's: a systemd.Unit with only a name is stopped
+// and disabled.
 func (d daemon) resources(configuration string) []resource.Resource {
 	list := lists.Map(otherDaemons, func(unit string) resource.Resource { return systemd.Unit{Name: unit} })
 	config := files.NewFile(d.config, configuration)

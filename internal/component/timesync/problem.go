@@ -34,8 +34,9 @@ func Problems(in Input) []plan.Finding {
 			continue
 		}
 
-		t := in.Cluster.TimeSync
+		timeSync := in.Cluster.TimeSync
 		runsChrony := in.runs(f)
+		// chrony must come from the bundle's image, be installed already, or be installable as a package.
 		if runsChrony && !hostimage.Available(in.BundleOf(h)) && !f.Chrony &&
 			in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
@@ -48,16 +49,16 @@ func Problems(in Input) []plan.Finding {
 		switch {
 		case skewed(f) && !workstationIsSkewed:
 			list = append(list, skewFinding(in, h, servers))
-		case t.Mode == chrony && !f.SetClock:
+		case timeSync.Mode == chrony && !f.SetClock:
 			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because the clock belongs to the machine that runs this host; the " +
 					"time is correct"})
-		case t.Mode == chrony && !runsChrony:
+		case timeSync.Mode == chrony && !runsChrony:
 			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "chrony is not installed, because there is no time server for the host; the time is " +
 					"currently correct",
 				Remedy: "Set timeSync.servers or timeSync.serverHosts"})
-		case t.Mode != chrony && f.SetClock && len(f.Clocks) == 0:
+		case timeSync.Mode != chrony && f.SetClock && len(f.Clocks) == 0:
 			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
 				Message: "no time synchronization service is running, and timeSync does not manage the clock; the " +
 					"time is currently correct",
@@ -116,8 +117,8 @@ func anyServerCorrect(in Input, servers []v1alpha1.Host) bool {
 // workstationSkewed reports whether the workstation's clock is the wrong one: several hosts agree with each other, and
 // none agrees with the workstation. If so, it also returns a finding.
 func workstationSkewed(in Input) (bool, plan.Finding) {
-	var first, last, slack time.Duration
-	n := 0
+	var lowest, highest, measurementError time.Duration
+	skewedHosts := 0
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
@@ -127,23 +128,23 @@ func workstationSkewed(in Input) (bool, plan.Finding) {
 			return false, plan.Finding{}
 		}
 
-		if n == 0 {
-			first = f.ClockOffset
-			last = f.ClockOffset
+		if skewedHosts == 0 {
+			lowest = f.ClockOffset
+			highest = f.ClockOffset
 		}
-		first = min(first, f.ClockOffset)
-		last = max(last, f.ClockOffset)
-		slack = max(slack, f.ClockError)
-		n++
+		lowest = min(lowest, f.ClockOffset)
+		highest = max(highest, f.ClockOffset)
+		measurementError = max(measurementError, f.ClockError)
+		skewedHosts++
 	}
 
-	if n < 2 || last-first-slack > maxOffset {
+	if skewedHosts < 2 || highest-lowest-measurementError > maxOffset {
 		return false, plan.Finding{}
 	}
 	return true, plan.Finding{
 		Reason: condition.ClockSkew,
 		Message: fmt.Sprintf("clock skew: the clocks of all hosts agree with each other, but are %s this workstation's",
-			offset(first)),
+			offset(lowest)),
 		Remedy: "Correct the clock of this workstation",
 	}
 }

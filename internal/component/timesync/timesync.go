@@ -39,9 +39,9 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		}
 	}
 
-	serves := map[string]bool{}
+	isServer := map[string]bool{}
 	for _, s := range servers {
-		serves[s.Name] = true
+		isServer[s.Name] = true
 	}
 
 	var steps []plan.Step
@@ -50,16 +50,17 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if !answered || !in.runs(f) {
 			continue
 		}
-		d := daemonOf(in.Context, h, f)
+		hostDaemon := daemonOf(in.Context, h, f)
 		s := plan.Step{
 			StepID:     plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Rollout: in.Rollout(h)},
-			Resources:  d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
-			Health:     plan.Health{Ensures: []resource.Probe{d.syncProbe(serves[h.Name])}},
-			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
+			Resources: hostDaemon.resources(configuration(in.Cluster.TimeSync, h, servers, isServer[h.Name],
+				hostDaemon.drift)),
+			Health: plan.Health{Ensures: []resource.Probe{hostDaemon.syncProbe(isServer[h.Name])}},
+			Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
 		}
 
-		if !serves[h.Name] && len(serverSteps) > 0 {
+		if !isServer[h.Name] && len(serverSteps) > 0 {
 			s.Requires = []plan.Prerequisite{{Name: "a host serves time", Of: serverSteps, AtLeast: 1}}
 		}
 		steps = append(steps, s)
@@ -96,14 +97,17 @@ func (in *Input) isServer(h v1alpha1.Host) bool {
 	return !answered || f.SetClock
 }
 
-// configuration returns the chrony.conf(5) for a host.
-func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host, serves bool, drift string) string {
+// configuration returns the chrony.conf(5) for a host. Time servers follow the external servers, and other hosts follow
+// the time servers if there are any. isServer is true if h is one of servers, and driftFile is the path of chrony's
+// drift file.
+func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host, isServer bool,
+	driftFile string) string {
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
 	line(
 		"# Kubewright wrote this, and writes it again when it is changed here: change timeSync in the cluster file, " +
 			"or put more into /etc/chrony/conf.d.")
-	if serves || len(servers) == 0 {
+	if isServer || len(servers) == 0 {
 		for _, s := range t.Servers {
 			line("server %s iburst", s)
 		}
@@ -116,7 +120,7 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 		}
 	}
 
-	if serves {
+	if isServer {
 		line(
 			"# Hosts may ask it. When nobody outside answers, one of the hosts that serve time is right, and the " +
 				"others follow it.")
@@ -129,7 +133,7 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 			"be right soon after.")
 	line("makestep 1 -1")
 	line("rtcsync")
-	line("driftfile %s", drift)
+	line("driftfile %s", driftFile)
 	line("confdir /etc/chrony/conf.d")
 	return text.String()
 }
