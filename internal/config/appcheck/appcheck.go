@@ -20,7 +20,7 @@ type Result struct{ Errors, Warnings map[string]error }
 
 // Check checks all entries. The version of Kubernetes is empty if the cluster file names none.
 func Check(all application.Set, kubernetes string) Result {
-	r := Result{map[string]error{}, map[string]error{}}
+	r := Result{Errors: map[string]error{}, Warnings: map[string]error{}}
 	r.checkManifests(all.Manifests)
 	for i, c := range all.Charts {
 		field := fmt.Sprintf("charts[%d]", i)
@@ -33,6 +33,8 @@ func Check(all application.Set, kubernetes string) Result {
 	return r
 }
 
+// checkManifests records an error for each manifest that cannot be parsed or has invalid objects, and a warning for
+// each one with fields that were exported from a cluster.
 func (r Result) checkManifests(manifests []application.Manifest) {
 	objects := make([][]objectset.Object, len(manifests))
 	errs := make([]error, len(manifests))
@@ -40,6 +42,7 @@ func (r Result) checkManifests(manifests []application.Manifest) {
 		objects[i], errs[i] = objectset.ObjectsOf(m)
 	}
 
+	// The namesakes of a manifest are the objects of other manifests with the same kind and name.
 	for i, namesakes := range objectset.Namesakes(objects) {
 		field := fmt.Sprintf("manifests[%d]", i)
 		if errs[i] != nil {
@@ -73,8 +76,9 @@ func exportedFields(objects []objectset.Object) (fields []string) {
 	return fields
 }
 
-// checkChart checks a chart's versions with the library that Helm uses.
-func (r Result) checkChart(field string, c application.Chart, kubernetes string) {
+// checkChart records an error or a warning under field if a chart is unreadable, has an invalid version, or excludes
+// the cluster's Kubernetes version. It compares versions with the library that Helm uses.
+func (r Result) checkChart(field string, c application.Chart, kubernetesVersion string) {
 	name := c.Chart.Chart
 	info, err := application.InspectChart(c.Archive)
 	if err != nil {
@@ -95,9 +99,9 @@ func (r Result) checkChart(field string, c application.Chart, kubernetes string)
 	accepted, err := semver.NewConstraint(info.KubeVersion)
 	if err != nil || !acceptsAnyCluster(accepted) {
 		r.Errors[field] = fmt.Errorf(excludes, name, info.KubeVersion, "all supported versions of Kubernetes")
-	} else if v, err := semver.NewVersion(kubernetes); err == nil && !accepted.Check(v) {
+	} else if v, err := semver.NewVersion(kubernetesVersion); err == nil && !accepted.Check(v) {
 		// A release that was installed before the cluster was upgraded keeps working.
-		r.Warnings[field] = fmt.Errorf(excludes, name, info.KubeVersion, "Kubernetes "+kubernetes)
+		r.Warnings[field] = fmt.Errorf(excludes, name, info.KubeVersion, "Kubernetes "+kubernetesVersion)
 	}
 }
 

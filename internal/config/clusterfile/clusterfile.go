@@ -27,13 +27,13 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 	if err != nil {
 		return nil, err
 	}
-	want := maps.Clone(f.hosts)
-	previous := len(f.items) - 1
-	for i, it := range f.items {
-		if slices.ContainsFunc(f.hosts[it.names[0]].Roles, func(r v1alpha1.Role) bool {
+	wantedHosts := maps.Clone(f.hosts)
+	insertAfter := len(f.items) - 1
+	for i, entry := range f.items {
+		if slices.ContainsFunc(f.hosts[entry.names[0]].Roles, func(r v1alpha1.Role) bool {
 			return slices.Contains(roles, r)
 		}) {
-			previous = i
+			insertAfter = i
 		}
 	}
 
@@ -43,14 +43,14 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 			return nil, err
 		}
 		for _, name := range names {
-			if _, taken := want[name]; taken {
+			if _, taken := wantedHosts[name]; taken {
 				return nil, fmt.Errorf("%s already has a host named %s", file, name)
 			}
-			want[name] = v1alpha1.Host{Name: name}
+			wantedHosts[name] = v1alpha1.Host{Name: name}
 		}
-		f.items[previous].after = append(f.items[previous].after, f.formatHost(f.items[previous], h, roles)...)
+		f.items[insertAfter].after = append(f.items[insertAfter].after, f.formatHost(f.items[insertAfter], h, roles)...)
 	}
-	return f.assemble(want)
+	return f.assemble(wantedHosts)
 }
 
 // Remove deletes the named hosts. If a host is part of a range, the range is split.
@@ -59,31 +59,31 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	want := maps.Clone(f.hosts)
+	wantedHosts := maps.Clone(f.hosts)
 	for _, name := range names {
 		if _, err := f.item(name); err != nil {
 			return nil, err
 		}
-		delete(want, name)
+		delete(wantedHosts, name)
 	}
 
 	isControlPlane := func(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(want)), isControlPlane) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(wantedHosts)), isControlPlane) {
 		return nil, fmt.Errorf("cannot remove %s: a cluster needs at least one control plane node; to delete the "+
 			"whole cluster, run \"kubewright reset --all\"", strings.Join(names, ", "))
 	}
 
-	for _, it := range f.items {
-		kept, err := f.linesWithout(it, names)
+	for _, entry := range f.items {
+		kept, err := f.linesWithout(entry, names)
 		if err != nil {
 			return nil, err
 		}
 		if len(kept) == 0 {
-			f.dropComment(it)
+			f.dropComment(entry)
 		}
-		it.lines = kept
+		entry.lines = kept
 	}
-	return f.assemble(want)
+	return f.assemble(wantedHosts)
 }
 
 // linesWithout returns the lines of an entry without the removed hosts. Each run of remaining hosts in a range becomes
@@ -107,58 +107,59 @@ func (f *text) linesWithout(it *item, removed []string) ([]string, error) {
 	return kept, nil
 }
 
-// Replace changes the address of a host and, if as is not empty, its name. The host's other settings are kept.
-func Replace(file string, content []byte, name, address, as string) ([]byte, error) {
+// Replace changes the address of a host and, if newName is not empty, its name. The host's other settings are kept.
+func Replace(file string, content []byte, name, address, newName string) ([]byte, error) {
 	f, err := read(file, content, name)
 	if err != nil {
 		return nil, err
 	}
-	it, err := f.item(name)
+	entry, err := f.item(name)
 	if err != nil {
 		return nil, err
 	}
 
-	if as == "" {
-		as = name
+	if newName == "" {
+		newName = name
 	}
-	want := maps.Clone(f.hosts)
-	delete(want, name)
-	if _, taken := want[as]; taken {
-		return nil, fmt.Errorf("%s already has a host named %s", file, as)
+	wantedHosts := maps.Clone(f.hosts)
+	delete(wantedHosts, name)
+	if _, taken := wantedHosts[newName]; taken {
+		return nil, fmt.Errorf("%s already has a host named %s", file, newName)
 	}
 
-	was := f.hosts[name]
-	if was.Address == address && as == name {
+	oldHost := f.hosts[name]
+	if oldHost.Address == address && newName == name {
 		return content, nil
 	}
 
 	for _, key := range addressLists() {
-		if len(it.value(key).Content) > 0 {
+		if len(entry.value(key).Content) > 0 {
 			return nil, fmt.Errorf("host %s has %s, which cannot be derived for the new machine: edit the address and this field manually in %s",
 				name, key, file)
 		}
 	}
 
-	want[as] = v1alpha1.Host{Name: as}
+	wantedHosts[newName] = v1alpha1.Host{Name: newName}
 	var lines []string
-	at := slices.Index(it.names, name)
-	for _, p := range [][2]int{{0, at}, {at, at + 1}, {at + 1, len(it.names)}} {
-		if p[0] == p[1] {
+	position := slices.Index(entry.names, name)
+	// Split the entry into the hosts before this one, the host itself and those after it, and omit empty parts.
+	for _, span := range [][2]int{{0, position}, {position, position + 1}, {position + 1, len(entry.names)}} {
+		if span[0] == span[1] {
 			continue
 		}
 		var overrides map[string]string
-		if p[0] == at {
-			overrides = map[string]string{"name": as, "address": address}
+		if span[0] == position {
+			overrides = map[string]string{"name": newName, "address": address}
 		}
-		part, err := f.part(it, p[0], p[1], overrides)
+		part, err := f.part(entry, span[0], span[1], overrides)
 		if err != nil {
 			return nil, err
 		}
 		lines = append(lines, part...)
 	}
 
-	it.lines = lines
-	return f.assemble(want)
+	entry.lines = lines
+	return f.assemble(wantedHosts)
 }
 
 // text is a cluster file split into lines and host entries.
@@ -182,7 +183,8 @@ type item struct {
 // errUnsupportedSyntax reports that the hosts list uses YAML syntax that this package cannot edit.
 var errUnsupportedSyntax = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
 
-// read prepares a file for editing. changed names the existing hosts that the edit affects.
+// read parses a cluster file and locates the lines of each entry in its hosts list, for editing. changed names the
+// existing hosts that the edit affects, which must not come from an included file.
 func read(file string, content []byte, changed ...string) (*text, error) {
 	spec, err := v1alpha1.Parse(file, content)
 	if err != nil {
@@ -192,8 +194,8 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		return nil, err
 	}
 
-	own, repack := splitOwn(content)
-	body, save, err := editable(file, own)
+	mainFile, repack := splitOwn(content)
+	body, save, err := editable(file, mainFile)
 	if err != nil {
 		return nil, err
 	}
@@ -204,30 +206,30 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 	}
 
 	var document yaml.Node
-	if err := yaml.Unmarshal(own, &document); err != nil {
+	if err := yaml.Unmarshal(mainFile, &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	root := document.Content[0]
-	list, end := f.findHosts(root)
-	if list == nil || len(list.Content) == 0 {
+	hostList, end := f.findHosts(root)
+	if hostList == nil || len(hostList.Content) == 0 {
 		if err := refuseIncluded(content, func(string) bool { return true }); err != nil {
 			return nil, fmt.Errorf("%s lists no hosts itself: %w", file, err)
 		}
 	}
-	if root.Style&yaml.FlowStyle != 0 || !isBlockList(list) {
+	if root.Style&yaml.FlowStyle != 0 || !isBlockList(hostList) {
 		return nil, fmt.Errorf("%s: %w", file, errUnsupportedSyntax)
 	}
 
-	for i, n := range list.Content {
+	for i, n := range hostList.Content {
 		limit := end
-		if i+1 < len(list.Content) {
-			limit = list.Content[i+1].Line - 1
+		if i+1 < len(hostList.Content) {
+			limit = hostList.Content[i+1].Line - 1
 		}
-		it, err := f.readItem(n, limit)
+		entry, err := f.readItem(n, limit)
 		if err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", file, n.Line, err)
 		}
-		f.items = append(f.items, it)
+		f.items = append(f.items, entry)
 	}
 	return f, nil
 }
@@ -249,7 +251,7 @@ func (f *text) findHosts(root *yaml.Node) (list *yaml.Node, end int) {
 		switch key := root.Content[i]; {
 		case key.Value == "hosts":
 			list = root.Content[i+1]
-		case list != nil:
+		case list != nil: // a field after hosts
 			end = min(end, key.Line-1)
 		}
 	}
@@ -310,11 +312,11 @@ func (f *text) item(name string) (*item, error) {
 	return nil, fmt.Errorf("%s has no host named %s", f.file, name)
 }
 
-// part returns the lines of an entry restricted to its hosts i to j, with j exclusive. overrides holds new field values
-// for a single host.
-func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, error) {
-	if i == 0 && j == len(it.names) && overrides == nil {
-		return f.lines[it.first:it.last], nil
+// part returns the lines of an entry restricted to its hosts from begin to end, with end exclusive. overrides holds
+// new field values for a single host.
+func (f *text) part(entry *item, begin, end int, overrides map[string]string) ([]string, error) {
+	if begin == 0 && end == len(entry.names) && overrides == nil {
+		return f.lines[entry.first:entry.last], nil
 	}
 
 	type change struct {
@@ -322,19 +324,20 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		to   string
 	}
 	var changes []change
+	// narrow records the new value of a node: its override, or else the part of its range that remains.
 	narrow := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
-		to, err := part(n.Value, i, j)
+		to, err := part(n.Value, begin, end)
 		if value, ok := overrides[key]; ok {
 			to = value
 		}
-		changes = append(changes, change{n, to})
+		changes = append(changes, change{node: n, to: to})
 		return err
 	}
 
-	err := errors.Join(narrow(it.value("name"), "name", v1alpha1.PartOfNames),
-		narrow(it.value("address"), "address", v1alpha1.PartOfAddresses))
+	err := errors.Join(narrow(entry.value("name"), "name", v1alpha1.PartOfNames),
+		narrow(entry.value("address"), "address", v1alpha1.PartOfAddresses))
 	for _, key := range addressLists() {
-		for _, n := range it.value(key).Content {
+		for _, n := range entry.value(key).Content {
 			err = errors.Join(err, narrow(n, key, v1alpha1.PartOfAddresses))
 		}
 	}
@@ -350,24 +353,25 @@ func (f *text) part(it *item, i, j int, overrides map[string]string) ([]string, 
 		return b.node.Column - a.node.Column
 	})
 
-	lines := slices.Clone(f.lines[it.first:it.last])
+	lines := slices.Clone(f.lines[entry.first:entry.last])
 	for _, c := range changes {
-		at := c.node.Line - 1 - it.first
-		if at < 0 || at >= len(lines) {
-			return nil, fmt.Errorf("%s, line %d: %w", f.file, it.node.Line, errUnsupportedSyntax)
+		lineIndex := c.node.Line - 1 - entry.first
+		if lineIndex < 0 || lineIndex >= len(lines) {
+			return nil, fmt.Errorf("%s, line %d: %w", f.file, entry.node.Line, errUnsupportedSyntax)
 		}
-		line, ok := withScalar(lines[at], c.node, c.to)
+		line, ok := withScalar(lines[lineIndex], c.node, c.to)
 		if !ok {
 			return nil, fmt.Errorf("%s, line %d: %w", f.file, c.node.Line, errUnsupportedSyntax)
 		}
-		lines[at] = line
+		lines[lineIndex] = line
 	}
 	return lines, nil
 }
 
-// withScalar replaces the scalar n in line with to, keeping the quoting style.
-func withScalar(line string, n *yaml.Node, to string) (string, bool) {
-	at := offset(line, n.Column)
+// withScalar replaces the scalar n in line with newValue, keeping the quoting style. It reports false if the line does
+// not spell the scalar literally at its position.
+func withScalar(line string, n *yaml.Node, newValue string) (string, bool) {
+	start := offset(line, n.Column)
 	quote := ""
 	switch n.Style {
 	case yaml.DoubleQuotedStyle:
@@ -376,15 +380,15 @@ func withScalar(line string, n *yaml.Node, to string) (string, bool) {
 		quote = "'"
 	}
 
-	rest, ok := strings.CutPrefix(line[at:], quote+n.Value+quote)
+	rest, ok := strings.CutPrefix(line[start:], quote+n.Value+quote)
 	if !ok {
 		return "", false
 	}
-	to = quote + to + quote
-	if quote == "" && n.Value != to && !strings.Contains(n.Value, "[") {
-		to = quoted(to)
+	newValue = quote + newValue + quote
+	if quote == "" && n.Value != newValue && !strings.Contains(n.Value, "[") {
+		newValue = quoted(newValue)
 	}
-	return line[:at] + to + rest, true
+	return line[:start] + newValue + rest, true
 }
 
 // offset converts a YAML column, which counts characters from 1, to a byte offset.
@@ -399,31 +403,31 @@ func offset(line string, column int) int {
 }
 
 // formatHost returns the lines for a new host, formatted like an existing entry.
-func (f *text) formatHost(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
-	line := f.lines[like.first]
-	end := lineEnd(f.lines[0])
-	begin := line[:offset(line, like.node.Column)]
-	if strings.TrimSpace(begin) != "-" {
-		begin = line[:strings.Index(line, "-")] + "- "
+func (f *text) formatHost(model *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
+	line := f.lines[model.first]
+	newline := lineEnd(f.lines[0])
+	prefix := line[:offset(line, model.node.Column)]
+	if strings.TrimSpace(prefix) != "-" {
+		prefix = line[:strings.Index(line, "-")] + "- "
 	}
-	var names []string
+	var roleNames []string
 	for _, r := range roles {
-		names = append(names, string(r))
+		roleNames = append(roleNames, string(r))
 	}
 
-	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address), "roles: [" + strings.Join(names,
+	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address), "roles: [" + strings.Join(roleNames,
 		", ") + "]"}
 	if h.Pool != "" {
 		fields = append(fields, "pool: "+quoted(h.Pool))
 	}
-	if like.node.Style&yaml.FlowStyle != 0 {
-		return []string{begin + "{" + strings.Join(fields, ", ") + "}" + end}
+	if model.node.Style&yaml.FlowStyle != 0 {
+		return []string{prefix + "{" + strings.Join(fields, ", ") + "}" + newline}
 	}
 
 	var lines []string
 	for _, field := range fields {
-		lines = append(lines, begin+field+end)
-		begin = strings.Repeat(" ", len(begin))
+		lines = append(lines, prefix+field+newline)
+		prefix = strings.Repeat(" ", len(prefix))
 	}
 	return lines
 }
@@ -460,7 +464,7 @@ func (f *text) dropComment(it *item) {
 // are unchanged.
 func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	var b strings.Builder
-	at := 0
+	nextLine := 0
 	write := func(lines []string) {
 		for _, l := range lines {
 			if b.Len() > 0 && !strings.HasSuffix(b.String(), "\n") {
@@ -470,14 +474,14 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 		}
 	}
 
-	for _, it := range f.items {
-		write(f.lines[at:it.first])
-		write(it.lines)
-		write(it.after)
-		at = it.last
+	for _, entry := range f.items {
+		write(f.lines[nextLine:entry.first])
+		write(entry.lines)
+		write(entry.after)
+		nextLine = entry.last
 	}
 
-	write(f.lines[at:])
+	write(f.lines[nextLine:])
 	edited := f.save(b.String())
 	spec, err := v1alpha1.Parse(f.file, edited)
 	if err != nil {
@@ -487,8 +491,9 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	got := map[string]v1alpha1.Host{}
 	for _, h := range spec.Hosts {
 		got[h.Name] = h
-		was, before := f.hosts[h.Name]
-		if _, wanted := want[h.Name]; !wanted || (before && want[h.Name].Address != "" && !reflect.DeepEqual(h, was)) {
+		original, existed := f.hosts[h.Name]
+		mustBeUnchanged := existed && want[h.Name].Address != "" // added and replaced hosts have only a name in want
+		if _, wanted := want[h.Name]; !wanted || (mustBeUnchanged && !reflect.DeepEqual(h, original)) {
 			return nil, fmt.Errorf("%s: %w", f.file, errUnsupportedSyntax)
 		}
 	}

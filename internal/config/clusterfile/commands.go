@@ -32,7 +32,8 @@ func SecretSources(spec *v1alpha1.Cluster) map[string]string {
 	return fields
 }
 
-// visitSources visits the fields that are set to a command or to the name of an environment variable.
+// visitSources visits the fields that are set to a command or to the name of an environment variable. path is the JSON
+// path of v with a leading dot, or "" for the root.
 func visitSources(path string, v reflect.Value, visit func(path string, v reflect.Value)) {
 	name := path[strings.LastIndex(path, ".")+1:]
 	v = reflect.Indirect(v)

@@ -23,21 +23,21 @@ func splitOwn(content []byte) (own []byte, repack func([]byte) []byte) {
 	}
 }
 
-// OnDisk returns the new content of a cluster file that holds raw, after its packed form was edited. It keeps the
-// file's encoding, and omits the included files unless raw has them too.
+// OnDisk returns the content to write to a cluster file whose packed form was edited. raw is the file's current
+// content. The result keeps its encoding, and omits the included files unless raw has them too.
 func OnDisk(raw, edited []byte) []byte {
-	own, _ := splitOwn(edited)
-	if bytes.Equal(own, edited) {
-		return edited
+	content, _ := splitOwn(edited)
+	if bytes.Equal(content, edited) {
+		return edited // there are no included files
 	}
 	if len(v1alpha1.SplitParts(raw)) > 1 {
-		own = edited
+		content = edited
 	}
 	text, save := v1alpha1.Text(raw)
 	if strings.HasPrefix(text, "\ufeff") {
-		return save("\ufeff" + string(own))
+		return save("\ufeff" + string(content))
 	}
-	return save(string(own))
+	return save(string(content))
 }
 
 // refuseIncluded returns an error if an included file lists a host whose name matches.
@@ -63,18 +63,18 @@ func IsFragment(text string) bool {
 	if len(documents) != 1 || documents[0].Kind != yaml.MappingNode {
 		return false
 	}
-	settings := map[string]bool{}
+	isSetting := map[string]bool{}
 	for field := range reflect.TypeFor[v1alpha1.Cluster]().Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		settings[name] = name != "apiVersion" && name != "kind"
+		isSetting[name] = name != "apiVersion" && name != "kind"
 	}
 
-	known := 0
-	keys := len(documents[0].Content) / 2
-	for i := range keys {
-		if settings[documents[0].Content[2*i].Value] {
-			known++
+	settingCount := 0
+	keyCount := len(documents[0].Content) / 2
+	for i := range keyCount {
+		if isSetting[documents[0].Content[2*i].Value] {
+			settingCount++
 		}
 	}
-	return known > 0 && 2*known >= keys
+	return settingCount > 0 && 2*settingCount >= keyCount
 }

@@ -19,8 +19,8 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 		return nil, err
 	}
 
-	own, repack := splitOwn(content)
-	whole, save, err := editable(file, own)
+	mainFile, repack := splitOwn(content)
+	whole, save, err := editable(file, mainFile)
 	if err != nil {
 		return nil, err
 	}
@@ -33,18 +33,21 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	keys := strings.Split(path, ".")
 	root := document.Content[0]
 	s := newSetter(body, root, number)
-	made := save(whole[:len(whole)-len(body)] + s.set(root, keys, s.documentEnd(root)))
-	var was, is any
-	if root.Decode(&was) != nil || yaml.Unmarshal(made, &is) != nil || !reflect.DeepEqual(is, with(was, keys, number)) {
+	byteOrderMark := whole[:len(whole)-len(body)]
+	edited := save(byteOrderMark + s.set(root, keys, s.documentEnd(root)))
+	// Verify that the text edit changed this field and nothing else.
+	var before, after any
+	if root.Decode(&before) != nil || yaml.Unmarshal(edited, &after) != nil ||
+		!reflect.DeepEqual(after, with(before, keys, number)) {
 		return nil, fmt.Errorf("this command cannot edit the YAML syntax used in %s: set %s to %d manually",
 			file, path, number)
 	}
 
-	made = repack(made)
-	if _, err := v1alpha1.Parse(file, made); err != nil {
+	edited = repack(edited)
+	if _, err := v1alpha1.Parse(file, edited); err != nil {
 		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", file, err)
 	}
-	return made, nil
+	return edited, nil
 }
 
 // with returns a decoded YAML value with number set at the given path.
@@ -69,6 +72,8 @@ type setter struct {
 	step       int
 }
 
+// newSetter returns a setter that writes in the style of the text: with its line ending, its quoting of keys, and the
+// indentation of its first nested block mapping.
 func newSetter(text string, root *yaml.Node, number int) setter {
 	s := setter{text: text, number: strconv.Itoa(number), lines: slices.Collect(strings.Lines(text)), step: 2}
 	s.end = lineEnd(s.lines[0])
@@ -94,9 +99,9 @@ func (s setter) documentEnd(root *yaml.Node) int {
 	return len(s.lines)
 }
 
-// set returns the text with the number set at keys below mapping. The mapping ends no later than line last.
-func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
-	flow := mapping.Style&yaml.FlowStyle != 0
+// set returns the text with the number set at keys below mapping. The mapping ends no later than lastLine.
+func (s setter) set(mapping *yaml.Node, keys []string, lastLine int) string {
+	isFlowStyle := mapping.Style&yaml.FlowStyle != 0
 	fields := mapping.Content
 	for i := 0; i+1 < len(fields); i += 2 {
 		key := fields[i]
@@ -106,35 +111,36 @@ func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 		}
 
 		if i+2 < len(fields) {
-			last = fields[i+2].Line - 1
+			lastLine = fields[i+2].Line - 1
 		}
 		switch {
 		case value.Kind == yaml.MappingNode && len(keys) > 1:
-			return s.set(value, keys[1:], last)
+			return s.set(value, keys[1:], lastLine)
 		case value.Value != "": // a number, or null
 			before, rest := s.cut(value)
 			return before + s.flow(keys[1:]) + strings.TrimPrefix(rest, value.Value)
-		case flow || len(keys) == 1:
+		case isFlowStyle || len(keys) == 1: // no value, and the new one fits on the key's line
 			before, rest := s.cut(key)
 			return before + strings.Replace(rest, ":", ": "+s.flow(keys[1:]), 1)
 		}
 		return s.block(key.Line, key.Column-1+s.step, keys[1:])
 	}
 
-	if flow {
+	// The mapping lacks the key, so add it.
+	if isFlowStyle {
 		return s.intoFlow(mapping, keys)
 	}
 	indent := fields[0].Column - 1
 
 	// Blank lines, and comments that are not indented more than the mapping, belong to what follows.
-	for last = min(last, len(s.lines)); last > 1; last-- {
-		line := s.lines[last-1]
-		inside := strings.TrimSpace(line)
-		if inside != "" && (inside[0] != '#' || strings.Index(line, "#") > indent) {
+	for lastLine = min(lastLine, len(s.lines)); lastLine > 1; lastLine-- {
+		line := s.lines[lastLine-1]
+		trimmed := strings.TrimSpace(line)
+		if trimmed != "" && (trimmed[0] != '#' || strings.Index(line, "#") > indent) {
 			break
 		}
 	}
-	return s.block(last, indent, keys)
+	return s.block(lastLine, indent, keys)
 }
 
 // intoFlow adds a field to a flow mapping. It appends the field if the last value is a plain scalar, and otherwise

@@ -60,7 +60,8 @@ func tidy(n *yaml.Node, prune bool) {
 		value := n.Content[i+1]
 		tidy(key, prune)
 		tidy(value, prune && key.Value != "config" && key.Value != "values" && key.Value != "patches")
-		if !prune || value.Kind != yaml.MappingNode || len(value.Content) > 0 {
+		isEmptySection := value.Kind == yaml.MappingNode && len(value.Content) == 0
+		if !prune || !isEmptySection {
 			kept = append(kept, key, value)
 		}
 	}
@@ -78,22 +79,24 @@ func keepEmptyOverrides(cluster *yaml.Node) {
 	}
 }
 
-// overrideMissing adds an empty value below a key of parent for each top-level value that it lacks.
-func overrideMissing(parent *yaml.Node, key string, top *yaml.Node) {
-	if top.IsZero() || key == "config" { // config is only ever extended
+// overrideMissing completes a pool's setting, which is the given key of parent. For each value that the top-level
+// setting has and the pool's lacks, it adds an explicit empty value, so that the pool does not inherit it.
+func overrideMissing(parent *yaml.Node, key string, topLevel *yaml.Node) {
+	if topLevel.IsZero() || key == "config" { // config is only ever extended
 		return
 	}
 
-	own := child(parent, key)
-	if own.IsZero() {
-		*own = yaml.Node{Kind: top.Kind, Tag: top.Tag,
-			Value: map[string]string{"!!bool": "false", "!!int": "0"}[top.Tag]}
-		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, own)
+	poolValue := child(parent, key)
+	if poolValue.IsZero() {
+		*poolValue = yaml.Node{Kind: topLevel.Kind, Tag: topLevel.Tag,
+			Value: map[string]string{"!!bool": "false", "!!int": "0"}[topLevel.Tag]}
+		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, poolValue)
 	}
-	source := child(own, "source").Value
-	replaces := key == "proxy" || (source != "" && source != child(top, "source").Value)
-	for i := 0; top.Kind == yaml.MappingNode && !replaces && i < len(top.Content); i += 2 {
-		overrideMissing(own, top.Content[i].Value, top.Content[i+1])
+	// A pool's proxy, or a setting with another source, replaces the top-level one as a whole and inherits nothing.
+	source := child(poolValue, "source").Value
+	replacesWhole := key == "proxy" || (source != "" && source != child(topLevel, "source").Value)
+	for i := 0; topLevel.Kind == yaml.MappingNode && !replacesWhole && i < len(topLevel.Content); i += 2 {
+		overrideMissing(poolValue, topLevel.Content[i].Value, topLevel.Content[i+1])
 	}
 }
 

@@ -187,9 +187,9 @@ func (b *fileBuilder) optionalSections(in Input, c *v1alpha1.Cluster, present []
 }
 
 // usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host with a known IP address.
-func usesIPv6(hosts []Host, inside []string) bool {
+func usesIPv6(hosts []Host, internal []string) bool {
 	for i, h := range hosts {
-		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // Parse reports invalid addresses
+		addresses, _ := v1alpha1.Addresses(cmp.Or(internal[i], h.Address)) // Parse reports invalid addresses
 		for _, address := range addresses {
 			if a, err := netip.ParseAddr(address); err == nil {
 				return a.Unmap().Is6()
@@ -275,13 +275,15 @@ type writer struct {
 	schema *schema.Node
 }
 
+// field writes a field as a comment: its description from the schema node n, and then its value or, for a section, its
+// nested fields.
 func (w writer) field(indent, name string, n *schema.Node, value any) {
 	fmt.Fprintf(w.b, "#%s# %s\n", indent, n.Description)
-	if def := w.schema.Follow(n); def != n {
+	if section := w.schema.Follow(n); section != n {
 		fmt.Fprintf(w.b, "#%s%s:\n", indent, name)
 		fields, _ := value.(map[string]any)
-		for _, sub := range slices.Sorted(maps.Keys(def.Properties)) {
-			w.field(indent+"  ", sub, def.Properties[sub], fields[sub])
+		for _, childName := range slices.Sorted(maps.Keys(section.Properties)) {
+			w.field(indent+"  ", childName, section.Properties[childName], fields[childName])
 		}
 		return
 	}

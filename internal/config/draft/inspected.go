@@ -55,7 +55,7 @@ func orderHosts(hosts []Host) []Host {
 
 // assignNames names the hosts that have no name. It uses the machine's own host name if that is unique, and otherwise a
 // name based on the role.
-func assignNames(hosts []Host, planes int) {
+func assignNames(hosts []Host, controlPlanes int) {
 	taken := map[string]bool{}
 	hostnameCount := map[string]int{}
 	for _, h := range hosts {
@@ -67,15 +67,16 @@ func assignNames(hosts []Host, planes int) {
 	}
 
 	for i := range hosts {
-		if own := hosts[i].hostname(); hosts[i].Name == "" && own != "" && hostnameCount[own] == 1 && !taken[own] {
-			hosts[i].Name = own
-			taken[own] = true
+		if hostname := hosts[i].hostname(); hosts[i].Name == "" && hostname != "" && hostnameCount[hostname] == 1 &&
+			!taken[hostname] {
+			hosts[i].Name = hostname
+			taken[hostname] = true
 		}
 	}
 
-	planes = min(planes, len(hosts))
-	nameByRole(hosts[:planes], "cp", taken)
-	nameByRole(hosts[planes:], "w", taken)
+	controlPlanes = min(controlPlanes, len(hosts))
+	nameByRole(hosts[:controlPlanes], "cp", taken)
+	nameByRole(hosts[controlPlanes:], "w", taken)
 }
 
 // nameByRole gives each unnamed host the prefix and its position as a name, or the next number whose name is not taken.
@@ -115,63 +116,64 @@ func (h Host) hostname() string {
 // addresses. It chooses the IPv4 address on the default route, because Pods use IPv4 by default.
 func internalAddresses(hosts []Host) []string {
 	list := make([]string, len(hosts))
-	times := map[string]int{}
+	hostsByAddress := map[string]int{}
 	for i, h := range hosts {
 		if h.Found == nil {
 			continue
 		}
-		of := slices.DeleteFunc(slices.Clone(h.Found.Addresses), func(a netip.Addr) bool { return !a.Is4() })
+		ipv4 := slices.DeleteFunc(slices.Clone(h.Found.Addresses), func(a netip.Addr) bool { return !a.Is4() })
 		given, err := netip.ParseAddr(h.Address)
-		if len(of) == 0 ||
-			(err == nil && slices.Contains(h.Found.Addresses, given.Unmap())) ||
-			(err != nil && len(of) == 1) {
+		givenIsOnHost := err == nil && slices.Contains(h.Found.Addresses, given.Unmap())
+		nameIsUnambiguous := err != nil && len(ipv4) == 1
+		if len(ipv4) == 0 || givenIsOnHost || nameIsUnambiguous {
 			continue
 		}
-		list[i] = of[0].String()
-		times[list[i]]++
+		list[i] = ipv4[0].String()
+		hostsByAddress[list[i]]++
 	}
 
 	for i, a := range list {
-		if times[a] > 1 { // a duplicate means that each host is behind its own NAT router
+		if hostsByAddress[a] > 1 { // a duplicate means that each host is behind its own NAT router
 			list[i] = ""
 		}
 	}
 	return list
 }
 
-// remarks returns the comment lines that describe a host. inside is the internal address written to the file, if any.
+// remarks returns the comment lines that describe a host. internal is the internal address written to the file, if any.
 // moved is true if the host was listed first but is too small to be a control plane node.
-func (h Host) remarks(inside string, controlPlane, moved bool) []string {
+func (h Host) remarks(internal string, controlPlane, moved bool) []string {
 	var list []string
 	if f := h.Found; f != nil {
 		list = append(list, fmt.Sprintf("%s, Linux %s, %s, %s, %s of memory.",
 			cmp.Or(f.OS.Name, "Unknown distribution"), f.Kernel, f.Arch, words.Count(f.CPUs, "CPU"),
 			units.BytesSize(float64(f.Memory))))
 		given, err := netip.ParseAddr(h.Address)
-		switch has := f.AddressList(); {
-		case err == nil && !slices.Contains(f.Addresses, given.Unmap()) && inside == "":
+		givenAsIP := err == nil
+		switch hostAddresses := f.AddressList(); {
+		case givenAsIP && !slices.Contains(f.Addresses, given.Unmap()) && internal == "":
 			list = append(list,
 				fmt.Sprintf(
 					"Set internalAddresses: %s is not assigned to this host, which has %s, so it is unknown "+
-						"how other hosts can reach it.", h.Address, has))
-		case err == nil && inside != "":
-			list = append(list, fmt.Sprintf("%s is not assigned to this host, which has %s.", h.Address, has))
-		case inside != "":
-			list = append(list, fmt.Sprintf("This host has several addresses: %s.", has))
+						"how other hosts can reach it.", h.Address, hostAddresses))
+		case givenAsIP && internal != "":
+			list = append(list, fmt.Sprintf("%s is not assigned to this host, which has %s.", h.Address, hostAddresses))
+		case internal != "":
+			list = append(list, fmt.Sprintf("This host has several addresses: %s.", hostAddresses))
 		}
 	}
 
-	needs := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", minCPUs,
+	requirement := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", minCPUs,
 		units.BytesSize(minMemory))
 	switch {
 	case controlPlane && h.tooSmall():
-		list = append(list, "This host is too small: "+needs+".")
+		list = append(list, "This host is too small: "+requirement+".")
 	case moved:
-		list = append(list, "This host was listed first, but is too small for the control plane: "+needs+".")
+		list = append(list, "This host was listed first, but is too small for the control plane: "+requirement+".")
 	}
 
-	if w := h.Warning(); w != "" {
-		list = append(list, w)
+	if warning := h.Warning(); warning != "" {
+		list = append(list, warning)
 	}
 	for i := range list {
 		list[i] = oneLine(list[i])
@@ -184,7 +186,7 @@ func (h Host) Warning() string {
 	switch f := h.Found; {
 	case h.Unreachable != "":
 		return oneLine("Unreachable: " + h.Unreachable)
-	case f == nil:
+	case f == nil: // not inspected
 	case f.Identity.Cluster != "":
 		return oneLine(fmt.Sprintf(
 			"This host already belongs to cluster %s (%s); to release it, run \"kubewright reset\" with that cluster's file.",

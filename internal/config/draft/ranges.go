@@ -41,23 +41,24 @@ func (h Host) cut(n int) []Host {
 // ByMachines converts an Input whose ControlPlanes counts machines into one for File, which counts a range as one
 // entry. It splits a range that spans both control plane nodes and other hosts.
 func ByMachines(in Input) (Input, error) {
-	all := CountMachines(in.Hosts)
-	planes, _ := Split(all)
-	planes = cmp.Or(in.ControlPlanes, planes)
-	if planes < 0 || planes > all {
-		return in, tooMany(all, planes)
+	machines := CountMachines(in.Hosts)
+	planesToPlace, _ := Split(machines)
+	planesToPlace = cmp.Or(in.ControlPlanes, planesToPlace)
+	if planesToPlace < 0 || planesToPlace > machines {
+		return in, tooMany(machines, planesToPlace)
 	}
 
+	// Rebuild the list, and count the entries until all control plane machines are placed.
 	hosts := in.Hosts
 	in.Hosts = nil
 	in.ControlPlanes = 0
 	for _, h := range hosts {
-		for _, part := range h.cut(planes) {
-			if planes > 0 {
+		for _, part := range h.cut(planesToPlace) {
+			if planesToPlace > 0 {
 				in.ControlPlanes++
 			}
 			in.Hosts = append(in.Hosts, part)
-			planes -= part.size()
+			planesToPlace -= part.size()
 		}
 	}
 	return in, nil

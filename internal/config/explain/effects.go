@@ -80,11 +80,13 @@ func EffectRules() []EffectRule {
 	}
 }
 
-// effectsOf returns the effects of the field at a path, or nil if no rule covers it.
+// effectsOf returns the effects of the field at a path, or nil if no rule covers it. A field without a rule has the
+// effects of its nearest section that has one. Failing that, a pool's or host's setting has the effects of the
+// top-level setting.
 func effectsOf(rules []EffectRule, path string) (effects []Effect) {
-	for at := path; at != "" && effects == nil; at = at[:max(0, strings.LastIndex(at, "."))] {
+	for prefix := path; prefix != "" && effects == nil; prefix = prefix[:max(0, strings.LastIndex(prefix, "."))] {
 		for _, rule := range rules {
-			if slices.Contains(rule.Fields, at) {
+			if slices.Contains(rule.Fields, prefix) {
 				effects = append(effects, rule.Effect)
 			}
 		}

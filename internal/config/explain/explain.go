@@ -63,28 +63,29 @@ var listIndex = regexp.MustCompile(`\[[0-9]*\]`)
 
 // Find returns the description of the field at a dotted path.
 func (s Schema) Find(path string) (Field, error) {
-	at := s.Node
-	done := ""
-	f := s.explain("", at, true)
+	node := s.Node
+	resolvedPath := ""
+	field := s.explain("", node, true)
 	if path == "" {
-		return f, nil
+		return field, nil
 	}
 
 	for _, name := range strings.Split(listIndex.ReplaceAllString(path, ""), ".") {
-		inside := s.objectNode(at)
-		next := inside.Properties[name]
-		if len(inside.Properties) == 0 {
-			return f, fmt.Errorf(`%s has no documented nested fields; see "kubewright explain %[1]s"`, done)
+		parent := s.objectNode(node)
+		next := parent.Properties[name]
+		if len(parent.Properties) == 0 {
+			return field, fmt.Errorf(`%s has no documented nested fields; see "kubewright explain %[1]s"`, resolvedPath)
 		}
 		if next == nil {
-			return f, fmt.Errorf("%s has no field %s; its fields are %s", cmp.Or(done, "the cluster file"), name,
-				strings.Join(slices.Sorted(maps.Keys(inside.Properties)), ", "))
+			return field, fmt.Errorf("%s has no field %s; its fields are %s", cmp.Or(resolvedPath, "the cluster file"),
+				name,
+				strings.Join(slices.Sorted(maps.Keys(parent.Properties)), ", "))
 		}
-		done = strings.TrimPrefix(done+"."+name, ".")
-		f = s.explain(done, next, slices.Contains(inside.Required, name))
-		at = next
+		resolvedPath = strings.TrimPrefix(resolvedPath+"."+name, ".")
+		field = s.explain(resolvedPath, next, slices.Contains(parent.Required, name))
+		node = next
 	}
-	return f, nil
+	return field, nil
 }
 
 // objectNode returns the schema node that lists a field's nested fields. For a list, that is the node of the item type.
@@ -110,6 +111,8 @@ func (s Schema) explain(path string, n *schema.Node, required bool) Field {
 	return f
 }
 
+// brief describes a field without its children. Only a field that is not a section gets effects, and its value from the
+// user's cluster file.
 func (s Schema) brief(path string, n *schema.Node, required bool) Field {
 	f := Field{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
 		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
@@ -138,7 +141,7 @@ func typeName(n *schema.Node) string {
 	case n.Type == "array":
 		return "list of " + typeName(n.Items) + "s"
 	case isMap:
-		if types, several := values["type"].([]any); several {
+		if types, hasSeveralTypes := values["type"].([]any); hasSeveralTypes {
 			return fmt.Sprintf("map of %ss", types[0])
 		}
 		return fmt.Sprintf("map of %ss", values["type"])
@@ -151,8 +154,8 @@ func typeName(n *schema.Node) string {
 }
 
 // holds returns the name of a field's type for the "holds" key of JSON output, such as "list of texts". Scripts may
-// compare these names, so they must not change.
-func (s Schema) holds(n *schema.Node, many bool) string {
+// compare these names, so they must not change. plural selects the form for the items of a list.
+func (s Schema) holds(n *schema.Node, plural bool) string {
 	words := map[string][2]string{
 		"string": {"text", "texts"}, "integer": {"number", "numbers"}, "boolean": {"true or false", "true or false"},
 		"object": {"object", "objects"}, "": {"object", "objects"},
@@ -164,10 +167,10 @@ func (s Schema) holds(n *schema.Node, many bool) string {
 	if n.Type == "object" && n.Additional == true {
 		return "object of anything"
 	}
-	if _, typed := n.Additional.(map[string]any); typed {
+	if _, isMap := n.Additional.(map[string]any); isMap {
 		return "texts by name"
 	}
-	if many {
+	if plural {
 		return words[n.Type][1]
 	}
 	return words[n.Type][0]
