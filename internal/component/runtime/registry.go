@@ -99,8 +99,7 @@ func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string
 		address += "#server" // the registry is also listed as its own mirror
 	}
 	writeLoginTable(address, registry, func() {
-		trust(line, []cluster.Registry{registry}, registry.Insecure ||
-			unverified)
+		trust(line, []cluster.Registry{registry}, registry.Insecure || unverified)
 	})
 	return b.String()
 }

@@ -98,11 +98,10 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 		check.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", spec.KubeProxy.Config)
 	}
 	if len(check.unchecked) > 0 && wanted.Pulled() {
-		check.warn(strings.Join(check.unchecked, ", "),
-			"not checked against Kubernetes %s, because the workstation that "+
-				"pulled the bundle could not run its binaries; an unknown flag or feature gate prevents a program from "+
-				"starting. To have them checked, pull the bundle on a %s workstation", wanted.Kubernetes,
-			wanted.Platform)
+		fields := strings.Join(check.unchecked, ", ")
+		check.warn(fields, "not checked against Kubernetes %s, because the workstation that "+
+			"pulled the bundle could not run its binaries; an unknown flag or feature gate prevents a program from "+
+			"starting. To have them checked, pull the bundle on a %s workstation", wanted.Kubernetes, wanted.Platform)
 	}
 	return check.problems
 }
@@ -147,8 +146,9 @@ func (s *settingsCheck) flags(bundlePart, program, field string, args map[string
 		switch {
 		case emulates: // skip the check: the newer Kubernetes binary reads the flags
 		case !found && known.Partial:
-			s.warn(flagPath, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", programVersion,
-				name)
+			s.warn(flagPath,
+				"the help of %s does not list --%s: unless it is a hidden flag, the program will not start",
+				programVersion, name)
 		case !found:
 			s.refuse(flagPath, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
 				"%s has no flag --%s and would not start", programVersion, name)
