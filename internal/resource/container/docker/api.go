@@ -47,18 +47,18 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", string(a))
 	}
-	answer, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
+	response, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
 		return fmt.Errorf("calling Docker at %s: %w", a, err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode >= http.StatusMultipleChoices {
-		r := statusError{status: answer.StatusCode}
-		_ = json.NewDecoder(answer.Body).Decode(&r) // the status alone is enough if this fails
-		return r
+	if response.StatusCode >= http.StatusMultipleChoices {
+		failure := statusError{status: response.StatusCode}
+		_ = json.NewDecoder(response.Body).Decode(&failure) // the status alone is enough if this fails
+		return failure
 	}
-	return read(json.NewDecoder(answer.Body))
+	return read(json.NewDecoder(response.Body))
 }
 
 // query makes a call that is expected to return quickly and decodes the response into answer.
@@ -77,6 +77,7 @@ func (a API) Describe(ctx context.Context) facts.Docker {
 		}
 	}
 
+	// The responses of /version and /info fill different fields of the same struct.
 	for path, answer := range map[string]any{"/version": &about, "/info": &about, "/networks": &networks} {
 		if err := a.query(ctx, http.MethodGet, path, answer); err != nil {
 			return facts.Docker{External: true, Unreachable: err.Error()}
@@ -116,14 +117,14 @@ func (a API) remove(ctx context.Context, name string) error {
 func (a API) load(ctx context.Context, archive io.Reader) error {
 	return a.call(ctx, http.MethodPost, "/images/load?quiet=1", archive, func(d *json.Decoder) error {
 		for {
-			var said struct{ ErrorDetail struct{ Message string } }
-			switch err := d.Decode(&said); {
+			var message struct{ ErrorDetail struct{ Message string } }
+			switch err := d.Decode(&message); {
 			case errors.Is(err, io.EOF):
 				return nil
 			case err != nil:
 				return err
-			case said.ErrorDetail.Message != "":
-				return errors.New(said.ErrorDetail.Message)
+			case message.ErrorDetail.Message != "":
+				return errors.New(message.ErrorDetail.Message)
 			}
 		}
 	})

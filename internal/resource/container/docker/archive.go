@@ -30,6 +30,7 @@ type archiveEntry struct {
 	RepoTags, Layers []string
 }
 
+// add reads an image's manifest, and adds the image and those of its blobs that the archive does not have yet.
 func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.Image) error {
 	blob, err := env.Blob(ctx, image.Manifest)
 	if err != nil {
@@ -41,33 +42,35 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 	if err != nil {
 		return err
 	}
-	var m imagespec.Manifest
-	if err := json.Unmarshal(content, &m); err != nil {
+	var manifest imagespec.Manifest
+	if err := json.Unmarshal(content, &manifest); err != nil {
 		return fmt.Errorf("blob %s is not an image manifest: %w", image.Manifest, err)
 	}
 
 	var names []string
-	for _, b := range slices.Insert(m.Layers, 0, m.Config) {
-		if err := b.Digest.Validate(); err != nil {
+	for _, descriptor := range slices.Insert(manifest.Layers, 0, manifest.Config) {
+		if err := descriptor.Digest.Validate(); err != nil {
 			return fmt.Errorf("invalid manifest %s: %w", image.Manifest, err)
 		}
-		names = append(names, b.Digest.Encoded())
-		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == b.Digest }) {
-			a.blobs = append(a.blobs, b)
-			a.size += b.Size
+		names = append(names, descriptor.Digest.Encoded())
+		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == descriptor.Digest }) {
+			a.blobs = append(a.blobs, descriptor)
+			a.size += descriptor.Size
 		}
 	}
-	a.images = append(a.images, archiveEntry{Config: names[0], RepoTags: []string{image.Name}, Layers: names[1:]})
+	config := names[0]
+	layers := names[1:]
+	a.images = append(a.images, archiveEntry{Config: config, RepoTags: []string{image.Name}, Layers: layers})
 	return nil
 }
 
 // write writes the archive to w. manifest.json is written last, so that Docker loads nothing unless all blobs were
 // verified.
 func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) error {
-	t := tar.NewWriter(w)
+	tarWriter := tar.NewWriter(w)
 	progress := resource.Counted{What: "images", Total: a.size, Env: env}
 	for _, b := range a.blobs {
-		if err := t.WriteHeader(&tar.Header{Name: b.Digest.Encoded(), Mode: 0o600, Size: b.Size}); err != nil {
+		if err := tarWriter.WriteHeader(&tar.Header{Name: b.Digest.Encoded(), Mode: 0o600, Size: b.Size}); err != nil {
 			return err
 		}
 
@@ -76,22 +79,23 @@ func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) err
 			return fmt.Errorf("fetching blob %s: %w", b.Digest, err)
 		}
 		progress.From = resource.Interruptible(ctx, blob)
-		_, err = io.Copy(t, &progress)
+		_, err = io.Copy(tarWriter, &progress)
 		_ = blob.Close()
 		if err != nil {
 			return err
 		}
 	}
 
-	list, err := json.Marshal(a.images)
+	manifest, err := json.Marshal(a.images)
 	if err != nil {
 		return err
 	}
-	if err := t.WriteHeader(&tar.Header{Name: "manifest.json", Mode: 0o600, Size: int64(len(list))}); err != nil {
+	header := &tar.Header{Name: "manifest.json", Mode: 0o600, Size: int64(len(manifest))}
+	if err := tarWriter.WriteHeader(header); err != nil {
 		return err
 	}
-	if _, err := t.Write(list); err != nil {
+	if _, err := tarWriter.Write(manifest); err != nil {
 		return err
 	}
-	return t.Close()
+	return tarWriter.Close()
 }

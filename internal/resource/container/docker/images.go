@@ -49,7 +49,8 @@ func (Images) ID() resource.ID { return resource.ID{Kind: "docker-images", Name:
 
 var errStopped = errors.New(facts.DockerUnit + " is not running")
 
-// ids returns Docker's image ID for each name.
+// ids returns Docker's image ID for each name, or "" for a missing image. It returns errStopped if Docker is not
+// running.
 func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map[string]string, error) {
 	unit, err := env.Systemd.Unit(ctx, facts.DockerUnit)
 	if err != nil {
@@ -76,7 +77,7 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 // refers to a different image.
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
-	brought, err := imagesRecord.Read(env)
+	loaded, err := imagesRecord.Read(env)
 	if err != nil {
 		return o, err
 	}
@@ -89,22 +90,23 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 
 	for n, name := range names {
-		was, ours := brought[name]
+		recorded, isRecorded := loaded[name]
 		switch id := ids[name]; {
-		case stopped && was.ID != "":
-			o.Values[name] = was.Manifest
+		case stopped && recorded.ID != "":
+			o.Values[name] = recorded.Manifest
 			o.Note = "Docker is not running, so its images are assumed to be unchanged"
-		case id == "":
+		case id == "": // Docker has no such image
 			continue
-		case id == was.ID:
-			o.Values[name] = was.Manifest
-		case i.External && !ours && i.Collected:
+		case id == recorded.ID: // still the image that Kubewright loaded
+			o.Values[name] = recorded.Manifest
+		case i.External && !isRecorded && i.Collected:
+			// The kubelet may have pulled this application image into the user's Docker, so it counts as loaded.
 			o.Values[name] = i.Images[n].Manifest
-		case i.External && !ours:
+		case i.External && !isRecorded:
 			o.Blocked = fmt.Sprintf("Docker already has an image %s, which the bundle's image would replace; if "+
 				"you need it, save it under another name with \"docker tag\", then run \"docker rmi %[1]s\"", name)
 			fallthrough
-		default:
+		default: // the name refers to a different image
 			o.Values[name] = id
 		}
 
@@ -116,13 +118,13 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 // Diff lists the images that are missing or different.
 func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
 	for _, want := range i.Images {
-		switch is := o.Value(want.Name); is {
-		case want.Manifest:
+		switch current := o.Value(want.Name); current {
+		case want.Manifest: // up to date
 		case "":
 			changes = append(changes,
 				resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load})
 		default:
-			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
+			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(current),
 				New: resource.ShortDigest(want.Manifest)})
 		}
 	}
@@ -131,24 +133,25 @@ func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
 
 // Apply loads all missing or different images in one pass.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
-	if _, err := i.ids(ctx, env, nil); err != nil {
+	if _, err := i.ids(ctx, env, nil); err != nil { // checks only that Docker is running
 		return resource.TransientError{Err: fmt.Errorf("cannot load images: %w", err)}
 	}
-	brought, err := imagesRecord.Read(env)
+	loaded, err := imagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
-	if brought == nil {
-		brought = map[string]loadedImage{}
+	if loaded == nil {
+		loaded = map[string]loadedImage{}
 	}
 
 	missing := slices.DeleteFunc(slices.Clone(i.Images),
 		func(want containerd.Image) bool { return before.Value(want.Name) == want.Manifest })
+	// Record the names first, so that Undo also removes the images of an interrupted load.
 	for _, image := range missing {
-		brought[image.Name] = loadedImage{}
+		loaded[image.Name] = loadedImage{}
 	}
 
-	if err := imagesRecord.Write(env, brought); err != nil {
+	if err := imagesRecord.Write(env, loaded); err != nil {
 		return err
 	}
 	if err := i.load(ctx, env, missing); err != nil {
@@ -160,11 +163,12 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		if err != nil {
 			return err
 		}
-		brought[image.Name] = loadedImage{Manifest: image.Manifest, ID: id}
+		loaded[image.Name] = loadedImage{Manifest: image.Manifest, ID: id}
 	}
-	return imagesRecord.Write(env, brought)
+	return imagesRecord.Write(env, loaded)
 }
 
+// load streams the images from the bundle into Docker as one archive, and flushes them to disk.
 func (i Images) load(ctx context.Context, env *resource.Env, images []containerd.Image) error {
 	var a archive
 	for _, image := range images {
@@ -192,17 +196,20 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 
 // Undo removes the images that Kubewright loaded, unless their names now refer to other images.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	brought, err := imagesRecord.Read(env)
+	loaded, err := imagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
-	ids, err := i.ids(ctx, env, slices.Collect(maps.Keys(brought)))
+	// If Docker is stopped, there are no IDs, and only the record is removed.
+	ids, err := i.ids(ctx, env, slices.Collect(maps.Keys(loaded)))
 	if err != nil && !errors.Is(err, errStopped) {
 		return err
 	}
 
 	for name, id := range ids {
-		if was := brought[name].ID; was == id || was == "" {
+		recordedID := loaded[name].ID
+		loadInterrupted := recordedID == ""
+		if recordedID == id || loadInterrupted {
 			if err := i.API.remove(ctx, name); err != nil {
 				return fmt.Errorf("removing image %s: %w", name, err)
 			}
