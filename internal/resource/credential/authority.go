@@ -49,8 +49,8 @@ func (a CA) Keeps() []string {
 	return []string{a.crt().path, a.key().path}
 }
 
-// Observe reads the certificate and key. If either belongs to another CA, the resource is blocked until the user
-// removes the file.
+// Observe reads the certificate and key. A file from an earlier stage of a CA rotation is marked as outdated. If either
+// belongs to another CA, the resource is blocked until the user removes the file.
 func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	if a.Key {
@@ -59,7 +59,7 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 			return resource.Observed{}, err
 		}
 		if a.key().observed(o).State == resource.Present && o.Blocked == "" {
-			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.outdated(&o, a.key(), key) {
+			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.markIfOutdated(&o, a.key(), key) {
 				o.Blocked = fmt.Sprintf(
 					"%s is not the key of the cluster's CA (%v). If the host belongs to another cluster, reset it "+
 						"from that cluster first; otherwise move the file away",
@@ -72,8 +72,9 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 		return resource.Observed{}, err
 	}
 
-	if a.crt().observed(o).State == resource.Present && o.Blocked == "" &&
-		!pki.Same(certificate, []byte(a.Certificate)) && !a.outdated(&o, a.crt(), certificate) {
+	differs := a.crt().observed(o).State == resource.Present && o.Blocked == "" &&
+		!pki.Same(certificate, []byte(a.Certificate))
+	if differs && !a.markIfOutdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
 			"%s is a different CA (%s) from the cluster's (%s). If the host belongs to another cluster, reset it "+
 				"from that cluster first; otherwise move the file and its key away",
@@ -82,14 +83,17 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// outdated reports whether a file is from an earlier stage of a CA rotation, and if so records that in o.
-func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
+// markIfOutdated reports whether a file is from an earlier stage of a CA rotation, and if so records that in o.
+func (a CA) markIfOutdated(o *resource.Observed, p part, content []byte) bool {
 	if !slices.Contains(a.Replaces, resource.DigestOf(content)) {
 		return false
 	}
 	o.Values[p.name] = "outdated"
 	return true
 }
+
+// isOutdated reports whether markIfOutdated has marked a file.
+func isOutdated(o resource.Observed, p part) bool { return o.Value(p.name) != "" }
 
 // Diff lists the missing and outdated files.
 func (a CA) Diff(o resource.Observed) []resource.Change {
@@ -98,7 +102,7 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 	}
 	changes := a.crt().changes(o)
 	for _, p := range []part{a.crt(), a.key()} {
-		if o.Value(p.name) != "" {
+		if isOutdated(o, p) {
 			changes = append(changes, resource.Change{What: p.name, Why: rotated})
 		}
 	}
@@ -113,11 +117,11 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply writes the missing and outdated files. It writes the key first, so that the key exists whenever the certificate
-// does.
+// does. A current file keeps its content, and only gets its mode and owner corrected.
 func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if a.Key {
 		key, err := resource.ReadIfExists(env, a.key().path)
-		if err == nil && (key == nil || o.Value(a.key().name) != "") {
+		if err == nil && (key == nil || isOutdated(o, a.key())) {
 			key, err = a.fetchKey(ctx, env)
 		}
 		if err != nil {
@@ -132,7 +136,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 	if err != nil {
 		return err
 	}
-	if certificate == nil || o.Value(a.crt().name) != "" {
+	if certificate == nil || isOutdated(o, a.crt()) {
 		certificate = []byte(a.Certificate)
 	}
 	return a.crt().write(ctx, env, o, certificate)

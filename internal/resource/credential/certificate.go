@@ -33,7 +33,7 @@ func (c Certificate) crt() part { return part{"certificate", c.Path + ".crt", 0o
 func (c Certificate) Keeps() []string { return []string{c.crt().path, c.key().path} }
 
 // Observe reads the certificate and the key. If neither exists, the CA may be missing too; it is installed before Apply
-// needs it.
+// needs it. The value "problem" holds the reason for a renewal, if there is one.
 func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	key, err := c.key().observe(ctx, env, &o)
@@ -70,8 +70,11 @@ func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Ob
 	var err error
 	if o.State == resource.Absent || o.Value("problem") != "" {
 		certificate, key, err = certify(ctx, env, c.ID(), c.Request)
-	} else if certificate, err = resource.ReadIfExists(env, c.crt().path); err == nil {
-		key, err = resource.ReadIfExists(env, c.key().path)
+	} else { // the pair is valid, so only the type, mode or owner of its files changes
+		certificate, err = resource.ReadIfExists(env, c.crt().path)
+		if err == nil {
+			key, err = resource.ReadIfExists(env, c.key().path)
+		}
 	}
 	if err != nil {
 		return err

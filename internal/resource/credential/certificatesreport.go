@@ -104,7 +104,7 @@ func certificatesInFile(env *resource.Env, file string) (found []CertificateFoun
 	switch {
 	case err != nil:
 		return []CertificateFound{{Path: file, Problem: err.Error()}}, true
-	case text == nil:
+	case text == nil: // for example, a kubeconfig without an embedded certificate
 		return nil, true
 	}
 	return readCertificates(file, text), true
@@ -123,34 +123,36 @@ func embeddedCertificate(text []byte) ([]byte, error) {
 // readCertificates returns all CAs in PEM data, or its leaf certificate without the chain. The data may also contain a
 // key.
 func readCertificates(file string, text []byte) []CertificateFound {
-	var found []CertificateFound
+	var certificates []CertificateFound
 	for block, rest := pem.Decode(bytes.TrimSpace(text)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 
-		c, err := x509.ParseCertificate(block.Bytes)
+		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return append(found, CertificateFound{Path: file, Problem: "the certificate cannot be parsed: " +
+			return append(certificates, CertificateFound{Path: file, Problem: "the certificate cannot be parsed: " +
 				strings.TrimPrefix(err.Error(), "x509: ")})
 		}
-		signer := c.AuthorityKeyId
-		if len(signer) == 0 && c.IsCA && c.CheckSignatureFrom(c) == nil { // a root may omit the authority key ID
-			signer = c.SubjectKeyId
+		issuerKeyID := cert.AuthorityKeyId
+		// A root may omit the authority key ID.
+		if len(issuerKeyID) == 0 && cert.IsCA && cert.CheckSignatureFrom(cert) == nil {
+			issuerKeyID = cert.SubjectKeyId
 		}
 
-		found = append(found, CertificateFound{
-			Path: file, Name: c.Subject.CommonName, CA: c.IsCA, From: c.NotBefore.UTC(), Until: c.NotAfter.UTC(),
-			Issuer: cmp.Or(c.Issuer.CommonName, c.Issuer.String()),
-			KeyID:  hex.EncodeToString(c.SubjectKeyId), IssuerKeyID: hex.EncodeToString(signer),
+		certificates = append(certificates, CertificateFound{
+			Path: file, Name: cert.Subject.CommonName, CA: cert.IsCA, From: cert.NotBefore.UTC(),
+			Until:  cert.NotAfter.UTC(),
+			Issuer: cmp.Or(cert.Issuer.CommonName, cert.Issuer.String()),
+			KeyID:  hex.EncodeToString(cert.SubjectKeyId), IssuerKeyID: hex.EncodeToString(issuerKeyID),
 		})
-		if !found[0].CA {
+		if !certificates[0].CA { // a leaf certificate, which only its chain can follow
 			break
 		}
 	}
 
-	if len(found) == 0 {
+	if len(certificates) == 0 {
 		return []CertificateFound{{Path: file, Problem: "the file contains no certificate"}}
 	}
-	return found
+	return certificates
 }

@@ -41,8 +41,9 @@ func certificateProblem(env *resource.Env, certificate, key []byte, r pki.Reques
 	return pki.Problem(certificate, key, authority, r, env.Kernel.Now()), nil
 }
 
-// certify generates a key and obtains a resource's certificate for it. It writes nothing.
-func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Request) (
+// certify generates a key, requests a certificate for it on behalf of the resource requester, and verifies the result.
+// It writes nothing.
+func certify(ctx context.Context, env *resource.Env, requester resource.ID, r pki.Request) (
 	certificate, key []byte, err error,
 ) {
 	if _, err := needCA(env, r.CA); err != nil {
@@ -52,7 +53,7 @@ func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Reque
 	if err != nil {
 		return nil, nil, err
 	}
-	if certificate, err = env.Sign(ctx, of, request); err != nil {
+	if certificate, err = env.Sign(ctx, requester, request); err != nil {
 		return nil, nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
 

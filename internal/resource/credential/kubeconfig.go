@@ -46,21 +46,22 @@ func (k Kubeconfig) text(env *resource.Env, certificate, key []byte) ([]byte, er
 }
 
 // Observe reads the file. It is up to date if it equals what Apply would write with the certificate and key that it
-// contains.
+// contains. The value "problem" holds the reason for a new certificate, and "content" the reason for rewriting the file
+// with the same certificate.
 func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	text, err := k.file().observe(ctx, env, &o)
 	if err != nil || o.State == resource.Absent || o.Blocked != "" {
 		return o, err
 	}
-	found, err := readKubeconfig(text)
+	existing, err := readKubeconfig(text)
 	if err != nil {
 		o.Values["problem"] = err.Error()
 		return o, nil
 	}
 
-	certificate := found.user.ClientCertificateData
-	key := found.user.ClientKeyData
+	certificate := existing.user.ClientCertificateData
+	key := existing.user.ClientKeyData
 	o.Values["problem"], err = certificateProblem(env, certificate, key, k.Request)
 	if err != nil || o.Values["problem"] != "" {
 		return o, err
@@ -71,7 +72,7 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return o, err
 	}
 	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
-	o.Values["content"] = cmp.Or(found.mismatch(k.Server, authority), "it was edited")
+	o.Values["content"] = cmp.Or(existing.mismatch(k.Server, authority), "it was edited")
 	return o, err
 }
 

@@ -38,17 +38,17 @@ func writeKubeconfig(cluster, server, user string, authority []byte, credentials
 // readKubeconfig parses a kubeconfig. Its errors never quote the content.
 func readKubeconfig(text []byte) (kubeconfigFile, error) {
 	unreadable := errors.New("it is not a valid kubeconfig")
-	c, err := clientcmd.Load(text)
+	config, err := clientcmd.Load(text)
 	if err != nil {
 		return kubeconfigFile{}, unreadable
 	}
-	chosen := c.Contexts[c.CurrentContext]
-	if chosen == nil || c.Clusters[chosen.Cluster] == nil || c.AuthInfos[chosen.AuthInfo] == nil {
+	current := config.Contexts[config.CurrentContext]
+	if current == nil || config.Clusters[current.Cluster] == nil || config.AuthInfos[current.AuthInfo] == nil {
 		return kubeconfigFile{}, unreadable
 	}
-	k := c.Clusters[chosen.Cluster]
-	return kubeconfigFile{k.Server, k.CertificateAuthorityData, k.CertificateAuthority, *c.AuthInfos[chosen.AuthInfo]},
-		nil
+	cluster := config.Clusters[current.Cluster]
+	return kubeconfigFile{server: cluster.Server, authority: cluster.CertificateAuthorityData,
+		authorityFile: cluster.CertificateAuthority, user: *config.AuthInfos[current.AuthInfo]}, nil
 }
 
 // mismatch explains why the kubeconfig does not use the given server and CA, or returns "" if it does.

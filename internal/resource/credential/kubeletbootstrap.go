@@ -74,11 +74,11 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if text == nil {
 		return problemAbsent, nil
 	}
-	found, err := readKubeconfig(text)
+	conf, err := readKubeconfig(text)
 	if err != nil {
 		return err.Error(), nil
 	}
-	if _, _, ok := SplitToken(found.user.Token); !ok {
+	if _, _, ok := SplitToken(conf.user.Token); !ok {
 		return "it contains no token", nil
 	}
 
@@ -86,15 +86,15 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if err != nil {
 		return "", err
 	}
-	if why := found.mismatch(k.Server, authority); why != "" {
+	if why := conf.mismatch(k.Server, authority); why != "" {
 		return why, nil
 	}
 
-	i, err := env.Files.Stat(bootstrapKubeletConf)
+	info, err := env.Files.Stat(bootstrapKubeletConf)
 	if err != nil {
 		return "", err
 	}
-	if env.Kernel.Now().Sub(i.ModTime).Abs() > tokenAge {
+	if env.Kernel.Now().Sub(info.ModTime).Abs() > tokenAge {
 		return "it was left by an earlier run", nil
 	}
 	return "", nil
@@ -106,12 +106,13 @@ func preventsBootstrap(o resource.Observed) bool {
 	return o.Value("certificate") != problemAbsent || o.Value("conf") == noPair
 }
 
-// Diff reports how the kubelet gets credentials if it has no valid ones.
+// Diff reports how the kubelet gets credentials if it has no valid ones. The observed values "certificate", "conf" and
+// "token" each describe a problem, and are empty if there is none.
 func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	switch {
-	case o.Value("certificate") == "":
+	case o.Value("certificate") == "": // the kubelet has a valid certificate and needs no token
 		return kubeletConfChanges(o)
-	case o.Value("token") == "" && !preventsBootstrap(o):
+	case o.Value("token") == "" && !preventsBootstrap(o): // the kubelet will use the existing token
 		return k.file().changes(o)
 	}
 
@@ -134,7 +135,7 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 // Apply writes the token and removes the credentials that the kubelet would use instead. It removes the certificate
 // link before kubelet.conf, because the kubelet would use the link even without that file.
 func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	if o.Value("certificate") == "" {
+	if o.Value("certificate") == "" { // the certificate has no problem, so no token is needed
 		return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, nodeUser(k.Node))
 	}
 	token, err := env.Secret(ctx, k.ID(), BootstrapTokenSecret)

@@ -40,14 +40,14 @@ func currentPairPart() part { return part{"pair", currentPair, 0o600} }
 // kubeletCertificate returns the reason why the kubelet has no usable certificate, or "" if it has one. The certificate
 // must be for this node, issued by the host's CA, and not expired. The kubelet renews it before expiry.
 func kubeletCertificate(env *resource.Env, node string) (why string, err error) {
-	i, err := env.Files.Stat(currentPair)
+	info, err := env.Files.Stat(currentPair)
 	if errors.Is(err, fs.ErrNotExist) {
 		return problemAbsent, nil
 	}
 	if err != nil {
 		return "", err
 	}
-	if i.Type&fs.ModeSymlink == 0 {
+	if info.Type&fs.ModeSymlink == 0 {
 		return "it is not a symbolic link, so the kubelet cannot renew it", nil
 	}
 
@@ -55,7 +55,7 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	if err != nil {
 		return "", err
 	}
-	if pair == nil {
+	if pair == nil { // a dangling link
 		return problemAbsent, nil
 	}
 
@@ -99,6 +99,8 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust 
 // noPair is the problem value for a kubelet.conf with which the kubelet would neither use nor renew currentPair.
 const noPair = "it does not refer to the certificate that the kubelet renews"
 
+// kubeletConfProblem returns what is wrong with text, the content of kubelet.conf, or "" if nothing is. It checks the
+// server and the CA only if server is not empty. trust, if set, replaces the host's CA certificate in that check.
 func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (string, error) {
 	if text == nil {
 		return problemAbsent, nil
@@ -176,14 +178,14 @@ func undoKubelet(env *resource.Env, previous resource.Observed) error {
 		return err
 	}
 
-	were := strings.Fields(previous.Value("pairs"))
+	originalPairs := strings.Fields(previous.Value("pairs"))
 	pairs, err := kubeletPairs(env)
 	if err != nil {
 		return err
 	}
 
 	for _, name := range pairs {
-		if slices.Contains(were, name) {
+		if slices.Contains(originalPairs, name) {
 			continue
 		}
 		if err := env.Files.Remove(path.Join(kubeletPKIDir, name)); err != nil {
@@ -204,7 +206,7 @@ func KubeletAccess(env *resource.Env, node string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", kubeletConf, err)
 	}
-	if conf.user.ClientCertificate == "" {
+	if conf.user.ClientCertificate == "" { // there is no certificate file to embed
 		return text, nil
 	}
 

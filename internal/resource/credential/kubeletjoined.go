@@ -85,24 +85,26 @@ func (k KubeletJoined) Apply(ctx context.Context, env *resource.Env, _ resource.
 	return env.Systemd.Restart(ctx, systemd.KubeletUnit)
 }
 
+// wait polls until the kubelet has a valid certificate and kubeconfig. After joinTime, it fails with an excerpt of the
+// kubelet's log.
 func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
-	lacks := ""
+	missing := ""
 	why, err := resource.Poll(ctx, env, joinPollInterval, joinTime, func(ctx context.Context) (string, error) {
 		o, err := k.Observe(ctx, env)
 		if err != nil {
 			return "", err
 		}
-		lacks = k.missing(o)
-		if lacks == "" {
+		missing = k.missing(o)
+		if missing == "" {
 			return "", nil
 		}
-		return "waiting for the kubelet to join: " + lacks, nil
+		return "waiting for the kubelet to join: " + missing, nil
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
 			"the kubelet did not join within %v: %s. Check that the API server named in %s is reachable, and "+
 				"whether the kubelet's certificate request is waiting for approval (kubectl get csr).%s",
-			joinTime, lacks, bootstrapKubeletConf, k.logExcerpt(ctx, env))
+			joinTime, missing, bootstrapKubeletConf, k.logExcerpt(ctx, env))
 	}
 	return err
 }

@@ -62,7 +62,8 @@ func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	}
 
 	switch digest := resource.DigestOf(content); {
-	case o.State != resource.Present || o.Blocked != "" || digest == s.Digest:
+	case o.State != resource.Present || o.Blocked != "": // there is no content to compare
+	case digest == s.Digest: // up to date
 	case slices.Contains(s.Replaces, digest):
 		o.Values["outdated"] = "yes"
 	default:

@@ -8,7 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Signer loads the named CA with which this control plane node currently signs.
+// Signer loads the named CA with which this control plane node currently signs. Its Chain holds the intermediate
+// certificates that accompany the certificates that it issues.
 func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	certificate, err := needCA(env, name)
 	if err != nil {
@@ -29,10 +30,12 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 		return pki.KeyPair{}, err
 	}
 	record, err := rotation.Parse(content)
-	k := record.OfCA(name)
-	pair.Chain = []byte(k.OldChain) // the files may be one rotation stage behind the record
-	if strings.HasPrefix(string(certificate), k.New) {
-		pair.Chain = []byte(k.LeafChain())
+	caState := record.OfCA(name)
+	// The files may be one rotation stage behind the record. The record's current chain applies only once the new CA
+	// is first in the certificate file.
+	pair.Chain = []byte(caState.OldChain)
+	if strings.HasPrefix(string(certificate), caState.New) {
+		pair.Chain = []byte(caState.LeafChain())
 	}
 	return pair, err
 }
