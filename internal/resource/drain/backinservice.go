@@ -51,7 +51,8 @@ func (b BackInService) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply uncordons the node.
+// Apply uncordons the node if it was cordoned for a reboot. In any case, it removes the taint of nodes that are queued
+// for a drain, and records Request. A nil value in the merge patch removes the field.
 func (b BackInService) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, node, err := kubenode.Read(ctx, env, b.API, b.Node)
 	if err != nil || node == nil {

@@ -101,26 +101,28 @@ func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
 	return matching
 }
 
-// addBudgets sets Budget and Blocked. A budget also blocks tied Pods that outnumber the disruptions that it allows:
-// the first could not start again before the uncordon, so the budget would never let the last one go.
+// addBudgets sets each Pod's Budget and, if a budget prevents its eviction, the reason in Blocked. A budget also blocks
+// Pods that are tied to the node if they outnumber the disruptions that it allows: the first could not start again
+// before the uncordon, so the budget would never allow the eviction of the last.
 func addBudgets(pods []replicas.Pod, budgets budgetIndex) {
-	tied := map[*policyv1.PodDisruptionBudget]int32{}
+	readyTiedPods := map[*policyv1.PodDisruptionBudget]int32{}
 	for _, p := range pods {
 		for _, b := range budgetsOf(p.Pod, budgets) {
 			if p.Tied && kube.IsPodReady(p.Pod) {
-				tied[b.PodDisruptionBudget]++
+				readyTiedPods[b.PodDisruptionBudget]++
 			}
 		}
 	}
 
 	for i, p := range pods {
-		own := budgetsOf(p.Pod, budgets)
-		if len(own) > 0 {
-			pods[i].Budget = kube.NameOf(own[0])
+		matching := budgetsOf(p.Pod, budgets)
+		if len(matching) > 0 {
+			pods[i].Budget = kube.NameOf(matching[0])
 		}
-		outnumber := len(own) == 1 && p.Tied && tied[own[0].PodDisruptionBudget] > own[0].Status.DisruptionsAllowed
-		if outnumber || len(blockingBudgets(p.Pod, budgets)) > 0 {
-			pods[i].Blocked, _ = explainBudgets(own, p.Tied)
+		tooManyTied := len(matching) == 1 && p.Tied &&
+			readyTiedPods[matching[0].PodDisruptionBudget] > matching[0].Status.DisruptionsAllowed
+		if tooManyTied || len(blockingBudgets(p.Pod, budgets)) > 0 {
+			pods[i].Blocked, _ = explainBudgets(matching, p.Tied)
 		}
 	}
 }

@@ -53,6 +53,7 @@ func (d Details) podsByEffect() podsByEffect {
 			pods.lost = append(pods.lost, pod.Name)
 		case pod.RunsToCompletion:
 			pods.stopped = append(pods.stopped, pod.Name)
+		// Pods with a volume on the node, or that no other node can run, are reported separately.
 		case len(pod.Volumes) == 0 && !slices.Contains(stranded, pod.Name):
 			pods.moved = append(pods.moved, pod.Name)
 		}

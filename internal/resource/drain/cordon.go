@@ -36,20 +36,20 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 }
 
 // Diff lists the changes to the cordon and the annotation.
-func (o Cordon) Diff(seen resource.Observed) []resource.Change {
-	if seen.State == resource.Absent {
+func (o Cordon) Diff(observed resource.Observed) []resource.Change {
+	if observed.State == resource.Absent {
 		return nil
 	}
 	var changes []resource.Change
-	if is, want := seen.Value("cordoned"), resource.YesNo(o.Cordoned); is != want {
-		changes = append(changes, resource.Change{What: "cordoned", Old: is, New: want})
+	if current, want := observed.Value("cordoned"), resource.YesNo(o.Cordoned); current != want {
+		changes = append(changes, resource.Change{What: "cordoned", Old: current, New: want})
 	}
 
-	if seen.Value("leaving") == "yes" {
+	if observed.Value("leaving") == "yes" {
 		changes = append(changes,
 			resource.Change{What: "annotation " + kubenode.LeavingAnnotation, Old: "present", New: "absent"})
 	}
-	if seen.Value("rebooting") == "yes" {
+	if observed.Value("rebooting") == "yes" {
 		changes = append(changes,
 			resource.Change{What: "annotation " + RebootingAnnotation, Old: "present", New: "absent"})
 	}

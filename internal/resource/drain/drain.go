@@ -99,7 +99,8 @@ func (d Drain) podsToEvict(pods []*corev1.Pod) []*corev1.Pod {
 }
 
 // Apply cordons the node, evicts the Pods, and waits until they are gone. It starts only once the system Pods could be
-// replaced.
+// replaced. If the Pods cannot return to the node, it also waits for their replacements, and then sets any new
+// NoExecute taints.
 func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
 	if err != nil || node == nil {
@@ -125,6 +126,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		}
 	}
 
+	// An upgrade outlasts a short outage of a kubelet that was responsive when the drain started.
 	e := &evictor{Drain: d, patient: d.Returns && !d.Reboot && unresponsiveReason(node) == ""}
 	if err := e.wait(ctx, env); err != nil {
 		return err

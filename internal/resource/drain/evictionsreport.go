@@ -55,9 +55,10 @@ const (
 // ID is the same on every host.
 func (EvictionsReport) ID() resource.ID { return resource.ID{Kind: "evictions", Name: "cluster"} }
 
-// Look examines the running Pods.
+// Look returns the obstacles to a drain: blocking budgets, workloads that are down to one ready replica, and rejected
+// dry runs. It skips the dry runs that have not finished within trialsTime.
 func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	trying, cancel := context.WithTimeout(ctx, trialsTime)
+	trialsCtx, cancel := context.WithTimeout(ctx, trialsTime)
 	defer cancel()
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
@@ -77,7 +78,7 @@ func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	g.SetLimit(trialsAtOnce)
 	for i, pod := range samples.trials {
 		g.Go(func() error {
-			results[i] = tryEviction(trying, c, pod)
+			results[i] = tryEviction(trialsCtx, c, pod)
 			return nil
 		})
 	}
@@ -98,7 +99,8 @@ type samples struct {
 	downToOne []*corev1.Pod
 }
 
-// checkBudgets adds the obstacles that follow from PodDisruptionBudgets.
+// checkBudgets adds the obstacles that follow from PodDisruptionBudgets to found. In the same pass over the running
+// Pods, it picks and returns the samples for the remaining checks.
 func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) (samples, error) {
 	budgets, err := readBudgets(ctx, c, metav1.NamespaceAll)
 	if err != nil {
@@ -129,7 +131,7 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 			controller = pod.Namespace + "/" + owner.Kind + "/" + owner.Name
 		}
 		switch {
-		case sampled.Has(controller):
+		case sampled.Has(controller): // one dry run per controller is enough
 		case isSystemPod(pod) && kube.IsPodReady(pod):
 			system = append(system, pod)
 			sampled.Insert(controller)
@@ -144,9 +146,10 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 	return samples{trials: append(system, others...), downToOne: lastReplicas}, nil
 }
 
-// addDegraded adds the workloads at whose last ready replica a drain would stop.
-func (all *obstacles) addDegraded(ctx context.Context, c *kube.Client, last []*corev1.Pod, now time.Time) error {
-	for _, pod := range last[:min(len(last), maxLeft)] {
+// addDegraded adds the workloads at whose last ready replica a drain would stop. It examines at most maxLeft Pods.
+func (all *obstacles) addDegraded(ctx context.Context, c *kube.Client, lastReplicas []*corev1.Pod,
+	now time.Time) error {
+	for _, pod := range lastReplicas[:min(len(lastReplicas), maxLeft)] {
 		residents, err := Drain{}.survey(ctx, c, []*corev1.Pod{pod}, now)
 		if err != nil {
 			return kubeapi.MarkTransient(err)

@@ -79,11 +79,12 @@ func (e *evictor) wait(ctx context.Context, env *resource.Env) error {
 	return e.timeoutError()
 }
 
-// evictFor has the results of resource.Poll.
+// evictFor evicts Pods until none remains or limit expires. On timeout, why describes the remaining Pods. It retries
+// after API errors, and fails if a workload cannot move or the node is down.
 func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
 	return resource.Poll(ctx, env, drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		err := e.poll(ctx, env)
-		if stuck, is := errors.AsType[*replicas.StuckError](err); is {
+		if stuck, ok := errors.AsType[*replicas.StuckError](err); ok {
 			return "", e.stuckError(e.explainStuck(ctx, env, stuck))
 		}
 
@@ -94,7 +95,9 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 			return "", e.downError()
 		case err == nil:
 			e.pollErr = nil
-		case ctx.Err() == nil || (e.remaining == nil && e.pollErr == nil): // API servers may restart during a drain
+		case ctx.Err() == nil || (e.remaining == nil && e.pollErr == nil):
+			// Keep polling, because API servers may restart during a drain. An error that the timeout caused is kept
+			// only if there is nothing else to report.
 			e.pollErr = err
 		}
 		return e.String(), nil
@@ -125,7 +128,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return fmt.Errorf("reading node %s: %w", e.Node, err)
 	}
-	if e.Dead && unresponsiveReason(node) != "" {
+	if e.Dead && unresponsiveReason(node) != "" { // no kubelet would confirm that the Pods have terminated
 		e.remaining = nil
 		return nil
 	}
@@ -162,7 +165,8 @@ func (e *evictor) recordRemaining(ctx context.Context, env *resource.Env, c *kub
 
 	spared := func(pod *corev1.Pod) bool { return e.decision.Spared[pod.UID] }
 	blocking := slices.DeleteFunc(slices.Clone(pods), spared)
-	for _, pod := range append(blocking, lists.Filter(pods, spared)...) { // only the first few are shown
+	// Only the first few Pods are shown, so those that only wait for other Pods to leave go last.
+	for _, pod := range append(blocking, lists.Filter(pods, spared)...) {
 		entry := remainingPod{name: kube.NameOf(pod)}
 		entry.why, entry.remedy = e.whyRemains(pod, budgets, unreachable, env.Kernel.Now())
 		if !e.initial[pod.UID] && capacity.ToleratesCordon(pod) {
@@ -177,21 +181,23 @@ func (e *evictor) recordRemaining(ctx context.Context, env *resource.Env, c *kub
 	}
 }
 
-// whyRemains explains why a Pod is still on the node, and what to do.
+// whyRemains explains why a Pod is still on the node, and what to do. unreachable is the reason why the node's kubelet
+// is unresponsive, or empty.
 func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable string,
 	now time.Time) (why, remedy string) {
 	last, attempted := e.attempts[pod.UID]
 	blocking := blockingBudgets(pod, budgets)
-	held := e.decision.Held[pod.UID]
-	refusedByOthers := attempted && len(blocking) == 1 && kube.BudgetCause(last.refused) == ""
+	heldReason := e.decision.Held[pod.UID]
+	// If something else, such as a webhook, refused the last eviction, that explains more than the Pod's budget.
+	refusedForOtherCause := attempted && len(blocking) == 1 && kube.BudgetCause(last.refused) == ""
 
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return ExplainTerminating(pod, unreachable, now)
-	case len(blocking) > 0 && (held != "" || !refusedByOthers):
+	case len(blocking) > 0 && (heldReason != "" || !refusedForOtherCause):
 		return explainBudgets(blocking, e.ties[pod.UID].describe(pod).Tied)
-	case held != "":
-		return held, ""
+	case heldReason != "":
+		return heldReason, ""
 	case attempted:
 		return ExplainRefusal(last.refused)
 	}
@@ -202,7 +208,7 @@ func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable s
 // an unready Pod that its budget waits for.
 func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets budgetIndex,
 	now time.Time) string {
-	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) {
+	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) { // still within its grace period
 		return why
 	}
 	objects := []kube.Ref{kube.PodRef(pod.Namespace, pod.Name)}
@@ -216,7 +222,8 @@ func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *core
 	return c.Explain(ctx, why, now, objects...)
 }
 
-// pods returns the Pods to evict, and the budgets in the namespaces of those that are not terminating yet.
+// pods returns the Pods to evict, and the budgets in the namespaces of those that are not terminating yet. Its first
+// call records the Pods in e.initial.
 func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets budgetIndex,
 	err error) {
 	all, err := c.PodsOn(ctx, e.Node)
@@ -255,31 +262,33 @@ func (e *evictor) evictDue(
 	}
 	var due []*corev1.Pod
 	for _, pod := range pods {
-		last, before := e.attempts[pod.UID]
+		last, attempted := e.attempts[pod.UID]
 		switch {
-		case pod.DeletionTimestamp != nil, e.decision.Held[pod.UID] != "":
-		case !before, time.Since(last.at) >= EvictRetryInterval, kube.BudgetCause(last.refused) != "" &&
-			len(blockingBudgets(pod, budgets)) == 0:
+		case pod.DeletionTimestamp != nil: // already terminating
+		case e.decision.Held[pod.UID] != "": // must stay for now, to keep its workload available
+		case !attempted, time.Since(last.at) >= EvictRetryInterval:
+			due = append(due, pod)
+		case kube.BudgetCause(last.refused) != "" && len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
 		}
 	}
 
-	answers := make([]error, len(due))
-	var asking errgroup.Group
-	asking.SetLimit(evictAtOnce)
+	results := make([]error, len(due))
+	var group errgroup.Group
+	group.SetLimit(evictAtOnce)
 	for i, pod := range due {
-		asking.Go(func() error {
-			answers[i] = checkReplaceable(ctx, c, pod)
-			if answers[i] == nil {
-				answers[i] = c.Evict(ctx, pod)
+		group.Go(func() error {
+			results[i] = checkReplaceable(ctx, c, pod)
+			if results[i] == nil {
+				results[i] = c.Evict(ctx, pod)
 			}
 			return nil
 		})
 	}
 
-	_ = asking.Wait()
+	_ = group.Wait() // the errors are in results
 	for i, pod := range due {
-		e.attempts[pod.UID] = evictionAttempt{time.Now(), answers[i]}
+		e.attempts[pod.UID] = evictionAttempt{at: time.Now(), refused: results[i]}
 	}
 	return len(due) > 0
 }
@@ -329,31 +338,31 @@ func (e *evictor) downError() error {
 
 // timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
 func (e *evictor) timeoutError() error {
-	again := fmt.Sprintf(
+	howToContinue := fmt.Sprintf(
 		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
 	if len(e.remaining) == 0 { // the Pods were never listed
 		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.Limit(), e.Node,
-			e.pollErr, again)
+			e.pollErr, howToContinue)
 	}
 
 	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.Limit(), len(e.remaining),
 		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
-	for i, l := range e.remaining {
-		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {
+	for i, pod := range e.remaining {
+		if more := len(e.remaining) - i; i >= maxLeft && more > 1 { // a single Pod is as short as "and 1 more"
 			lines = append(lines, fmt.Sprintf("and %d more", more))
 			break
 		}
-		lines = append(lines, l.name+": "+l.why)
-		if l.remedy != "" && !slices.Contains(remedies, l.remedy) {
-			remedies = append(remedies, l.remedy)
+		lines = append(lines, pod.name+": "+pod.why)
+		if pod.remedy != "" && !slices.Contains(remedies, pod.remedy) {
+			remedies = append(remedies, pod.remedy)
 		}
 	}
 
 	if e.pollErr != nil {
 		lines = append(lines, "This list may be out of date; the latest check failed: "+e.pollErr.Error())
 	}
-	for _, r := range append(remedies, again) {
+	for _, r := range append(remedies, howToContinue) {
 		lines = append(lines, r+".")
 	}
 	return resource.BlockedError{Reason: strings.Join(lines, "\n    ")}

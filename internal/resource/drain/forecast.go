@@ -24,9 +24,10 @@ const (
 	maxForecastPods = 50_000
 )
 
-// forecast returns the workloads whose Pods no other node can run. The drains of one plan share their reads.
+// forecast returns the workloads whose Pods no other node can run once the node is drained, along with the nodes in
+// d.Together. The drains of one plan share their reads and results through memo, which may be nil.
 func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client) ([]capacity.Outage, error) {
-	all, err := d.cluster(ctx, memo, c)
+	cluster, err := d.cluster(ctx, memo, c)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +40,8 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 		of    *capacity.Cluster
 		nodes string
 	}
-	outages, err := resource.Memoize(memo, key{all, strings.Join(nodes, " ")},
-		func() (map[string][]capacity.Outage, error) { return all.Drain(nodes, d.Unreachable), ctx.Err() })
+	outages, err := resource.Memoize(memo, key{of: cluster, nodes: strings.Join(nodes, " ")},
+		func() (map[string][]capacity.Outage, error) { return cluster.Drain(nodes, d.Unreachable), ctx.Err() })
 	return outages[d.Node], err
 }
 
@@ -51,17 +52,18 @@ func (d Drain) cluster(ctx context.Context, memo *resource.Memo, c *kube.Client)
 		func() (*capacity.Cluster, error) { return d.readCluster(ctx, c) })
 }
 
-// readCluster reads all nodes, volumes and Pods.
+// readCluster reads all nodes, volumes and active Pods into a model for the forecast. It fails if the cluster has more
+// than maxForecastPods Pods, or if reading takes longer than forecastTime.
 func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
 	defer cancel()
 
-	all := capacity.NewCluster()
-	pods := 0
-	if err := c.EachNode(ctx, "", all.AddNode); err != nil {
+	cluster := capacity.NewCluster()
+	podCount := 0
+	if err := c.EachNode(ctx, "", cluster.AddNode); err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
-	if err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, all.AddVolume); err != nil {
+	if err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, cluster.AddVolume); err != nil {
 		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 	}
 
@@ -69,19 +71,19 @@ func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Clust
 		if kube.IsTerminated(pod) || pod.DeletionTimestamp != nil {
 			return
 		}
-		all.AddPod(pod, d.evicts(pod))
-		pods++
-		if pods > maxForecastPods {
+		cluster.AddPod(pod, d.evicts(pod))
+		podCount++
+		if podCount > maxForecastPods {
 			cancel()
 		}
 	})
 	switch {
-	case pods > maxForecastPods:
+	case podCount > maxForecastPods:
 		return nil, fmt.Errorf("the cluster has more than %d Pods", maxForecastPods)
 	case err != nil:
 		return nil, fmt.Errorf("listing Pods: %w", err)
 	}
-	return all, nil
+	return cluster, nil
 }
 
 const noForecast = "cannot check whether other nodes can run the evicted Pods: "
@@ -89,7 +91,7 @@ const noForecast = "cannot check whether other nodes can run the evicted Pods: "
 // outageWarnings returns a warning for each workload that has an outage when the nodes are drained one at a time.
 func (r Report) outageWarnings(ctx context.Context, c *kube.Client) (warnings []string) {
 	memo := &resource.Memo{}
-	nodes := map[string][]string{}
+	nodesByOutage := map[string][]string{}
 	reasons := map[string]string{}
 	for _, node := range r.Nodes {
 		outages, err := Drain{Node: node, Returns: true, Unreachable: r.Unreachable}.forecast(ctx, memo, c)
@@ -98,14 +100,14 @@ func (r Report) outageWarnings(ctx context.Context, c *kube.Client) (warnings []
 		}
 		for _, o := range outages {
 			name := o.String()
-			nodes[name] = append(nodes[name], node)
+			nodesByOutage[name] = append(nodesByOutage[name], node)
 			reasons[name] = cmp.Or(reasons[name], o.Why)
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+	for _, name := range slices.Sorted(maps.Keys(nodesByOutage)) {
 		warnings = append(warnings, fmt.Sprintf("%s during the drain of %s (%s)", name,
-			words.Join(nodes[name], kubeapi.MaxNames), reasons[name]))
+			words.Join(nodesByOutage[name], kubeapi.MaxNames), reasons[name]))
 	}
 	return warnings
 }

@@ -54,19 +54,20 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return resource.Observed{}, err
 	}
 
-	l, err := n.findRemains(ctx, env.Memo, c)
+	remaining, err := n.findRemains(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if l.node == nil && len(l.pods)+len(l.volumes) == 0 {
+	if remaining.node == nil && len(remaining.pods)+len(remaining.volumes) == 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 
 	o := resource.Observed{State: resource.Present,
-		Values: map[string]string{"registered": resource.YesNo(l.node != nil), "pods": fmt.Sprint(len(l.pods)),
-			"volumes": fmt.Sprint(len(l.volumes))}}
-	if l.node != nil {
-		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(l.node))
+		Values: map[string]string{"registered": resource.YesNo(remaining.node != nil),
+			"pods":    fmt.Sprint(len(remaining.pods)),
+			"volumes": fmt.Sprint(len(remaining.volumes))}}
+	if remaining.node != nil {
+		o.Values["ready"] = resource.YesNo(kube.IsNodeReady(remaining.node))
 		o.Warning, o.Remedy, err = volumesWarning(ctx, env.Memo, c, n.Name)
 	}
 	return o, err
@@ -83,8 +84,8 @@ func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 
 	var changes []resource.Change
 	for _, name := range []string{"pods", "volumes"} {
-		if left := o.Value(name); left != "0" {
-			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: left, New: "none",
+		if count := o.Value(name); count != "0" {
+			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: count, New: "none",
 				Action: resource.Delete})
 		}
 	}
@@ -101,41 +102,44 @@ type remains struct {
 // findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
 // components: Pods held by finalizers, and attachments that a driver is detaching.
 func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kube.Client) (remains, error) {
-	var l remains
+	var remaining remains
 	node, err := c.Node(ctx, n.Name, kube.Current)
 	switch {
 	case err == nil:
-		l.node = node
+		remaining.node = node
 	case !kube.IsNotFound(err):
-		return l, kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
+		return remaining, kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
 
 	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
-		return l, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
+		return remaining, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
 
 	for _, pod := range pods {
-		if grace := pod.DeletionGracePeriodSeconds; grace == nil || *grace > 0 || len(pod.Finalizers) == 0 {
-			l.pods = append(l.pods, pod)
+		grace := pod.DeletionGracePeriodSeconds
+		forceDeleted := grace != nil && *grace <= 0
+		if !forceDeleted || len(pod.Finalizers) == 0 {
+			remaining.pods = append(remaining.pods, pod)
 		}
 	}
 
 	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
 	type byNode map[string][]kube.Ref
 	attached, err := resource.Memoize(memo, attachments, func() (byNode, error) {
-		found := byNode{}
-		return found, c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
-			if to, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName"); u.GetDeletionTimestamp() == nil {
-				found[to] = append(found[to], kube.RefOf(u))
+		refs := byNode{}
+		return refs, c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
+			nodeName, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName")
+			if u.GetDeletionTimestamp() == nil {
+				refs[nodeName] = append(refs[nodeName], kube.RefOf(u))
 			}
 		})
 	})
 	if err != nil {
-		return l, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
+		return remaining, kubeapi.MarkTransient(fmt.Errorf("listing the volumes attached to %s: %w", n.Name, err))
 	}
-	l.volumes = attached[n.Name]
-	return l, nil
+	remaining.volumes = attached[n.Name]
+	return remaining, nil
 }
 
 // Apply deletes the Node, its Pods and its VolumeAttachments, in that order.
@@ -158,8 +162,9 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	return err
 }
 
-// remove deletes as much as the order allows, and returns what it is still waiting for.
-func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
+// remove deletes the Node, then its Pods, then its VolumeAttachments. It deletes each kind only once the previous one
+// is gone, and returns what it is still waiting for, or "" when it is done.
+func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (waitingFor string, err error) {
 	remains, err := n.findRemains(ctx, nil, c)
 	if err != nil {
 		return "", err
@@ -226,13 +231,13 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
-	run := (Drain{}).podsToEvict(pods)
-	if !kube.IsNodeReady(node) || len(run) == 0 {
+	running := (Drain{}).podsToEvict(pods)
+	if !kube.IsNodeReady(node) || len(running) == 0 {
 		return nil
 	}
 
-	first, duration, err := n.leaseRenewal(ctx, c)
-	if err != nil || first == "" {
+	firstRenewal, duration, err := n.leaseRenewal(ctx, c)
+	if err != nil || firstRenewal == "" {
 		return err
 	}
 
@@ -240,7 +245,8 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if err := resource.Sleep(ctx, duration/2); err != nil {
 		return err
 	}
-	if now, _, err := n.leaseRenewal(ctx, c); err != nil || now == first {
+	// A running kubelet would have renewed its lease by now.
+	if lastRenewal, _, err := n.leaseRenewal(ctx, c); err != nil || lastRenewal == firstRenewal {
 		return err
 	}
 
@@ -248,7 +254,7 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
 			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+
 			"the command again",
-		n.Name, len(run), words.Plural(len(run), "Pod", "Pods"), kube.NameOf(run[0]), n.Name)
+		n.Name, len(running), words.Plural(len(running), "Pod", "Pods"), kube.NameOf(running[0]), n.Name)
 }
 
 // leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.

@@ -61,7 +61,8 @@ type PodToEvict struct {
 	Volumes []string `json:"volumes,omitempty"`
 }
 
-// Observe records Details. A missing or dead node is Absent.
+// Observe records in Details which Pods the drain would evict, and with what effect. The state is Absent if there is
+// nothing to drain: the node is missing or dead, or it already has the taints that are the only reason for the drain.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
 	if d.API.NotCreatedYet(err) || (err == nil && node == nil) {
@@ -109,7 +110,8 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
 }
 
-// addPod adds one of the Pods that must leave the node.
+// addPod records a Pod that must leave the node, with its blocking budget and what its eviction would disrupt. leaving
+// holds all such Pods, among which it looks for replicas that share a ReadWriteOnce claim.
 func (d *Details) addPod(ctx context.Context, c *kube.Client, pod *corev1.Pod, leaving []*corev1.Pod,
 	budgets budgetIndex) error {
 	blocking := blockingBudgets(pod, budgets)
@@ -123,26 +125,27 @@ func (d *Details) addPod(ctx context.Context, c *kube.Client, pod *corev1.Pod, l
 		rejectedBy = e.refusal.By()
 	}
 
-	t, err := readTies(ctx, c, pod)
+	podTies, err := readTies(ctx, c, pod)
 	if err != nil {
 		return err
 	}
 	workload := capacity.Workload(pod)
 	siblings := lists.Filter(leaving, func(other *corev1.Pod) bool { return capacity.Workload(other) == workload })
-	if workload != "" && t.describe(pod).SharedClaim(siblings) != "" {
+	if workload != "" && podTies.describe(pod).SharedClaim(siblings) != "" {
 		d.Sharing = lists.AppendNew(d.Sharing, workload)
 	}
 
 	d.Pods = append(d.Pods, PodToEvict{Name: kube.NameOf(pod), Unmanaged: metav1.GetControllerOfNoCopy(pod) == nil,
 		RunsToCompletion: replicas.RunsToCompletion(pod), EmptyDir: hasEmptyDir(pod),
-		SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy, Volumes: t.volumes})
+		SeveralBudgets: len(blocking) > 1, RejectedBy: rejectedBy, Volumes: podTies.volumes})
 	return nil
 }
 
-// addForecast adds the interruptions that the state of the whole cluster lets a plan predict.
+// addForecast sets the fields of details that need the state of the whole cluster: Outages, Degraded and Interrupted.
+// leaving holds the Pods to evict.
 func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Client, details *Details,
 	leaving []*corev1.Pod, now time.Time) error {
-	all, err := d.cluster(ctx, memo, c)
+	cluster, err := d.cluster(ctx, memo, c)
 	if err != nil {
 		return err
 	}
@@ -150,7 +153,8 @@ func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Cli
 		return err
 	}
 
-	onlyReplicas := lists.Filter(leaving, all.IsOnlyReplica)
+	onlyReplicas := lists.Filter(leaving, cluster.IsOnlyReplica)
+	// Only the drain of a node that returns to service stops at a degraded workload.
 	if d.Returns && len(onlyReplicas) > 0 {
 		type key struct{}
 		downToOne, err := resource.Memoize(memo, key{},
@@ -164,6 +168,7 @@ func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Cli
 		}
 
 		details.Degraded = lists.Map(degraded, func(r replicas.Resident) string { return r.Workload })
+		// A workload that wants several replicas is degraded or recovering, so it is not listed as interrupted.
 		wantsOne := func(p *corev1.Pod) bool { return !downToOne.Has(capacity.Workload(p)) }
 		onlyReplicas = lists.Filter(onlyReplicas, wantsOne)
 	}

@@ -27,13 +27,14 @@ type Report struct {
 // ID is the same on every host.
 func (Report) ID() resource.ID { return resource.ID{Kind: "drains", Name: "cluster"} }
 
-// Look examines Pods, volumes and admission webhooks.
+// Look returns warnings about Pods and data that drains would lose, Pods that cannot move to another node, and
+// admission webhooks that drains would interrupt.
 func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	found, err := lostPods(ctx, c)
+	lost, err := lostPods(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -46,17 +47,17 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, kubeapi.MarkTransient(err)
 	}
-	return append(found, slices.Concat(immovable, r.outageWarnings(ctx, c), webhooks)...), nil
+	return append(lost, slices.Concat(immovable, r.outageWarnings(ctx, c), webhooks)...), nil
 }
 
 // lostPods returns warnings about the Pods and data that are lost when nodes are drained.
 func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
-	var alone, emptyDir []string
+	var unmanaged, emptyDir []string
 	err := c.EachPod(ctx, "", func(pod *corev1.Pod) {
 		switch {
-		case staysOnNode(pod):
+		case staysOnNode(pod): // not evicted
 		case metav1.GetControllerOfNoCopy(pod) == nil:
-			alone = append(alone, kube.NameOf(pod))
+			unmanaged = append(unmanaged, kube.NameOf(pod))
 		case hasEmptyDir(pod):
 			emptyDir = append(emptyDir, kube.NameOf(pod))
 		}
@@ -65,14 +66,14 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
 
-	found := []string{}
-	if len(alone) > 0 {
-		found = append(found,
-			"Pods without a controller are lost when their nodes are drained: "+words.Join(alone, kubeapi.MaxNames))
+	warnings := []string{}
+	if len(unmanaged) > 0 {
+		warnings = append(warnings,
+			"Pods without a controller are lost when their nodes are drained: "+words.Join(unmanaged, kubeapi.MaxNames))
 	}
 	if len(emptyDir) > 0 {
-		found = append(found,
+		warnings = append(warnings,
 			"data in emptyDir volumes is lost when nodes are drained; affected Pods: "+words.Join(emptyDir, kubeapi.MaxNames))
 	}
-	return found, nil
+	return warnings, nil
 }

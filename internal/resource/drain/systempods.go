@@ -44,19 +44,20 @@ func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) erro
 		return nil
 	}
 
-	u, err := c.Get(ctx, kube.Ref{APIVersion: "apps/v1", Kind: owner.Kind, Namespace: pod.Namespace, Name: owner.Name})
+	controller, err := c.Get(ctx, kube.Ref{APIVersion: "apps/v1", Kind: owner.Kind, Namespace: pod.Namespace,
+		Name: owner.Name})
 	switch {
 	case kube.IsNotFound(err):
 		return nil
 	case err != nil:
 		return fmt.Errorf("reading %s %s: %w", owner.Kind, owner.Name, err)
-	case owner.Kind == "DaemonSet" && u.GetLabels()[kubeapi.ManagedByLabel] != kubeapi.ManagedBy:
+	case owner.Kind == "DaemonSet" && controller.GetLabels()[kubeapi.ManagedByLabel] != kubeapi.ManagedBy:
 		return nil
 	}
 
-	r, err := c.ReplacementRefusal(ctx, u)
-	if r != nil {
-		return irreplaceableError{r, c.Remedy(ctx, r, pod.Namespace)}
+	refusal, err := c.ReplacementRefusal(ctx, controller)
+	if refusal != nil {
+		return irreplaceableError{refusal: refusal, remedy: c.Remedy(ctx, refusal, pod.Namespace)}
 	}
 	return err
 }

@@ -24,7 +24,8 @@ type ties struct {
 	exclusiveClaims []string
 }
 
-// readTies reads only the Pod's own volumes, because an upgrade plans the drains of all nodes.
+// readTies returns the volumes and claims that bind a Pod to its node. It reads only the Pod's own volumes, because an
+// upgrade plans the drains of all nodes.
 func readTies(ctx context.Context, c *kube.Client, pod *corev1.Pod) (ties, error) {
 	var t ties
 	for _, name := range claimsOf(pod) {
@@ -111,6 +112,7 @@ func selectsOnlyItsNode(pod *corev1.Pod) bool {
 
 // wouldTake reports whether a drained node could run a Pod after the uncordon, once the drain has emptied it.
 func (d Drain) wouldTake(ctx context.Context, c *kube.Client, node *corev1.Node, pod *corev1.Pod) (bool, error) {
+	// Model the node after the drain: it has the new taints, and no longer that of the cordon.
 	uncordoned := *node
 	uncordoned.Spec.Taints = slices.Concat(lists.Map(d.Taints, kubenode.Taint.Core),
 		lists.Filter(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key != corev1.TaintNodeUnschedulable }))
@@ -118,6 +120,7 @@ func (d Drain) wouldTake(ctx context.Context, c *kube.Client, node *corev1.Node,
 		return false, nil
 	}
 
+	// Each of the Pod's claims must be bound to a volume that this node can use, and must not be being deleted.
 	for _, name := range claimsOf(pod) {
 		claim, pv, err := readClaim(ctx, c, pod.Namespace, name)
 		if err != nil || pv == nil || claim.DeletionTimestamp != nil {

@@ -33,6 +33,7 @@ func requiredValues(selector *corev1.NodeSelector) []string {
 		return nil
 	}
 
+	// Terms are alternatives, so intersect the values that each term requires as the only choice.
 	var common []string
 	for i, term := range selector.NodeSelectorTerms {
 		var values []string
@@ -99,7 +100,8 @@ func immovablePods(ctx context.Context, c *kube.Client) ([]string, error) {
 	if err := c.EachNode(ctx, "", func(n *corev1.Node) { volumes = append(volumes, tied[n.Name]...) }); err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing nodes: %w", err))
 	}
-	if slices.Sort(volumes); len(volumes) == 0 {
+	slices.Sort(volumes)
+	if len(volumes) == 0 {
 		return nil, nil
 	}
 	return []string{"Pods with volumes that are tied to a node are down while that node is drained; affected " +

@@ -25,7 +25,7 @@ func (r ResidentsReport) ID() resource.ID {
 	return resource.ID{Kind: "resident-workloads", Name: r.Drain.Node}
 }
 
-// Look queries the API.
+// Look returns the current state of each workload that the drain or the reboot would take Pods from.
 func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.Drain.API.Open(ctx, env)
 	if err != nil {
@@ -45,8 +45,8 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	}
 
 	// A reboot also ends the Pods that the drain leaves in place. They must come back, but cannot stop the drain.
-	left := lists.Filter(pods, func(p *corev1.Pod) bool { return !d.evicts(p) && !staysOnNode(p) })
-	ended, err := d.survey(ctx, c, left, now)
+	notEvicted := lists.Filter(pods, func(p *corev1.Pod) bool { return !d.evicts(p) && !staysOnNode(p) })
+	ended, err := d.survey(ctx, c, notEvicted, now)
 	for _, e := range ended {
 		e.Degraded = false
 		e.LastReplica = ""
@@ -66,7 +66,7 @@ func (r BudgetReport) ID() resource.ID {
 	return resource.ID{Kind: "blocking-budget", Name: r.Drain.Node}
 }
 
-// Look queries the API.
+// Look describes the first budget that blocks the eviction of a Pod on the node, or returns "".
 func (r BudgetReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.Drain.API.Open(ctx, env)
 	if err != nil {
@@ -100,7 +100,8 @@ type RecoveryFound struct {
 // ID is named after the node.
 func (r RecoveryReport) ID() resource.ID { return resource.ID{Kind: "evicted-workloads", Name: r.Node} }
 
-// Look queries the API.
+// Look returns whether the node is cordoned, and how far each evicted workload has recovered. It adds Kubernetes'
+// explanation for the first maxShown workloads that are not back.
 func (r RecoveryReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, node, err := kubenode.Read(ctx, env, r.API, r.Node)
 	if err != nil {

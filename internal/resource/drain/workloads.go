@@ -34,21 +34,22 @@ func (d Drain) Accepts(workload string) bool {
 // needsRoom reports whether the drain stops if no other node takes a workload's Pods, because they could never return.
 func (d Drain) needsRoom(workload string) bool { return len(d.Taints) > 0 && !d.Accepts(workload) }
 
-// predictRoom returns an error if the drain needs room, and would leave a workload without any Pod. Without a forecast,
-// checkRoom finds that out later.
+// predictRoom returns an error if new NoExecute taints would leave a workload without a node for any of its Pods,
+// unless the user accepts that. If the forecast fails, checkRoom detects the problem during the drain.
 func (d Drain) predictRoom(ctx context.Context, c *kube.Client) error {
 	if len(d.Taints) == 0 || d.Accepted {
 		return nil
 	}
 
-	d.Together = nil
+	d.Together = nil // forecast the drain of this node alone
 	outages, _ := d.forecast(ctx, nil, c)
-	o, found := lists.Find(outages, func(o capacity.Outage) bool { return !o.Partial && d.needsRoom(o.Workload) })
+	outage, found := lists.Find(outages, func(o capacity.Outage) bool { return !o.Partial && d.needsRoom(o.Workload) })
 	if !found {
 		return nil
 	}
-	noPlace := replicas.Progress{State: replicas.Unschedulable, Why: "its Pods cannot be scheduled (" + o.Why + ")"}
-	return d.stuckError(&replicas.StuckError{Workload: o.Workload, Progress: noPlace})
+	noPlace := replicas.Progress{State: replicas.Unschedulable,
+		Why: "its Pods cannot be scheduled (" + outage.Why + ")"}
+	return d.stuckError(&replicas.StuckError{Workload: outage.Workload, Progress: noPlace})
 }
 
 // liveCluster implements replicas.Cluster for one decision.
@@ -64,6 +65,8 @@ func (l liveCluster) IsDraining(node string) (bool, error) { return l.isDraining
 
 func (l liveCluster) WouldTake(pod *corev1.Pod) (bool, error) { return l.wouldTake(pod) }
 
+// liveCluster returns the view of the cluster from which the keeper makes one decision. A deleted node counts as
+// draining.
 func (d Drain) liveCluster(ctx context.Context, c *kube.Client, node *corev1.Node, now time.Time) liveCluster {
 	return liveCluster{
 		read:      replicas.NewReader(ctx, c, now),
@@ -78,7 +81,8 @@ func (d Drain) liveCluster(ctx context.Context, c *kube.Client, node *corev1.Nod
 	}
 }
 
-// holdBack asks the keeper which Pods stay for now. On a node whose kubelet is unresponsive, none serves any more.
+// holdBack asks the keeper which Pods must stay for now to keep their workloads available, and stores the answer in
+// e.decision. Its first call creates the keeper from the workloads' current state.
 func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node,
 	pods []*corev1.Pod, budgets budgetIndex) error {
 	leaving, err := e.describe(ctx, c, pods, budgets)
@@ -95,6 +99,7 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 		}
 		e.keeper = e.Keeper(residents, env.ReportWarning)
 	}
+	// The Pods of an unresponsive node no longer serve, so none is held back.
 	if unresponsiveReason(node) != "" && !e.patient {
 		e.decision = replicas.Decision{}
 		return nil
@@ -115,7 +120,8 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 	return nil
 }
 
-// describe returns the Pods with their ties, which it reads once, and with their budgets.
+// describe returns the Pods in the form that the keeper needs: with their budgets, and with what ties them to the node.
+// The ties of each Pod are read once and cached.
 func (e *evictor) describe(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
 	budgets budgetIndex) ([]replicas.Pod, error) {
 	if e.ties == nil {
@@ -137,7 +143,8 @@ func (e *evictor) describe(ctx context.Context, c *kube.Client, pods []*corev1.P
 	return described, nil
 }
 
-// checkRoom returns a *replicas.StuckError if the drain needs room, and two checks in a row found too little.
+// checkRoom returns a *replicas.StuckError if two checks in a row find a workload whose Pods cannot be scheduled and,
+// because of new taints, could never return. It checks at most once per timing.Hold.
 func (e *evictor) checkRoom(read replicas.Reader, now time.Time) error {
 	if len(e.Taints) == 0 || now.Sub(e.roomChecked) < timing.Hold {
 		return nil
@@ -157,7 +164,8 @@ func (d Drain) lacksRoom(m *replicas.StuckError) bool {
 	return m.State == replicas.Unschedulable && d.needsRoom(m.Workload)
 }
 
-// awaitReplacements gives the evicted Pods a short time to start. It is for drains after which they cannot return.
+// awaitReplacements gives the evicted Pods a short time to start. It is for drains after which they cannot return. It
+// fails if new taints leave a workload without a node; other delays cause at most a warning.
 func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) error {
 	if e.keeper == nil { // the node is gone
 		return nil
@@ -165,7 +173,7 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 
 	var missing []*replicas.StuckError
 	limit := min(e.Limit(), timing.Patience)
-	unknown, err := resource.Poll(ctx, env, 2*drainPollInterval, limit, func(ctx context.Context) (string, error) {
+	why, err := resource.Poll(ctx, env, 2*drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		c, err := e.API.Open(ctx, env)
 		if err != nil {
 			return err.Error(), nil
@@ -179,18 +187,19 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 		if len(missing) == 0 {
 			return "", nil
 		}
+		// Stop checking the workloads that have recovered.
 		e.keeper.Evicted = lists.Filter(e.keeper.Evicted, func(w facts.Evicted) bool {
 			return slices.ContainsFunc(missing, func(m *replicas.StuckError) bool { return m.Workload == w.Workload })
 		})
 		return "waiting for " + missing[0].Workload + ": " + missing[0].Why, nil
 	})
-	if len(missing) == 0 && unknown != "" {
-		env.ReportWarning("cannot check whether the evicted Pods run elsewhere: " + unknown)
+	if len(missing) == 0 && why != "" { // every check failed until the timeout
+		env.ReportWarning("cannot check whether the evicted Pods run elsewhere: " + why)
 	}
 
 	for _, m := range missing {
 		switch {
-		case err != nil:
+		case err != nil: // the wait was interrupted, so missing may be out of date
 		case e.lacksRoom(m):
 			return e.stuckError(m)
 		case !e.Returns: // otherwise the rollout goes on waiting
@@ -201,7 +210,7 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 	return err
 }
 
-// stuckError adds the ways on to the error of a workload that cannot move.
+// stuckError adds the remedies to the error of a workload that cannot move.
 func (d Drain) stuckError(stuck *replicas.StuckError) error {
 	remedy := "Repair the workload"
 	switch {
