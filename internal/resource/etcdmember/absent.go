@@ -41,21 +41,21 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	a, err := etcdServers(e.Servers).members(ctx, config)
+	cluster, err := etcdServers(e.Servers).members(ctx, config)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	m, listed := a.id(e.MemberID)
+	member, listed := cluster.id(e.MemberID)
 	if !listed {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 
-	said, err := etcd.GetStatus(ctx, config, a.server)
+	status, err := etcd.GetStatus(ctx, config, cluster.server)
 	if err != nil {
-		return resource.Observed{}, e.unreachable(ctx, a, err)
+		return resource.Observed{}, e.unreachable(ctx, cluster, err)
 	}
-	o := a.observe(m)
-	o.Values["leader"] = resource.YesNo(said.Leader == m.ID)
+	o := cluster.observe(member)
+	o.Values["leader"] = resource.YesNo(status.Leader == member.ID)
 	return o, nil
 }
 
@@ -90,42 +90,45 @@ func (e Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	return err
 }
 
-func (e Absent) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
-	m, listed := a.id(e.MemberID)
+// try makes one attempt to remove the member. For a voter, it first checks that a healthy quorum would remain, and
+// transfers leadership if necessary. It returns a reason as why if etcd refuses for now, and the attempt should be
+// repeated.
+func (e Absent) try(ctx context.Context, config *tls.Config, cluster membership) (why string, err error) {
+	member, listed := cluster.id(e.MemberID)
 	if !listed {
 		return "", nil
 	}
 
-	at := a.server
-	if !m.Learner {
-		stay, err := a.remainingVoters(ctx, config, m)
+	requestURL := cluster.server
+	if !member.Learner {
+		remaining, err := cluster.remainingVoters(ctx, config, member)
 		if err != nil {
 			return "", err
 		}
-		said, err := etcd.GetStatus(ctx, config, a.server)
+		status, err := etcd.GetStatus(ctx, config, cluster.server)
 		if err != nil {
-			return "", e.unreachable(ctx, a, err)
+			return "", e.unreachable(ctx, cluster, err)
 		}
 
-		if said.Leader == m.ID {
-			if err := transferLeadership(ctx, config, m, stay); err != nil {
+		if status.Leader == member.ID {
+			if err := transferLeadership(ctx, config, member, remaining); err != nil {
 				return "", err
 			}
 		}
-		if said.ID == m.ID {
-			at = stay[0].url // send the request to a remaining member
+		if status.ID == member.ID {
+			requestURL = remaining[0].url // send the request to a remaining member
 		}
 	}
 
-	switch err := etcd.Remove(ctx, config, at, m.ID); {
+	switch err := etcd.Remove(ctx, config, requestURL, member.ID); {
 	case err == nil || errors.Is(err, etcd.ErrNotFound):
 		return "", nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd temporarily refuses to remove %s: %v", displayName(m), err), nil
+		return fmt.Sprintf("etcd temporarily refuses to remove %s: %v", displayName(member), err), nil
 	default:
-		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", displayName(m), err)}
+		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", displayName(member), err)}
 	}
 }
 
@@ -135,23 +138,23 @@ type healthyMember struct {
 	url string
 }
 
-// remainingVoters returns the healthy voting members other than leaves. It fails if they would not form a quorum. It
+// remainingVoters returns the healthy voting members other than leaving. It fails if they would not form a quorum. It
 // checks each of them, because a listed voter may be down.
-func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaves etcd.Member) (
+func (a membership) remainingVoters(ctx context.Context, config *tls.Config, leaving etcd.Member) (
 	[]healthyMember, error,
 ) {
-	left := lists.Filter(a.members, func(m etcd.Member) bool { return m.ID != leaves.ID && !m.Learner })
-	found := make([]healthyMember, len(left))
-	unhealthy := make([]string, len(left))
-	var asking errgroup.Group
-	for i, m := range left {
-		asking.Go(func() error {
-			found[i].Member = m
-			unhealthy[i] = "it has never started"
+	voters := lists.Filter(a.members, func(m etcd.Member) bool { return m.ID != leaving.ID && !m.Learner })
+	checked := make([]healthyMember, len(voters))
+	problems := make([]string, len(voters))
+	var group errgroup.Group
+	for i, m := range voters {
+		group.Go(func() error {
+			checked[i].Member = m
+			problems[i] = "it has never started" // applies if the member has no client URL
 			for _, u := range m.ClientURLs {
-				unhealthy[i] = etcd.Unhealthy(ctx, config, u)
-				if unhealthy[i] == "" {
-					found[i].url = u
+				problems[i] = etcd.Unhealthy(ctx, config, u)
+				if problems[i] == "" {
+					checked[i].url = u
 					break
 				}
 			}
@@ -159,46 +162,46 @@ func (a membership) remainingVoters(ctx context.Context, config *tls.Config, lea
 		})
 	}
 
-	_ = asking.Wait() // errors are collected in unhealthy
+	_ = group.Wait() // errors are collected in problems
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 
-	var stay []healthyMember
+	var healthy []healthyMember
 	var unreachable []string
-	for i, f := range found {
-		if unhealthy[i] == "" {
-			stay = append(stay, f)
+	for i, voter := range checked {
+		if problems[i] == "" {
+			healthy = append(healthy, voter)
 		} else {
-			unreachable = append(unreachable, fmt.Sprintf("%s: %s", displayName(f.Member), unhealthy[i]))
+			unreachable = append(unreachable, fmt.Sprintf("%s: %s", displayName(voter.Member), problems[i]))
 		}
 	}
 
-	switch needed := quorum.Majority(len(left)); {
-	case len(left) == 0:
+	switch needed := quorum.Majority(len(voters)); {
+	case len(voters) == 0:
 		return nil, resource.BlockedError{
-			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", displayName(leaves))}
-	case len(stay) < needed:
+			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", displayName(leaving))}
+	case len(healthy) < needed:
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf(
 				"%s cannot be removed from etcd: only %d of the %d remaining voting members are healthy, and "+
 					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first",
-				displayName(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
+				displayName(leaving), len(healthy), len(voters), needed, strings.Join(unreachable, "; "))}
 	}
-	return stay, nil
+	return healthy, nil
 }
 
 // transferLeadership moves leadership to a remaining member. The request must be sent to the current leader.
-func transferLeadership(ctx context.Context, config *tls.Config, leader etcd.Member, stay []healthyMember) error {
+func transferLeadership(ctx context.Context, config *tls.Config, leader etcd.Member, remaining []healthyMember) error {
 	err := errors.New("the leader has no client URL")
 	for _, u := range leader.ClientURLs {
-		if err = etcd.MoveLeader(ctx, config, u, stay[0].ID); err == nil {
+		if err = etcd.MoveLeader(ctx, config, u, remaining[0].ID); err == nil {
 			return nil
 		}
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return resource.TransientError{Err: fmt.Errorf("transferring etcd leadership to %s from %s: %w", stay[0].Name,
+	return resource.TransientError{Err: fmt.Errorf("transferring etcd leadership to %s from %s: %w", remaining[0].Name,
 		displayName(leader), err)}
 }

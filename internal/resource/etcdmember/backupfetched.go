@@ -76,13 +76,13 @@ func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.
 		return err
 	}
 
-	from, err := b.open(ctx, env)
+	source, err := b.open(ctx, env)
 	if err != nil {
 		return fmt.Errorf("fetching the backup: %w", err)
 	}
 	err = env.Files.Write(b.Path(), resource.Attributes{Mode: 0o600},
-		&resource.Counted{From: resource.Interruptible(ctx, from), What: "backup " + b.Name, Total: b.Size, Env: env})
-	if err := errors.Join(err, from.Close()); err != nil {
+		&resource.Counted{From: resource.Interruptible(ctx, source), What: "backup " + b.Name, Total: b.Size, Env: env})
+	if err := errors.Join(err, source.Close()); err != nil {
 		return fmt.Errorf("fetching the backup: %w", err)
 	}
 	return b.read(ctx, env, b.ID(), io.Discard)
@@ -99,9 +99,9 @@ func (b BackupFetched) open(ctx context.Context, env *resource.Env) (io.ReadClos
 	return env.Blob(ctx, b.Digest)
 }
 
-// read decrypts the backup and writes the etcd snapshot to a writer.
-func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.ID, to io.Writer) error {
-	key, err := env.Secret(ctx, of, BackupKeySecret)
+// read decrypts the fetched backup and writes its etcd snapshot to w. requester is the resource that requests the key.
+func (b BackupFetched) read(ctx context.Context, env *resource.Env, requester resource.ID, w io.Writer) error {
+	key, err := env.Secret(ctx, requester, BackupKeySecret)
 	if err != nil {
 		return err
 	}
@@ -111,12 +111,12 @@ func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.
 	}
 	defer func() { _ = f.Close() }()
 
-	a, err := backup.Open(resource.Interruptible(ctx, f), age.NewInjectedFileKeyIdentity(key))
+	archive, err := backup.Open(resource.Interruptible(ctx, f), age.NewInjectedFileKeyIdentity(key))
 	if err != nil {
 		return err
 	}
-	defer a.Close()
-	return a.WriteState(to)
+	defer archive.Close()
+	return archive.WriteState(w)
 }
 
 // nearestExisting returns dir if it exists, and otherwise its nearest existing ancestor.

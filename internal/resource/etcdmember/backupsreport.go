@@ -62,6 +62,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	// Without a usable cluster key, Signer stays empty.
 	if key, err := backup.DeriveSigningKey(content); err == nil {
 		found.Signer = key.Signer()
 	}

@@ -47,12 +47,12 @@ func RolledBack(ctx context.Context, env *resource.Env, name, dataDir string) bo
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
-	found, err := container.LogReport{Name: name, Lines: panicLines, Previous: true}.Look(limited, env)
+	report, err := container.LogReport{Name: name, Lines: panicLines, Previous: true}.Look(limited, env)
 	if err != nil {
 		return false
 	}
-	output, _ := found.(container.LogFound)
-	atPanic, panicked := etcd.RollbackPanic(output.Lines)
+	output, _ := report.(container.LogFound)
+	indexAtPanic, panicked := etcd.RollbackPanic(output.Lines)
 	if !panicked {
 		return false
 	}
@@ -63,6 +63,6 @@ func RolledBack(ctx context.Context, env *resource.Env, name, dataDir string) bo
 	}
 	defer func() { _ = segment.Close() }()
 
-	onDisk, err := etcd.ReadLastIndex(file, segment)
-	return err == nil && onDisk == atPanic
+	indexOnDisk, err := etcd.ReadLastIndex(file, segment)
+	return err == nil && indexOnDisk == indexAtPanic
 }

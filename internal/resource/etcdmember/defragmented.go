@@ -80,12 +80,13 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		return fmt.Errorf("compacting: %w; apply again", err)
 	}
 
-	s, err := d.status(ctx, env)
+	status, err := d.status(ctx, env)
 	if err != nil {
 		return err
 	}
 	// Allow 10% extra, because the member keeps writing its log to the same disk.
-	if err := resource.RequireDiskSpace(env, d.DataDir, s.InUse+s.InUse/10, "defragmenting etcd"); err != nil {
+	needed := status.InUse + status.InUse/10
+	if err := resource.RequireDiskSpace(env, d.DataDir, needed, "defragmenting etcd"); err != nil {
 		return err
 	}
 
@@ -98,12 +99,12 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		return fmt.Errorf("defragmenting: %w; the old database is intact. See the member's log, and apply again", err)
 	}
 
-	s, err = d.status(ctx, env)
-	if err != nil || !full(s.Size, s.Quota) {
+	status, err = d.status(ctx, env)
+	if err != nil || !full(status.Size, status.Quota) {
 		return err
 	}
 	return fmt.Errorf("etcd still rejects writes: live data alone takes %s, more than %d%% of the quota. Raise "+
 		"etcd.quota (16Gi at most) or delete objects, which still works, and apply again. \"kubectl get --raw "+
 		"/metrics | grep ^apiserver_resource_\" shows the number and size of objects by resource",
-		formatUsage(s.Size, s.Quota), fullPercent)
+		formatUsage(status.Size, status.Quota), fullPercent)
 }

@@ -52,11 +52,11 @@ func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 // Diff reports that the member is added or that its peer URL changes. The latter is disruptive, because the member
 // listens at the new URL only after a restart.
 func (e Member) Diff(o resource.Observed) []resource.Change {
-	switch is := o.Value("peer URLs"); {
+	switch current := o.Value("peer URLs"); {
 	case o.State == resource.Absent:
 		return []resource.Change{{What: "member", Old: "absent", New: "learner"}}
-	case is != e.PeerURL:
-		return []resource.Change{{What: "peer URL", Old: is, New: e.PeerURL, Disturbs: true}}
+	case current != e.PeerURL:
+		return []resource.Change{{What: "peer URL", Old: current, New: e.PeerURL, Disturbs: true}}
 	}
 	return nil
 }
@@ -71,13 +71,15 @@ func (e Member) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	return err
 }
 
-func (e Member) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
-	m, listed := a.find(e.PeerURL, e.Name, e.Replaces)
+// try makes one attempt to add the member as a learner, or to correct its peer URL. It returns a reason as why if etcd
+// refuses for now, and the attempt should be repeated.
+func (e Member) try(ctx context.Context, config *tls.Config, cluster membership) (why string, err error) {
+	member, listed := cluster.find(e.PeerURL, e.Name, e.Replaces)
 	switch {
 	case !listed:
-		_, err = etcd.AddLearner(ctx, config, a.server, []string{e.PeerURL})
-	case strings.Join(m.PeerURLs, ",") != e.PeerURL:
-		err = etcd.UpdatePeers(ctx, config, a.server, m.ID, []string{e.PeerURL})
+		_, err = etcd.AddLearner(ctx, config, cluster.server, []string{e.PeerURL})
+	case strings.Join(member.PeerURLs, ",") != e.PeerURL:
+		err = etcd.UpdatePeers(ctx, config, cluster.server, member.ID, []string{e.PeerURL})
 	}
 
 	switch {
@@ -90,7 +92,7 @@ func (e Member) try(ctx context.Context, config *tls.Config, a membership) (why 
 	case errors.Is(err, etcd.ErrTooManyLearners):
 		return "", resource.TransientError{
 			Err: fmt.Errorf("etcd accepts one learner at a time, and %s has not been promoted yet: %s must wait",
-				a.learners(), e.Name)}
+				cluster.learners(), e.Name)}
 	case errors.Is(err, etcd.ErrExists):
 		return "", resource.TransientError{
 			Err: fmt.Errorf("etcd has another member at %s, which must be removed before %s is added",

@@ -33,7 +33,8 @@ func (NoSpaceAlarmCleared) Diff(o resource.Observed) []resource.Change {
 		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)})
 }
 
-// Apply checks every member first, because a member that is still full would raise the alarm again on the next write.
+// Apply disarms the NOSPACE alarm. It checks every member first, because a member that is still full would raise the
+// alarm again on the next write.
 func (d NoSpaceAlarmCleared) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	members, err := etcdServers{d.URL}.allHealthy(ctx, env, d.Client)
 	if err != nil {
@@ -63,9 +64,9 @@ func (d NoSpaceAlarmCleared) Apply(ctx context.Context, env *resource.Env, _ res
 func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client string) (map[string]etcd.Status, error) {
 	var members map[string]etcd.Status
 	why, err := s.change(ctx, env, client, etcdPatience,
-		func(ctx context.Context, config *tls.Config, a membership) (string, error) {
+		func(ctx context.Context, config *tls.Config, cluster membership) (string, error) {
 			members = map[string]etcd.Status{}
-			for _, m := range a.members {
+			for _, m := range cluster.members {
 				if m.Learner {
 					continue
 				}
@@ -73,17 +74,17 @@ func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client s
 					return displayName(m) + " has not been started", nil
 				}
 
-				is, err := etcd.GetStatus(ctx, config, m.ClientURLs[0])
+				status, err := etcd.GetStatus(ctx, config, m.ClientURLs[0])
 				switch {
-				case slices.Contains(is.Alarms, etcd.Corrupt):
+				case slices.Contains(status.Alarms, etcd.Corrupt):
 					return "", resource.BlockedError{
 						Reason: "etcd has raised the CORRUPT alarm; see \"kubewright status\""}
 				case err != nil:
 					return fmt.Sprintf("member %s is unreachable: %v", m.Name, err), nil
-				case is.Unhealthy != "":
-					return fmt.Sprintf("member %s is unhealthy: %s", m.Name, is.Unhealthy), nil
+				case status.Unhealthy != "":
+					return fmt.Sprintf("member %s is unhealthy: %s", m.Name, status.Unhealthy), nil
 				}
-				members[m.Name] = is
+				members[m.Name] = status
 			}
 			return "", nil
 		})

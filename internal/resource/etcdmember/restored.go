@@ -44,13 +44,13 @@ func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	held, err := resource.ListIfExists(env, r.member())
+	entries, err := resource.ListIfExists(env, r.member())
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"restore": mark.Text}}
-	if len(held) > 0 && mark.Text != r.Restore {
+	if len(entries) > 0 && mark.Text != r.Restore {
 		o.Blocked = fmt.Sprintf("%s contains other data, which must be set aside first", r.member())
 	}
 	return o, nil
@@ -65,17 +65,17 @@ func (r Restored) Diff(o resource.Observed) []resource.Change {
 // Apply restores into a temporary directory and moves the result into place atomically.
 func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	staging := path.Join(r.Backup.DataDir, ".restore")
-	if err := env.Files.RemoveAll(staging); err != nil {
+	if err := env.Files.RemoveAll(staging); err != nil { // an interrupted run may have left it
 		return err
 	}
 	snapshot := staging + "/snapshot"
 	data := staging + "/data"
 	env.ReportProgress("decrypting " + r.Backup.Name)
 
-	from, to := io.Pipe()
-	go func() { to.CloseWithError(r.Backup.read(ctx, env, r.ID(), to)) }()
-	err := env.Files.Write(snapshot, resource.Attributes{Mode: 0o600}, from)
-	_ = from.Close()
+	reader, writer := io.Pipe()
+	go func() { writer.CloseWithError(r.Backup.read(ctx, env, r.ID(), writer)) }()
+	err := env.Files.Write(snapshot, resource.Attributes{Mode: 0o600}, reader)
+	_ = reader.Close()
 	if err != nil {
 		return err
 	}
@@ -88,6 +88,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 		return err
 	}
 
+	// Mark the data before it is moved, so that Observe never finds it without its mark.
 	if err := env.Files.Write(path.Join(data, "member", RestoredMark), resource.Attributes{Mode: 0o600},
 		bytes.NewReader([]byte(r.Restore))); err != nil {
 		return err

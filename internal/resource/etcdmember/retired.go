@@ -66,14 +66,18 @@ func (r Retired) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 		strings.NewReader("This member was removed from its cluster. Kubewright may delete its data.\n"))
 }
 
-// confirm returns nil if a quorum does not list the member.
+// confirm returns nil if a quorum of the remaining members does not list the member. It retries for etcdPatience while
+// no quorum answers.
 func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 	var why string
 	config, err := etcdCredentials(env, r.Client)
 	if err != nil {
 		why = err.Error()
-	} else if why, err = resource.Poll(ctx, env, etcdPause, etcdPatience, r.query(config)); err != nil {
-		return err
+	} else {
+		why, err = resource.Poll(ctx, env, etcdPause, etcdPatience, r.query(config))
+		if err != nil {
+			return err
+		}
 	}
 	if why == "" {
 		return nil
@@ -87,16 +91,16 @@ func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 // query returns one attempt to ask the remaining members. The attempt returns a reason if no quorum answered.
 func (r Retired) query(config *tls.Config) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
-		a, err := etcdServers(r.Servers).members(ctx, config)
+		cluster, err := etcdServers(r.Servers).members(ctx, config)
 		if _, transient := errors.AsType[resource.TransientError](err); transient {
 			return err.Error(), nil
 		}
 		if err != nil {
 			return "", err
 		}
-		if i := slices.IndexFunc(a.members, r.matches); i >= 0 {
+		if i := slices.IndexFunc(cluster.members, r.matches); i >= 0 {
 			return "", resource.BlockedError{Reason: fmt.Sprintf("the data in %s is kept, because etcd still lists the "+
-				"member %s (%s). Apply again to remove the member first", r.DataDir, r.Name, a.members[i].ID)}
+				"member %s (%s). Apply again to remove the member first", r.DataDir, r.Name, cluster.members[i].ID)}
 		}
 		return "", nil
 	}

@@ -50,7 +50,8 @@ type membership struct {
 	members []etcd.Member
 }
 
-// members queries the servers in order. If none has quorum, the membership is unknown, and the error is transient.
+// members returns the member list from the first server that has quorum. If none has, the membership is unknown, and
+// the error is transient.
 func (s etcdServers) members(ctx context.Context, config *tls.Config) (membership, error) {
 	var why []string
 	for _, server := range s {
@@ -59,7 +60,7 @@ func (s etcdServers) members(ctx context.Context, config *tls.Config) (membershi
 			return membership{}, ctx.Err()
 		}
 		if err == nil {
-			return membership{server, members}, nil
+			return membership{server: server, members: members}, nil
 		}
 		why = append(why, fmt.Sprintf("%s: %v", server, err))
 	}
@@ -112,11 +113,12 @@ func (a membership) id(id string) (etcd.Member, bool) {
 // find returns the member with the peer URL, or else the member with the name, whose address has then changed. It
 // ignores the member whose ID is exceptID.
 func (a membership) find(peerURL, name, exceptID string) (etcd.Member, bool) {
-	for _, is := range []func(m etcd.Member) bool{
+	for _, matches := range []func(m etcd.Member) bool{
 		func(m etcd.Member) bool { return slices.Contains(m.PeerURLs, peerURL) },
 		func(m etcd.Member) bool { return m.Name == name && name != "" },
 	} {
-		if i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID != exceptID && is(m) }); i >= 0 {
+		i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID != exceptID && matches(m) })
+		if i >= 0 {
 			return a.members[i], true
 		}
 	}

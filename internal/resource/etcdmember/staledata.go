@@ -55,8 +55,9 @@ func (s StaleData) Diff(o resource.Observed) []resource.Change {
 			Why: "the data of member " + s.MemberID + " is stale"})
 }
 
-// Apply changes nothing unless a quorum of the other members confirms that the member is not listed. It leaves the Pod
-// without a manifest: with the old flags and an empty directory, etcd could bootstrap a second cluster.
+// Apply stops the etcd Pod and sets its data aside. It changes nothing unless a quorum of the other members confirms
+// that the member is not listed. It leaves the Pod without a manifest: with the old flags and an empty directory, etcd
+// could bootstrap a second cluster.
 func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	agreed, err := etcdServers(s.Servers).loadMembers(ctx, env, s.Client)
 	if err != nil {

@@ -48,22 +48,24 @@ func (v Vote) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	return err
 }
 
-func (v Vote) try(ctx context.Context, config *tls.Config, a membership) (why string, err error) {
-	m, listed := a.find(v.PeerURL, v.Name, v.Replaces)
+// try makes one attempt to promote the learner. It returns a reason as why if etcd refuses for now, and the attempt
+// should be repeated.
+func (v Vote) try(ctx context.Context, config *tls.Config, cluster membership) (why string, err error) {
+	member, listed := cluster.find(v.PeerURL, v.Name, v.Replaces)
 	switch {
 	case !listed:
 		return "", resource.TransientError{
 			Err: fmt.Errorf("%s cannot be promoted in etcd: no member is listed at %s", v.Name, v.PeerURL)}
-	case !m.Learner:
+	case !member.Learner: // already a voter
 		return "", nil
 	}
 
-	switch err := etcd.Promote(ctx, config, a.server, m.ID); {
+	switch err := etcd.Promote(ctx, config, cluster.server, member.ID); {
 	case err == nil || errors.Is(err, etcd.ErrNotLearner):
 		return "", nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()
-	case errors.Is(err, etcd.ErrNotInSync) && m.Name == "":
+	case errors.Is(err, etcd.ErrNotInSync) && member.Name == "": // a member gets its name when it first starts
 		return v.Name + " has not been started yet", nil
 	case errors.Is(err, etcd.ErrNotInSync):
 		return v.Name + " has not caught up yet", nil
