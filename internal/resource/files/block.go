@@ -63,8 +63,9 @@ func (b Block) withMarkers() string {
 	return b.begin() + text + b.end()
 }
 
-// cut splits text around the block. If several blocks have the same name, it returns the first and removes the others
-// from after.
+// cut splits text around the block, which includes its marker lines. If text has no such block, all of it is in before.
+// If several blocks have the same name, cut returns the first and removes the others from after. It fails if a marker
+// lacks its counterpart.
 func (b Block) cut(text string) (before, block, after string, err error) {
 	start := lineIndex(text, b.begin())
 	if start < 0 {
@@ -81,8 +82,8 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 	stop := min(start+length+len(b.end()), len(text)) // the file may lack a final newline
 	before = text[:start]
 	block = text[start:stop]
-	rest, _, more, err := b.cut(text[stop:])
-	return before, block, rest + more, err
+	beforeNext, _, afterNext, err := b.cut(text[stop:])
+	return before, block, beforeNext + afterNext, err
 }
 
 func (b Block) damaged(has, lacks string) error {
@@ -113,7 +114,7 @@ func (b Block) insertInto(text string) (string, error) {
 		return "", err
 	}
 
-	if b.Last {
+	if b.Last { // drop the block from its place, so that it is appended
 		before += after
 		block = ""
 		after = ""
@@ -124,7 +125,8 @@ func (b Block) insertInto(text string) (string, error) {
 	return before + b.withMarkers() + after, nil
 }
 
-// Observe reads the file.
+// Observe records the "digest" of the block. For Undo, it also records whether the "file" exists, and whether its "last
+// line" lacks a newline.
 func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	f, err := ReadText(env, b.Path)
 	if err != nil {
@@ -146,6 +148,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	if block != "" {
 		o.State = resource.Present
 		o.Values["digest"] = resource.DigestOf([]byte(block))
+		// A value that is not a digest never matches, so Diff reports a change.
 		if strings.Contains(after, b.begin()) {
 			o.Values["digest"] = "several"
 		} else if b.Last && after != "" {
@@ -153,6 +156,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 		}
 	}
 
+	// The file's text is needed only to show a change.
 	if before+b.withMarkers()+after != f.Text || (b.Last && after != "") {
 		f.Observe(&o)
 	}
@@ -215,6 +219,7 @@ func (b Block) Undo(_ context.Context, env *resource.Env, previous resource.Obse
 		return nil
 	}
 
+	// If the file originally lacked a final newline, remove the one that Apply added.
 	if previous.Value("last line") != "" && after == "" {
 		before = strings.TrimSuffix(before, "\n")
 	}

@@ -16,6 +16,8 @@ func (d Directory) ownEntries() []string {
 		return []string{"pods", "plugins", "plugins_registry", "pod-resources", "pods-api", "checkpoints",
 			"image_manager", "*_manager_state*", "*_pods_state*", "dra_health_state", "graceful_node_shutdown_state"}
 	}
+
+	// These directories have fixed paths, and are purged completely.
 	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", "/var/lib/kubelet",
 		"/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
 		"/var/lib/containers/cache", "/var/cache/containers"}, d.Path) {
@@ -23,7 +25,7 @@ func (d Directory) ownEntries() []string {
 	}
 
 	switch d.Mode {
-	case 0o700:
+	case 0o700: // containerd or etcd
 		return []string{
 			"io.containerd.*", "tmpmounts", "kubewright-corrupt-*", "kubewright-rebuilding", "kubewright-spare-copy",
 			"member", "member" + Aside + "*", ".restore", ".touch", // etcd

@@ -46,9 +46,10 @@ func EmptyDirectory() resource.Observed {
 }
 
 // Observe inspects the directory. If the directory is missing, Observe also records its topmost missing ancestor, which
-// Undo removes with it.
+// Undo removes with it. With Purge, it records whether an existing directory has no entries that Purge covers, because
+// only then may Undo delete them.
 func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	i, err := env.Files.Stat(d.Path)
+	info, err := env.Files.Stat(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		first, err := firstMissing(env, d.Path)
 		return resource.Observed{State: resource.Absent, Values: map[string]string{"missing": first}}, err
@@ -57,32 +58,34 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return resource.Observed{}, err
 	}
 
-	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(i.Type),
-		"mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}}
+	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(info.Type),
+		"mode": ModeName(info.Mode), "owner": info.Owner + ":" + info.Group}}
 	switch {
-	case i.Type&fs.ModeDir != 0:
+	case info.Type&fs.ModeDir != 0:
 		if !d.Purge {
 			break
 		}
-		holds, err := env.Files.List(d.Path)
+		entries, err := env.Files.List(d.Path)
 		if err != nil {
 			return resource.Observed{}, err
 		}
-		if !slices.ContainsFunc(holds, d.Purges) {
+		if !slices.ContainsFunc(entries, d.Purges) {
 			o.Values[wasEmpty] = "yes"
 		}
-	case i.Type&fs.ModeSymlink != 0:
-		o.Values["target"] = i.Link
-		holds, err := env.Files.List(d.Path)
+	case info.Type&fs.ModeSymlink != 0:
+		o.Values["target"] = info.Link
+		entries, err := env.Files.List(d.Path)
 		switch {
-		case err == nil && d.Purge && !slices.ContainsFunc(holds, d.Purges):
+		case err == nil && d.Purge && !slices.ContainsFunc(entries, d.Purges):
 			o.Values[wasEmpty] = "yes"
 		case err != nil:
 			o.Blocked = fmt.Sprintf(
-				"%s is a symlink to %s, which is not a directory; create the directory, or remove the symlink", d.Path, i.Link)
+				"%s is a symlink to %s, which is not a directory; create the directory, or remove the symlink", d.Path,
+				info.Link)
 		}
 	default:
-		o.Blocked = fmt.Sprintf("%s is a %s, not a directory; move it away if it is not needed", d.Path, TypeName(i.Type))
+		o.Blocked = fmt.Sprintf("%s is a %s, not a directory; move it away if it is not needed", d.Path,
+			TypeName(info.Type))
 	}
 	return o, nil
 }
@@ -146,6 +149,7 @@ func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resourc
 	if err := d.Empty(ctx, env, previous); err != nil {
 		return err
 	}
+	// Apply leaves the mode and owner of a symlink alone.
 	if previous.Value("type") != "directory" {
 		return nil
 	}
@@ -202,12 +206,12 @@ func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) er
 // RemoveEmpty removes dir and its ancestors up to and including top. It stops at the first directory that is not empty.
 func RemoveEmpty(env *resource.Env, dir, top string) error {
 	for ; ; dir = path.Dir(dir) {
-		holds, err := env.Files.List(dir)
+		entries, err := env.Files.List(dir)
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, fs.ErrNotExist): // already gone; continue with its parent
 		case err != nil:
 			return err
-		case len(holds) > 0:
+		case len(entries) > 0:
 			return nil
 		default:
 			if err := env.Files.Remove(dir); err != nil {

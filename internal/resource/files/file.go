@@ -79,8 +79,10 @@ func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 // Keeps returns the file's path, so that its original content is backed up.
 func (f File) Keeps() []string { return []string{f.Path} }
 
+// Observe records the file's "type", "mode" and "owner", and its "digest" or, for a symlink, its "target". If the
+// content differs, it also records the text that a plan may show.
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	i, err := env.Files.Stat(f.Path)
+	info, err := env.Files.Stat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) && f.Withheld {
 		return resource.Observed{State: resource.Absent, Blocked: "the file is missing, and needs a secret that is " +
 			"not available; provide the secret, or remove its entry from the cluster file"}, nil
@@ -92,10 +94,10 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 		return resource.Observed{}, err
 	}
 
-	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(i.Type),
-		"mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}}
-	if i.Type != 0 {
-		o.Values["target"] = i.Link
+	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(info.Type),
+		"mode": ModeName(info.Mode), "owner": info.Owner + ":" + info.Group}}
+	if info.Type != 0 { // not a regular file
+		o.Values["target"] = info.Link
 		return o, nil
 	}
 
@@ -107,13 +109,14 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 
 	hash := sha256.New()
 	var text bytes.Buffer
-	if _, err := io.Copy(io.MultiWriter(hash, &prefixWriter{&text, resource.MaxText}), r); err != nil {
+	if _, err := io.Copy(io.MultiWriter(hash, &prefixWriter{b: &text, max: resource.MaxText}), r); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading %s: %w", f.Path, err)
 	}
 
 	o.Values["digest"] = resource.HashDigest(hash)
-	if o.Values["digest"] != f.Digest && i.Size <= resource.MaxText {
-		o.Text, _ = f.displayText(text.Bytes(), i.Mode)
+	if o.Values["digest"] != f.Digest && info.Size <= resource.MaxText {
+		o.Text, _ = f.displayText(text.Bytes(), info.Mode)
+		// A static Pod manifest's digest annotation lets Diff recognize a manual edit.
 		if version := resource.ManifestDigest(text.String()); f.Disturbs && version != "" {
 			o.Values["manifest"] = version
 		}
@@ -152,6 +155,7 @@ func (l *prefixWriter) Write(p []byte) (int, error) {
 
 func isText(b []byte) bool { return utf8.Valid(b) && !bytes.ContainsRune(b, 0) }
 
+// Diff compares type, content, mode and owner. It reports nothing if the desired content is withheld.
 func (f File) Diff(o resource.Observed) []resource.Change {
 	if f.Withheld {
 		return nil
@@ -175,9 +179,9 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	if want := ModeName(f.mode()); o.Value("mode") != want {
 		// A restart helps a program that has just gained access to the file. It is pointless when permissions are only
 		// removed.
-		is, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
-		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want,
-			Inert: f.mode()&^fs.FileMode(is) == 0})
+		oldMode, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
+		gained := f.mode() &^ fs.FileMode(oldMode)
+		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want, Inert: gained == 0})
 	}
 
 	if want := cmp.Or(f.Owner, "root") + ":" + cmp.Or(f.Group, "root"); o.Value("owner") != want {
@@ -186,19 +190,21 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// contentChange describes a change of the file's content.
+// contentChange describes a change of the file's content: by its lines if both versions may be shown, and otherwise by
+// their digests. It shows neither for a secret file.
 func (f File) contentChange(o resource.Observed) resource.Change {
 	c := resource.Change{What: resource.WhatContent, Disturbs: f.Disturbs, Edited: f.edited(o)}
-	text, ok := f.displayText(f.Content, f.mode())
+	newText, showable := f.displayText(f.Content, f.mode())
+	oldHidden := o.Text == "" && o.Value("digest") != resource.DigestOf(nil) // no text, but the file is not empty
 	switch {
 	case f.Secret:
 		c.Why = "secret content is not shown"
-	case f.Content == nil || !ok || (o.Text == "" && o.Value("digest") != resource.DigestOf(nil)):
+	case f.Content == nil || !showable || oldHidden:
 		c.Old = resource.ShortDigest(o.Value("digest"))
 		c.New = resource.ShortDigest(f.Digest)
 	default:
-		c.Lines, c.Why = f.lines(o.Text, text)
-		if f.ShowMasked && strings.Contains(o.Text+text, resource.Hidden) {
+		c.Lines, c.Why = f.lines(o.Text, newText)
+		if f.ShowMasked && strings.Contains(o.Text+newText, resource.Hidden) {
 			// Show no digests, since they would allow guessing the masked values.
 			c.Why = "values that look like secrets are hidden and may also differ"
 			if len(c.Lines) == 0 {
@@ -240,6 +246,8 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 	return lines, why
 }
 
+// Apply writes the file, or only sets its mode and owner if the content already matches. Before it replaces an existing
+// file, it stops the static Pod in EndsFirst.
 func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	attributes := resource.Attributes{Mode: f.mode(), Owner: f.Owner, Group: f.Group}
 	switch {

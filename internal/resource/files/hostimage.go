@@ -67,12 +67,12 @@ func (h HostImage) fingerprint(env *resource.Env, name string) (string, error) {
 
 // Observe sets the value "changed" to the first file that has changed since it was unpacked.
 func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	was, err := h.unpacked().Read(env)
-	if err != nil || len(was) == 0 {
+	recorded, err := h.unpacked().Read(env)
+	if err != nil || len(recorded) == 0 {
 		return resource.Observed{State: resource.Absent}, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(was)) {
-		if is, err := h.fingerprint(env, name); err != nil || is != was[name] {
+	for _, name := range slices.Sorted(maps.Keys(recorded)) {
+		if current, err := h.fingerprint(env, name); err != nil || current != recorded[name] {
 			return resource.Observed{State: resource.Present, Values: map[string]string{"changed": name}}, err
 		}
 	}
@@ -110,7 +110,8 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	return h.unpacked().Write(env, fingerprints)
 }
 
-// unpack writes the files of the image and returns their names.
+// unpack writes the files of the image and returns their names. It reads the layers twice: first to compute the merged
+// tree, whose directories and symlinks it then creates, and again to write the regular files that are in that tree.
 func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []string, err error) {
 	layers, err := h.fetch(ctx, env)
 	if err != nil {
@@ -149,20 +150,21 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []strin
 // fetch returns the compressed layers. It reads them completely, because a blob is verified only at its end, and a unit
 // may execute a file as soon as it is written.
 func (h HostImage) fetch(ctx context.Context, env *resource.Env) (layers [][]byte, err error) {
-	left := maxHostImage
+	bytesLeft := maxHostImage
 	for _, digest := range h.Layers {
 		blob, err := env.Blob(ctx, digest)
 		if err != nil {
 			return nil, err
 		}
-		layer, err := io.ReadAll(io.LimitReader(resource.Interruptible(ctx, blob), int64(left)+1))
+		// Read one byte more than the limit allows, to detect an excess.
+		layer, err := io.ReadAll(io.LimitReader(resource.Interruptible(ctx, blob), int64(bytesLeft)+1))
 		_ = blob.Close()
 		if err != nil {
 			return nil, err
 		}
 
-		left -= len(layer)
-		if left < 0 {
+		bytesLeft -= len(layer)
+		if bytesLeft < 0 {
 			return nil, fmt.Errorf("the layers are larger than %d MiB", maxHostImage>>20)
 		}
 		layers = append(layers, layer)
@@ -234,6 +236,7 @@ func writeCopies(env *resource.Env, paths []string, e *tar.Header, content io.Re
 		return err
 	}
 
+	// content can be read only once, so the other files are copied from the first.
 	for _, to := range paths[1:] {
 		first, err := env.Files.Open(paths[0])
 		if err != nil {

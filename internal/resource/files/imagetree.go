@@ -46,19 +46,21 @@ func implicitDirectory() *imageNode {
 }
 
 // add applies an entry to the tree. Entries must be added in order.
-func (t *imageTree) add(at entryID, e *tar.Header) error {
+func (t *imageTree) add(at entryID, header *tar.Header) error {
 	t.entries++
 	if t.entries > maxImageEntries {
 		return fmt.Errorf("the image has more than %d entries", maxImageEntries)
 	}
-	if e.Typeflag == tar.TypeXGlobalHeader || inImage(e.Name) == "." {
+	// A PAX global header is not a file, and the root directory already exists.
+	if header.Typeflag == tar.TypeXGlobalHeader || inImage(header.Name) == "." {
 		return nil
 	}
 
-	dir, name, err := t.parent(e.Name, at.layer)
+	dir, name, err := t.parent(header.Name, at.layer)
 	if err != nil {
-		return fmt.Errorf("%q: %w", e.Name, err)
+		return fmt.Errorf("%q: %w", header.Name, err)
 	}
+	// Whiteouts delete from the lower layers: all children of the directory, or the one that they name.
 	if name == opaqueWhiteout {
 		for child := range dir.children {
 			dir.hide(child, at.layer)
@@ -70,29 +72,29 @@ func (t *imageTree) add(at entryID, e *tar.Header) error {
 		return nil
 	}
 
-	n := &imageNode{header: e, content: at, layer: at.layer}
-	switch e.Typeflag {
-	case tar.TypeReg, tar.TypeSymlink:
-	case tar.TypeDir:
-		n.children = map[string]*imageNode{}
+	node := &imageNode{header: header, content: at, layer: at.layer}
+	switch header.Typeflag {
+	case tar.TypeReg, tar.TypeSymlink: // the node is complete
+	case tar.TypeDir: // merges with an existing directory
+		node.children = map[string]*imageNode{}
 		if old := dir.children[name]; old != nil && old.children != nil {
-			n.children = old.children
+			node.children = old.children
 		}
-	case tar.TypeLink:
-		targetDir, targetName, err := t.parent(e.Linkname, at.layer)
+	case tar.TypeLink: // a hard link shares the header and content of its target
+		targetDir, targetName, err := t.parent(header.Linkname, at.layer)
 		if err != nil {
-			return fmt.Errorf("%q is a hard link to %q: %w", e.Name, e.Linkname, err)
+			return fmt.Errorf("%q is a hard link to %q: %w", header.Name, header.Linkname, err)
 		}
 		target := targetDir.children[targetName]
 		if target == nil || target.children != nil {
-			return fmt.Errorf("%q is a hard link to %q, which is not a file of the image", e.Name, e.Linkname)
+			return fmt.Errorf("%q is a hard link to %q, which is not a file of the image", header.Name, header.Linkname)
 		}
-		n.header = target.header
-		n.content = target.content
+		node.header = target.header
+		node.content = target.content
 	default:
-		return fmt.Errorf("%q is not a regular file, directory or link", e.Name)
+		return fmt.Errorf("%q is not a regular file, directory or link", header.Name)
 	}
-	dir.children[name] = n
+	dir.children[name] = node
 	return nil
 }
 
@@ -104,6 +106,7 @@ func inImage(name string) string { return path.Join(".", name) }
 // and follows symlinks with the image as the root directory.
 func (t *imageTree) parent(name string, layer int) (*imageNode, string, error) {
 	name = inImage(name)
+	// Each symlink on the way rewrites name, and restarts the walk at the root.
 resolve:
 	for range maxImageSymlinks {
 		if !fs.ValidPath(name) || name == "." {
@@ -128,7 +131,7 @@ resolve:
 			case dir.children == nil:
 				return nil, "", fmt.Errorf("%s is not a directory", part)
 			}
-			dir.layer = layer
+			dir.layer = layer // a whiteout in this layer must not remove the directory
 		}
 		return dir, parts[len(parts)-1], nil
 	}

@@ -42,7 +42,9 @@ func (l *labeler) label(created, name string, fileType fs.FileMode) error {
 
 	var want string
 	var err error
-	if old, statErr := os.Lstat(name); created != name && statErr == nil && old.Mode().Type() == fileType {
+	old, statErr := os.Lstat(name)
+	replacesSameType := created != name && statErr == nil && old.Mode().Type() == fileType
+	if replacesSameType {
 		want, err = l.read(name)
 	}
 	if want == "" && err == nil && !inheritsLabel(name) {

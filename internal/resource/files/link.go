@@ -25,7 +25,8 @@ func (l Link) ID() resource.ID { return resource.ID{Kind: "link", Name: l.Path} 
 // Keeps returns the link's path, so that a file that it replaces is backed up.
 func (l Link) Keeps() []string { return []string{l.Path} }
 
-// Observe reads the link's target.
+// Observe reads the link's target. The resource is blocked by a directory at its path and, with MustExist, by a missing
+// target.
 func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	// Record a replaced file the way File does, but never show its content.
 	o, err := File{Path: l.Path, Secret: true}.Observe(ctx, env)

@@ -65,13 +65,13 @@ func (hostTree) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, err
 // the Local.
 func NewLocal(root string) (Local, error) {
 	if filepath.Clean(root) == "/" {
-		return Local{hostTree{}, true, &localOwners{}, hostLabeler()}, nil
+		return Local{tree: hostTree{}, hostRoot: true, owners: &localOwners{}, labels: hostLabeler()}, nil
 	}
 	r, err := os.OpenRoot(root)
 	if err != nil {
 		return Local{}, fmt.Errorf("opening the root directory: %w", err)
 	}
-	return Local{r, false, &localOwners{}, nil}, nil
+	return Local{tree: r, owners: &localOwners{}}, nil
 }
 
 // Close releases the root directory.
@@ -91,9 +91,9 @@ func (l Local) Stat(name string) (resource.Info, error) {
 	if err != nil {
 		return resource.Info{}, notDirAsNotExist(err)
 	}
-	i := resource.Info{Type: fi.Mode().Type(), Mode: fi.Mode().Perm(), Size: fi.Size()}
-	if i.Type&fs.ModeSymlink != 0 {
-		if i.Link, err = l.tree.Readlink(l.treePath(name)); err != nil {
+	info := resource.Info{Type: fi.Mode().Type(), Mode: fi.Mode().Perm(), Size: fi.Size()}
+	if info.Type&fs.ModeSymlink != 0 {
+		if info.Link, err = l.tree.Readlink(l.treePath(name)); err != nil {
 			return resource.Info{}, err
 		}
 	}
@@ -103,14 +103,14 @@ func (l Local) Stat(name string) (resource.Info, error) {
 		return resource.Info{}, fmt.Errorf("cannot determine the owner of %s", name)
 	}
 
-	i.ModTime = fi.ModTime()
-	i.Changed = time.Unix(st.Ctim.Unix())
-	i.Inode = st.Ino
-	if i.Owner, err = l.ownerName("/etc/passwd", st.Uid); err != nil {
+	info.ModTime = fi.ModTime()
+	info.Changed = time.Unix(st.Ctim.Unix())
+	info.Inode = st.Ino
+	if info.Owner, err = l.ownerName("/etc/passwd", st.Uid); err != nil {
 		return resource.Info{}, err
 	}
-	i.Group, err = l.ownerName("/etc/group", st.Gid)
-	return i, err
+	info.Group, err = l.ownerName("/etc/group", st.Gid)
+	return info, err
 }
 
 // notDirAsNotExist makes ENOTDIR, the error for a path that passes through a regular file, match fs.ErrNotExist.
@@ -164,7 +164,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	if err := l.setOwnerAndMode(temp, a); err != nil {
 		return err
 	}
-	if err := l.labels.label(temp, name, 0); err != nil {
+	if err := l.labels.label(temp, name, 0); err != nil { // 0 is the type of a regular file
 		return err
 	}
 
@@ -190,7 +190,7 @@ func (l Local) sync(dir string) error {
 }
 
 // setOwnerAndMode sets the owner and mode of a file, given by its tree path.
-func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
+func (l Local) setOwnerAndMode(treePath string, a resource.Attributes) error {
 	uid, err := l.ownerID("/etc/passwd", a.Owner)
 	if err != nil {
 		return err
@@ -200,20 +200,23 @@ func (l Local) setOwnerAndMode(in string, a resource.Attributes) error {
 	if err != nil {
 		return err
 	}
-	fi, err := l.tree.Lstat(in)
+	fi, err := l.tree.Lstat(treePath)
 	if err != nil {
 		return err
 	}
 
 	if st, ok := fi.Sys().(*syscall.Stat_t); !ok || int(st.Uid) != uid || int(st.Gid) != gid {
-		if err := l.tree.Lchown(in, uid, gid); err != nil {
+		if err := l.tree.Lchown(treePath, uid, gid); err != nil {
 			return err
 		}
 	}
-	if fi.Mode()&fs.ModeSymlink != 0 || (fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0) {
+	if fi.Mode()&fs.ModeSymlink != 0 {
 		return nil // symlinks have no mode
 	}
-	return l.tree.Chmod(in, a.Mode&(fs.ModePerm|fs.ModeSetgid))
+	if fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0 {
+		return nil // Perm omits the setgid bit, so a mode with that bit is always set
+	}
+	return l.tree.Chmod(treePath, a.Mode&(fs.ModePerm|fs.ModeSetgid))
 }
 
 // SetAttributes sets a file's owner and mode if they differ.
@@ -260,6 +263,7 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 		return err
 	}
 
+	// The path already exists.
 	if fi, err := l.tree.Lstat(l.treePath(name)); err != nil {
 		return err
 	} else if !fi.IsDir() {
@@ -322,17 +326,17 @@ func (l Local) RemoveAll(name string) error {
 }
 
 // clearMounted fails if anything is mounted below a path. If the path is itself a mount point, it empties the
-// directory.
+// directory. done is true if the caller has nothing left to remove.
 func (l Local) clearMounted(name string) (done bool, err error) {
-	above, err := filepath.EvalSymlinks(path.Dir(path.Clean(name)))
+	parent, err := filepath.EvalSymlinks(path.Dir(path.Clean(name)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	itself, err := l.mountedBelow(path.Join(above, path.Base(name)))
-	if !itself || err != nil {
+	isMountPoint, err := l.mountedBelow(path.Join(parent, path.Base(name)))
+	if !isMountPoint || err != nil {
 		return false, err
 	}
 	return true, l.empty(name)
@@ -340,7 +344,7 @@ func (l Local) clearMounted(name string) (done bool, err error) {
 
 // mountedBelow fails if anything is mounted below name, which must not contain symlinks. It reports whether name is
 // itself a mount point.
-func (l Local) mountedBelow(name string) (itself bool, err error) {
+func (l Local) mountedBelow(name string) (isMountPoint bool, err error) {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(name))
 	if err != nil {
 		return false, fmt.Errorf("listing mounts below %s: %w", name, err)
@@ -350,9 +354,9 @@ func (l Local) mountedBelow(name string) (itself bool, err error) {
 			return false, fmt.Errorf("cannot remove %s, because a file system is mounted at %s; unmount it", name,
 				m.Mountpoint)
 		}
-		itself = true
+		isMountPoint = true
 	}
-	return itself, nil
+	return isMountPoint, nil
 }
 
 // Clear removes a directory's contents except lost+found. It removes nothing if anything is mounted below the
@@ -373,8 +377,10 @@ func (l Local) Clear(name string) error {
 	return l.empty(name)
 }
 
+// empty removes all entries of a directory except lost+found, without checking for mounts. A missing directory is not
+// an error.
 func (l Local) empty(name string) error {
-	holds, err := l.List(name)
+	entries, err := l.List(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -382,11 +388,11 @@ func (l Local) empty(name string) error {
 		return err
 	}
 
-	for _, h := range holds {
-		if h == lostAndFound {
+	for _, entry := range entries {
+		if entry == lostAndFound {
 			continue
 		}
-		if err := l.tree.RemoveAll(l.treePath(path.Join(name, h))); err != nil {
+		if err := l.tree.RemoveAll(l.treePath(path.Join(name, entry))); err != nil {
 			return err
 		}
 	}

@@ -17,8 +17,8 @@ import (
 // localOwners caches the users and groups from passwd(5) and group(5), because every Stat looks up one of each. It is
 // safe for concurrent use.
 type localOwners struct {
-	mu   sync.Mutex
-	read map[string]cachedOwners // keyed by path
+	mu     sync.Mutex
+	byPath map[string]cachedOwners
 }
 
 // cachedOwners is the parsed content of one of the two files.
@@ -46,7 +46,7 @@ func statFileState(fi fs.FileInfo) (s fileState, ok bool) {
 	if !ok {
 		return fileState{}, false
 	}
-	return fileState{uint64(st.Dev), st.Ino, st.Size, st.Mtim, st.Ctim}, true
+	return fileState{device: uint64(st.Dev), inode: st.Ino, size: st.Size, mtime: st.Mtim, ctime: st.Ctim}, true
 }
 
 // readOwners returns the entries of passwd(5) or group(5) in order. Users and groups from a network directory are not
@@ -55,18 +55,18 @@ func (l Local) readOwners(file string) ([]localOwner, error) {
 	l.owners.mu.Lock()
 	defer l.owners.mu.Unlock()
 
-	// For a symlink, this is the state of the link, which never matches the cached file, so the file is read every
-	// time.
+	// Use the cached entries if the file is unchanged. For a symlink, Lstat returns the state of the link, which never
+	// matches the cached file, so the file is read every time.
 	if fi, err := l.tree.Lstat(l.treePath(file)); err == nil {
-		read, there := l.owners.read[file]
-		if now, ok := statFileState(fi); ok && there && now == read.file {
-			return read.owners, nil
+		cached, isCached := l.owners.byPath[file]
+		if current, ok := statFileState(fi); ok && isCached && current == cached.file {
+			return cached.owners, nil
 		}
 	}
 
 	f, err := l.tree.OpenFile(l.treePath(file), os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return []localOwner{{"root", 0}}, nil
+		return []localOwner{{name: "root", id: 0}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -86,10 +86,10 @@ func (l Local) readOwners(file string) ([]localOwner, error) {
 	}
 	owners := parseOwners(string(b))
 	if state, ok := statFileState(fi); ok {
-		if l.owners.read == nil {
-			l.owners.read = map[string]cachedOwners{}
+		if l.owners.byPath == nil {
+			l.owners.byPath = map[string]cachedOwners{}
 		}
-		l.owners.read[file] = cachedOwners{state, owners}
+		l.owners.byPath[file] = cachedOwners{file: state, owners: owners}
 	}
 	return owners, nil
 }
@@ -103,7 +103,7 @@ func parseOwners(text string) []localOwner {
 			continue
 		}
 		if id, err := strconv.ParseUint(fields[2], 10, 32); err == nil {
-			owners = append(owners, localOwner{fields[0], uint32(id)})
+			owners = append(owners, localOwner{name: fields[0], id: uint32(id)})
 		}
 	}
 	return owners
@@ -120,7 +120,8 @@ func (l Local) ownerName(file string, id uint32) (string, error) {
 	return strconv.FormatUint(uint64(id), 10), err
 }
 
-// ownerID returns the numeric ID for a name. An empty name means root.
+// ownerID returns the numeric ID that file, which is /etc/passwd or /etc/group, has for a name. An empty name means
+// root, and a number stands for itself.
 func (l Local) ownerID(file, name string) (int, error) {
 	name = cmp.Or(name, "root")
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {

@@ -28,19 +28,20 @@ func (p OwnProgram) file(digest string) File {
 	return File{Path: p.Path, Mode: programMode, Digest: digest}
 }
 
-// Observe compares the copy with the agent's binary.
+// Observe compares the copy with the agent's binary. It records "current" if they are equal. Otherwise it records the
+// copy as File does, and the digest of the agent's binary as "wanted".
 func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	if p.isCurrent(env) {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"current": "yes"}}, nil
 	}
-	own, err := env.Program()
+	agent, err := env.Program()
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
 
 	sum := sha256.New()
-	_, err = io.Copy(sum, own)
-	if err := errors.Join(err, own.Close()); err != nil {
+	_, err = io.Copy(sum, agent)
+	if err := errors.Join(err, agent.Close()); err != nil {
 		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
 
@@ -55,22 +56,22 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 // isCurrent reports whether the copy is known to need no change. Comparing the bytes costs a fraction of hashing both
 // files. Observe repeats a failed read, and reports its error.
 func (p OwnProgram) isCurrent(env *resource.Env) bool {
-	i, err := env.Files.Stat(p.Path)
-	if err != nil || i.Type != 0 || i.Mode != programMode || i.Owner != "root" || i.Group != "root" {
+	info, err := env.Files.Stat(p.Path)
+	if err != nil || info.Type != 0 || info.Mode != programMode || info.Owner != "root" || info.Group != "root" {
 		return false
 	}
-	own, err := env.Program()
+	agent, err := env.Program()
 	if err != nil {
 		return false
 	}
-	defer func() { _ = own.Close() }()
+	defer func() { _ = agent.Close() }()
 
 	installed, err := env.Files.Open(p.Path)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = installed.Close() }()
-	return sameContent(own, installed)
+	return sameContent(agent, installed)
 }
 
 // sameContent reports whether two readers deliver the same bytes without an error.

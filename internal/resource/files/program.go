@@ -82,12 +82,12 @@ func (p Program) Keeps() []string {
 // Observe returns the file's type, mode, owner and digest, and "blob" if the file was installed from a blob. The files
 // at the commands' paths are described by values prefixed with the command name: "kubelet target".
 func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := p.stamp().Read(env)
+	stamp, err := p.stamp().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
-	file, err := observePath(ctx, env, p.Path, s)
+	file, err := observePath(ctx, env, p.Path, stamp)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -95,21 +95,21 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if file != nil {
 		o.State = resource.Present
 		o.Values = file
-		if s.Path == p.Path && file["digest"] == s.Digest {
-			o.Values["blob"] = s.Blob
-			if s.Content != "" {
-				o.Values["content"] = s.Content
+		if stamp.Path == p.Path && file["digest"] == stamp.Digest {
+			o.Values["blob"] = stamp.Blob
+			if stamp.Content != "" {
+				o.Values["content"] = stamp.Content
 			}
 		}
 	}
 
-	for _, c := range p.Commands {
-		link, err := observePath(ctx, env, p.link(c), Stamp{})
+	for _, command := range p.Commands {
+		link, err := observePath(ctx, env, p.link(command), Stamp{})
 		if err != nil {
 			return resource.Observed{}, err
 		}
 		for name, value := range link {
-			o.Values[c+" "+name] = value
+			o.Values[command+" "+name] = value
 		}
 	}
 	return o, nil
@@ -117,8 +117,8 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // observePath describes the file at a path with the values that PutBack reads. It returns nil if the path does not
 // exist. It reads the file only if the stamp does not match it.
-func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (map[string]string, error) {
-	i, err := env.Files.Stat(name)
+func observePath(ctx context.Context, env *resource.Env, name string, stamp Stamp) (map[string]string, error) {
+	info, err := env.Files.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -126,15 +126,16 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 		return nil, err
 	}
 
-	v := map[string]string{"type": TypeName(i.Type), "mode": ModeName(i.Mode), "owner": i.Owner + ":" + i.Group}
+	values := map[string]string{"type": TypeName(info.Type), "mode": ModeName(info.Mode),
+		"owner": info.Owner + ":" + info.Group}
 	switch {
-	case i.Type&fs.ModeSymlink != 0:
-		return map[string]string{"type": v["type"], "target": i.Link}, nil
-	case i.Type != 0:
-		return v, nil
-	case s.Path == name && s.matches(i):
-		v["digest"] = s.Digest
-		return v, nil
+	case info.Type&fs.ModeSymlink != 0:
+		return map[string]string{"type": values["type"], "target": info.Link}, nil
+	case info.Type != 0: // a directory or special file
+		return values, nil
+	case stamp.Path == name && stamp.matches(info):
+		values["digest"] = stamp.Digest
+		return values, nil
 	}
 
 	r, err := env.Files.Open(name)
@@ -147,8 +148,8 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	if _, err := io.Copy(sum, resource.Interruptible(ctx, r)); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", name, err)
 	}
-	v["digest"] = resource.HashDigest(sum)
-	return v, nil
+	values["digest"] = resource.HashDigest(sum)
+	return values, nil
 }
 
 // installed reports whether the file was installed from this blob, or from one with the same content compressed
@@ -166,8 +167,8 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 	case o.Value("type") != "file":
 		changes = append(changes, resource.Change{What: "type", Old: o.Value("type"), New: "file"})
 	case o.Value("blob") == "":
-		now := resource.ShortDigest(o.Value("digest"))
-		changes = append(changes, resource.Change{What: resource.WhatContent, Old: now, New: "from blob " +
+		digest := resource.ShortDigest(o.Value("digest"))
+		changes = append(changes, resource.Change{What: resource.WhatContent, Old: digest, New: "from blob " +
 			resource.ShortDigest(p.Blob), Why: "the file is not the one that Kubewright installed"})
 	case !p.installed(o):
 		changes = append(changes, resource.Change{What: resource.WhatContent, Old: "from blob " +
@@ -225,15 +226,17 @@ func linkName(o resource.Observed, command string) string {
 
 // Apply installs whatever differs. A running process keeps using the file that it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	for _, place := range append([]string{""}, p.Commands...) {
+	// Check all paths before anything is written. The empty command stands for the binary itself.
+	for _, command := range append([]string{""}, p.Commands...) {
 		name := p.Path
-		t := o.Value("type")
-		if place != "" {
-			name = p.link(place)
-			t = o.Value(place + " type")
+		fileType := o.Value("type")
+		if command != "" {
+			name = p.link(command)
+			fileType = o.Value(command + " type")
 		}
-		if t == "directory" || t == "special file" {
-			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name, t)}
+		if fileType == "directory" || fileType == "special file" {
+			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name,
+				fileType)}
 		}
 	}
 
@@ -258,6 +261,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	return nil
 }
 
+// install fetches the blob, unpacks the binary to p.Path, and records its stamp.
 func (p Program) install(ctx context.Context, env *resource.Env) error {
 	blob, err := env.Blob(ctx, p.Blob)
 	if err != nil {
@@ -265,8 +269,10 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 	}
 	defer func() { _ = blob.Close() }()
 
-	r, err := openProgram(env.Decompressors, &resource.Counted{From: resource.Interruptible(ctx, blob),
-		What: "program " + p.Name, Total: p.Size, Env: env}, cmp.Or(p.From, p.Path)[1:])
+	counted := &resource.Counted{From: resource.Interruptible(ctx, blob), What: "program " + p.Name, Total: p.Size,
+		Env: env}
+	nameInArchive := cmp.Or(p.From, p.Path)[1:] // without the leading slash
+	r, err := openProgram(env.Decompressors, counted, nameInArchive)
 	if err != nil {
 		return fmt.Errorf("unpacking program %s: %w", p.Name, err)
 	}
@@ -294,7 +300,8 @@ func (p Program) writeStamp(env *resource.Env, digest string) error {
 	if err != nil {
 		return err
 	}
-	return p.stamp().Write(env, Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
+	return p.stamp().Write(env, Stamp{Path: p.Path, Blob: p.Blob, Digest: digest, Size: i.Size, ModTime: i.ModTime,
+		Changed: i.Changed, Inode: i.Inode, Content: p.Content})
 }
 
 // programReader reads the single file in an archive. It returns io.EOF only after it has read the blob to its end,
@@ -308,6 +315,8 @@ type programReader struct {
 	sum  hash.Hash
 }
 
+// openProgram returns a reader for the first regular file in blob, a zstd-compressed tar archive. It fails unless that
+// file has the given name. The caller must close the reader.
 func openProgram(d *resource.Decompressors, blob io.Reader, name string) (*programReader, error) {
 	z, err := d.Open(blob)
 	if err != nil {
@@ -340,13 +349,15 @@ func nextFile(t *tar.Reader) (*tar.Header, error) {
 		switch h.Typeflag {
 		case tar.TypeReg:
 			return h, nil
-		case tar.TypeDir:
+		case tar.TypeDir: // skipped
 		default:
 			return nil, fmt.Errorf("%s in the archive is not a regular file or directory", h.Name)
 		}
 	}
 }
 
+// Read reads and hashes the file. At its end, Read checks that the archive has no other file and that the blob is
+// intact.
 func (r *programReader) Read(b []byte) (int, error) {
 	n, err := r.tar.Read(b)
 	r.sum.Write(b[:n])
@@ -384,22 +395,24 @@ func (r *programReader) close() { _ = r.zstd.Close() }
 // Undo restores the original files at the paths of the binary and its commands.
 func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	var errs []error
-	for _, c := range p.Commands {
+	for _, command := range p.Commands {
+		// Extract the original state of the command, whose values are prefixed with its name.
 		before := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 		for _, name := range []string{"type", "target", "mode", "owner", "digest"} {
-			if v, ok := previous.Values[c+" "+name]; ok {
+			if v, ok := previous.Values[command+" "+name]; ok {
 				before.State = resource.Present
 				before.Values[name] = v
 			}
 		}
-		errs = append(errs, PutBack(env, p.link(c), before))
+		errs = append(errs, PutBack(env, p.link(command), before))
 	}
 
 	errs = append(errs, PutBack(env, p.Path, previous))
+	// Keep the stamp only if the original binary was itself installed from a blob.
 	if previous.Value("blob") == "" {
 		errs = append(errs, env.Files.Remove(p.stamp().Path))
 	}
-	if left, err := env.Files.List(stampsDir); err == nil && len(left) == 0 {
+	if stamps, err := env.Files.List(stampsDir); err == nil && len(stamps) == 0 {
 		errs = append(errs, env.Files.Remove(stampsDir))
 	}
 	return errors.Join(errs...)
@@ -415,12 +428,12 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	}
 
 	for _, name := range names {
-		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
+		stamp, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
 		if err != nil {
 			continue
 		}
-		if i, err := env.Files.Stat(s.Path); err == nil && s.matches(i) {
-			all[s.Blob] = s
+		if info, err := env.Files.Stat(stamp.Path); err == nil && stamp.matches(info) {
+			all[stamp.Blob] = stamp
 		}
 	}
 	return all
@@ -440,9 +453,13 @@ func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, e
 	if err != nil {
 		return nil, err
 	}
+
+	// A tar archive pads each file to a whole block, and ends with two blocks of zeros.
+	const blockSize = 512
+	padding := (blockSize - s.Size%blockSize) % blockSize
+	trailer := bytes.NewReader(make([]byte, padding+2*blockSize))
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(&head, resource.Interruptible(ctx, file),
-		bytes.NewReader(make([]byte, (512-s.Size%512)%512+1024))), file}, nil
+	}{Reader: io.MultiReader(&head, resource.Interruptible(ctx, file), trailer), Closer: file}, nil
 }

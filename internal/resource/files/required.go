@@ -37,7 +37,7 @@ func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	if err := f.Close(); err != nil {
 		return resource.Observed{}, err
 	}
-	if _, err := env.Files.List(r.Path); err == nil {
+	if _, err := env.Files.List(r.Path); err == nil { // unlike Stat, List follows a symlink to a directory
 		return resource.Observed{State: resource.Present,
 			Blocked: fmt.Sprintf("%s refers to %s, which is a directory; expected a file", r.By, r.Path)}, nil
 	}

@@ -39,13 +39,14 @@ func (d SetAside) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
+// needsMove reports whether Path is a file or a non-empty directory, and d.Unless does not keep it in place.
 func (d SetAside) needsMove(env *resource.Env) (bool, error) {
-	if is, err := env.Files.Stat(d.Path); err == nil && !is.Type.IsDir() && d.Unless == "" {
+	if info, err := env.Files.Stat(d.Path); err == nil && !info.Type.IsDir() && d.Unless == "" {
 		return true, nil
 	}
-	holds, err := isNonEmptyDir(env, d.Path)
-	if err != nil || !holds || d.Unless == "" {
-		return holds, err
+	hasData, err := isNonEmptyDir(env, d.Path)
+	if err != nil || !hasData || d.Unless == "" {
+		return hasData, err
 	}
 	used, err := isNonEmptyDir(env, path.Join(d.Path, d.Unless))
 	return !used, err

@@ -27,7 +27,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 	f := TextFile{path: name, Attributes: resource.Attributes{Mode: 0o644}}
 	// Linux follows at most 40 symlinks.
 	for range 40 {
-		i, err := env.Files.Stat(f.path)
+		info, err := env.Files.Stat(f.path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return f, nil
 		}
@@ -36,16 +36,16 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		}
 
 		switch {
-		case i.Type&fs.ModeSymlink != 0 && path.IsAbs(i.Link):
-			f.path = path.Clean(i.Link)
+		case info.Type&fs.ModeSymlink != 0 && path.IsAbs(info.Link):
+			f.path = path.Clean(info.Link)
 			continue
-		case i.Type&fs.ModeSymlink != 0:
-			f.path = path.Join(path.Dir(f.path), i.Link)
+		case info.Type&fs.ModeSymlink != 0:
+			f.path = path.Join(path.Dir(f.path), info.Link)
 			continue
-		case i.Type != 0:
-			return f, fmt.Errorf("%s is a %s, not a file", f.path, TypeName(i.Type))
-		case i.Size > maxEdited:
-			return f, fmt.Errorf("%s is too large for a configuration file (%d bytes)", f.path, i.Size)
+		case info.Type != 0:
+			return f, fmt.Errorf("%s is a %s, not a file", f.path, TypeName(info.Type))
+		case info.Size > maxEdited:
+			return f, fmt.Errorf("%s is too large for a configuration file (%d bytes)", f.path, info.Size)
 		}
 
 		r, err := env.Files.Open(f.path)
@@ -57,7 +57,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		}
 
 		f.Present = true
-		f.Attributes = resource.Attributes{Mode: i.Mode, Owner: i.Owner, Group: i.Group}
+		f.Attributes = resource.Attributes{Mode: info.Mode, Owner: info.Owner, Group: info.Group}
 		b, err := io.ReadAll(io.LimitReader(r, maxEdited))
 		if err := errors.Join(err, r.Close()); err != nil {
 			return f, fmt.Errorf("reading %s: %w", f.path, err)
