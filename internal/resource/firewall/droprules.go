@@ -42,7 +42,8 @@ var (
 	passesOn     = regexp.MustCompile(`\b(accept|jump|goto|vmap|return)\b`)
 )
 
-// Look lists the tables one by one, because that of kube-proxy can be very large.
+// Look returns up to maxDropRules rules that block Pod traffic, each with its table and chain. It skips the nat tables
+// and the cluster's own. It lists the tables one by one, because that of kube-proxy can be very large.
 func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	tables, err := env.Output(ctx, "nft", "list", "tables")
 	if err != nil {
@@ -52,15 +53,21 @@ func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	list := []string{}
 	for line := range strings.Lines(tables) {
 		words := strings.Fields(line)
-		if len(words) != 3 || words[0] != "table" || clusterRules.MatchString(words[2]) || words[2] == "nat" {
+		if len(words) != 3 || words[0] != "table" {
 			continue
 		}
-		text, err := env.Output(ctx, "nft", "--stateless", "list", "table", words[1], words[2])
+		family := words[1]
+		name := words[2]
+		if clusterRules.MatchString(name) || name == "nat" {
+			continue
+		}
+
+		text, err := env.Output(ctx, "nft", "--stateless", "list", "table", family, name)
 		if err != nil {
 			return nil, err
 		}
 		for _, rule := range r.blockingRules(text) {
-			list = append(list, fmt.Sprintf("table %s %s, %.*s", words[1], words[2], maxDropRuleLength, rule))
+			list = append(list, fmt.Sprintf("table %s %s, %.*s", family, name, maxDropRuleLength, rule))
 		}
 	}
 	return list[:min(len(list), maxDropRules)], nil
@@ -71,17 +78,18 @@ func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, erro
 func (r DropRulesReport) blockingRules(table string) []string {
 	var list []string
 	var chain string
-	var blocksRest, dropPolicy bool
+	var blocksRest bool // true in a forward chain, until a rule may let new connections pass
+	var dropPolicy bool
 	for line := range strings.Lines(table) {
 		line, _, _ = strings.Cut(strings.TrimSpace(line), ` comment "`)
-		name, opens := strings.CutPrefix(line, "chain ")
+		name, startsChain := strings.CutPrefix(line, "chain ")
 		switch drop := dropRule.FindStringSubmatch(line); {
-		case opens:
+		case startsChain:
 			chain = strings.TrimSuffix(name, " {")
 			blocksRest = false
 			dropPolicy = false
-		case chain == "" || clusterRules.MatchString(chain):
-		case strings.HasPrefix(line, "type "):
+		case chain == "" || clusterRules.MatchString(chain): // outside a chain, or in one of the cluster's own
+		case strings.HasPrefix(line, "type "): // the header of a base chain
 			blocksRest = strings.Contains(line, " hook forward ")
 			dropPolicy = strings.Contains(line, "policy drop")
 		case line == "}":
@@ -94,6 +102,7 @@ func (r DropRulesReport) blockingRules(table string) []string {
 			if (conditions == "" && blocksRest) || (conditions != "" && r.selectsPods(conditions)) {
 				list = append(list, "chain "+chain+": "+line)
 			}
+		// A "ct state" rule usually accepts only established connections.
 		case passesOn.MatchString(line) && !strings.HasPrefix(line, "ct state"):
 			blocksRest = false
 		}
@@ -113,12 +122,14 @@ func (r DropRulesReport) selectsPods(conditions string) bool {
 	return true
 }
 
+// matches reports whether Pod traffic can meet one condition of a rule: a UDP port, an interface name, or an address or
+// CIDR.
 func (r DropRulesReport) matches(field, value string) bool {
 	switch {
 	case field == "udp dport":
 		port, err := strconv.Atoi(value)
 		return err == nil && slices.Contains(r.Ports, port)
-	case !strings.HasSuffix(field, "addr"):
+	case !strings.HasSuffix(field, "addr"): // an interface
 		return podLinks.MatchString(value)
 	}
 	if a, err := netip.ParseAddr(value); err == nil {

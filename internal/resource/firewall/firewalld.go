@@ -31,6 +31,8 @@ func firewalldCommand(o resource.Observed) string {
 	return firewallCmd
 }
 
+// observeFirewalld records whether firewalld is stopped, the "zone" that gets the ports, and the state of each wanted
+// rule and of each rule that Kubewright added but no longer wants.
 func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	state, err := env.Exec.Run(ctx, resource.Command{Name: firewallCmd, Args: []string{"--state"}})
 	if err != nil {
@@ -53,26 +55,27 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 	}
 	o.Values["zone"] = zone
 	f = f.forZone(zone)
+	// An interface in the default zone needs no rules, but the recorded zone may still have obsolete ones.
 	zone = cmp.Or(zone, record.Zone)
-	if len(f.rules())+len(record.Was) == 0 {
+	if len(f.rules())+len(record.Was) == 0 { // no rule is wanted, and none was added
 		return o, nil
 	}
 
-	now, err := firewalldRules(ctx, env, command, zone)
-	boot := now // the offline command lists the permanent configuration, and there is no other
+	runtime, err := firewalldRules(ctx, env, command, zone)
+	permanent := runtime // the offline command lists the permanent configuration, and there is no other
 	if err == nil && command == firewallCmd {
-		boot, err = firewalldRules(ctx, env, command, zone, "--permanent")
+		permanent, err = firewalldRules(ctx, env, command, zone, "--permanent")
 	}
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	for _, r := range f.rules() {
-		o.Values[r.key()] = r.firewalldState(now, boot)
+		o.Values[r.key()] = r.firewalldState(runtime, permanent)
 	}
 
 	for _, r := range f.unwanted(record) {
-		o.Values[obsoletePrefix+r.key()] = r.firewalldState(now, boot)
+		o.Values[obsoletePrefix+r.key()] = r.firewalldState(runtime, permanent)
 	}
 	return o, nil
 }
@@ -94,10 +97,10 @@ func firewalldRules(ctx context.Context, env *resource.Env, command, zone string
 // zone returns the zone that gets the ports, or "" for an interface in the default zone. recorded is the zone in which
 // Kubewright opened them before.
 func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded string) (string, error) {
-	standard, err := env.Output(ctx, command, "--get-default-zone")
-	standard = strings.TrimSpace(standard)
+	defaultZone, err := env.Output(ctx, command, "--get-default-zone")
+	defaultZone = strings.TrimSpace(defaultZone)
 	if err != nil || f.Interface == "" {
-		return standard, err
+		return defaultZone, err
 	}
 
 	out, err := env.Exec.Run(ctx,
@@ -117,7 +120,7 @@ func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded st
 		// close the ports in the recorded zone.
 		zone = cmp.Or(networkManagerZone(ctx, env, f.Interface), zone, recorded)
 	}
-	if zone == standard {
+	if zone == defaultZone {
 		return "", nil
 	}
 	return zone, nil
@@ -140,15 +143,16 @@ func networkManagerZone(ctx context.Context, env *resource.Env, device string) s
 	return strings.TrimSpace(zone)
 }
 
-// changeFirewalld adds or removes rules, as verb says. It changes the permanent and then the runtime configuration,
-// each only where was shows the rule as closed.
+// changeFirewalld adds or removes rules; verb is "add" or "remove". It changes the permanent and then the runtime
+// configuration, each only where original shows the rule as closed. original holds the state of each rule before
+// Kubewright added it, so a rule that the user opened is neither added nor removed.
 func changeFirewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
-	was map[string]string) error {
+	original map[string]string) error {
 	// change updates one configuration. A rule is closed in it if it is closed in both, or open only in the other.
 	change := func(openInOther string, flags ...string) error {
 		args := map[string][]string{} // by kind of rule
 		for _, r := range rules {
-			if state := was[r.key()]; state == firewallClosed || state == openInOther {
+			if state := original[r.key()]; state == firewallClosed || state == openInOther {
 				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
 			}
 		}

@@ -76,7 +76,8 @@ func (p FirewalldPolicy) richRules() []string {
 	return rules
 }
 
-// Observe lists the rules of the loaded policy.
+// Observe lists the rules of the loaded policy. The state is Absent if firewalld is missing, stopped or too old for
+// policies, or has not loaded this policy. Only in the last case is policyLoaded "no", which causes a reload.
 func (FirewalldPolicy) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	absent := resource.Observed{State: resource.Absent}
 	switch _, err := env.Files.Stat(stockPolicies); {
@@ -153,6 +154,7 @@ func (p FirewalldPolicy) Apply(ctx context.Context, env *resource.Env, o resourc
 	return p.correctRules(ctx, env, o)
 }
 
+// correctRules adds the missing rules to the loaded policy and removes all others, without a reload.
 func (p FirewalldPolicy) correctRules(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	var edits []string
 	missing, extra := p.compare(o)

@@ -29,27 +29,27 @@ func (f Forwarding) program() string {
 
 // inspect reports whether the policy is DROP, and which rules are present and missing. If iptables cannot list the
 // chain, the machine is assumed to have none.
-func (f Forwarding) inspect(ctx context.Context, env *resource.Env) (drops bool, has, lacks []string, err error) {
-	said, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
+func (f Forwarding) inspect(ctx context.Context, env *resource.Env) (drops bool, present, missing []string, err error) {
+	out, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, nil, nil, err
 	}
-	lines := strings.Split(said.Stdout, "\n")
+	lines := strings.Split(out.Stdout, "\n")
 	for _, side := range []string{"-s", "-d"} {
 		rule := "FORWARD " + side + " " + sourceName(f.Range) + " -m comment --comment kubewright -j ACCEPT"
 		if slices.Contains(lines, "-A "+rule) {
-			has = append(has, rule)
+			present = append(present, rule)
 		} else {
-			lacks = append(lacks, rule)
+			missing = append(missing, rule)
 		}
 	}
-	return slices.Contains(lines, "-P FORWARD DROP"), has, lacks, nil
+	return slices.Contains(lines, "-P FORWARD DROP"), present, missing, nil
 }
 
 // Observe returns Absent if the packets are dropped.
 func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	drops, _, lacks, err := f.inspect(ctx, env)
-	if drops && len(lacks) > 0 {
+	drops, _, missing, err := f.inspect(ctx, env)
+	if drops && len(missing) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, err
@@ -64,14 +64,14 @@ func (f Forwarding) Diff(o resource.Observed) []resource.Change {
 
 // Apply appends the rules.
 func (f Forwarding) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	_, _, lacks, err := f.inspect(ctx, env)
-	return errors.Join(err, f.change(ctx, env, "-A", lacks))
+	_, _, missing, err := f.inspect(ctx, env)
+	return errors.Join(err, f.change(ctx, env, "-A", missing))
 }
 
 // Undo deletes the rules.
 func (f Forwarding) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	_, has, _, err := f.inspect(ctx, env)
-	return errors.Join(err, f.change(ctx, env, "-D", has))
+	_, present, _, err := f.inspect(ctx, env)
+	return errors.Join(err, f.change(ctx, env, "-D", present))
 }
 
 func (f Forwarding) change(ctx context.Context, env *resource.Env, verb string, rules []string) error {

@@ -12,12 +12,12 @@ import (
 // nft is the path of the nft binary. tables lists the tables that the unit deletes when it stops, each with its family:
 // "ip kubewright_endpoint".
 func NftablesRules(nft, unit, description string, rules files.File, tables ...string) []resource.Resource {
-	end := ""
+	stopLines := ""
 	for _, t := range tables {
-		end += "ExecStop=-" + nft + " delete table " + t + "\n"
+		stopLines += "ExecStop=-" + nft + " delete table " + t + "\n"
 	}
 
-	text := files.NewFile("/etc/systemd/system/"+unit,
+	unitFile := files.NewFile("/etc/systemd/system/"+unit,
 		`# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
 [Unit]
 Description=`+description+`
@@ -30,12 +30,12 @@ Type=oneshot
 RemainAfterExit=yes
 ExecStart=`+nft+` -f `+rules.Path+`
 ExecReload=`+nft+` -f `+rules.Path+`
-`+end+`
+`+stopLines+`
 [Install]
 WantedBy=multi-user.target
 `)
-	return []resource.Resource{rules, text,
-		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: []resource.ID{text.ID()},
+	return []resource.Resource{rules, unitFile,
+		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: []resource.ID{unitFile.ID()},
 			ReloadOn: []resource.ID{rules.ID()}},
 		NftablesTables{Unit: unit, Tables: tables}}
 }

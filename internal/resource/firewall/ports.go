@@ -82,14 +82,15 @@ const (
 func (r rule) key() string { return r.kind + " " + r.what }
 
 func (f Ports) rules() []rule {
-	rules := lists.Map(f.Ports, func(p string) rule { return rule{"port", p} })
+	rules := lists.Map(f.Ports, func(p string) rule { return rule{kind: "port", what: p} })
 	for _, p := range f.Protocols {
-		rules = append(rules, rule{"protocol", p})
+		rules = append(rules, rule{kind: "protocol", what: p})
 	}
 	for _, s := range f.Sources {
-		rules = append(rules, rule{"source", sourceName(s)})
+		source := sourceName(s)
+		rules = append(rules, rule{kind: "source", what: source})
 		if f.Tool == "ufw" {
-			rules = append(rules, rule{forwardedFrom, sourceName(s)}, rule{forwardedTo, sourceName(s)})
+			rules = append(rules, rule{kind: forwardedFrom, what: source}, rule{kind: forwardedTo, what: source})
 		}
 	}
 	return rules
@@ -120,7 +121,7 @@ func (f Ports) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return o, fmt.Errorf("unsupported firewall %q", f.Tool)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return resource.Observed{State: resource.Absent}, nil
+		return resource.Observed{State: resource.Absent}, nil // the firewall is not installed
 	}
 	return o, err
 }
@@ -152,7 +153,7 @@ func (a *addedRules) rules() []rule {
 	var rules []rule
 	for _, key := range slices.Sorted(maps.Keys(a.Was)) {
 		kind, what, _ := strings.Cut(key, " ")
-		rules = append(rules, rule{kind, what})
+		rules = append(rules, rule{kind: kind, what: what})
 	}
 	return rules
 }
@@ -188,8 +189,8 @@ func (f Ports) unwanted(record addedRules) []rule {
 const obsoletePrefix = "no more "
 
 // firewalldState returns the rule's state, given firewalld's runtime and permanent configuration.
-func (r rule) firewalldState(now, boot []string) string {
-	switch now, boot := r.coveredBy(now), r.coveredBy(boot); {
+func (r rule) firewalldState(runtime, permanent []string) string {
+	switch now, boot := r.coveredBy(runtime), r.coveredBy(permanent); {
 	case now && boot:
 		return firewallOpen
 	case now:
@@ -247,9 +248,10 @@ func parsePorts(s string) (portRange, bool) {
 	}
 	a, errA := strconv.Atoi(first)
 	b, errB := strconv.Atoi(last)
-	return portRange{a, b, protocol}, ok && errA == nil && errB == nil && a <= b
+	return portRange{first: a, last: b, protocol: protocol}, ok && errA == nil && errB == nil && a <= b
 }
 
+// observeUFW records the state of each wanted rule, and of each rule that Kubewright added but no longer wants.
 func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	added, err := env.Output(ctx, "ufw", "show", "added")
 	if err != nil {
@@ -276,10 +278,11 @@ func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Obse
 	return o, nil
 }
 
-// observeVRRP handles ufw before 0.36.2, which has no command for VRRP, so the user must add the rule manually.
+// observeVRRP handles ufw before 0.36.2, which has no command for VRRP, so the user must add the rule manually. With
+// such a version, it marks the rule as open in o if ufw's before.rules accept VRRP, and otherwise blocks the resource.
 func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed, ipv6 bool) error {
-	said, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
-	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
+	dryRun, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
+	if err != nil || !strings.Contains(dryRun.Stderr, "Unsupported protocol") {
 		return err
 	}
 
@@ -290,8 +293,8 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 		chain = "ufw6-before-input"
 	}
 
-	before, err := files.ReadText(env, path)
-	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
+	rulesFile, err := files.ReadText(env, path)
+	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(rulesFile.Text) {
 		o.Values[r.key()] = firewallOpen
 	} else {
 		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A " + chain + " -p 112 -j ACCEPT\" " +
@@ -334,8 +337,8 @@ func (f Ports) Diff(o resource.Observed) []resource.Change {
 	}
 	var changes []resource.Change
 	for _, r := range f.forZone(o.Value("zone")).rules() {
-		if was := o.Value(r.key()); was != firewallOpen {
-			changes = append(changes, resource.Change{What: r.key(), Old: was, New: firewallOpen})
+		if state := o.Value(r.key()); state != firewallOpen {
+			changes = append(changes, resource.Change{What: r.key(), Old: state, New: firewallOpen})
 		}
 	}
 
@@ -382,6 +385,7 @@ func (f Ports) Apply(ctx context.Context, env *resource.Env, o resource.Observed
 		return nil
 	}
 
+	// Record the rules before adding them, so that Undo also finds them after an interruption.
 	record.remember(missing, o)
 	if err := f.writeRecord(env, record); err != nil {
 		return err
@@ -416,7 +420,7 @@ func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule,
 
 	added, err := env.Output(ctx, "ufw", "show", "added")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil // ufw is no longer installed
 	}
 	if err != nil {
 		return err

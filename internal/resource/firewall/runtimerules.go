@@ -12,13 +12,14 @@ import (
 // reloadWarning names the rules in firewalld's zones that a reload would discard, if there are any. It ignores errors,
 // because the plan warns about every reload in general terms.
 func reloadWarning(ctx context.Context, env *resource.Env) (warning, remedy string) {
-	now, err := env.Output(ctx, firewallCmd, "--list-all-zones")
+	runtimeZones, err := env.Output(ctx, firewallCmd, "--list-all-zones")
 	if err != nil {
 		return "", ""
 	}
-	boot, err := env.Output(ctx, firewallCmd, "--permanent", "--list-all-zones")
-	permanent := zoneRules(boot)
-	lost := slices.DeleteFunc(zoneRules(now), func(rule string) bool { return slices.Contains(permanent, rule) })
+	permanentZones, err := env.Output(ctx, firewallCmd, "--permanent", "--list-all-zones")
+	permanent := zoneRules(permanentZones)
+	isPermanent := func(rule string) bool { return slices.Contains(permanent, rule) }
+	lost := slices.DeleteFunc(zoneRules(runtimeZones), isPermanent)
 	if err != nil || len(lost) == 0 {
 		return "", ""
 	}
@@ -31,8 +32,8 @@ func zoneRules(listing string) (rules []string) {
 	zone := ""
 	for line := range strings.Lines(listing) {
 		switch fields := strings.Fields(line); {
-		case len(fields) == 0:
-		case strings.HasPrefix(line, fields[0]): // not indented
+		case len(fields) == 0: // a blank line
+		case strings.HasPrefix(line, fields[0]): // a line that is not indented starts a zone
 			zone = " in zone " + fields[0]
 		case fields[0] == "rule":
 			rules = append(rules, strings.Join(fields, " ")+zone)
