@@ -70,7 +70,8 @@ func readChart(archive []byte) (*chart, error) {
 	return r.parse(files, 0)
 }
 
-// unpack returns the files of an archive by their paths below its top directory.
+// unpack returns the regular files of an archive by their paths below its top directory. Like Helm, it strips a byte
+// order mark from each. Their sizes count against r.remaining.
 func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 	z, err := gzip.NewReader(bytes.NewReader(archive))
 	if err != nil {
@@ -79,18 +80,18 @@ func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 
 	files := map[string][]byte{}
 	for t := tar.NewReader(z); ; {
-		h, err := t.Next()
+		header, err := t.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return files, nil
 		case err != nil:
 			return nil, err
-		case h.Size > r.remaining:
+		case header.Size > r.remaining:
 			return nil, fmt.Errorf("it is larger than %d MiB", maxUnpacked>>20)
 		}
 
-		r.remaining -= h.Size
-		if _, name, nested := strings.Cut(h.Name, "/"); nested && h.Typeflag == tar.TypeReg {
+		r.remaining -= header.Size
+		if _, name, nested := strings.Cut(header.Name, "/"); nested && header.Typeflag == tar.TypeReg {
 			content, err := io.ReadAll(t)
 			if err != nil {
 				return nil, err
@@ -151,7 +152,7 @@ func crdFiles(chartName string, files map[string][]byte) []crdFile {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		extension := strings.ToLower(path.Ext(name))
 		if strings.HasPrefix(name, "crds/") && slices.Contains([]string{".yaml", ".yml", ".json"}, extension) {
-			crds = append(crds, crdFile{chartName + "/" + name, string(files[name])})
+			crds = append(crds, crdFile{path: chartName + "/" + name, text: string(files[name])})
 		}
 	}
 	return crds
@@ -191,12 +192,14 @@ func (c *chart) enabledCRDs(values map[string]any) []crdFile {
 	values = kubeyaml.Merge(c.defaults, values)
 	files := slices.Clone(c.crds)
 	for _, sub := range c.subcharts {
+		// A chart may use a subchart several times, under aliases. One that it does not list is always enabled.
 		uses := slices.DeleteFunc(slices.Clone(c.Dependencies), func(d dependency) bool { return d.Name != sub.Name })
 		if len(uses) == 0 {
 			uses = []dependency{{Name: sub.Name}}
 		}
 
 		for _, d := range uses {
+			// A subchart's values are its defaults, then the parent's section for it, then the globals and tags.
 			key := cmp.Or(d.Alias, d.Name)
 			given, _ := values[key].(map[string]any)
 			inherited := map[string]any{}

@@ -69,8 +69,9 @@ type command struct {
 	prepare func(context.Context, storedRelease) error
 }
 
-// run runs helm behind a guard, and returns its standard output. Nothing is written to disk: the chart
-// and the kubeconfig are files in memory, and the values go to standard input.
+// run runs helm and returns its standard output. helm reaches the API through a local proxy, whose guard checks its
+// requests for the release's Secrets. Nothing is written to disk: the chart and the kubeconfig are files in memory, and
+// the values go to standard input.
 func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd command) (string, error) {
 	g := &guard{client: c, release: cmd.release, prepare: cmd.prepare}
 	credentials, stop, err := c.Proxy(ctx, g.wrap)
@@ -85,7 +86,7 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 	}
 	defer release()
 
-	// The program timeout enforces the limit even if the agent is killed. Other hosts rely on that deadline.
+	// timeout(1) enforces the limit even if the agent is killed. Other hosts rely on that deadline.
 	args := []string{"-s", "KILL", strconv.Itoa(int(cmd.limit.Seconds())), r.Program, cmd.verb, cmd.release.Name,
 		"--namespace=" + cmd.release.Namespace, "--kubeconfig=" + kubeconfig}
 	if cmd.archive != nil {
@@ -99,23 +100,25 @@ func (r Runner) run(ctx context.Context, env *resource.Env, c *kube.Client, cmd 
 
 	// With a home directory that cannot exist, helm loads none of root's plugins and writes no caches.
 	const home = "/proc/no-home"
-	o, err := env.Exec.Run(ctx, resource.Command{Name: "timeout", Args: append(args, cmd.flags...),
+	output, err := env.Exec.Run(ctx, resource.Command{Name: "timeout", Args: append(args, cmd.flags...),
 		Stdin: bytes.NewReader(cmd.values),
 		Env: []string{"HOME=" + home, "XDG_CACHE_HOME=" + home, "XDG_CONFIG_HOME=" + home, "XDG_DATA_HOME=" + home,
 			"HELM_DRIVER=secret", "HELM_DEBUG=false", "HELM_KUBEAPISERVER="}})
 	if err != nil {
 		return "", fmt.Errorf("running helm: %w", err)
 	}
-	if err := g.rejection(); err != nil && o.Code != 0 {
+	// helm learns only that a request was forbidden, so the guard has the better error.
+	if err := g.rejection(); err != nil && output.Code != 0 {
 		return "", err
 	}
-	return o.Stdout, cmd.failure(o)
+	return output.Stdout, cmd.failure(output)
 }
 
 // killed is the exit code of a process that received SIGKILL. The timeout program of uutils reports timedOut instead.
 const killed, timedOut = 128 + 9, 124
 
-// failure returns the error for helm's output, or nil if helm succeeded.
+// failure returns the error for helm's output, or nil if helm succeeded. The error is transient if its text suggests a
+// passing problem of the API server, etcd or a webhook.
 func (cmd command) failure(o resource.Output) error {
 	switch o.Code {
 	case 0:
@@ -171,9 +174,10 @@ func (r Runner) runsHere(env *resource.Env, namespace, name string) (bool, error
 	for _, entry := range entries {
 		id, err := strconv.Atoi(entry)
 		if err != nil {
-			continue
+			continue // not a process
 		}
 		line, _ := resource.ReadFile(env, resource.Process(id).Path("cmdline")) // the process may have exited
+		// Match the arguments that run passes to helm. They are separated by null bytes.
 		if strings.Contains(string(line), "\x00"+name+"\x00--namespace="+namespace+"\x00--kubeconfig=/proc/") {
 			return true, nil
 		}

@@ -63,6 +63,7 @@ func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Clien
 		return err
 	}
 
+	// applyDifferences has skipped the objects that could not be compared, so report those now.
 	var applied []kube.Ref
 	for _, d := range differences {
 		if d.err != nil && !d.webhookIsDown() {

@@ -32,12 +32,13 @@ type decision struct {
 // A release that was never deployed is installed again over its existing objects, because an upgrade would skip the
 // install hooks.
 func decide(release *releaseState, digest string) decision {
-	h, latest := release.history, release.history.latest()
+	h := release.history
+	latest := h.latest()
 	if len(h) == 0 {
 		return decision{action: install}
 	}
 	if why := release.refusal(); why != "" {
-		return decision{refuse, why}
+		return decision{action: refuse, why: why}
 	}
 
 	d := decision{action: install}
@@ -55,7 +56,7 @@ func decide(release *releaseState, digest string) decision {
 		d.why = fmt.Sprintf("Kubewright did not create revision %d", latest.number())
 	case latest.number() != release.record.Latest:
 		d.why = fmt.Sprintf("revision %d is not the last that Kubewright created", latest.number())
-	case latest.Labels[digestLabel] == digest:
+	case latest.Labels[digestLabel] == digest: // the chart and the values are unchanged
 		d.action = repair
 	}
 	return d
@@ -63,7 +64,9 @@ func decide(release *releaseState, digest string) decision {
 
 // refusal returns the reason why a release must be neither changed nor uninstalled, or "".
 func (s *releaseState) refusal() string {
-	name, namespace, latest := s.Name, s.Namespace, s.history.latest()
+	name := s.Name
+	namespace := s.Namespace
+	latest := s.history.latest()
 	switch {
 	case !latest.managed():
 		return fmt.Sprintf("the Helm release %s in namespace %s was not installed by Kubewright. Rename the "+

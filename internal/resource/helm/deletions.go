@@ -64,7 +64,7 @@ type deletions struct {
 }
 
 // deletedByRevision returns the objects that are deleted when next replaces base, which is empty for an installation.
-func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, a action, base, next storedRelease) (
+func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, verb action, base, next storedRelease) (
 	d deletions, err error,
 ) {
 	old, err := e.locate(ctx, c, base.Manifest)
@@ -76,7 +76,7 @@ func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, a action, 
 	if err != nil {
 		return d, err
 	}
-	hooks, err := e.locate(ctx, c, strings.Join(next.hookManifests(string(a)), "\n---\n"))
+	hooks, err := e.locate(ctx, c, strings.Join(next.hookManifests(string(verb)), "\n---\n"))
 	if err != nil {
 		return d, err
 	}
@@ -87,12 +87,13 @@ func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, a action, 
 		}
 	}
 
-	existing := slices.DeleteFunc(refsOf(hooks), func(r kube.Ref) bool {
+	// Helm deletes the objects of a hook before or after it runs the hook.
+	existingHooks := slices.DeleteFunc(refsOf(hooks), func(r kube.Ref) bool {
 		_, err := c.Get(ctx, r)
 		return kube.IsNotFound(err)
 	})
 	claims, err := scaledDown(ctx, c, objects)
-	d.all = slices.Concat(d.dropped, existing, claims)
+	d.all = slices.Concat(d.dropped, existingHooks, claims)
 	return d, err
 }
 

@@ -33,21 +33,23 @@ func (r Release) command(s *releaseState, a action, want desired, hide redactor)
 	return cmd
 }
 
-// deploy creates a revision. No other helm may be working on the release.
-func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, s *releaseState, a action,
+// deploy runs "helm install" or "helm upgrade", as verb says, and adds the new revision to the ownership record. No
+// other helm may be working on the release.
+func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, state *releaseState, verb action,
 	want desired) error {
-	h := s.history
-	stored, err := readBase(ctx, c, h)
+	revisions := state.history
+	stored, err := readBase(ctx, c, revisions)
 	if err != nil {
 		return err
 	}
-	if err := s.prepareHistory(ctx, c, stored); err != nil {
+	if err := state.prepareHistory(ctx, c, stored); err != nil {
 		return err
 	}
 
-	cmd := r.command(s, a, want, r.redactor(want, stored))
+	cmd := r.command(state, verb, want, r.redactor(want, stored))
+	// prepare runs once helm has rendered the revision, before it changes any object.
 	cmd.prepare = func(ctx context.Context, next storedRelease) error {
-		deleted, err := s.deletedByRevision(ctx, c, a, stored, next)
+		deleted, err := state.deletedByRevision(ctx, c, verb, stored, next)
 		if err != nil {
 			return err
 		}
@@ -57,34 +59,37 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		return volume.Retain(ctx, env, c, deleted.all)
 	}
 
-	if a == install {
-		flags, err := r.prepareInstall(ctx, c, h)
+	if verb == install {
+		flags, err := r.prepareInstall(ctx, c, revisions)
 		if err != nil {
 			return kubeapi.MarkTransient(err)
 		}
 		cmd.flags = append(cmd.flags, flags...)
 	}
 
+	// The labels tell later runs which host runs helm until when, and what the revision was created from.
 	labels := with(r.claim(env.Kernel.Now().Add(cmd.limit)), map[string]string{ChartLabel: r.Name,
-		digestLabel: want.digest, revisionLabel: strconv.Itoa(h.latest().number() + 1)})
+		digestLabel: want.digest, revisionLabel: strconv.Itoa(revisions.latest().number() + 1)})
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		cmd.flags = append(cmd.flags, "--labels="+key+"="+labels[key])
 	}
 
-	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", a, r.Name, kube.OneLine(want.chart.title())))
-	_, failure := r.run(ctx, env, c, cmd)
-	after, err := r.readState(ctx, c, s.Entry)
+	env.ReportProgress(fmt.Sprintf("helm %s %s (%s)", verb, r.Name, kube.OneLine(want.chart.title())))
+	// The record must be updated even if helm fails, so helm's error is returned afterwards.
+	_, helmErr := r.run(ctx, env, c, cmd)
+	after, err := r.readState(ctx, c, state.Entry)
 	if err == nil {
 		err = after.save(ctx, c) // adds the UID of the new revision, even if it has failed
 	}
-	if failure != nil {
-		return fmt.Errorf("%w%s", failure, r.explainFailure(ctx, env, c, h.latest().number()+1, cmd.redactor))
+	if helmErr != nil {
+		return fmt.Errorf("%w%s", helmErr, r.explainFailure(ctx, env, c, revisions.latest().number()+1, cmd.redactor))
 	}
 	return err
 }
 
-// prepareHistory removes two causes for which Helm refuses a new revision: an unfinished revision, and objects of kinds
-// that are no longer served in the upgrade base, whose content is stored.
+// prepareHistory edits the stored revisions so that Helm accepts a new one. It marks an unfinished latest revision as
+// failed, and removes objects of kinds that are no longer served from the manifest of the upgrade base. stored is the
+// content of that base.
 func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, stored storedRelease) error {
 	h := s.history
 	manifest, err := withoutUnserved(ctx, c, stored.Manifest)
@@ -93,29 +98,29 @@ func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, store
 	}
 
 	base, _ := h.upgradeBase()
-	for _, r := range h {
-		var e edit
-		if r.Name == h.latest().Name && r.status().unfinished() {
-			e.failure = "Interrupted; resumed by Kubewright"
+	for _, rev := range h {
+		var change edit
+		if rev.Name == h.latest().Name && rev.status().unfinished() {
+			change.failure = "Interrupted; resumed by Kubewright"
 		}
-		if r.Name == base.Name && manifest != stored.Manifest {
+		if rev.Name == base.Name && manifest != stored.Manifest {
 			// Without its digest, the incomplete manifest is never used for a repair.
-			e.manifest = &manifest
-			e.labels = map[string]string{digestLabel: ""}
+			change.manifest = &manifest
+			change.labels = map[string]string{digestLabel: ""}
 		}
 
-		if e.failure == "" && e.manifest == nil {
+		if change.failure == "" && change.manifest == nil {
 			continue
 		}
-		if err := s.editRevision(ctx, c, r, e); err != nil {
+		if err := s.editRevision(ctx, c, rev, change); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prepareInstall limits the history, which "helm install" does not, and returns the flag for a missing namespace.
-// Helm would also label a namespace that exists.
+// prepareInstall deletes the revisions beyond maxHistory, which "helm install" does not do. It returns
+// --create-namespace only if the namespace is missing, because Helm would also label a namespace that exists.
 func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) (flags []string, err error) {
 	for _, old := range h[:max(0, len(h)-maxHistory+1)] {
 		if err := c.Delete(ctx, old.ref()); err != nil {
@@ -130,32 +135,35 @@ func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) 
 }
 
 // explainFailure returns a suffix for helm's error, with details from the failed revision that helm omits: the template
-// of a rejected object, and the reason why a hook's Job is not complete. It returns "" if there are none.
+// of a rejected object, and the reason why a hook's Job is not complete. It returns "" if there are none. number is the
+// revision that helm tried to create.
 func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.Client, number int,
 	hide redactor) string {
 	h, _, err := readHistory(ctx, c, r.entry())
 	if err != nil || h.latest().number() != number {
 		return ""
 	}
-	rec, err := readStored(ctx, c, h.latest())
+	stored, err := readStored(ctx, c, h.latest())
 	if err != nil {
 		return ""
 	}
 
 	var details []string
-	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, rec.Manifest)
+	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest)
 	if err != nil {
 		details = append(details, err.Error())
 	}
 
 	for _, o := range objects {
-		if strings.Contains(rec.Info.Description, o.GetNamespace()+"/"+o.GetName()+" "+o.GroupVersionKind().String()) {
+		// Helm's description of the failure names a rejected object in this form.
+		mention := o.GetNamespace() + "/" + o.GetName() + " " + o.GroupVersionKind().String()
+		if strings.Contains(stored.Info.Description, mention) {
 			details = append(details, o.name()+" comes from "+o.source)
 		}
 	}
 
-	for _, hook := range rec.Hooks {
-		if phase := hook.LastRun.Phase; phase == "" || phase == "Succeeded" {
+	for _, hook := range stored.Hooks {
+		if phase := hook.LastRun.Phase; phase == "" || phase == "Succeeded" { // not run, or not the cause
 			continue
 		}
 		details = append(details, "the hook comes from "+kube.OneLine(hook.Path))

@@ -83,27 +83,30 @@ func compareEach(objects []object, compare func(object) difference) []difference
 // compareObject finds the fields that an apply of an object would change.
 func compareObject(ctx context.Context, c *kube.Client, o object) difference {
 	comparison, err := kubeapi.Compare(ctx, c, o.Unstructured, o.manager)
-	return difference{o, comparison, err}
+	return difference{object: o, Comparison: comparison, err: err}
 }
 
-// findDrift compares objects with the cluster. It ignores the fields that controllers have taken over, those that hooks
-// changed before the release was deployed, and Jobs that Kubernetes deletes when they finish.
+// findDrift returns the objects that differ from the cluster or could not be compared. It ignores the fields that
+// controllers have taken over, those that hooks changed before deployedAt, and Jobs that Kubernetes deletes when they
+// finish.
 func findDrift(ctx context.Context, c *kube.Client, objects []object, deployedAt time.Time) []difference {
 	all := compareEach(objects, func(o object) difference {
 		d := compareObject(ctx, c, o)
 		if d.Live == nil || (d.err == nil && len(d.Changes) == 0) {
 			return d
 		}
+		// The object differs, or its comparison failed. Compare again without the fields that others own.
 		rest := withoutControlledFields(o.Unstructured, d.Live, deployedAt)
 		if !reflect.DeepEqual(rest, o.Unstructured) {
-			return compareObject(ctx, c, object{rest, o.source, o.manager})
+			return compareObject(ctx, c, object{Unstructured: rest, source: o.source, manager: o.manager})
 		}
 		return d
 	})
 
 	return slices.DeleteFunc(all, func(d difference) bool {
 		expires := d.GetKind() == "Job" && lookUp(d.Object, "spec", "ttlSecondsAfterFinished") != nil
-		return d.err == nil && (!d.differs() || (expires && (d.Live == nil || d.Live.GetDeletionTimestamp() != nil)))
+		gone := d.Live == nil || d.Live.GetDeletionTimestamp() != nil
+		return d.err == nil && (!d.differs() || (expires && gone))
 	})
 }
 
@@ -117,24 +120,25 @@ func isManualTool(manager string) bool {
 // Examples are the replicas that an autoscaler sets and an injected caBundle. Repairing those would never converge.
 func withoutControlledFields(want, live *unstructured.Unstructured, deployedAt time.Time) *unstructured.Unstructured {
 	rest := want.DeepCopy()
-	for _, e := range live.GetManagedFields() {
-		byHook := e.Time != nil && e.Time.Time.Before(deployedAt)
-		if e.Manager == helmManager ||
-			e.Manager == kube.FieldManager ||
-			(isManualTool(e.Manager) && !byHook) ||
-			e.FieldsV1 == nil {
-			continue
+	for _, entry := range live.GetManagedFields() {
+		// A hook may run kubectl too, but it does so before the release counts as deployed.
+		byHook := entry.Time != nil && entry.Time.Time.Before(deployedAt)
+		ours := entry.Manager == helmManager || entry.Manager == kube.FieldManager
+		manualEdit := isManualTool(entry.Manager) && !byHook
+		if ours || manualEdit || entry.FieldsV1 == nil {
+			continue // these fields are repaired
 		}
 		var fields map[string]any
-		if json.Unmarshal(asJSON(e.FieldsV1), &fields) == nil {
+		if json.Unmarshal(asJSON(entry.FieldsV1), &fields) == nil {
 			removeOwned(rest.Object, fields, nil)
 		}
 	}
 	return rest
 }
 
-// removeOwned removes the scalars and atomic lists that a field set (FieldsV1) names. It keeps the keys that identify a
-// list item.
+// removeOwned removes from value the scalars and atomic lists that fields, a managedFields set (FieldsV1), names. In
+// such a set, "f:NAME" selects a field of a map, and "k:JSON" the list item with those keys. If value is a list item,
+// keys holds the fields that identify it, which are kept.
 func removeOwned(value any, fields, keys map[string]any) {
 	for name, below := range fields {
 		children, _ := below.(map[string]any)
@@ -167,7 +171,8 @@ func hasKeys(item any, keys map[string]any) bool {
 	return true
 }
 
-// applyDifferences applies the objects that differ, in order. The argument namespace is the default.
+// applyDifferences applies the objects that differ, in order. Objects without a namespace go into the given one. It
+// waits for each kind to be served, because its CRD may just have been applied.
 func applyDifferences(ctx context.Context, env *resource.Env, c *kube.Client, differences []difference,
 	namespace string, hide redactor) error {
 	for _, d := range differences {

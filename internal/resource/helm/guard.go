@@ -36,7 +36,8 @@ type guard struct {
 	err     error // of the first request that was rejected
 }
 
-// wrap returns a handler that passes all other requests to the API server.
+// wrap returns a handler that answers helm's requests to list revisions itself, and checks each Secret that helm
+// creates. It passes the admitted Secrets and all other requests to forward, which leads to the API server.
 func (g *guard) wrap(forward http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		secrets := strings.HasSuffix(r.URL.Path, "/secrets")
@@ -73,7 +74,8 @@ func (g *guard) rejection() error {
 	return g.err
 }
 
-// list responds with the selected revisions. It fails if one of them is not recorded.
+// list responds with the revisions that match selector, and omits Secrets that are not valid revisions. It fails if a
+// revision is not in the ownership record.
 func (g *guard) list(ctx context.Context, w http.ResponseWriter, selector string) error {
 	list := corev1.SecretList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
 	var mismatch error
@@ -107,17 +109,17 @@ func (g *guard) admit(request *http.Request) error {
 	if runtime.DecodeInto(serializer.NewCodecFactory(scheme).UniversalDeserializer(), body, &secret) != nil {
 		return errors.New("helm tried to create an invalid Secret") // the cause may quote its data
 	}
-	if secret.Labels["owner"] != "helm" {
+	if secret.Labels["owner"] != "helm" { // an ordinary Secret of the chart, not a revision
 		return nil
 	}
 
-	r, next, valid := g.release.parseRevision(&secret)
+	rev, next, valid := g.release.parseRevision(&secret)
 	if !valid || g.prepare == nil {
 		return fmt.Errorf("helm tried to store the unexpected revision %s", kube.OneLine(secret.Name))
 	}
 	if err := g.prepare(request.Context(), next); err != nil {
 		return err
 	}
-	g.release.record.Latest = r.number()
-	return g.release.add(request.Context(), g.client, r)
+	g.release.record.Latest = rev.number()
+	return g.release.add(request.Context(), g.client, rev)
 }

@@ -151,7 +151,7 @@ func (e Entry) parseRevision(s *corev1.Secret) (r revision, stored storedRelease
 		s.Labels["version"] != strconv.Itoa(stored.Number) {
 		return revision{}, storedRelease{}, false
 	}
-	return revision{s.ObjectMeta, stored.digest()}, stored, true
+	return revision{ObjectMeta: s.ObjectMeta, digest: stored.digest()}, stored, true
 }
 
 // changed returns the error for a revision that was created or edited after the release was compared with its record.

@@ -65,6 +65,7 @@ func documents(text string) []string { return regexp.MustCompile(`(?m)^---[ \t]*
 func parseObjects(text, source, manager string) (all []object, invalid error) {
 	index := map[kube.Ref]int{}
 	for _, document := range documents(text) {
+		// Helm starts each rendered document with a comment that names its template.
 		if comment, found := strings.CutPrefix(strings.TrimSpace(document), "# Source: "); found {
 			path, _, _ := strings.Cut(comment, "\n")
 			source = kube.OneLine(path)
@@ -75,7 +76,7 @@ func parseObjects(text, source, manager string) (all []object, invalid error) {
 		}
 
 		for _, u := range items {
-			o := object{u, source, manager}
+			o := object{Unstructured: u, source: source, manager: manager}
 			if i, duplicate := index[o.ref()]; duplicate {
 				all[i] = o
 				continue
@@ -87,6 +88,8 @@ func parseObjects(text, source, manager string) (all []object, invalid error) {
 	return all, invalid
 }
 
+// parseDocument returns the object in a YAML document, or the items if it is a list. It omits objects with a generated
+// name. If objects are invalid, it returns the valid ones together with the first error.
 func parseDocument(document string) (objects []*unstructured.Unstructured, invalid error) {
 	text, err := yaml.YAMLToJSON([]byte(document))
 	if err != nil { // the message may quote a secret
@@ -97,6 +100,7 @@ func parseDocument(document string) (objects []*unstructured.Unstructured, inval
 	if json.Unmarshal(text, &fields) != nil {
 		return nil, errors.New("a document is not a Kubernetes object")
 	}
+	// An empty document has no objects. Any other is a single object, unless it has a list of items.
 	var items []json.RawMessage
 	if len(fields) > 0 && json.Unmarshal(fields["items"], &items) != nil {
 		items = []json.RawMessage{text}
@@ -166,6 +170,7 @@ func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (stri
 	missing := map[kube.Ref]bool{} // by kind
 	for _, document := range all {
 		items, _ := parseDocument(document) // Helm reports invalid documents
+		// A document is dropped only if it has objects, and all are unserved.
 		unserved := len(items) > 0
 		for _, u := range items {
 			kind := kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}

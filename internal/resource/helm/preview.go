@@ -51,17 +51,21 @@ func (r Release) preview(ctx context.Context, env *resource.Env, c *kube.Client,
 	return p
 }
 
+// previewOnce renders the chart with one dry run, and returns the changes to live objects and the deletions. stored is
+// the revision that an upgrade replaces. A failure is returned in the field err.
 func (r Release) previewOnce(ctx context.Context, env *resource.Env, c *kube.Client, cmd command,
 	stored storedRelease) preview {
 	p := preview{release: r.Name}
 	hide := cmd.redactor
 	var next storedRelease
-	if next, p.err = r.render(ctx, env, c, cmd); p.err != nil {
+	next, p.err = r.render(ctx, env, c, cmd)
+	if p.err != nil {
 		return p
 	}
 
 	var objects []object
-	if objects, p.err = releaseObjects(ctx, c, r.Namespace, r.Name, next.Manifest); p.err != nil {
+	objects, p.err = releaseObjects(ctx, c, r.Namespace, r.Name, next.Manifest)
+	if p.err != nil {
 		return p
 	}
 

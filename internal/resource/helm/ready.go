@@ -31,7 +31,8 @@ type readiness struct {
 	workload.Readiness
 }
 
-// check reads the release's newest revision and its workloads.
+// check reports whether the release's newest revision is deployed and its workloads are ready, and otherwise why not.
+// The reason has the release's values hidden, because they may be secrets.
 func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, scope workload.Scope) (readiness, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
@@ -43,7 +44,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 	latest := h.latest()
 	if !latest.managed() || latest.status() == uninstalled {
 		why := condition.New(condition.NotFound, e.Name, "the release is not installed")
-		return readiness{application.NotApplied, workload.Readiness{Why: why}}, nil
+		return readiness{phase: application.NotApplied, Readiness: workload.Readiness{Why: why}}, nil
 	}
 
 	stored, err := readStored(ctx, c, latest)
@@ -54,7 +55,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 	if latest.status() != deployed {
 		why := condition.Newf(condition.NotReady, e.Name, "revision %d has the status %s: %s", latest.number(),
 			kube.OneLine(string(latest.status())), shorten(hide.message(stored.Info.Description)))
-		return readiness{application.Failed, workload.Readiness{Why: why}}, nil
+		return readiness{phase: application.Failed, Readiness: workload.Readiness{Why: why}}, nil
 	}
 
 	objects, err := releaseObjects(ctx, c, e.Namespace, e.Name, stored.Manifest)
@@ -66,12 +67,13 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 		return readiness{phase: application.Ready}, err
 	}
 
+	// Keep the objects' names readable, even if they contain a value.
 	for _, o := range objects {
 		hide = hide.sparing(o.name())
 	}
 	ready.Why.Message = hide.text(ready.Why.Message)
 	ready.Why.Peer = hide.text(ready.Why.Peer)
-	return readiness{application.NotReady, ready}, err
+	return readiness{phase: application.NotReady, Readiness: ready}, err
 }
 
 func refsOf(objects []object) []kube.Ref {
@@ -133,7 +135,8 @@ type Report struct {
 // ID is the same for all clusters.
 func (Report) ID() resource.ID { return resource.ID{Kind: "releases", Name: "cluster"} }
 
-// Look checks several releases at a time.
+// Look returns the state of each release, in the order of r.Entries. A release that cannot be checked has the phase
+// Unknown.
 func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {

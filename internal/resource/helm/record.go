@@ -86,7 +86,8 @@ func (r Runner) knownReleases(ctx context.Context, env *resource.Env, c *kube.Cl
 	return entries, err
 }
 
-// readState reads a release and compares it with its record.
+// readState reads a release and its ownership record, and sets the proof that its revisions are Kubewright's. Without
+// one, the proof stays unproven.
 func (r Runner) readState(ctx context.Context, c *kube.Client, e Entry) (s *releaseState, err error) {
 	s = &releaseState{Entry: e}
 	// A revision is recorded before it is created, so the record must be read last.
@@ -104,10 +105,14 @@ func (r Runner) readState(ctx context.Context, c *kube.Client, e Entry) (s *rele
 	case !slices.ContainsFunc(s.history, s.record.lacks):
 		s.proof = recorded
 	case !found && latest.managed() && slices.Contains(r.Inherited, e):
-		s.proof, s.record = inherited, record{Revisions: s.history.fingerprints(), Latest: latest.number()}
+		// The release predates records, and the stored cluster file declares it.
+		s.proof = inherited
+		s.record = record{Revisions: s.history.fingerprints(), Latest: latest.number()}
 	default:
+		// An administrator adopts unrecorded revisions by creating a ConfigMap.
 		if _, err := c.Get(ctx, s.approval()); err == nil {
-			s.proof, s.record = adopted, record{Revisions: s.history.fingerprints()}
+			s.proof = adopted
+			s.record = record{Revisions: s.history.fingerprints()}
 		} else if !kube.IsNotFound(err) {
 			return nil, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", s.approval(), err))
 		}
@@ -139,7 +144,8 @@ func (s *releaseState) save(ctx context.Context, c *kube.Client) error {
 
 // add writes the record with more revisions.
 func (s *releaseState) add(ctx context.Context, c *kube.Client, more ...revision) error {
-	s.record.Version, s.record.Revisions = recordVersion, append(s.record.Revisions, history(more).fingerprints()...)
+	s.record.Version = recordVersion
+	s.record.Revisions = append(s.record.Revisions, history(more).fingerprints()...)
 	return ownership.Releases.Write(ctx, c, s.recordName(), s.record)
 }
 

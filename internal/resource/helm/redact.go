@@ -36,8 +36,9 @@ func newRedactor(defaults map[string]any, values ...map[string]any) redactor {
 	return redactor{slices.Sorted(maps.Keys(found))}
 }
 
-// collect adds the forms in which the values at and below a path can appear in text.
-func collect(found map[string]bool, path []string, value, byDefault any) {
+// collect adds to forms each form in which the values at and below a path can appear in text. byDefault is the chart's
+// default for value. Numbers, defaults and image names are added only if their key suggests a secret.
+func collect(forms map[string]bool, path []string, value, byDefault any) {
 	secret := len(path) > 0 && resource.NamesSecret(path[len(path)-1])
 	switch v := value.(type) {
 	case map[string]any:
@@ -46,20 +47,20 @@ func collect(found map[string]bool, path []string, value, byDefault any) {
 			if variable, ok := v["name"].(string); ok && key == "value" { // an environment variable
 				name = variable
 			}
-			collect(found, append(slices.Clip(path), name), item, lookUp(byDefault, key))
+			collect(forms, append(slices.Clip(path), name), item, lookUp(byDefault, key))
 		}
 	case []any:
 		for _, item := range v {
-			collect(found, path, item, nil)
+			collect(forms, path, item, nil)
 		}
 	case float64:
 		if secret {
-			addForms(found, strconv.FormatFloat(v, 'f', -1, 64))
-			addForms(found, strconv.FormatFloat(v, 'g', -1, 64)) // templates print large numbers this way
+			addForms(forms, strconv.FormatFloat(v, 'f', -1, 64))
+			addForms(forms, strconv.FormatFloat(v, 'g', -1, 64)) // templates print large numbers this way
 		}
 	case string:
 		if secret || (byDefault != value && !namesImage(path)) {
-			addForms(found, v)
+			addForms(forms, v)
 		}
 	}
 }
@@ -98,6 +99,7 @@ func occurrences(s, value string) (ranges [][2]int) {
 		ranges = append(ranges, [2]int{i, i + len(value)})
 	}
 
+	// Look for a start of the value before each ellipsis, and for an end of it after the ellipsis.
 	for _, cut := range indexes(s, "…") {
 		rest := cut + len("…")
 		for n := shortValue; n < len(value); n++ {
@@ -124,7 +126,8 @@ func indexes(s, part string) (found []int) {
 	}
 }
 
-// text hides the values in a text.
+// text replaces each run of bytes in s that belong to values with one placeholder. A value shorter than shortValue is
+// hidden only if it is all of s.
 func (r redactor) text(s string) string {
 	hidden := make([]bool, len(s))
 	for _, value := range r.texts {
@@ -178,7 +181,7 @@ func (r redactor) change(c resource.Change) resource.Change {
 
 	c.Lines = slices.Clone(c.Lines)
 	for i, line := range c.Lines {
-		if line != "" && line[0] != '@' {
+		if line != "" && line[0] != '@' { // keep a diff's hunk headers, and the first column of other lines
 			c.Lines[i] = line[:1] + r.text(line[1:])
 		}
 	}

@@ -100,36 +100,38 @@ func (r Release) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		return resource.Observed{}, err
 	}
 
-	s, err := r.readState(ctx, c, r.entry())
+	release, err := r.readState(ctx, c, r.entry())
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	d := decide(s, want.digest)
-	state := resource.Absent
-	if d.action == refuse {
-		return resource.Observed{State: resource.Present, Blocked: d.why}, nil
+	next := decide(release, want.digest)
+	if next.action == refuse {
+		return resource.Observed{State: resource.Present, Blocked: next.why}, nil
 	}
 
-	if len(s.history) > 0 {
+	state := resource.Absent
+	if len(release.history) > 0 {
 		state = resource.Present
 	}
-	stored, err := readBase(ctx, c, s.history)
+	stored, err := readBase(ctx, c, release.history)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	var o observation
-	o.addOwnership(s)
-	if d.action == repair {
-		err = r.observeDrift(ctx, c, &o, s.history.latest(), want, stored)
+	o.addOwnership(release)
+	if next.action == repair {
+		err = r.observeDrift(ctx, c, &o, release.history.latest(), want, stored)
 	} else {
-		o.changes = append(o.changes, releaseChanges(s.history, d, want, stored)...)
-		err = r.observeRevision(ctx, env, c, &o, r.command(s, d.action, want, r.redactor(want, stored)), want, stored)
+		o.changes = append(o.changes, releaseChanges(release.history, next, want, stored)...)
+		cmd := r.command(release, next.action, want, r.redactor(want, stored))
+		err = r.observeRevision(ctx, env, c, &o, cmd, want, stored)
 	}
 	return o.observed(state), cmp.Or(err, ctx.Err())
 }
 
-// observeDrift adds the effects of a repair.
+// observeDrift adds the effects of a repair to o: the CRDs and objects that differ from the cluster, and a warning if
+// the repair deletes data.
 func (r Release) observeDrift(ctx context.Context, c *kube.Client, o *observation, latest revision, want desired,
 	stored storedRelease) error {
 	objects, err := releaseObjects(ctx, c, r.Namespace, r.Name, stored.Manifest)
@@ -147,7 +149,8 @@ func (r Release) observeDrift(ctx context.Context, c *kube.Client, o *observatio
 	return o.warnOfLoss(ctx, c, deleted, "the repair of chart "+r.Name+" deletes ", "")
 }
 
-// observeRevision adds the effects of an installation or an upgrade.
+// observeRevision adds the effects of an installation or an upgrade to o. It previews them with a dry run of cmd if it
+// can, and otherwise warns about all data that the upgrade could delete.
 func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube.Client, o *observation, cmd command,
 	want desired, stored storedRelease) error {
 	if err := o.addDifferences(r.crdDrift(ctx, c, want.crds), cmd.redactor); err != nil {
@@ -159,7 +162,8 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 	latest := cmd.release.history.latest()
 	if !latest.status().unfinished() && r.installed(env) { // Helm refuses a dry run while a revision is unfinished
 		p := r.preview(ctx, env, c, cmd, stored)
-		if o.addPreview(p); p.err == nil {
+		o.addPreview(p)
+		if p.err == nil {
 			return o.warnOfLoss(ctx, c, p.deleted, subject+" deletes ", advice)
 		}
 	}
@@ -167,6 +171,7 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 		return nil
 	}
 
+	// Without a preview, assume the worst case: a new revision that has no objects.
 	worst, err := r.entry().deletedByRevision(ctx, c, upgrade, stored, storedRelease{})
 	if err != nil {
 		return err
@@ -206,9 +211,10 @@ func (o *observation) addOwnership(s *releaseState) {
 	}
 }
 
+// observed returns the observation as a resource.Observed. Of the changes beyond maxChanges, it lists the deletions and
+// only counts the others.
 func (o observation) observed(state resource.State) resource.Observed {
 	if len(o.changes) > maxChanges {
-		// Deletions are always listed.
 		deletions := slices.DeleteFunc(slices.Clone(o.changes[maxChanges:]), func(c resource.Change) bool {
 			return c.Action != resource.Delete
 		})
@@ -292,31 +298,33 @@ func (r Release) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	s, err := r.awaitIdle(ctx, env, c, r.entry())
+	release, err := r.awaitIdle(ctx, env, c, r.entry())
 	if err != nil {
 		return err
 	}
-	d := decide(s, want.digest)
-	if d.action == refuse {
-		return resource.BlockedError{Reason: d.why}
+	next := decide(release, want.digest)
+	if next.action == refuse {
+		return resource.BlockedError{Reason: next.why}
 	}
 
-	if len(s.history) == 0 {
+	// A release without history may be moving here from another namespace.
+	if len(release.history) == 0 {
 		if err := r.checkMoved(ctx, env, c); err != nil {
 			return err
 		}
 	}
 
-	if err := s.save(ctx, c); err != nil {
+	// Record inherited or adopted revisions before anything changes.
+	if err := release.save(ctx, c); err != nil {
 		return err
 	}
 	if err := r.applyCRDs(ctx, env, c, want.crds); err != nil {
 		return err
 	}
-	if d.action == repair {
-		return r.repair(ctx, env, c, s.history.latest(), want)
+	if next.action == repair {
+		return r.repair(ctx, env, c, release.history.latest(), want)
 	}
-	return r.deploy(ctx, env, c, s, d.action, want)
+	return r.deploy(ctx, env, c, release, next.action, want)
 }
 
 // checkMoved returns an error if the release still exists in its previous namespace.

@@ -76,39 +76,42 @@ type leftovers struct {
 
 type heldRelease struct{ warning, remedy string }
 
-func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Client) (l leftovers, err error) {
+// leftovers finds the known releases that the cluster file no longer lists, and sorts them into those to uninstall,
+// those of which only the record remains, and those that must stay. It omits an uninstall that the plan did not show.
+func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Client) (result leftovers, err error) {
 	known, err := r.knownReleases(ctx, env, c)
 	if err != nil {
-		return l, err
+		return result, err
 	}
 
 	for _, e := range slices.DeleteFunc(known, r.keeps) {
-		stays := "release " + e.path() + " is no longer in the cluster file, but is not uninstalled"
-		switch s, err := r.readState(ctx, c, e); {
+		warning := "release " + e.path() + " is no longer in the cluster file, but is not uninstalled"
+		switch state, err := r.readState(ctx, c, e); {
 		case err != nil:
-			return l, err
-		case !s.history.latest().managed():
-			if len(s.record.Revisions) > 0 {
-				l.ended = append(l.ended, e)
+			return result, err
+		case !state.history.latest().managed(): // a user has uninstalled the release or taken it over
+			if len(state.record.Revisions) > 0 {
+				result.ended = append(result.ended, e)
 			}
-		case s.proof == unproven:
-			l.held = append(l.held, heldRelease{stays, "Cause: " + s.refusal()})
+		case state.proof == unproven:
+			result.held = append(result.held, heldRelease{warning: warning, remedy: "Cause: " + state.refusal()})
 		case len(r.Unreadable) > 0:
-			l.held = append(l.held, heldRelease{stays,
-				"First correct the entries that cannot be read: " + words.Join(r.Unreadable, kubeapi.MaxNames)})
+			result.held = append(result.held, heldRelease{warning: warning,
+				remedy: "First correct the entries that cannot be read: " + words.Join(r.Unreadable, kubeapi.MaxNames)})
 		case !r.unplanned(e):
-			stored, err := readStored(ctx, c, s.history.latest())
+			stored, err := readStored(ctx, c, state.history.latest())
 			if err != nil {
-				return l, err
+				return result, err
 			}
-			l.orphans = append(l.orphans, orphan{e, stored})
+			result.orphans = append(result.orphans, orphan{Entry: e, stored: stored})
 		}
 	}
 
-	slices.SortStableFunc(l.orphans, func(a, b orphan) int {
+	// The newest releases go first, because they may depend on older ones.
+	slices.SortStableFunc(result.orphans, func(a, b orphan) int {
 		return b.stored.Info.FirstDeployed.Compare(a.stored.Info.FirstDeployed.Time)
 	})
-	return l, nil
+	return result, nil
 }
 
 // Observe finds the releases to uninstall, and warns about their data. It records the changes as a list of
@@ -122,27 +125,27 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	l, err := r.leftovers(ctx, env, c)
+	unlisted, err := r.leftovers(ctx, env, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	var o observation
-	for _, e := range l.ended {
+	for _, e := range unlisted.ended {
 		o.changes = append(o.changes, resource.Change{What: "ownership record of release " + e.path(), Old: "written",
 			Why: "the release was uninstalled or handed over, or is unreadable"})
 	}
 
-	for _, held := range l.held {
+	for _, held := range unlisted.held {
 		o.warn(held.warning, held.remedy)
 	}
 
 	var names []string
-	for _, each := range l.orphans {
-		if err := o.addUninstall(ctx, c, each, r.Keep[each.Name]); err != nil {
+	for _, release := range unlisted.orphans {
+		if err := o.addUninstall(ctx, c, release, r.Keep[release.Name]); err != nil {
 			return resource.Observed{}, err
 		}
-		names = append(names, each.path())
+		names = append(names, release.path())
 	}
 
 	if len(names) > 0 && r.Spare == nil && !r.installed(env) {
@@ -163,7 +166,7 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 	if err != nil {
 		return err
 	}
-	left, err := release.claimsExcept(ctx, c, claims)
+	keptClaims, err := release.claimsExcept(ctx, c, claims)
 	if err != nil {
 		return err
 	}
@@ -180,8 +183,8 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 		warning += "; this deletes " + lost
 	}
 
-	if len(left) > 0 {
-		warning += "; this leaves " + words.Join(words.Strings(left), maxLosses)
+	if len(keptClaims) > 0 {
+		warning += "; this leaves " + words.Join(words.Strings(keptClaims), maxLosses)
 		if release.stored.hasDeleteHooks() {
 			warning += " (volumes are set to Retain, because the release's hooks may delete claims)"
 		}
@@ -222,21 +225,22 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	l, err := r.leftovers(ctx, env, c)
+	unlisted, err := r.leftovers(ctx, env, c)
 	if err != nil {
 		return err
 	}
 
-	for _, e := range l.ended {
+	for _, e := range unlisted.ended {
 		if err := r.forget(ctx, c, e); err != nil {
 			return err
 		}
 	}
 
+	// r.Spare is the bundle's helm. A host without helm gets it for the duration of this call.
 	if r.Spare != nil {
 		// This also removes the copy that an interrupted run has left.
 		defer func() { err = errors.Join(err, r.Spare.Undo(ctx, env, resource.Observed{State: resource.Absent})) }()
-		if len(l.orphans) > 0 && !r.installed(env) {
+		if len(unlisted.orphans) > 0 && !r.installed(env) {
 			if err := resource.Ensure(ctx, env, *r.Spare); err != nil {
 				return err
 			}
@@ -244,7 +248,7 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 		}
 	}
 
-	for _, o := range l.orphans {
+	for _, o := range unlisted.orphans {
 		if err := r.uninstall(ctx, env, c, o.Entry); err != nil {
 			return fmt.Errorf("release %s: %w", o.path(), err)
 		}
@@ -252,22 +256,24 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	return nil
 }
 
+// uninstall runs "helm uninstall" for a release and deletes its ownership record. It first sets the volumes of the
+// claims that may be deleted to Retain.
 func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Client, e Entry) error {
-	s, err := r.awaitIdle(ctx, env, c, e)
+	state, err := r.awaitIdle(ctx, env, c, e)
 	if err != nil {
 		return err
 	}
-	if len(s.history) == 0 {
+	if len(state.history) == 0 {
 		return r.forget(ctx, c, e)
 	}
-	if why := s.refusal(); why != "" {
+	if why := state.refusal(); why != "" {
 		return resource.BlockedError{Reason: why}
 	}
-	if err := s.save(ctx, c); err != nil {
+	if err := state.save(ctx, c); err != nil {
 		return err
 	}
 
-	stored, err := readStored(ctx, c, s.history.latest())
+	stored, err := readStored(ctx, c, state.history.latest())
 	if err != nil {
 		return err
 	}
@@ -281,8 +287,8 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 		return err
 	}
 
-	if stored.hasDeleteHooks() {
-		claims, err := orphan{e, stored}.claimsExcept(ctx, c, nil)
+	if stored.hasDeleteHooks() { // a hook may delete any of the release's claims
+		claims, err := orphan{Entry: e, stored: stored}.claimsExcept(ctx, c, nil)
 		if err != nil {
 			return err
 		}
@@ -292,11 +298,13 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err := volume.Retain(ctx, env, c, deleted); err != nil {
 		return err
 	}
-	cmd := command{verb: "uninstall", release: s, limit: uninstallTimeout + extraTime,
+	cmd := command{verb: "uninstall", release: state, limit: uninstallTimeout + extraTime,
 		flags:    []string{"--timeout=" + uninstallTimeout.String()},
 		redactor: stored.redactor().sparing(e.Name, e.Namespace)}
+	// Tell other hosts that helm is about to run, and store the manifest without the unserved kinds, which Helm would
+	// refuse to uninstall.
 	claim := r.claim(env.Kernel.Now().Add(cmd.limit))
-	if err := s.editRevision(ctx, c, s.history.latest(), edit{labels: claim, manifest: &manifest}); err != nil {
+	if err := state.editRevision(ctx, c, state.history.latest(), edit{labels: claim, manifest: &manifest}); err != nil {
 		return err
 	}
 

@@ -160,9 +160,10 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 		if err != nil {
 			return err
 		}
+		// Record the new digest before the Secret changes, so that the revision is never unrecorded.
 		if edited.Manifest != *e.manifest {
 			edited.Manifest = *e.manifest
-			if err := s.add(ctx, c, revision{r.ObjectMeta, edited.digest()}); err != nil {
+			if err := s.add(ctx, c, revision{ObjectMeta: r.ObjectMeta, digest: edited.digest()}); err != nil {
 				return err
 			}
 		}

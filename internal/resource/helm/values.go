@@ -24,17 +24,18 @@ func lookUp(v any, path ...string) any {
 func valueChanges(path string, old, updated map[string]any) []resource.Change {
 	var changes []resource.Change
 	for _, key := range slices.Sorted(maps.Keys(sets.KeySet(old).Union(sets.KeySet(updated)))) {
-		a, inOld := old[key]
-		b, inNew := updated[key]
-		if inOld == inNew && reflect.DeepEqual(a, b) {
+		oldValue, inOld := old[key]
+		newValue, inNew := updated[key]
+		if inOld == inNew && reflect.DeepEqual(oldValue, newValue) {
 			continue
 		}
 
 		c := resource.Change{What: path + "." + kube.OneLine(key)}
-		oldMap, wasMap := a.(map[string]any)
-		newMap, isMap := b.(map[string]any)
+		oldMap, wasMap := oldValue.(map[string]any)
+		newMap, isMap := newValue.(map[string]any)
+		onlyMaps := (wasMap || !inOld) && (isMap || !inNew) // a missing value counts as an empty map
 		switch {
-		case (wasMap || !inOld) && (isMap || !inNew) && len(oldMap)+len(newMap) > 0:
+		case onlyMaps && len(oldMap)+len(newMap) > 0:
 			changes = append(changes, valueChanges(c.What, oldMap, newMap)...)
 			continue
 		case !inOld:
