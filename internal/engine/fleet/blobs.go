@@ -66,22 +66,23 @@ func (b *Blobs) shareable(digest string) (size int64, ok bool) {
 	return size, err == nil
 }
 
-// AddSteps stores the content of the files in steps, keeping one copy per digest.
+// AddSteps stores the content of the files in steps, so that agents can request it by digest. It modifies the steps so
+// that files with the same digest share one copy in memory.
 func (b *Blobs) AddSteps(steps []plan.Step) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range steps {
 		for i, r := range s.Resources {
-			f, ok := r.(files.File)
-			if !ok || f.Content == nil {
+			file, ok := r.(files.File)
+			if !ok || file.Content == nil {
 				continue
 			}
-			if content, there := b.contents[f.Digest]; there {
-				f.Content = content // share one copy among all hosts
-				s.Resources[i] = f
+			if content, stored := b.contents[file.Digest]; stored {
+				file.Content = content // share one copy among all hosts
+				s.Resources[i] = file
 				continue
 			}
-			b.contents[f.Digest] = f.Content
+			b.contents[file.Digest] = file.Content
 		}
 	}
 }
@@ -93,15 +94,16 @@ func (b *Blobs) AddFile(digest, path string) {
 	b.files[digest] = path
 }
 
+// Open returns the content with a digest, from a registered file, a step or the fallback source, in that order.
 func (b *Blobs) Open(digest string) (io.ReadCloser, error) {
 	b.mu.RLock()
-	content, ok := b.contents[digest]
+	content, inStep := b.contents[digest]
 	path, isFile := b.files[digest]
 	b.mu.RUnlock()
 	if isFile {
 		return os.Open(path)
 	}
-	if ok {
+	if inStep {
 		return io.NopCloser(bytes.NewReader(content)), nil
 	}
 	return b.fallback.Open(digest)

@@ -18,23 +18,24 @@ func SSHTarget(h v1alpha1.Host) ssh.Target {
 
 // OverSSH returns a Connect that dials a host over SSH and starts the agent there. It calls password if sudo needs one;
 // see agent.LaunchOptions.
-func OverSSH(d *ssh.Dialer, agents *agent.Binaries,
+func OverSSH(dialer *ssh.Dialer, agents *agent.Binaries,
 	password func(ctx context.Context, host string) ([]byte, error)) Connect {
 	return func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
 		progress("connecting")
-		c, err := d.Dial(ctx, SSHTarget(h))
+		client, err := dialer.Dial(ctx, SSHTarget(h))
 		if err != nil {
 			return nil, err
 		}
 
 		progress("starting the agent")
-		s, err := agent.Launch(ctx, c, agent.LaunchOptions{Host: h.Name, Binaries: agents, SudoPassword: password,
-			Progress: progress})
+		stream, err := agent.Launch(ctx, client, agent.LaunchOptions{Host: h.Name, Binaries: agents,
+			SudoPassword: password,
+			Progress:     progress})
 		if err != nil {
-			c.Close()
+			client.Close()
 			return nil, err
 		}
-		return &overSSH{s, c}, nil
+		return &overSSH{stream, client}, nil
 	}
 }
 

@@ -44,8 +44,9 @@ func (c *fence) observe(m *member, last history.LastRun, self agent.Holder) erro
 	return c.superseded
 }
 
+// expects reports whether a host's record of the last run is consistent with no other run having followed this one.
 func (c *fence) expects(m *member, last history.LastRun, self agent.Holder) bool {
-	if before, read := c.known[m]; read {
+	if before, readBefore := c.known[m]; readBefore {
 		return last.ID == before.ID || last.ID == self.Run || (last.ID == "" && c.resets[m])
 	}
 	// The host was unreachable at first, and may have missed any number of earlier runs.
@@ -86,7 +87,8 @@ func (f *Fleet) ExpectReset(name string) {
 	f.fence.resets[f.members[name]] = true
 }
 
-// RecordRun records on a host that this run changes the cluster, unless it has already done so.
+// RecordRun records on a host that the run self changes the cluster, unless it has already done so. An earlier run that
+// reconnects learns from this record that its plan is out of date.
 func (f *Fleet) RecordRun(ctx context.Context, name string, self history.Run) error {
 	m := f.members[name]
 	f.fence.mu.Lock()

@@ -82,6 +82,7 @@ func (m *member) acquire(ctx context.Context) error {
 
 func (m *member) release() { <-m.held }
 
+// New returns a Fleet that has not connected to any of the hosts yet.
 func New(hosts []v1alpha1.Host, connect Connect, blobs agent.Blobs, keys agent.Keys, events event.Sink) *Fleet {
 	f := &Fleet{connect: connect, blobs: blobs, keys: keys, events: events, members: map[string]*member{},
 		relocking: make(chan struct{}, 1), locked: map[string]*agent.Client{},
@@ -136,18 +137,21 @@ func (f *Fleet) GatherFacts(ctx context.Context) error {
 	return f.each(ctx, func(m *member) { f.gatherHostFacts(ctx, m) })
 }
 
-// gatherHostFacts connects to one host if necessary and gathers its facts.
+// gatherHostFacts connects to one host if necessary and gathers its facts. It stores them in m.facts, or the error in
+// m.err.
 func (f *Fleet) gatherHostFacts(ctx context.Context, m *member) {
 	_ = run.AcrossPauses(ctx, f, func() error { // the error is stored in m.err
-		offline := f.beforeReconnect(ctx, m)
+		offlineErr := f.beforeReconnect(ctx, m)
 		if err := m.acquire(ctx); err != nil {
 			return err
 		}
 		defer m.release()
 
-		if again := m.client != nil; offline != nil {
-			m.err = offline
-		} else if f.ensure(ctx, m) == nil && again {
+		hadConnection := m.client != nil
+		if offlineErr != nil {
+			m.err = offlineErr
+		} else if f.ensure(ctx, m) == nil && hadConnection {
+			// ensure gathers facts only when it opens a connection, so those of an existing one must be refreshed.
 			m.facts, m.err = m.client.Hello(ctx, f.Skipped().Hosts())
 		}
 		if m.err == nil {
@@ -167,8 +171,8 @@ func (f *Fleet) ensure(ctx context.Context, m *member) error {
 		return nil
 	}
 	start := time.Now()
-	client, of, err := f.reach(ctx, m.host)
-	return f.recordAttempt(ctx, m, time.Since(start), client, of, err)
+	client, hostFacts, err := f.reach(ctx, m.host)
+	return f.recordAttempt(ctx, m, time.Since(start), client, hostFacts, err)
 }
 
 // alive reports whether the host is connected, and emits one event when its connection is lost. The caller must have
@@ -205,20 +209,21 @@ func (f *Fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 	if err != nil {
 		return nil, facts.Host{}, err
 	}
-	of, err := c.Hello(ctx, f.Skipped().Hosts())
+	hostFacts, err := c.Hello(ctx, f.Skipped().Hosts())
 	if err != nil {
 		c.Close()
 		return nil, facts.Host{}, fmt.Errorf("%s: gathering facts: %w", h.Name, err)
 	}
-	return c, of, nil
+	return c, hostFacts, nil
 }
 
-// recordAttempt stores the result of an attempt to connect to a host. The caller must have called m.acquire.
-func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration, client *agent.Client, of facts.Host,
-	err error) error {
+// recordAttempt stores the result of an attempt to connect to a host, emits an event for it, and returns err. A failure
+// is reported once, and not while reboots or a pause explain it. The caller must have called m.acquire.
+func (f *Fleet) recordAttempt(ctx context.Context, m *member, elapsed time.Duration, client *agent.Client,
+	hostFacts facts.Host, err error) error {
 	m.err = err
 	if err != nil {
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // a canceled attempt says nothing about the host
 			m.dead = !m.everConnected
 			if !m.failureReported && !f.expectsReboots && !f.pauseState().active() {
 				m.failureReported = true
@@ -229,14 +234,14 @@ func (f *Fleet) recordAttempt(ctx context.Context, m *member, took time.Duration
 	}
 
 	m.client = client
-	m.facts = of
+	m.facts = hostFacts
 	f.mu.Lock()
 	f.clients[m] = client
 	f.mu.Unlock()
 	m.everConnected = true
 	m.dead = false
 	m.failureReported = false
-	f.Event(event.Event{Kind: event.HostConnected, Host: m.host.Name, Elapsed: took})
+	f.Event(event.Event{Kind: event.HostConnected, Host: m.host.Name, Elapsed: elapsed})
 	return nil
 }
 
@@ -249,7 +254,9 @@ func (f *Fleet) LockedHost(ctx context.Context, name string) (run.Host, error) {
 	return c, nil
 }
 
-// lockedClient returns the agent of a host with the host's lock taken, reconnecting if necessary.
+// lockedClient returns the agent of a host with the host's lock taken, reconnecting if necessary. It fails if the run
+// cannot regain its majority of locks, if another run has changed the cluster, or if the host is no longer the one that
+// the plan was made for.
 func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, error) {
 	f.mu.Lock()
 	holder := f.holder
@@ -284,15 +291,15 @@ func (f *Fleet) lockedClient(ctx context.Context, name string) (*agent.Client, e
 
 // checkUnchanged returns an error if a host that was reconnected is not the one that steps were planned for. Its lock
 // ended with the connection, so another cluster may have taken it. Steps of this run may add or remove the cluster ID.
-func checkUnchanged(host string, planned, now facts.Identity) error {
+func checkUnchanged(host string, planned, current facts.Identity) error {
 	differs := func(a, b string) bool { return a != "" && b != "" && a != b }
 	const advice = "no further step was run on it. Check its address, then run the command again"
 	switch {
-	case differs(planned.Machine, now.Machine):
+	case differs(planned.Machine, current.Machine):
 		return fmt.Errorf("%s: a different machine responds after reconnecting; %s", host, advice)
-	case differs(planned.Cluster, now.Cluster):
-		return fmt.Errorf("%s: the host belongs to another cluster, %s, after reconnecting; %s", host, now.ClusterName,
-			advice)
+	case differs(planned.Cluster, current.Cluster):
+		return fmt.Errorf("%s: the host belongs to another cluster, %s, after reconnecting; %s", host,
+			current.ClusterName, advice)
 	}
 	return nil
 }
@@ -346,25 +353,26 @@ func (f *Fleet) Connected(ctx context.Context, name string) (*agent.Client, erro
 
 // Rename changes the name under which a host and its lock are tracked. It then reconnects, because an agent requests
 // keys and certificates under the name that it was started with.
-func (f *Fleet) Rename(ctx context.Context, was, name string) error {
-	m := f.members[was]
+func (f *Fleet) Rename(ctx context.Context, oldName, newName string) error {
+	m := f.members[oldName]
 	if err := m.acquire(ctx); err != nil {
 		return err
 	}
 	defer m.release()
 
 	f.mu.Lock()
-	delete(f.members, was)
-	delete(f.locked, was)
-	delete(f.clients, f.members[name])
-	if other := f.members[name]; other != nil && other.client != nil {
+	delete(f.members, oldName)
+	delete(f.locked, oldName)
+	delete(f.clients, f.members[newName])
+	if other := f.members[newName]; other != nil && other.client != nil {
 		other.client.Close() // close the second connection that was opened under this name to remove the host
 	}
 
-	m.host.Name, f.members[name] = name, m
+	m.host.Name = newName
+	f.members[newName] = m
 	f.coreHosts = slices.Clone(f.coreHosts)
-	if i := slices.Index(f.coreHosts, was); i >= 0 {
-		f.coreHosts[i] = name
+	if i := slices.Index(f.coreHosts, oldName); i >= 0 {
+		f.coreHosts[i] = newName
 	}
 	f.mu.Unlock()
 	if m.client != nil {
@@ -426,7 +434,7 @@ func (f *Fleet) Each(ctx context.Context, do func(name string)) error {
 	return f.each(ctx, func(m *member) { do(m.host.Name) })
 }
 
-// GatherFactsOf is like gatherFacts, for the named hosts only.
+// GatherFactsOf is like GatherFacts, for the named hosts only.
 func (f *Fleet) GatherFactsOf(ctx context.Context, names map[string]bool) error {
 	return f.each(ctx, func(m *member) {
 		if names[m.host.Name] {

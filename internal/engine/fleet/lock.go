@@ -26,13 +26,14 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 	timeout time.Duration) error {
 	var coreHosts []run.CoreHost
 	var names []string
+	// All runs lock in the same order, so that two of them conflict at the first host that both can reach.
 	slices.SortFunc(hosts, func(a, b v1alpha1.Host) int { return compareAddresses(a.Address, b.Address) })
 	for _, h := range hosts {
-		k := run.CoreHost{Name: h.Name}
-		if m := f.members[h.Name]; m.client != nil {
-			k.Host = lockHost{f, m}
+		coreHost := run.CoreHost{Name: h.Name}
+		if m := f.members[h.Name]; m.client != nil { // a nil Host marks an unreachable one
+			coreHost.Host = lockHost{f: f, m: m}
 		}
-		coreHosts = append(coreHosts, k)
+		coreHosts = append(coreHosts, coreHost)
 		names = append(names, h.Name)
 	}
 
@@ -40,19 +41,19 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 	f.coreHosts = names
 	f.mu.Unlock()
 	// The timeout covers only the wait for another run, not the work before and after it.
-	waiting, stop := context.WithCancelCause(ctx)
+	waitCtx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 
-	var limit *time.Timer
-	err := run.Lock(waiting, coreHosts, holder, func(busy *run.BusyError) {
-		if limit == nil && timeout > 0 {
-			limit = time.AfterFunc(timeout,
+	var timeoutTimer *time.Timer
+	err := run.Lock(waitCtx, coreHosts, holder, func(busy *run.BusyError) {
+		if timeoutTimer == nil && timeout > 0 {
+			timeoutTimer = time.AfterFunc(timeout,
 				func() { stop(fmt.Errorf("gave up after %s (--lock-timeout)", timeout)) })
 		}
 		f.Event(event.Event{Kind: event.LockWaiting, Host: busy.Host, Message: "waiting: " + busy.Error()})
 	})
-	if limit != nil {
-		limit.Stop()
+	if timeoutTimer != nil {
+		timeoutTimer.Stop()
 	}
 	if err != nil {
 		return err
@@ -61,7 +62,7 @@ func (f *Fleet) LockMajority(ctx context.Context, hosts []v1alpha1.Host, holder 
 		return err
 	}
 
-	f.fence.arm()
+	f.fence.arm() // from now on, a record of another run means that this run is superseded
 	f.setPauseState(pauses{command: ctx})
 	f.Event(event.Event{Kind: event.LockTaken})
 	return nil
@@ -84,9 +85,9 @@ func compareAddresses(a, b string) int {
 
 // lockRemaining records the lock owner and locks all reachable hosts that are not locked yet. This ensures that work
 // left in progress by another run has finished before any host is observed.
-func (f *Fleet) lockRemaining(ctx context.Context, h agent.Holder) error {
+func (f *Fleet) lockRemaining(ctx context.Context, holder agent.Holder) error {
 	f.mu.Lock()
-	f.holder = &h
+	f.holder = &holder
 	f.mu.Unlock()
 	return f.each(ctx, func(m *member) {
 		if m.acquire(ctx) != nil {
@@ -94,7 +95,7 @@ func (f *Fleet) lockRemaining(ctx context.Context, h agent.Holder) error {
 		}
 		defer m.release()
 		if m.client != nil {
-			_ = f.lock(ctx, m, h) // the next use of the host retries and reports the error
+			_ = f.lock(ctx, m, holder) // the next use of the host retries and reports the error
 		}
 	})
 }
@@ -118,7 +119,7 @@ var errAgentFinishing = errors.New("the agent of the lost connection is still fi
 
 // restoreMajority reacquires locks that were lost with the connections to control-plane and etcd hosts, until the run
 // holds a majority again. If another run has taken the locks in the meantime, this run fails.
-func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
+func (f *Fleet) restoreMajority(ctx context.Context, holder agent.Holder) error {
 	if f.holdsMajority() {
 		return nil
 	}
@@ -135,15 +136,15 @@ func (f *Fleet) restoreMajority(ctx context.Context, h agent.Holder) error {
 			return nil
 		}
 
-		busy, err := lockHost{f, f.members[name]}.Lock(ctx, h)
+		heldBy, err := lockHost{f: f, m: f.members[name]}.Lock(ctx, holder)
 		switch {
 		case f.Superseded() != nil:
 			return f.Superseded()
 		case err != nil:
 			unreachable = append(unreachable, err)
-		case busy != nil && busy.Run != h.Run:
-			return &run.BusyError{Host: name, Holder: *busy}
-		case busy != nil:
+		case heldBy != nil && heldBy.Run != holder.Run:
+			return &run.BusyError{Host: name, Holder: *heldBy}
+		case heldBy != nil: // this run's own agent, from before the connection was lost
 			unreachable = append(unreachable, fmt.Errorf("%s: %w", name, errAgentFinishing))
 		}
 	}
@@ -162,27 +163,27 @@ const agentExitTime = protocol.BeatTimeout + protocol.Grace + 10*time.Second
 // lock takes the lock of a connected host. The caller must have called m.acquire. An agent whose connection was lost
 // may still be finishing its work, and lock waits for it. This includes agents of another run: that run must have
 // ended, because this run holds the locks of a majority of the control-plane and etcd hosts.
-func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
+func (f *Fleet) lock(ctx context.Context, m *member, holder agent.Holder) error {
 	if f.holds(m.host.Name, m.client) {
 		return nil
 	}
 
-	said := false
+	waitReported := false
 	for start := time.Now(); ; {
-		busy, err := m.client.Lock(ctx, h)
+		heldBy, err := m.client.Lock(ctx, holder)
 		switch {
 		case err != nil:
 			return err
-		case busy == nil:
-			return f.acceptLock(ctx, m, h)
+		case heldBy == nil:
+			return f.acceptLock(ctx, m, holder)
 		case time.Since(start) > agentExitTime:
-			return &run.BusyError{Host: m.host.Name, Holder: *busy}
+			return &run.BusyError{Host: m.host.Name, Holder: *heldBy}
 		}
 
-		if !said {
-			said = true
+		if !waitReported {
+			waitReported = true
 			f.Event(event.Event{Kind: event.LockWaiting, Host: m.host.Name,
-				Message: fmt.Sprintf("an earlier run's agent (run %s) is still finishing its work", busy.Run)})
+				Message: fmt.Sprintf("an earlier run's agent (run %s) is still finishing its work", heldBy.Run)})
 		}
 		if err := resource.Sleep(ctx, time.Second); err != nil {
 			return err
@@ -192,12 +193,12 @@ func (f *Fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 
 // acceptLock counts a lock that was just taken as held, unless the host shows that this run is superseded. The caller
 // must have called m.acquire.
-func (f *Fleet) acceptLock(ctx context.Context, m *member, h agent.Holder) error {
+func (f *Fleet) acceptLock(ctx context.Context, m *member, holder agent.Holder) error {
 	f.mu.Lock()
-	core := slices.Contains(f.coreHosts, m.host.Name)
+	isCoreHost := slices.Contains(f.coreHosts, m.host.Name)
 	f.mu.Unlock()
-	if core {
-		if err := f.checkFence(ctx, m, h); err != nil {
+	if isCoreHost {
+		if err := f.checkFence(ctx, m, holder); err != nil {
 			return err
 		}
 	}
@@ -213,7 +214,9 @@ type lockHost struct {
 	m *member
 }
 
-func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, error) {
+// Lock connects to the host if necessary and tries once to take its lock. It returns the current holder if the lock is
+// busy, and nil if this run now holds it.
+func (l lockHost) Lock(ctx context.Context, holder agent.Holder) (*agent.Holder, error) {
 	if err := l.m.acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -226,11 +229,11 @@ func (l lockHost) Lock(ctx context.Context, h agent.Holder) (*agent.Holder, erro
 		return nil, nil
 	}
 
-	busy, err := l.m.client.Lock(ctx, h)
-	if busy == nil && err == nil {
-		err = l.f.acceptLock(ctx, l.m, h)
+	heldBy, err := l.m.client.Lock(ctx, holder)
+	if heldBy == nil && err == nil {
+		err = l.f.acceptLock(ctx, l.m, holder)
 	}
-	return busy, err
+	return heldBy, err
 }
 
 func (l lockHost) Unlock(ctx context.Context) error {

@@ -62,13 +62,13 @@ func (f *Fleet) Offline() error { return f.pauseState().expired }
 
 // WatchPauses implements run.Network.
 func (f *Fleet) WatchPauses() run.Resumed {
-	seen := f.pauseState().ended
+	endedBefore := f.pauseState().ended
 	repeats := 0
 	return func(ctx context.Context) bool {
-		if f.awaitNetwork(ctx) != nil || f.pauseState().ended == seen {
+		if f.awaitNetwork(ctx) != nil || f.pauseState().ended == endedBefore {
 			return false
 		}
-		seen = f.pauseState().ended
+		endedBefore = f.pauseState().ended
 		repeats++
 		return repeats <= maxRepeats
 	}
@@ -85,22 +85,26 @@ func (f *Fleet) beforeReconnect(ctx context.Context, m *member) error {
 	return f.awaitNetwork(ctx)
 }
 
-// awaitNetwork pauses unless a host responds. A run with one host never pauses, because it cannot tell a lost network
+// awaitNetwork returns at once if any host responds, and otherwise pauses the run until one does. It fails if the pause
+// exceeds its time limit or is interrupted. A run with one host never pauses, because it cannot tell a lost network
 // from a host that reboots or locks it out.
 func (f *Fleet) awaitNetwork(ctx context.Context) error {
 	f.mu.Lock()
-	before := f.pauses
+	initial := f.pauses
 	clients := maps.Clone(f.clients)
 	f.mu.Unlock()
-	if before.command == nil || len(clients) < 2 || (!before.active() && before.command.Err() != nil) {
+	if initial.command == nil || len(clients) < 2 { // the run holds no locks, or has only one host
+		return nil
+	}
+	if !initial.active() && initial.command.Err() != nil { // no pause begins after an interrupt
 		return nil
 	}
 
 	// Cleanups ignore an interrupt, but must not wait for the network after one.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(before.command, cancel)()
-	if !before.active() && anyResponds(ctx, slices.Collect(maps.Values(clients))) {
+	defer context.AfterFunc(initial.command, cancel)()
+	if !initial.active() && anyResponds(ctx, slices.Collect(maps.Values(clients))) {
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -114,8 +118,9 @@ func (f *Fleet) awaitNetwork(ctx context.Context) error {
 		return ctx.Err()
 	}
 
-	if now := f.pauseState(); now.ended != before.ended || now.expired != nil {
-		return now.expired
+	// Another caller may have ended the pause, or seen it expire, while this one waited for f.resuming.
+	if current := f.pauseState(); current.ended != initial.ended || current.expired != nil {
+		return current.expired
 	}
 	return f.pause(ctx, slices.Collect(maps.Keys(clients)))
 }
@@ -130,47 +135,50 @@ func anyResponds(ctx context.Context, clients []*agent.Client) bool {
 		for _, c := range sample {
 			requests.Go(func() {
 				if _, err := c.Look(ctx, nil); !agent.IsLost(err) && c.Alive() {
-					cancel()
+					cancel() // one response is enough
 				}
 			})
 		}
-		if requests.Wait(); ctx.Err() != nil {
+		requests.Wait()
+		if ctx.Err() != nil { // a host has responded, or the caller has given up
 			return true
 		}
 	}
 	return false
 }
 
-// pause logs in to a few hosts at a time until one responds. The caller must hold f.resuming. If ctx ends first, the
-// next caller continues the pause.
+// pause logs in to a few hosts at a time until one responds, and then resumes the run. It fails after maxPause. The
+// caller must hold f.resuming. If ctx ends first, the next caller continues the pause.
 func (f *Fleet) pause(ctx context.Context, members []*member) error {
-	p := f.pauseState()
-	defer func() { f.setPauseState(p) }()
-	if !p.active() {
-		p.since = time.Now()
-		f.setPauseState(p)
+	state := f.pauseState()
+	defer func() { f.setPauseState(state) }()
+	if !state.active() {
+		state.since = time.Now()
+		f.setPauseState(state)
 	}
 
-	for n := min(sampleSize, len(members)); ; members = slices.Concat(members[n:], members[:n]) {
-		err := f.redial(ctx, members[:n])
+	// Each attempt tries the first hosts of the list, and then moves them to its end.
+	batchSize := min(sampleSize, len(members))
+	for ; ; members = slices.Concat(members[batchSize:], members[:batchSize]) {
+		err := f.redial(ctx, members[:batchSize])
 		_, fromSSH := errors.AsType[*ssh.Error](err)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
 			if err = f.resume(ctx, members); err == nil {
-				p = pauses{command: p.command, ended: p.ended + 1}
+				state = pauses{command: state.command, ended: state.ended + 1}
 			}
 			return err
-		case !fromSSH && !p.announced: // the hosts are reachable, but their agents do not start
-			p.since = time.Time{}
+		case !fromSSH && !state.announced: // the hosts are reachable, but their agents do not start
+			state.since = time.Time{} // not a network failure, so there is no pause
 			return nil
-		case time.Since(p.since) >= maxPause:
-			p.expired = fmt.Errorf("%w for %.0f minutes: %v. When this workstation can log in again, run the same "+
+		case time.Since(state.since) >= maxPause:
+			state.expired = fmt.Errorf("%w for %.0f minutes: %v. When this workstation can log in again, run the same "+
 				"command to continue; drained nodes stay cordoned until then", run.ErrOffline, maxPause.Minutes(), err)
-			return p.expired
-		case !p.announced:
-			p.announced = true
+			return state.expired
+		case !state.announced:
+			state.announced = true
 			f.Event(event.Event{Kind: event.Note, Message: fmt.Sprintf("paused for up to %.0f minutes, because no "+
 				"host is reachable; check this workstation's network, VPN and bastion. %v", maxPause.Minutes(), err)})
 		}
@@ -197,8 +205,10 @@ func (f *Fleet) redial(ctx context.Context, members []*member) error {
 		})
 	}
 
-	if err := logins.Wait(); !slices.Contains(failures, nil) {
-		return err
+	firstErr := logins.Wait()
+	allFailed := !slices.Contains(failures, nil)
+	if allFailed {
+		return firstErr
 	}
 	return nil
 }
@@ -215,8 +225,11 @@ func (f *Fleet) resume(ctx context.Context, members []*member) error {
 		f.Event(event.Event{Kind: event.Note, Message: "reconnected; waiting for the work in progress on the hosts"})
 	}
 
-	for start := time.Now(); errors.Is(err, errAgentFinishing) && time.Since(start) < agentExitTime &&
-		resource.Sleep(ctx, time.Second) == nil; {
+	start := time.Now()
+	for errors.Is(err, errAgentFinishing) && time.Since(start) < agentExitTime {
+		if resource.Sleep(ctx, time.Second) != nil {
+			break
+		}
 		err = f.restoreMajority(ctx, holder)
 	}
 	if err == nil {

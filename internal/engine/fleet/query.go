@@ -64,23 +64,23 @@ func (f *Fleet) Look(ctx context.Context, host string, limit time.Duration, repo
 
 // CollectReports requests reports from hosts, within a time limit for each. It returns the results and the errors, both
 // by host.
-func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
-	all map[string]resource.Found, lost map[string]string,
+func (f *Fleet) CollectReports(ctx context.Context, reports map[string][]resource.Report, timeout time.Duration) (
+	results map[string]resource.Found, failures map[string]string,
 ) {
-	all = map[string]resource.Found{}
-	lost = map[string]string{}
+	results = map[string]resource.Found{}
+	failures = map[string]string{}
 	var mu sync.Mutex
 	_ = f.Each(ctx, func(name string) { // the caller checks its context
 		if len(reports[name]) == 0 {
 			return
 		}
-		found, err := f.Look(ctx, name, limit, reports[name]...)
+		result, err := f.Look(ctx, name, timeout, reports[name]...)
 		mu.Lock()
 		defer mu.Unlock()
-		all[name] = found
+		results[name] = result
 		if err != nil {
-			lost[name] = err.Error()
+			failures[name] = err.Error()
 		}
 	})
-	return all, lost
+	return results, failures
 }

@@ -22,8 +22,8 @@ func (f *Fleet) RefreshFacts(ctx context.Context) error {
 }
 
 // Retry starts a connection attempt for every disconnected host that has none in progress. It does not wait for the
-// attempts.
-func (f *Fleet) Retry(ctx context.Context, tries *errgroup.Group) error {
+// attempts. They run in the given group, which limits their number.
+func (f *Fleet) Retry(ctx context.Context, attempts *errgroup.Group) error {
 	for _, m := range f.members {
 		if err := m.acquire(ctx); err != nil {
 			return err
@@ -31,14 +31,14 @@ func (f *Fleet) Retry(ctx context.Context, tries *errgroup.Group) error {
 
 		if !f.connectedTo(m) && !m.connecting {
 			// If the concurrency limit is reached, the next call tries again.
-			m.connecting = tries.TryGo(func() error {
+			m.connecting = attempts.TryGo(func() error {
 				start := time.Now()
-				client, of, err := f.reach(ctx, m.host)
+				client, hostFacts, err := f.reach(ctx, m.host)
 				// any goroutine that is using the host releases it when its context ends
 				_ = m.acquire(context.Background())
 				defer m.release()
 				m.connecting = false
-				_ = f.recordAttempt(ctx, m, time.Since(start), client, of, err) // the error is stored in m.err
+				_ = f.recordAttempt(ctx, m, time.Since(start), client, hostFacts, err) // the error is stored in m.err
 				return nil
 			})
 		}
@@ -50,11 +50,11 @@ func (f *Fleet) Retry(ctx context.Context, tries *errgroup.Group) error {
 // connectedTo reports whether the host is connected, and records and reports a lost connection. The caller must have
 // called m.acquire.
 func (f *Fleet) connectedTo(m *member) bool {
-	before := m.client != nil
+	wasConnected := m.client != nil
 	if f.alive(m) {
 		return true
 	}
-	if before {
+	if wasConnected {
 		m.err = fmt.Errorf("%s: the connection was lost; reconnecting", m.host.Name)
 	}
 	return false
