@@ -19,50 +19,53 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
 	chooser := sync.OnceValue(func() addressChooser { return newAddressChooser(c, hosts) })
-	known := sync.OnceValue(func() map[string]facts.InventoryHost { return Merged(hosts) })
+	inventory := sync.OnceValue(func() map[string]facts.InventoryHost { return Merged(hosts) })
 	for i := range spec.Hosts {
 		h := &spec.Hosts[i]
-		f, answered := hosts[h.Name]
-		ssh, _ := netip.ParseAddr(h.Address)
+		f, reachable := hosts[h.Name]
+		sshAddress, _ := netip.ParseAddr(h.Address)
 		switch {
-		case len(h.InternalAddresses) == 0 && answered:
+		case len(h.InternalAddresses) == 0 && reachable:
 			h.InternalAddresses = chooser().choose(*h)
 		case len(h.InternalAddresses) == 0:
 			h.InternalAddresses = recordedAddresses(hosts, *h)
-		case !slices.Equal(h.InternalAddresses, []string{h.Address}) || slices.Contains(f.Addresses, ssh.Unmap()):
-			// The cluster file names the addresses, or the default is right.
-		case !answered:
+		case !slices.Equal(h.InternalAddresses, []string{h.Address}) ||
+			slices.Contains(f.Addresses, sshAddress.Unmap()):
+			// Keep them: the cluster file names the addresses, or the host has its SSH address, which is the default.
+		case !reachable:
+			// The host is behind NAT if its recorded internal addresses do not include its recorded SSH address.
 			// The SSH address need not match the record: a cloud machine gets a new one when it is stopped.
-			if was := known()[h.Name]; !was.Left && len(was.InternalAddresses) > 0 &&
-				!slices.Contains(was.InternalAddresses, was.Address) {
-				h.InternalAddresses = slices.Clone(was.InternalAddresses)
+			if record := inventory()[h.Name]; !record.Left && len(record.InternalAddresses) > 0 &&
+				!slices.Contains(record.InternalAddresses, record.Address) {
+				h.InternalAddresses = slices.Clone(record.InternalAddresses)
 			}
-		case joinedWith(h.Address, f, known()[h.Name]):
-		case stillBehindNAT(*h, f, known()[h.Name]):
-			h.InternalAddresses = slices.Clone(known()[h.Name].InternalAddresses)
-		default:
-			if a := cluster.AddressInFamily(chooser().choose(*h), ssh.Unmap()); a.IsValid() {
+		case joinedWith(h.Address, f, inventory()[h.Name]):
+			// Keep the SSH address: the host has lost it since it joined, and is not behind NAT.
+		case stillBehindNAT(*h, f, inventory()[h.Name]):
+			h.InternalAddresses = slices.Clone(inventory()[h.Name].InternalAddresses)
+		default: // behind NAT: use one of the host's own addresses, in the IP family of the SSH address
+			if a := cluster.AddressInFamily(chooser().choose(*h), sshAddress.Unmap()); a.IsValid() {
 				h.InternalAddresses = []string{a.String()}
 			}
 		}
 	}
 
-	whole := *c
-	whole.Cluster = &spec
-	return &whole
+	completed := *c
+	completed.Cluster = &spec
+	return &completed
 }
 
 // joinedWith reports whether a host is a member with the given internal address. If it lacks that address now, it has
 // lost it and is not behind NAT. The record of a host that was never reached only repeats the cluster file.
-func joinedWith(address string, f facts.Host, was facts.InventoryHost) bool {
-	return f.Identity.Cluster != "" && was.Machine != "" && slices.Contains(was.InternalAddresses, address)
+func joinedWith(address string, f facts.Host, record facts.InventoryHost) bool {
+	return f.Identity.Cluster != "" && record.Machine != "" && slices.Contains(record.InternalAddresses, address)
 }
 
 // stillBehindNAT reports whether a member is the recorded machine at the recorded SSH address. It then keeps its node
 // address even while that is missing, because moving to another interface would change certificates and etcd's peers.
-func stillBehindNAT(h v1alpha1.Host, f facts.Host, was facts.InventoryHost) bool {
-	return f.Identity.Cluster != "" && was.Machine != "" && was.Machine == f.Identity.Machine &&
-		was.Address == h.Address && len(was.InternalAddresses) > 0
+func stillBehindNAT(h v1alpha1.Host, f facts.Host, record facts.InventoryHost) bool {
+	return f.Identity.Cluster != "" && record.Machine != "" && record.Machine == f.Identity.Machine &&
+		record.Address == h.Address && len(record.InternalAddresses) > 0
 }
 
 // recordedAddresses returns the internal addresses of h from the inventory, the host list stored on control planes. It
@@ -94,6 +97,7 @@ type addressChooser struct {
 	timesRecorded map[string]int
 }
 
+// newAddressChooser counts how many hosts report each address, and for how many it is recorded in the inventory.
 func newAddressChooser(c *cluster.Cluster, hosts map[string]facts.Host) addressChooser {
 	recorded := Merged(hosts)
 	chooser := addressChooser{cluster: c, hosts: hosts, recorded: recorded,
@@ -131,7 +135,8 @@ func (c addressChooser) choose(h v1alpha1.Host) []string {
 	return chosen
 }
 
-// candidates returns the addresses that a host may use, the recorded ones first.
+// candidates returns the addresses that a host reports and may use: first those that the inventory records for it
+// alone, then those that no other host reports. An address may appear twice.
 func (c addressChooser) candidates(h v1alpha1.Host) []netip.Addr {
 	reported := c.hosts[h.Name].Addresses
 	var candidates []netip.Addr
@@ -189,22 +194,23 @@ func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
 // SharedAddresses returns a blocking finding for each new host that also has another host's node address, and would
 // therefore connect to itself instead of to that host.
 func SharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	owners := map[string]string{}
+	hostByNodeAddress := map[string]string{}
 	for _, h := range c.Hosts {
-		owners[cluster.NodeAddress(h)] = h.Name
+		hostByNodeAddress[cluster.NodeAddress(h)] = h.Name
 	}
 
-	var list []plan.Finding
+	var findings []plan.Finding
 	for _, h := range c.Hosts {
 		f := hosts[h.Name]
 		for _, a := range f.Addresses {
-			if other := owners[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
-				list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+			// A host without a cluster ID is new.
+			if other := hostByNodeAddress[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
+				findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
 					Message: "duplicate IP address: this host also has " + a.String() +
 						", which is the node address of " + other,
 					Remedy: "Set internalAddresses of " + other + " to an address that no other host has"})
 			}
 		}
 	}
-	return list
+	return findings
 }

@@ -25,21 +25,21 @@ func FileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 	}
 
 	var steps []plan.Step
-	for _, remembered := range []struct {
+	for _, stored := range []struct {
 		step, path string
 		phase      plan.Phase
 	}{
 		{fileStep, files.ClusterFilePath, plan.RecordPhase}, {healthyStep, files.HealthyFilePath, plan.SuccessPhase},
 	} {
-		f := files.NewFile(remembered.path, string(content))
-		f.Mode = 0o600
-		f.ShowMasked = true
+		file := files.NewFile(stored.path, string(content))
+		file.Mode = 0o600
+		file.ShowMasked = true
 		for _, h := range c.With(v1alpha1.ControlPlane) {
-			if _, ok := hosts[h.Name]; ok {
+			if _, reachable := hosts[h.Name]; reachable {
 				steps = append(steps, plan.Step{
-					StepID:    plan.StepID{Host: h.Name, Name: remembered.step},
-					Phase:     remembered.phase,
-					Resources: []resource.Resource{f},
+					StepID:    plan.StepID{Host: h.Name, Name: stored.step},
+					Phase:     stored.phase,
+					Resources: []resource.Resource{file},
 					Order: plan.Order{
 						Requires: []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})}},
 				})

@@ -18,14 +18,14 @@ import (
 const IdentityStep = "identity"
 
 // Identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
-// The last argument is the ID to use for a new cluster.
-func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
+// It returns newID if no cluster exists yet, and an empty ID if these hosts disagree or too few are reachable to tell.
+func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id string, problems []plan.Finding) {
 	hostsByID := map[string][]string{}
 	coreHosts := c.CoreHosts()
 	reachable := 0
 	for _, h := range coreHosts {
 		f, ok := hosts[h.Name]
-		if !ok {
+		if !ok { // unreachable
 			continue
 		}
 		reachable++
@@ -59,7 +59,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 			Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the " +
 				"command again"}}
 	default:
-		id = fresh
+		id = newID
 	}
 	return id, identityConflicts(c, hosts, id)
 }
@@ -69,8 +69,8 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id string) (problems []plan.Finding) {
 	hostByMachineID := map[string]string{}
 	for _, h := range c.Hosts {
-		f, ok := hosts[h.Name]
-		if !ok {
+		f, reachable := hosts[h.Name]
+		if !reachable {
 			continue
 		}
 
@@ -98,25 +98,25 @@ func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id strin
 // IdentitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts
 // gets it first, because later runs read it from there.
 func IdentitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) []plan.Step {
-	known := plan.Prerequisite{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
-	keeps := map[string]bool{}
+	majorityHasID := plan.Prerequisite{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
+	isCoreHost := map[string]bool{}
 	for _, h := range c.CoreHosts() {
-		keeps[h.Name] = true
-		known.Of = append(known.Of, plan.StepID{Host: h.Name, Name: IdentityStep})
+		isCoreHost[h.Name] = true
+		majorityHasID.Of = append(majorityHasID.Of, plan.StepID{Host: h.Name, Name: IdentityStep})
 	}
 
-	known.AtLeast = quorum.Majority(len(known.Of))
+	majorityHasID.AtLeast = quorum.Majority(len(majorityHasID.Of))
 	var steps []plan.Step
 	for _, h := range c.Hosts {
-		if _, ok := hosts[h.Name]; !ok {
+		if _, reachable := hosts[h.Name]; !reachable {
 			continue
 		}
 		s := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: IdentityStep},
 			Resources: []resource.Resource{files.Identity{Cluster: id, ClusterName: c.Name}},
 		}
-		if !keeps[h.Name] {
-			s.Requires = []plan.Prerequisite{known}
+		if !isCoreHost[h.Name] {
+			s.Requires = []plan.Prerequisite{majorityHasID}
 		}
 		steps = append(steps, s)
 	}

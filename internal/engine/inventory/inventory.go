@@ -23,18 +23,20 @@ const Step = "inventory"
 // Merged merges the host lists (inventories) stored on the hosts into one map by host name. The facts must have
 // passed through CredibleFacts, which removes the untrusted inventories.
 func Merged(hosts map[string]facts.Host) map[string]facts.InventoryHost {
-	known := map[string]facts.InventoryHost{}
+	merged := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if hosts[name].Inventory == nil {
 			continue
 		}
 		for _, h := range hosts[name].Inventory.Hosts {
-			if old, ok := known[h.Name]; !ok || old.Machine == "" || (old.Left && !h.Left) {
-				known[h.Name] = h
+			// The first entry wins, unless it was written before the host was ever reached, or marks the host as
+			// removed while another list still has it as a member.
+			if earlier, ok := merged[h.Name]; !ok || earlier.Machine == "" || (earlier.Left && !h.Left) {
+				merged[h.Name] = h
 			}
 		}
 	}
-	return known
+	return merged
 }
 
 // Host returns the connection settings of a host in the inventory.
@@ -44,46 +46,48 @@ func Host(h facts.InventoryHost) v1alpha1.Host {
 }
 
 // Desired returns the host list to store on the control planes: the hosts in the cluster file, and those that were
-// removed from the file but not reset. The steps argument holds all other steps of the plan, including those that
-// remove hosts.
+// removed from the file but not reset. The findings tell the user about the latter. The argument forget names the hosts
+// to stop tracking, leavers holds those that are to be removed from the cluster, and steps holds all other steps of the
+// plan, including those that remove hosts.
 func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) (facts.Inventory, []plan.Finding) {
 	machines := NewMachineIDs(c, hosts)
 	stored := Merged(hosts)
-	servers := slices.Sorted(slices.Values(lists.Map(c.With(v1alpha1.ControlPlane), c.APIServer)))
+	apiServers := slices.Sorted(slices.Values(lists.Map(c.With(v1alpha1.ControlPlane), c.APIServer)))
 	var problems []plan.Finding
-	var all facts.Inventory
+	var desired facts.Inventory
 	for _, h := range c.Hosts {
-		i := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
+		entry := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
 			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
 			InternalAddresses: h.InternalAddresses, Machine: machines.effectiveID(h)}
+		// Record which API servers the host's load balancer is known to have. An unreachable host gains none.
 		if f, reachable := hosts[h.Name]; !reachable {
-			i.APIServers = common(servers, stored[h.Name].APIServers)
+			entry.APIServers = common(apiServers, stored[h.Name].APIServers)
 		} else if c.LocalBalancer(h) {
-			i.APIServers = configuredServers(f, servers)
+			entry.APIServers = configuredServers(f, apiServers)
 		}
 		for _, r := range h.Roles {
-			i.Roles = append(i.Roles, string(r))
+			entry.Roles = append(entry.Roles, string(r))
 		}
-		all.Hosts = append(all.Hosts, i)
+		desired.Hosts = append(desired.Hosts, entry)
 	}
 
-	gone := NotInFile(c, hosts, forget)
-	for _, name := range slices.Sorted(maps.Keys(gone)) {
-		h := gone[name]
-		at := slices.IndexFunc(leavers, func(l facts.Leaver) bool { return l.Name == name })
-		_, leaves := removalConditions(steps, name)
+	notInFile := NotInFile(c, hosts, forget)
+	for _, name := range slices.Sorted(maps.Keys(notInFile)) {
+		h := notInFile[name]
+		leaverIndex := slices.IndexFunc(leavers, func(l facts.Leaver) bool { return l.Name == name })
+		_, hasRemovalSteps := removalConditions(steps, name)
 		switch {
-		case at >= 0 && leaves && leavers[at].Host != nil:
-			continue
-		case h.Left:
+		case leaverIndex >= 0 && hasRemovalSteps && leavers[leaverIndex].Host != nil:
+			continue // reachable, so this run resets it
+		case h.Left: // removed by an earlier run
 			problems = append(problems,
 				plan.Finding{Message: fmt.Sprintf(
 					"%s was removed from the cluster but not reset: run \"kubewright reset %s\" when it is "+
 						"reachable again, or \"kubewright reset --forget %s\" to stop tracking it", name, name, name)})
-		case at >= 0 && leaves:
+		case leaverIndex >= 0 && hasRemovalSteps: // unreachable, so this run removes it without a reset
 			h.Left = true
-		default:
+		default: // no step removes it
 			problems = append(problems,
 				plan.Finding{Message: fmt.Sprintf("%s is no longer in the cluster file and is left unchanged", name),
 					Remedy: fmt.Sprintf(
@@ -92,10 +96,10 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 						name, name)})
 		}
 
-		all.Hosts = append(all.Hosts, h)
+		desired.Hosts = append(desired.Hosts, h)
 	}
-	slices.SortFunc(all.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
-	return all, problems
+	slices.SortFunc(desired.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
+	return desired, problems
 }
 
 // configuredServers returns the given API servers that a host's load balancer has. A load balancer that is not
@@ -114,31 +118,31 @@ func common(a, b []string) []string {
 
 // Steps returns steps that write the inventory (the cluster's host list) to the control planes. They run after
 // hosts have been removed from the cluster, because until then a later run needs the old inventory to find those hosts.
-func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver, all facts.Inventory,
-	others []plan.Step) ([]plan.Step, error) {
-	content, err := json.MarshalIndent(all, "", "  ")
+func Steps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver, desired facts.Inventory,
+	otherSteps []plan.Step) ([]plan.Step, error) {
+	content, err := json.MarshalIndent(desired, "", "  ")
 	if err != nil {
 		return nil, err
 	}
-	var gone []plan.Prerequisite
+	var hostsRemoved []plan.Prerequisite
 	for _, l := range leavers {
-		done, _ := removalConditions(others, l.Name)
-		gone = append(gone, done...)
+		removed, _ := removalConditions(otherSteps, l.Name)
+		hostsRemoved = append(hostsRemoved, removed...)
 	}
 
 	var steps []plan.Step
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		if _, ok := hosts[h.Name]; ok {
-			f := files.NewFile(protocol.InventoryFile, string(content)+"\n")
-			f.Mode = 0o600
-			f.ShowMasked = true
+		if _, reachable := hosts[h.Name]; reachable {
+			file := files.NewFile(protocol.InventoryFile, string(content)+"\n")
+			file.Mode = 0o600
+			file.ShowMasked = true
 			steps = append(steps, plan.Step{
 				StepID:    plan.StepID{Host: h.Name, Name: Step},
 				Phase:     plan.RecordPhase,
-				Resources: []resource.Resource{f},
+				Resources: []resource.Resource{file},
 				Order: plan.Order{
 					Requires: append([]plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: IdentityStep})},
-						gone...)},
+						hostsRemoved...)},
 			})
 		}
 	}

@@ -47,23 +47,24 @@ func (m MachineIDs) effectiveID(h v1alpha1.Host) string {
 // disputed reports whether a worker claims the machine ID of another host, and returns that host. A rename is not a
 // dispute: the worker has that host's address, or both are workers and the name and the address changed together.
 func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disputed bool) {
-	machine := m.hosts[h.Name].Identity.Machine
-	own := m.known[h.Name]
-	if own.Machine == machine || len(m.owners[machine]) == 0 || m.cluster.RunsStaticPods(h) {
+	reportedID := m.hosts[h.Name].Identity.Machine
+	record := m.known[h.Name]
+	// There is no dispute if the ID is the host's own or is not in the inventory, or if the host runs static Pods.
+	if record.Machine == reportedID || len(m.owners[reportedID]) == 0 || m.cluster.RunsStaticPods(h) {
 		return owner, false
 	}
 
-	for _, name := range m.owners[machine] {
-		if m.known[name].Address == h.Address {
+	for _, name := range m.owners[reportedID] {
+		if m.known[name].Address == h.Address { // renamed at the same address
 			return owner, false
 		}
 	}
 
-	owner = m.known[m.owners[machine][0]]
-	stays := m.cluster.Host(owner.Name)
-	return owner, HadCoreRole(owner) ||
-		(own.Machine != "" && own.Address == h.Address) ||
-		(stays != nil && stays.Address == owner.Address)
+	owner = m.known[m.owners[reportedID][0]]
+	ownerInFile := m.cluster.Host(owner.Name)
+	recordedWithOtherID := record.Machine != "" && record.Address == h.Address
+	ownerKeepsAddress := ownerInFile != nil && ownerInFile.Address == owner.Address
+	return owner, HadCoreRole(owner) || recordedWithOtherID || ownerKeepsAddress
 }
 
 // Conflicts blocks the plan if a worker claims the machine ID of a host that was removed from the cluster file. If the

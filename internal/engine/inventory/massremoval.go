@@ -37,32 +37,32 @@ func (s *removalCount) count(leaves bool) {
 // usual order, and other guards, which cannot be overridden, reject anything that would cost etcd its quorum.
 func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) []plan.Finding {
-	known := Merged(hosts)
-	maps.DeleteFunc(known, func(name string, h facts.InventoryHost) bool {
+	members := Merged(hosts)
+	maps.DeleteFunc(members, func(name string, h facts.InventoryHost) bool {
 		return h.Left || slices.Contains(forget, name)
 	})
-	leaves := map[string]bool{}
+	isRemoved := map[string]bool{}
 	unreachable := 0
 	for _, l := range leavers {
-		_, removed := removalConditions(steps, l.Name)
+		_, hasRemovalSteps := removalConditions(steps, l.Name)
 		switch {
-		case !removed:
-		case l.Host == nil:
-			delete(known, l.Name)
+		case !hasRemovalSteps: // no step removes it, so it counts as staying
+		case l.Host == nil: // unreachable
+			delete(members, l.Name)
 			unreachable++
 		default:
-			leaves[l.Name] = true
+			isRemoved[l.Name] = true
 		}
 	}
 
 	var all, planes, workers removalCount
-	for name, h := range known {
-		all.count(leaves[name])
+	for name, h := range members {
+		all.count(isRemoved[name])
 		if slices.Contains(h.Roles, string(v1alpha1.ControlPlane)) {
-			planes.count(leaves[name])
+			planes.count(isRemoved[name])
 		}
 		if slices.Contains(h.Roles, string(v1alpha1.Worker)) {
-			workers.count(leaves[name])
+			workers.count(isRemoved[name])
 		}
 	}
 
@@ -73,7 +73,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 		return nil
 	}
 
-	p := plan.Finding{Blocks: true,
+	finding := plan.Finding{Blocks: true,
 		Message: fmt.Sprintf(
 			"this cluster file removes %d of %d hosts from the cluster (%d of %d control planes, %d of %d workers",
 			all.removed, all.total, planes.removed, planes.total, workers.removed, workers.total),
@@ -84,14 +84,14 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 			"the cluster's data on these hosts is deleted, and their Pods must fit on the remaining %d",
 			all.total-all.removed)}
 	if unreachable > 0 {
-		p.Message += fmt.Sprintf("; not counting %d unreachable", unreachable)
+		finding.Message += fmt.Sprintf("; not counting %d unreachable", unreachable)
 	}
-	p.Message += "): it is probably the wrong file, or incomplete"
+	finding.Message += "): it is probably the wrong file, or incomplete"
 
 	if mostPlanes && !c.Etcd.External.Wanted() {
-		n := len(c.EtcdHosts())
-		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members",
-			quorum.Tolerance(n), n)
+		etcdMembers := len(c.EtcdHosts())
+		finding.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members",
+			quorum.Tolerance(etcdMembers), etcdMembers)
 	}
-	return []plan.Finding{p}
+	return []plan.Finding{finding}
 }

@@ -23,22 +23,23 @@ type Foreign struct {
 // FindForeign checks the cluster name of the named hosts. If they belong to several other clusters, it returns the
 // first. A host that missed the renaming of its cluster is not foreign.
 func FindForeign(c *cluster.Cluster, hosts map[string]facts.Host, names []string) Foreign {
-	ownIDs := map[string]bool{"": true}
+	ownIDs := map[string]bool{"": true} // a host without a cluster ID is not foreign
 	for _, h := range c.CoreHosts() {
-		if i := hosts[h.Name].Identity; i.ClusterName == c.Name {
-			ownIDs[i.Cluster] = true
+		if identity := hosts[h.Name].Identity; identity.ClusterName == c.Name {
+			ownIDs[identity.Cluster] = true
 		}
 	}
 
-	f := Foreign{InFile: c.Name}
+	foreign := Foreign{InFile: c.Name}
 	for _, name := range names {
-		i := hosts[name].Identity
-		if !ownIDs[i.Cluster] && i.ClusterName != c.Name && (len(f.Hosts) == 0 || f.Cluster == i.ClusterName) {
-			f.Hosts = append(f.Hosts, name)
-			f.Cluster = i.ClusterName
+		identity := hosts[name].Identity
+		inOtherCluster := !ownIDs[identity.Cluster] && identity.ClusterName != c.Name
+		if inOtherCluster && (len(foreign.Hosts) == 0 || foreign.Cluster == identity.ClusterName) {
+			foreign.Hosts = append(foreign.Hosts, name)
+			foreign.Cluster = identity.ClusterName
 		}
 	}
-	return f
+	return foreign
 }
 
 // FindForeignCore is like FindForeign, for the control-plane and etcd hosts.

@@ -17,29 +17,30 @@ import (
 // and joins again as a new host.
 func RenamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	machines := NewMachineIDs(c, hosts)
-	known := machines.known
-	all := map[string]facts.InventoryHost{}
+	inventory := machines.known
+	renamed := map[string]facts.InventoryHost{}
 	for _, h := range c.Hosts {
-		f, answered := hosts[h.Name]
-		machine := machines.effectiveID(h)
-		if !answered || machine == "" || known[h.Name].Machine == machine {
+		f, reachable := hosts[h.Name]
+		machineID := machines.effectiveID(h)
+		if !reachable || machineID == "" || inventory[h.Name].Machine == machineID {
 			continue
 		}
 
-		for _, name := range slices.Sorted(maps.Keys(known)) {
-			was := known[name]
+		for _, oldName := range slices.Sorted(maps.Keys(inventory)) {
+			record := inventory[oldName]
 			// A clone has the same machine ID, but a different address and no cluster yet.
-			same := was.Machine == machine && (was.Address == h.Address || f.Identity.Cluster != "")
-			stays := c.Host(name)
-			if !same || slices.Contains(forget, name) || (stays != nil && stays.Address == was.Address) {
+			sameMachine := record.Machine == machineID && (record.Address == h.Address || f.Identity.Cluster != "")
+			oldNameInFile := c.Host(oldName)
+			oldEntryStays := oldNameInFile != nil && oldNameInFile.Address == record.Address
+			if !sameMachine || slices.Contains(forget, oldName) || oldEntryStays {
 				continue
 			}
-			was.Left = false // the machine was removed earlier but is in the cluster file again
-			all[h.Name] = was
+			record.Left = false // the machine was removed earlier but is in the cluster file again
+			renamed[h.Name] = record
 			break
 		}
 	}
-	return all
+	return renamed
 }
 
 // WithoutRenamed returns the cluster without the machines that must first be removed under their old names. It also
@@ -47,43 +48,43 @@ func RenamedHosts(c *cluster.Cluster, hosts map[string]facts.Host, forget []stri
 func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) (*cluster.Cluster, []plan.Finding) {
 	spec := *c.Cluster
 	spec.Hosts = slices.DeleteFunc(slices.Clone(spec.Hosts), func(h v1alpha1.Host) bool {
-		_, leaves := renamed[h.Name]
-		return leaves
+		_, isRenamed := renamed[h.Name]
+		return isRenamed
 	})
 
-	rest := *c
-	rest.Cluster = &spec
+	remaining := *c
+	remaining.Cluster = &spec
 	var problems []plan.Finding
-	refuse := func(name, why, remedy string) {
-		message := fmt.Sprintf("cannot rename %s to %s: %s", renamed[name].Name, name, why)
+	refuse := func(newName, why, remedy string) {
+		message := fmt.Sprintf("cannot rename %s to %s: %s", renamed[newName].Name, newName, why)
 		problems = append(problems, plan.Finding{Blocks: true, Message: message, Remedy: remedy})
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(renamed)) {
-		was := renamed[name].Name
-		if c.Host(was) != nil {
-			refuse(name, "another host in the cluster file uses the old name",
+	for _, newName := range slices.Sorted(maps.Keys(renamed)) {
+		oldName := renamed[newName].Name
+		if c.Host(oldName) != nil {
+			refuse(newName, "another host in the cluster file uses the old name",
 				"Give one of the two hosts a name that was never used and apply; then give it its final name and "+
 					"apply again")
 			continue
 		}
 
-		for _, role := range c.Host(name).Roles {
-			if role != v1alpha1.Worker && len(rest.With(role)) == 0 {
-				refuse(name, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would "+
+		for _, role := range c.Host(newName).Roles {
+			if role != v1alpha1.Worker && len(remaining.With(role)) == 0 {
+				refuse(newName, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would "+
 					"have the role %s in the meantime", role),
 					fmt.Sprintf("Change the name back to %s; or add another host with that role, apply, and then "+
 						"rename this one",
-						was))
+						oldName))
 				break
 			}
 		}
 
-		if len(c.EventsEtcd().Hosts) > 0 && len(rest.EventsEtcd().Hosts) == 0 {
-			refuse(name, "it runs the only member of the etcd for events",
+		if len(c.EventsEtcd().Hosts) > 0 && len(remaining.EventsEtcd().Hosts) == 0 {
+			refuse(newName, "it runs the only member of the etcd for events",
 				fmt.Sprintf("Change the name back to %s; or add a member on "+
-					"another host (etcd.events.hosts), apply, and then rename this one", was))
+					"another host (etcd.events.hosts), apply, and then rename this one", oldName))
 		}
 	}
-	return &rest, problems
+	return &remaining, problems
 }

@@ -77,9 +77,9 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 	}
 
 	nameByAddress := map[string]string{}
-	known := Merged(hosts)
-	for _, name := range slices.Sorted(maps.Keys(known)) {
-		h := known[name]
+	inventory := Merged(hosts)
+	for _, name := range slices.Sorted(maps.Keys(inventory)) {
+		h := inventory[name]
 		if h.Left {
 			continue
 		}
@@ -91,6 +91,7 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 		}
 	}
 
+	// The members of an external etcd belong to the user, so membership is no reason to trust a host.
 	if c.Etcd.External.Wanted() {
 		return trusted
 	}
