@@ -14,27 +14,27 @@ func Everything() *bundle.Bundle { return EverythingOf("v1.37.1") }
 
 // EverythingOf returns a complete test bundle for the given Kubernetes version.
 func EverythingOf(version string) *bundle.Bundle {
-	etcd := "3.7.3-0"
+	etcdVersion := "3.7.3-0"
 	if semver.Compare(semver.MajorMinor(version), "v1.37") < 0 {
-		etcd = "3.6.17-0"
+		etcdVersion = "3.6.17-0"
 	}
 
 	hash := func(letter string) v1.Hash { return v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(letter, 64)} }
 	b := &bundle.Bundle{Kubernetes: version, Platform: "linux/amd64", Parts: []bundle.Part{
 		{Kind: bundle.Packages, Name: "debian-12",
 			Blobs: []bundle.Blob{{Digest: hash("a"), MediaType: bundle.RepositoryLayer}}}}}
-	for _, n := range []string{"containerd", "ctr", "containerd-shim-runc-v2", "runc", "crictl", "kubernetes", "cni",
+	for _, name := range []string{"containerd", "ctr", "containerd-shim-runc-v2", "runc", "crictl", "kubernetes", "cni",
 		"etcd", "etcdctl", "etcdutl"} {
-		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: n, Blobs: []bundle.Blob{
-			{Digest: hash("b"), Size: 1000, MediaType: bundle.ProgramLayer, Title: n, Commands: []string{"kubelet",
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: name, Blobs: []bundle.Blob{
+			{Digest: hash("b"), Size: 1000, MediaType: bundle.ProgramLayer, Title: name, Commands: []string{"kubelet",
 				"kubectl", "kubeadm"}}}})
 	}
 
-	for _, n := range []string{"coredns/coredns:v1.14.6", "etcd:" + etcd, "kube-apiserver:" + version,
+	for _, name := range []string{"coredns/coredns:v1.14.6", "etcd:" + etcdVersion, "kube-apiserver:" + version,
 		"kube-controller-manager:" + version, "kube-proxy:" + version,
 		"kube-scheduler:" + version, "metrics-server/metrics-server:v0.9.0", "pause:3.10.2", "flannel:v0.28.4",
 		"kubewright-approver:v0.1.0", "host-haproxy", "host-keepalived", "host-chrony", "host-tools"} {
-		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + n,
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + name,
 			Digest: hash("c").String()})
 	}
 	return b
@@ -43,9 +43,11 @@ func EverythingOf(version string) *bundle.Bundle {
 // WithOptional adds CRI-O, Docker and the registry to a bundle.
 func WithOptional(b *bundle.Bundle) *bundle.Bundle {
 	b.Optional = []string{"cri-o", "docker", "registry"}
+	// The new parts are copies of an existing program and image, under other names.
 	program, _ := b.Program("runc")
 	image, _ := b.Image("pause")
-	for _, program.Title = range []string{"crio", "crio-import", "pinns", "cri-dockerd", "registry"} {
+	for _, name := range []string{"crio", "crio-import", "pinns", "cri-dockerd", "registry"} {
+		program.Title = name
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: program.Title,
 			Blobs: []bundle.Blob{program}})
 	}

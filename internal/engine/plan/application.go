@@ -5,18 +5,18 @@ import (
 )
 
 // OfApplications returns the plan of application steps, from the differences of each step. The steps may require steps
-// of the cluster, so the plan cannot run by itself. The removals in a difference follow its step.
-func OfApplications(steps []Step, findings []Finding, found map[StepID]Difference) *Plan {
+// of the cluster, so the plan cannot run by itself. If a step leaves orphaned resources, a cleanup step follows it.
+func OfApplications(steps []Step, findings []Finding, differences map[StepID]Difference) *Plan {
 	p := &Plan{Graph: slices.Clone(steps), Problems: slices.Clone(findings)}
 	for _, s := range steps {
-		p.Steps = append(p.Steps, found[s.StepID].steps...)
-		for _, w := range found[s.StepID].warnings {
+		p.Steps = append(p.Steps, differences[s.StepID].steps...)
+		for _, w := range differences[s.StepID].warnings {
 			w.Application = s.Application
 			p.Problems = append(p.Problems, w)
 		}
-		if replaced := found[s.StepID].removals; len(replaced) > 0 {
-			p.remove(Step{StepID: StepID{s.Host, "cleanup after " + s.Name}, Application: s.Application,
-				Order: Order{Requires: []Prerequisite{After(s.StepID)}}}, replaced, nil, nil)
+		if orphans := differences[s.StepID].removals; len(orphans) > 0 {
+			p.remove(Step{StepID: StepID{Host: s.Host, Name: "cleanup after " + s.Name},
+				Application: s.Application, Order: Order{Requires: []Prerequisite{After(s.StepID)}}}, orphans, nil, nil)
 		}
 	}
 	return p

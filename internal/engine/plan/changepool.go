@@ -29,20 +29,22 @@ type textDiff struct {
 // diff returns r.Diff(o). Texts are slow to mask and compare, so it reuses the previous host's result if it can.
 func (p *changePool) diff(r resource.Resource, o resource.Observed) []resource.Change {
 	latest, _ := p.diffs.Load(r.ID())
-	if d, ok := latest.(*textDiff); ok && reflect.DeepEqual(d.of, r) && reflect.DeepEqual(d.observed, o) {
-		return slices.Clone(d.changes)
+	if cached, ok := latest.(*textDiff); ok && reflect.DeepEqual(cached.of, r) &&
+		reflect.DeepEqual(cached.observed, o) {
+		return slices.Clone(cached.changes)
 	}
 	changes := r.Diff(o)
 	if slices.ContainsFunc(changes, func(c resource.Change) bool { return len(c.Lines) > 0 }) {
 		for i := range changes {
 			changes[i].Lines = p.shareLines(changes[i].Lines)
 		}
-		p.diffs.Store(r.ID(), &textDiff{r, o, slices.Clone(changes)})
+		p.diffs.Store(r.ID(), &textDiff{of: r, observed: o, changes: slices.Clone(changes)})
 	}
 	return changes
 }
 
-// share returns a list that equals the changes of a step. Its elements must not be modified.
+// share returns a list that equals the changes of a step: the previous host's list if that is the same, and otherwise a
+// copy. Its elements must not be modified.
 func (p *changePool) share(step string, changes []ResourceChange) []ResourceChange {
 	if len(changes) == 0 {
 		return changes

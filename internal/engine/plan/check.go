@@ -96,14 +96,14 @@ func simulateRun(steps []Step) (done map[StepID]bool) {
 	waitingFor := map[StepID][]*prerequisite{}
 	var ready []int
 	for i, s := range steps {
-		for _, c := range s.Requires {
-			if c.Needed() == 0 {
+		for _, required := range s.Requires {
+			if required.Needed() == 0 {
 				continue
 			}
 			unmet[i]++
-			p := &prerequisite{step: i, needed: c.Needed()}
-			for _, id := range c.Of {
-				waitingFor[id] = append(waitingFor[id], p)
+			waiter := &prerequisite{step: i, needed: required.Needed()}
+			for _, id := range required.Of {
+				waitingFor[id] = append(waitingFor[id], waiter)
 			}
 		}
 		if unmet[i] == 0 {
@@ -115,14 +115,14 @@ func simulateRun(steps []Step) (done map[StepID]bool) {
 	for ; len(ready) > 0; ready = ready[1:] {
 		id := steps[ready[0]].StepID
 		done[id] = true
-		for _, p := range waitingFor[id] {
-			p.needed--
-			if p.needed != 0 { // still unmet, or met earlier
+		for _, waiter := range waitingFor[id] {
+			waiter.needed--
+			if waiter.needed != 0 { // still unmet, or met earlier
 				continue
 			}
-			unmet[p.step]--
-			if unmet[p.step] == 0 {
-				ready = append(ready, p.step)
+			unmet[waiter.step]--
+			if unmet[waiter.step] == 0 {
+				ready = append(ready, waiter.step)
 			}
 		}
 	}
@@ -145,9 +145,10 @@ func findCycle(steps []Step, done map[StepID]bool) []string {
 			return names
 		}
 
-		for _, c := range s.Requires {
-			unfinished := slices.DeleteFunc(slices.Clone(c.Of), func(id StepID) bool { return done[id] })
-			if len(c.Of)-len(unfinished) < c.Needed() {
+		// Continue with an unfinished step of the first unmet prerequisite. Every unfinished step has one.
+		for _, required := range s.Requires {
+			unfinished := slices.DeleteFunc(slices.Clone(required.Of), func(id StepID) bool { return done[id] })
+			if len(required.Of)-len(unfinished) < required.Needed() {
 				s = byID[unfinished[0]]
 				break
 			}

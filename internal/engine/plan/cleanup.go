@@ -18,27 +18,29 @@ const settingsCleanUp = "cleanup of settings"
 
 // cleanUp adds the step that removes a host's orphaned resources. That step runs after the host's other steps, and
 // after the steps that replace these resources. If a removal stops a running service, the step counts against the limit
-// of disrupted hosts, and the host must be healthy afterwards. Other removals roll if the host's changes do.
-func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, replaced map[resource.ID][]StepID) {
-	if len(ids) == 0 {
+// of disrupted hosts, and the host must be healthy afterwards. Other removals roll if the host's changes do. The
+// argument running lists the orphans that are running services, and replacedBy the steps that replace each resource.
+func (p *Plan) cleanUp(host string, steps []Step, orphans, running []resource.ID, replacedBy map[resource.ID][]StepID) {
+	if len(orphans) == 0 {
 		return
 	}
-	s := Step{StepID: StepID{host, CleanUp}, Phase: CleanupPhase}
-	for _, before := range steps {
-		s.Requires = append(s.Requires, After(before.StepID))
-		s.Rollout = cmp.Or(s.Rollout, before.Rollout)
+	cleanup := Step{StepID: StepID{Host: host, Name: CleanUp}, Phase: CleanupPhase}
+	for _, hostStep := range steps {
+		cleanup.Requires = append(cleanup.Requires, After(hostStep.StepID))
+		cleanup.Rollout = cmp.Or(cleanup.Rollout, hostStep.Rollout)
 	}
 
-	for _, id := range ids {
-		if by := replaced[id]; len(by) > 0 {
-			s.Requires = append(s.Requires, Prerequisite{Name: "the replacement of " + id.String(), Of: by})
+	for _, id := range orphans {
+		if replacements := replacedBy[id]; len(replacements) > 0 {
+			cleanup.Requires = append(cleanup.Requires, Prerequisite{Name: "the replacement of " + id.String(),
+				Of: replacements})
 		}
 	}
 
-	if slices.ContainsFunc(ids, func(id resource.ID) bool { return slices.Contains(running, id) }) {
-		s.Group, s.Restores = groupAndProbes(host, steps)
+	if slices.ContainsFunc(orphans, func(id resource.ID) bool { return slices.Contains(running, id) }) {
+		cleanup.Group, cleanup.Restores = groupAndProbes(host, steps)
 	}
-	p.remove(s, ids, running, steps)
+	p.remove(cleanup, orphans, running, steps)
 }
 
 // groupAndProbes looks at a host's steps that belong to a disruption group. It returns the group of the first such
@@ -56,24 +58,24 @@ func groupAndProbes(host string, steps []Step) (group string, probes []resource.
 // removeDropIns adds a step that removes orphaned systemd drop-in files before their unit is started or restarted, if
 // the plan starts or restarts that unit anyway. Such a file may be the reason why the unit is down, in which case the
 // regular cleanup would never run. It returns the remaining removals.
-func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
-	first := Step{StepID: StepID{host, "drop-ins " + CleanUp}}
-	var ids []resource.ID
-	for _, id := range d.removals {
-		i := slices.IndexFunc(d.steps, func(c StepChange) bool { return c.changesReaderOf(id) })
-		if i < 0 {
-			later = append(later, id)
+func (p *Plan) removeDropIns(host string, diff Difference) (remaining []resource.ID) {
+	removal := Step{StepID: StepID{Host: host, Name: "drop-ins " + CleanUp}}
+	var dropIns []resource.ID
+	for _, id := range diff.removals {
+		i := slices.IndexFunc(diff.steps, func(c StepChange) bool { return c.changesReaderOf(id) })
+		if i < 0 { // no step changes a unit that reads the resource
+			remaining = append(remaining, id)
 			continue
 		}
-		reader := &p.Graph[slices.IndexFunc(p.Graph, func(s Step) bool { return s.StepID == d.steps[i].StepID })]
-		reader.Requires = append(slices.Clip(reader.Requires), After(first.StepID))
-		ids = append(ids, id)
+		reader := &p.Graph[slices.IndexFunc(p.Graph, func(s Step) bool { return s.StepID == diff.steps[i].StepID })]
+		reader.Requires = append(slices.Clip(reader.Requires), After(removal.StepID))
+		dropIns = append(dropIns, id)
 	}
 
-	if len(ids) > 0 {
-		p.remove(first, ids, nil, nil)
+	if len(dropIns) > 0 {
+		p.remove(removal, dropIns, nil, nil)
 	}
-	return later
+	return remaining
 }
 
 func (s *StepChange) changesReaderOf(id resource.ID) bool {
@@ -82,7 +84,8 @@ func (s *StepChange) changesReaderOf(id resource.ID) bool {
 	})
 }
 
-// suspectHosts returns the hosts that an earlier change may have broken.
+// suspectHosts returns the hosts that an earlier change may have broken: those that have not passed their test since,
+// and those with a step that is fully applied but unhealthy.
 func (in Input) suspectHosts() map[string]bool {
 	suspect := map[string]bool{}
 	for _, host := range in.Untested {
@@ -101,40 +104,43 @@ func (in Input) suspectHosts() map[string]bool {
 // removeSettings adds a step that removes a suspect host's orphaned files and sysctls without waiting for the host to
 // be healthy, because they may be why it is not. The step follows only the host's other settings, the changes of static
 // Pods, which may still mount the files, and of configuration that names them. It returns the remaining removals.
-func (p *Plan) removeSettings(host string, steps []Step, d Difference, replaced map[resource.ID][]StepID,
-) (later []resource.ID) {
-	first := Step{StepID: StepID{host, CleanUp}, Phase: CleanupPhase}
+func (p *Plan) removeSettings(host string, steps []Step, diff Difference, replacedBy map[resource.ID][]StepID,
+) (remaining []resource.ID) {
+	removal := Step{StepID: StepID{Host: host, Name: CleanUp}, Phase: CleanupPhase}
 	for _, s := range steps {
-		first.Rollout = cmp.Or(first.Rollout, s.Rollout)
+		removal.Rollout = cmp.Or(removal.Rollout, s.Rollout)
 	}
 
-	filesInUse := len(d.running) > 0 // by an orphaned service, or by the former network plugin
-	for _, c := range d.steps {
-		filesInUse = filesInUse || c.changes(c.Together)
-		changesSettings := c.Rolls() && c.Installs()
-		mayChangeStaticPod := len(c.Outages) > 0 && len(c.Changes)+len(c.Blocked)+len(c.Unknown) > 0
-		if changesSettings || c.dropsReferenceTo(d.removals) || mayChangeStaticPod {
-			first.Requires = append(first.Requires, After(c.StepID))
+	filesInUse := len(diff.running) > 0 // by an orphaned service, or by the former network plugin
+	for _, change := range diff.steps {
+		filesInUse = filesInUse || change.changes(change.Together)
+		changesSettings := change.Rolls() && change.Installs()
+		mayChangeStaticPod := len(change.Outages) > 0 && len(change.Changes)+len(change.Blocked)+len(change.Unknown) > 0
+		if changesSettings || change.dropsReferenceTo(diff.removals) || mayChangeStaticPod {
+			removal.Requires = append(removal.Requires, After(change.StepID))
 		}
 	}
 
-	var ids []resource.ID
-	for _, id := range d.removals {
+	var settings []resource.ID
+	for _, id := range diff.removals {
 		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || (isPlainFile(id) && !filesInUse)
-		if isSetting && first.Rollout != "" && len(replaced[id]) == 0 {
-			ids = append(ids, id)
+		// The regular cleanup keeps what cannot be removed as part of a rollout, or must wait for a replacement.
+		if isSetting && removal.Rollout != "" && len(replacedBy[id]) == 0 {
+			settings = append(settings, id)
 		} else {
-			later = append(later, id)
+			remaining = append(remaining, id)
 		}
 	}
 
-	if len(later) > 0 { // otherwise the digest of the plan need not depend on the host's health
-		first.Name = settingsCleanUp
+	// Two cleanup steps need different names. A single one keeps the usual name, so that the digest of the plan does
+	// not depend on the host's health.
+	if len(remaining) > 0 {
+		removal.Name = settingsCleanUp
 	}
-	if len(ids) > 0 {
-		p.remove(first, ids, nil, steps)
+	if len(settings) > 0 {
+		p.remove(removal, settings, nil, steps)
 	}
-	return later
+	return remaining
 }
 
 // dropsReferenceTo reports whether the step removes a line of configuration that names one of the given files.

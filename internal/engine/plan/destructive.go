@@ -68,7 +68,7 @@ type Announcement struct {
 // Announcement returns the destructive changes that the plan shows. A destructive resource that could not be observed
 // counts as shown if its host has a warning.
 func (p *Plan) Announcement() Announcement {
-	a := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{},
+	shown := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{},
 		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
@@ -76,14 +76,15 @@ func (p *Plan) Announcement() Announcement {
 	}
 
 	for _, s := range p.Graph {
-		a.leaving[s.Leaves] = warned[s.Leaves]
-		a.incomplete[s.Host] = a.incomplete[s.Host] || s.preventsCleanup()
+		// The removal of a host counts as shown if the plan has a warning about that host.
+		shown.leaving[s.Leaves] = warned[s.Leaves]
+		shown.incomplete[s.Host] = shown.incomplete[s.Host] || s.preventsCleanup()
 	}
 
 	for i := range p.Steps {
-		a.addStep(&p.Steps[i], warned)
+		shown.addStep(&p.Steps[i], warned)
 	}
-	return a
+	return shown
 }
 
 // addStep records the destructive changes that the plan shows for a step. The argument warned holds the hosts that have
@@ -108,7 +109,7 @@ func (a Announcement) addStep(s *StepChange, warned map[string]bool) {
 	for _, r := range s.Unknown {
 		t := s.target(r.Resource)
 		a.unobserved[t] = true
-		if warned[t.host] {
+		if warned[t.host] { // the warning stands in for the change that could not be shown
 			a.targets[t] = true
 		}
 	}
@@ -122,6 +123,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 		s := &later.Steps[i]
 		findings = append(findings, a.unannouncedDeletions(s)...)
 		for _, r := range s.Changes {
+			// The original plan showed no cleanup for a host whose steps were incomplete.
 			destructive := s.destroys(r.Resource) || (s.Phase == CleanupPhase && a.incomplete[s.Host])
 			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue

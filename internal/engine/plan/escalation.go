@@ -41,26 +41,32 @@ func (s *StepChange) escalations() []Escalation {
 	}
 
 	var list []Escalation
-	for _, p := range s.Probes() {
-		why := s.failure(p)
-		x := p.Escalation(why)
-		e := Escalation{Probe: p.ID()}
+	for _, probe := range s.Probes() {
+		failure := s.failure(probe)
+		offered := probe.Escalation(failure)
+		planned := Escalation{Probe: probe.ID()}
 		switch {
-		case x.Action == "" && x.Advice != "" && why.Failed() && len(s.Changes) == 0:
-			e.Advice = x.Advice
-		case x.Fix == nil, x.Action == "":
+		case offered.Action == "" && offered.Advice != "" && failure.Failed() && len(s.Changes) == 0:
+			planned.Advice = offered.Advice
+		case offered.Fix == nil, offered.Action == "": // apply has no fix to announce
 			continue
-		case x.Routine && (why.Failed() || len(s.Changes) > 0), why.Failed() && !s.starts(x.Restarts):
-			e.Action, e.AfterSeconds, e.Disturbs, e.Fix = x.Action, int(x.After.Seconds()), !x.Routine, x.Fix.ID()
-			e.service = x.Restarts
+		case offered.Routine && (failure.Failed() || len(s.Changes) > 0),
+			failure.Failed() && !s.starts(offered.Restarts):
+			// A routine fix may follow any work. A restart is announced only for a failing service that the step's
+			// changes do not start anyway.
+			planned.Action = offered.Action
+			planned.AfterSeconds = int(offered.After.Seconds())
+			planned.Disturbs = !offered.Routine
+			planned.Fix = offered.Fix.ID()
+			planned.service = offered.Restarts
 		default:
 			continue
 		}
 
 		// Several probes of one service share their escalation.
-		same := func(other Escalation) bool { return other.Fix == e.Fix && other.Advice == e.Advice }
+		same := func(other Escalation) bool { return other.Fix == planned.Fix && other.Advice == planned.Advice }
 		if !slices.ContainsFunc(list, same) {
-			list = append(list, e)
+			list = append(list, planned)
 		}
 	}
 	return list
@@ -117,22 +123,23 @@ func (s *StepChange) OutagesOf(x resource.Escalation) []Outage {
 	})
 }
 
-// Planned returns the step without the resources that may restart or prune only if the plan shows a change of them.
-// Those that remain delete only what the plan shows.
+// Planned returns the step as it may be applied, so that it does nothing risky that the plan did not show. Resources
+// that restart or prune are dropped unless the plan changes them, and those that find objects to delete are limited to
+// the planned deletions.
 func (s *StepChange) Planned() Step {
 	step := s.Step
 	step.Resources = slices.DeleteFunc(slices.Clone(step.Resources), func(r resource.Resource) bool {
 		return kinds.TraitsOf(r.ID()).Risk.PlannedOnly() && !s.changes(r.ID())
 	})
 	for i, r := range step.Resources {
-		if b, ok := r.(resource.Bounded); ok {
+		if bounded, ok := r.(resource.Bounded); ok {
 			var planned []resource.Change
 			for _, c := range s.Changes {
 				if c.Resource == r.ID() {
 					planned = c.Changes
 				}
 			}
-			step.Resources[i] = b.Bound(planned)
+			step.Resources[i] = bounded.Bound(planned)
 		}
 	}
 	return step

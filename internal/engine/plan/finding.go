@@ -96,12 +96,14 @@ func (f Finding) Classified() Finding {
 func (f Finding) WithSeverity() Finding {
 	f = f.Classified()
 	switch {
-	case f.Severity != "":
+	case f.Severity != "": // keep the severity that is already set
 	case f.Blocks:
 		f.Severity = SeverityError
 	case f.Remedy != "":
 		f.Severity = SeverityWarning
 	}
+
+	// These fields describe the effect on a plan, and mean nothing without one.
 	f.Blocks = false
 	f.Warning = false
 	f.Loss = ""
@@ -125,6 +127,8 @@ func (f Finding) Overridden() bool { return f.Warning && f.Loss != "" }
 // Harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
 func (f Finding) Harmless() bool { return !f.Blocks && !f.Warning && f.Remedy == "" }
 
+// String formats the finding as "host: message. remedy". If the finding can be overridden, the flag for that and the
+// loss follow.
 func (f Finding) String() string {
 	s := f.Message
 	if f.Host != "" {

@@ -40,31 +40,33 @@ func Wire(steps []Step) []Step {
 	providers := map[Goal][]StepID{}
 	index := map[StepID]int{}
 	for i, s := range steps {
-		for _, g := range s.Provides {
-			providers[g] = append(providers[g], s.StepID)
+		for _, goal := range s.Provides {
+			providers[goal] = append(providers[goal], s.StepID)
 		}
 		index[s.StepID] = i
 	}
 
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
-		s.Requires = slices.Clip(s.Requires)
-		for j, g := range slices.Concat(s.Needs, s.NeedsToInstall) {
-			if of := providers[g]; len(of) > 0 {
-				s.Requires = append(s.Requires, Prerequisite{Name: g.String(), Of: of, AtLeast: g.AtLeast,
-					Mostly: g.Mostly, ToInstall: j >= len(s.Needs)})
+		s.Requires = slices.Clip(s.Requires) // so that append does not write to the caller's array
+		for j, goal := range slices.Concat(s.Needs, s.NeedsToInstall) {
+			if providerIDs := providers[goal]; len(providerIDs) > 0 {
+				fromNeedsToInstall := j >= len(s.Needs)
+				s.Requires = append(s.Requires, Prerequisite{Name: goal.String(), Of: providerIDs,
+					AtLeast: goal.AtLeast,
+					Mostly:  goal.Mostly, ToInstall: fromNeedsToInstall})
 			}
 		}
 
-		for _, g := range s.Stops {
-			for _, id := range providers[g] {
+		for _, goal := range s.Stops {
+			for _, id := range providers[goal] {
 				s.stop(steps[index[id]])
 			}
 		}
 
-		for _, g := range s.Restarts {
-			for _, id := range providers[g] {
-				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
+		for _, goal := range s.Restarts {
+			for _, id := range providers[goal] {
+				s.restart(steps[index[id]], slices.Contains(s.Needs, goal))
 			}
 		}
 

@@ -47,8 +47,8 @@ func (g Graph) WithBlocked(roots ...StepID) map[StepID]bool {
 	})
 }
 
-// successors returns a function that takes one step away. That function returns the steps with a condition that has
-// now lost more steps than it can spare.
+// successors returns a function that marks one step as missing, and returns the steps with a prerequisite that now
+// misses more steps than spare allows. The function counts across calls, so call it only once for each step.
 func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 	type waiter struct {
 		step  StepID
@@ -58,7 +58,7 @@ func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 	waiters := map[StepID][]*waiter{}
 	for _, s := range g {
 		for _, c := range s.Requires {
-			w := &waiter{s.StepID, spare(c)}
+			w := &waiter{step: s.StepID, spare: spare(c)}
 			for _, id := range c.Of {
 				waiters[id] = append(waiters[id], w)
 			}
@@ -81,7 +81,8 @@ func reach(roots []StepID, next func(StepID) []StepID) map[StepID]bool {
 	found := map[StepID]bool{}
 	for queue := slices.Clip(roots); len(queue) > 0; queue = queue[1:] {
 		if id := queue[0]; !found[id] {
-			found[id], queue = true, append(queue, next(id)...)
+			queue = append(queue, next(id)...)
+			found[id] = true
 		}
 	}
 	return found

@@ -136,38 +136,41 @@ func (s *StepChange) switchesTogether() bool {
 
 // splitChange returns a blocking finding if only some hosts would get a change that all must make together.
 func splitChange(steps []StepChange, withheldChanges map[StepID]bool) []Finding {
-	var kept, left []string
+	var keptSteps, withheldHosts []string
 	for _, s := range steps {
 		switch {
-		case !s.switchesTogether():
+		case !s.switchesTogether(): // may run on any subset of the hosts
 		case withheldChanges[s.StepID]:
-			left = append(left, s.Host)
+			withheldHosts = append(withheldHosts, s.Host)
 		default:
-			kept = append(kept, s.Display())
+			keptSteps = append(keptSteps, s.Display())
 		}
 	}
 
-	if len(kept) == 0 || len(left) == 0 {
+	if len(keptSteps) == 0 || len(withheldHosts) == 0 {
 		return nil
 	}
 	return []Finding{{Blocks: true, Remedy: "Apply without --limit", Message: fmt.Sprintf(
-		"--limit leaves out %s, which must change together with %q", words.Join(left, maxNames), kept[0])}}
+		"--limit leaves out %s, which must change together with %q", words.Join(withheldHosts, maxNames),
+		keptSteps[0])}}
 }
 
 // unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect
 // prerequisites do not count, because nearly every step has the preparation of a control plane among them.
 func unmetPrerequisite(steps []StepChange, withheldChanges map[StepID]bool) []Finding {
 	for _, s := range steps {
-		for _, c := range s.Requires {
-			var lacks []string
-			for _, id := range c.Of {
+		for _, required := range s.Requires {
+			var withheld []string
+			for _, id := range required.Of {
 				if withheldChanges[id] {
-					lacks = append(lacks, id.Display())
+					withheld = append(withheld, id.Display())
 				}
 			}
-			if len(s.Changes) > 0 && !c.Ended && len(c.Of)-len(lacks) < c.Needed() {
+			// A prerequisite with Ended only orders steps, and does not need their changes.
+			unmet := !required.Ended && len(required.Of)-len(withheld) < required.Needed()
+			if len(s.Changes) > 0 && unmet {
 				return []Finding{{Blocks: true, Message: fmt.Sprintf("--limit leaves out changes that %q needs: %s",
-					s.Display(), words.Join(lacks, maxNames)),
+					s.Display(), words.Join(withheld, maxNames)),
 					Remedy: "Apply those changes first, or apply without --limit"}}
 			}
 		}
@@ -182,17 +185,17 @@ func (p *Plan) LeftSummary() string {
 		return "no other host has changes left. Apply once more without the limit: " + unchecked
 	}
 
-	hosts := map[string][]string{}
+	hostsByStep := map[string][]string{}
 	var steps []string
 	for _, id := range p.Left {
-		if hosts[id.Name] == nil {
+		if hostsByStep[id.Name] == nil {
 			steps = append(steps, id.Name)
 		}
-		hosts[id.Name] = append(hosts[id.Name], id.Host)
+		hostsByStep[id.Name] = append(hostsByStep[id.Name], id.Host)
 	}
 
 	for i, name := range steps {
-		steps[i] = stepname.Display(name) + " on " + words.Join(hosts[name], maxNames)
+		steps[i] = stepname.Display(name) + " on " + words.Join(hostsByStep[name], maxNames)
 	}
 
 	if len(p.Skipped) > 0 {

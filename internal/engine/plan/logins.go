@@ -4,16 +4,17 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 )
 
-// LoginWarnings announces the further logins of a run to a user who must confirm each of them. Only hosts that already
-// belong to the cluster are tested with new logins.
-func (p *Plan) LoginWarnings(belongs func(host string) bool) []Finding {
+// LoginWarnings returns a warning that the run will log in again, for a user who must confirm each use of an SSH key.
+// That happens after a reboot, and to test a change on a host that already belongs to the cluster.
+func (p *Plan) LoginWarnings(inCluster func(host string) bool) []Finding {
 	var hosts []string
-	seen := map[string]bool{}
+	listed := map[string]bool{}
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		_, reboots := s.Action.(Reboot)
-		if host := s.TargetHost(); !seen[host] && s.HasWork() && (reboots || (s.mayTakeTurn() && belongs(host))) {
-			seen[host] = true
+		host := s.TargetHost()
+		if !listed[host] && s.HasWork() && (reboots || (s.mayTakeTurn() && inCluster(host))) {
+			listed[host] = true
 			hosts = append(hosts, host)
 		}
 	}

@@ -65,20 +65,21 @@ func (p Pace) rules() (lines []string) {
 	return lines
 }
 
-// PacingWarnings announces the commands and waits of the hosts that take turns in the plan.
+// PacingWarnings returns a warning for each rollout setting (a hook, a pause or the order by zone) that will take
+// effect, with the hosts that it applies to.
 func (p *Plan) PacingWarnings() (warnings []Finding) {
-	hosts := map[string][]string{}
-	seen := map[string]bool{}
+	hostsByRule := map[string][]string{}
+	listed := map[string]bool{}
 	var rules []string
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		pace, paced := p.Pacing[s.TargetHost()]
-		if !paced || seen[s.TargetHost()] || !s.mayTakeTurn() {
+		if !paced || listed[s.TargetHost()] || !s.mayTakeTurn() {
 			continue
 		}
-		seen[s.TargetHost()] = true
+		listed[s.TargetHost()] = true
 		for _, rule := range pace.rules() {
-			hosts[rule] = append(hosts[rule], s.TargetHost())
+			hostsByRule[rule] = append(hostsByRule[rule], s.TargetHost())
 			if !slices.Contains(rules, rule) {
 				rules = append(rules, rule)
 			}
@@ -86,7 +87,8 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 	}
 
 	for _, rule := range rules {
-		warnings = append(warnings, Finding{Warning: true, Message: words.Join(hosts[rule], maxNames) + ": " + rule})
+		warnings = append(warnings, Finding{Warning: true, Message: words.Join(hostsByRule[rule],
+			maxNames) + ": " + rule})
 	}
 	return warnings
 }

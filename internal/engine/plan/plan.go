@@ -132,33 +132,34 @@ type Difference struct {
 // be discarded. The zero value is ready to use. It is safe for concurrent use.
 type Comparison struct{ pool changePool }
 
-// Compare compares the steps of a host with the state observed on that host.
-func (all *Comparison) Compare(steps []Step, o resource.Observation) Difference {
-	d := Difference{removals: o.Removals, running: o.Running}
+// Compare compares the steps of a host with the state observed on that host. The result holds only the steps that have
+// work or something to report.
+func (all *Comparison) Compare(steps []Step, observation resource.Observation) Difference {
+	diff := Difference{removals: observation.Removals, running: observation.Running}
 	compared := make([]StepChange, len(steps))
 	for i, s := range steps {
-		compared[i] = compare(&all.pool, s, o)
+		compared[i] = compare(&all.pool, s, observation)
 	}
 
-	predictRestarts(compared, o)
+	predictRestarts(compared, observation)
 	dropRestartsOfNewServices(compared)
 	kept := compared[:0]
 	for _, c := range compared {
 		c.Changes = all.pool.share(c.Name, c.Changes)
-		d.warnings = append(d.warnings, c.revertWarnings()...)
+		diff.warnings = append(diff.warnings, c.revertWarnings()...)
 		if c.HasWork() || len(c.Unknown)+len(c.Blocked)+len(c.Notes) > 0 {
 			kept = append(kept, c)
 		}
 	}
 
-	d.steps = append(d.steps, kept...) // a copy, so that the unchanged steps are freed
-	for _, seen := range o.Resources {
-		if seen.Warning != "" {
-			d.warnings = append(d.warnings, Finding{Message: seen.Warning, Remedy: seen.Remedy})
+	diff.steps = append(diff.steps, kept...) // a copy, so that the unchanged steps are freed
+	for _, observed := range observation.Resources {
+		if observed.Warning != "" {
+			diff.warnings = append(diff.warnings, Finding{Message: observed.Warning, Remedy: observed.Remedy})
 		}
 	}
-	slices.SortFunc(d.warnings, func(a, b Finding) int { return strings.Compare(a.Message, b.Message) })
-	return d
+	slices.SortFunc(diff.warnings, func(a, b Finding) int { return strings.Compare(a.Message, b.Message) })
+	return diff
 }
 
 // Make builds a plan from the desired steps and the observed differences. An error indicates a bug in Kubewright.
@@ -171,27 +172,28 @@ func Make(in Input) (*Plan, error) {
 		Groups: in.Groups, Pacing: in.Pacing, Skipped: in.Skipped, Graph: slices.Clone(in.Steps)}
 	byHost := IndexByHost(in.Steps)
 	suspect := in.suspectHosts()
-	replaced := replacingSteps(in.Steps)
+	replacedBy := replacingSteps(in.Steps)
 
-	changed := 0
-	for _, d := range in.Found {
-		changed += len(d.steps)
+	stepCount := 0
+	for _, diff := range in.Found {
+		stepCount += len(diff.steps)
 	}
-	p.Steps = slices.Grow(p.Steps, changed)
+	p.Steps = slices.Grow(p.Steps, stepCount)
 
 	for _, host := range in.Hosts {
-		d, observed := in.Found[host]
+		diff, observed := in.Found[host]
 		if !observed {
 			continue
 		}
-		p.Steps = append(p.Steps, d.steps...)
-		for _, w := range d.warnings {
+		p.Steps = append(p.Steps, diff.steps...)
+		for _, w := range diff.warnings {
 			w.Host = host
 			p.Problems = append(p.Problems, w)
 		}
-		p.addRemovalSteps(host, byHost.Of(host), d, suspect[host], replaced)
+		p.addRemovalSteps(host, byHost.Of(host), diff, suspect[host], replacedBy)
 	}
 
+	// Some findings matter only if a workload gets a new image.
 	if !slices.ContainsFunc(p.Steps, func(s StepChange) bool { return s.addsImages() }) {
 		p.Problems = slices.DeleteFunc(slices.Clone(p.Problems), func(f Finding) bool { return f.OnlyWithNewImages })
 	}
@@ -212,24 +214,25 @@ func replacingSteps(steps []Step) map[resource.ID][]StepID {
 
 // addRemovalSteps adds the reset of a host, or else the steps that remove its orphaned resources. The argument suspect
 // is true if an earlier change may have broken the host.
-func (p *Plan) addRemovalSteps(host string, steps []Step, d Difference, suspect bool,
-	replaced map[resource.ID][]StepID,
+func (p *Plan) addRemovalSteps(host string, steps []Step, diff Difference, suspect bool,
+	replacedBy map[resource.ID][]StepID,
 ) {
 	if i := slices.IndexFunc(steps, Step.Resets); i >= 0 {
-		if len(d.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
+		// An ordinary reset has no work on a host where nothing is installed. A reset with data always runs.
+		if len(diff.removals) > 0 || steps[i].Action == (Reset{WithData: true}) {
 			p.Steps = append(p.Steps, reset(steps[i]))
 		}
 		return
 	}
 
-	d.removals = p.removeDropIns(host, d)
-	if slices.ContainsFunc(steps, Step.preventsCleanup) {
+	diff.removals = p.removeDropIns(host, diff)
+	if slices.ContainsFunc(steps, Step.preventsCleanup) { // some steps are unknown, and may still need the resources
 		return
 	}
 	if suspect {
-		d.removals = p.removeSettings(host, steps, d, replaced)
+		diff.removals = p.removeSettings(host, steps, diff, replacedBy)
 	}
-	p.cleanUp(host, steps, d.removals, d.running, replaced)
+	p.cleanUp(host, steps, diff.removals, diff.running, replacedBy)
 }
 
 // reset returns the change of a step that resets a host.
@@ -241,20 +244,21 @@ func reset(s Step) StepChange {
 }
 
 // compare returns the changes and failing probes of a step, given the state observed on its host.
-func compare(pool *changePool, s Step, all resource.Observation) StepChange {
-	c := StepChange{Step: s, ID: s.StepID}
-	changed := map[resource.ID]bool{}
+func compare(pool *changePool, s Step, observation resource.Observation) StepChange {
+	result := StepChange{Step: s, ID: s.StepID}
+	changed := map[resource.ID]bool{} // the changes so far that require their consumers to restart
 	for _, r := range s.Resources {
 		id := r.ID()
-		o, observed := all.Resources[id.String()]
+		current, reported := observation.Resources[id.String()]
 		var changes []resource.Change
-		if observed {
-			if applicable := c.addRemarks(id, o); !applicable {
+		// The agent may omit a resource that is in its desired state. It can still be triggered by another one.
+		if reported {
+			if applicable := result.addRemarks(id, current); !applicable {
 				continue
 			}
-			changes = pool.diff(r, o)
+			changes = pool.diff(r, current)
 		}
-		if triggered, ok := triggeredChange(r, o, changed); ok {
+		if triggered, ok := triggeredChange(r, current, changed); ok {
 			changes = append(changes, triggered)
 		}
 		if len(changes) == 0 {
@@ -263,15 +267,15 @@ func compare(pool *changePool, s Step, all resource.Observation) StepChange {
 
 		changed[id] = resource.Triggers(changes)
 		action := Update
-		if o.State == resource.Absent {
+		if current.State == resource.Absent {
 			action = Create
 		}
-		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: action, Changes: changes})
+		result.Changes = append(result.Changes, ResourceChange{Resource: id, Action: action, Changes: changes})
 	}
 
-	c.Unhealthy = failingProbes(s.Ensures, all, changed)
-	c.Escalations = c.escalations()
-	return c
+	result.Unhealthy = failingProbes(s.Ensures, observation, changed)
+	result.Escalations = result.escalations()
+	return result
 }
 
 // addRemarks records a resource's note, and why it is unknown or blocked. It returns false in those two cases.
@@ -316,7 +320,7 @@ func failingProbes(probes []resource.Probe, all resource.Observation, changed ma
 			continue // the probe tests the new state, so it says nothing about what runs now
 		}
 		if why, failing := all.Unhealthy[p.ID().String()]; failing {
-			remarks = append(remarks, Remark{p.ID(), why.Message, why.Reason, why})
+			remarks = append(remarks, Remark{Resource: p.ID(), Text: why.Message, Reason: why.Reason, failure: why})
 		}
 	}
 	return remarks
@@ -346,29 +350,29 @@ type Counts struct {
 
 // Counts returns the totals of the plan.
 func (p *Plan) Counts() Counts {
-	var n Counts
+	var counts Counts
 	hosts := map[string]bool{}
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		create, update, remove := s.Tally()
-		n.Create += create
-		n.Update += update
-		n.Remove += remove
+		counts.Create += create
+		counts.Update += update
+		counts.Remove += remove
 		if s.HasWork() {
 			hosts[s.Host] = true
 		}
 
 		if s.Group != "" && s.Disturbs() {
-			n.Disturb++
+			counts.Disturb++
 		}
-		if len(s.Changes) == 0 {
-			n.Unhealthy += len(s.Unhealthy)
+		if len(s.Changes) == 0 { // otherwise the step's changes may repair the fault
+			counts.Unhealthy += len(s.Unhealthy)
 		}
-		n.Unknown += len(s.Unknown)
-		n.Blocked += len(s.Blocked)
+		counts.Unknown += len(s.Unknown)
+		counts.Blocked += len(s.Blocked)
 	}
-	n.Hosts = len(hosts)
-	return n
+	counts.Hosts = len(hosts)
+	return counts
 }
 
 // Empty reports whether all hosts were fully observed and are in the desired state.
@@ -475,11 +479,11 @@ func (s *StepChange) Tally() (create, update, remove int) {
 		}
 
 		switch {
-		case r.Action == Create:
+		case r.Action == Create: // the resource itself, unless it lists its objects
 			created = max(created, 1)
-		case r.Action == Remove:
+		case r.Action == Remove: // the resource as a whole
 			deleted = 1
-		case created+deleted < max(len(r.Changes), 1):
+		case created+deleted < max(len(r.Changes), 1): // it has other changes too, or lists no details
 			update++
 		}
 		create += created

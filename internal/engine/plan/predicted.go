@@ -8,13 +8,14 @@ import (
 
 // predictRestarts adds to the steps of a host the restarts that follow when other steps rewrite a file, or restart a
 // service, that a process has read at its start. It drops such a restart if the process restarts anyway.
-func predictRestarts(steps []StepChange, all resource.Observation) {
+func predictRestarts(steps []StepChange, observation resource.Observation) {
 	reasons := restartReasons(steps)
 	for i := range steps {
 		s := &steps[i]
 		for _, r := range s.Resources {
 			reader, ok := r.(resource.Downstream)
-			if !ok || all.Resources[r.ID().String()].State == resource.Absent {
+			// Only a process that already exists can have read an old version.
+			if !ok || observation.Resources[r.ID().String()].State == resource.Absent {
 				continue
 			}
 
@@ -24,14 +25,14 @@ func predictRestarts(steps []StepChange, all resource.Observation) {
 				continue
 			}
 
-			changed := slices.IndexFunc(sources, func(id resource.ID) bool { return reasons[id] != "" })
-			if changed < 0 || s.changes(r.ID()) {
+			changedSource := slices.IndexFunc(sources, func(id resource.ID) bool { return reasons[id] != "" })
+			if changedSource < 0 || s.changes(r.ID()) { // no source changes, or the restart is already planned
 				continue
 			}
-			restart := resource.Change{What: resource.WhatRestart, Why: reasons[sources[changed]], Disturbs: true}
+			restart := resource.Change{What: resource.WhatRestart, Why: reasons[sources[changedSource]], Disturbs: true}
 			s.Changes = append(s.Changes,
 				ResourceChange{Resource: r.ID(), Action: Update, Changes: []resource.Change{restart}})
-			s.Escalations = s.escalations()
+			s.Escalations = s.escalations() // they depend on the changes
 		}
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// revertWarnings returns a warning for each resource whose changes overwrite values that another program has set.
+// revertWarnings returns warnings for the changes that overwrite manual edits: one for each edit of a file, and one for
+// each API object with fields that another field manager, such as kubectl, has set.
 func (s *StepChange) revertWarnings() (warnings []Finding) {
 	for _, r := range s.Changes {
 		var fields, managers, remedies []string

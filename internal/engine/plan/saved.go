@@ -38,27 +38,27 @@ type Saved struct {
 	Counts Counts `json:"counts"`
 }
 
-// Save completes s with the plan's digest and totals. It fails if the plan is incomplete or blocked, unless that
+// Save completes saved with the plan's digest and totals. It fails if the plan is incomplete or blocked, unless that
 // concerns only applications.
-func (p *Plan) Save(s Saved) (Saved, error) {
-	own := p.WithoutApplications()
-	n := own.Counts()
+func (p *Plan) Save(saved Saved) (Saved, error) {
+	clusterPlan := p.WithoutApplications()
+	counts := clusterPlan.Counts()
 	switch {
-	case p.MissesHosts() || n.Unknown > 0:
-		return s,
+	case p.MissesHosts() || counts.Unknown > 0:
+		return saved,
 			errors.New(
 				"cannot save an incomplete plan: some hosts or resources could not be observed, so applying it " +
 					"could make changes that were never reviewed")
-	case own.Blocked() || n.Blocked > 0:
-		return s, errors.New("cannot save a blocked plan")
+	case clusterPlan.Blocked() || counts.Blocked > 0:
+		return saved, errors.New("cannot save a blocked plan")
 	}
 
-	s.Kind = savedKind
-	s.Version = 1
-	s.Digest = p.Digest()
-	s.Counts = p.Counts()
-	s.Skipped = p.Skipped
-	return s, nil
+	saved.Kind = savedKind
+	saved.Version = 1
+	saved.Digest = p.Digest()
+	saved.Counts = p.Counts()
+	saved.Skipped = p.Skipped
+	return saved, nil
 }
 
 // ParseSaved parses a saved plan. The result ok is false if content is not a saved plan.

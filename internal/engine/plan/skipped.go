@@ -22,38 +22,40 @@ func (p *Plan) Unobserved() map[string]string {
 	return all
 }
 
-// strandsSkipped blocks a change that would break the Pods of skipped workers that are Ready. A worker whose Node is
-// unknown counts as down, unless it is only excluded.
+// strandsSkipped returns a blocking finding if the plan has a change that would break the Pods of skipped workers that
+// are Ready. The map notReady has an entry for each known Node. A worker without one counts as down, unless it was
+// skipped only because the user excluded it.
 func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
-	var live []string
+	var liveWorkers []string
 	for _, s := range p.Skipped {
 		if down, known := notReady[s.Host]; !down && (known || s.Reason == facts.SkipExcluded) {
-			live = append(live, s.Host)
+			liveWorkers = append(liveWorkers, s.Host)
 		}
 	}
 
-	if live == nil {
+	if liveWorkers == nil {
 		return nil
 	}
 
-	// If some host needs no such change, the others only repair a manual edit or catch up.
-	changed := map[StepID]bool{}
-	spared := map[resource.ID]bool{}
+	// A change of Step.Disconnects cuts skipped workers off from the API, but only if all other hosts need it. If some
+	// host is already up to date, the rest only repair a manual edit or catch up.
+	disconnecting := map[StepID]bool{}
+	upToDateSomewhere := map[resource.ID]bool{}
 	for i := range p.Steps {
-		changed[p.Steps[i].StepID] = p.Steps[i].changes(p.Steps[i].Disconnects)
+		disconnecting[p.Steps[i].StepID] = p.Steps[i].changes(p.Steps[i].Disconnects)
 	}
 
 	for i := range p.Graph {
-		if s := &p.Graph[i]; !changed[s.StepID] {
-			spared[s.Disconnects] = true
+		if s := &p.Graph[i]; !disconnecting[s.StepID] {
+			upToDateSomewhere[s.Disconnects] = true
 		}
 	}
 
 	for i := range p.Steps {
-		if s := &p.Steps[i]; s.switchesTogether() || (s.disconnects() && !spared[s.Disconnects]) {
+		if s := &p.Steps[i]; s.switchesTogether() || (s.disconnects() && !upToDateSomewhere[s.Disconnects]) {
 			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
 				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
-					hostrange.Format(live), s.Display())}}
+					hostrange.Format(liveWorkers), s.Display())}}
 		}
 	}
 	return nil
@@ -71,21 +73,23 @@ func (s *StepChange) disconnects() bool {
 		func(c ResourceChange) bool { return c.Resource == s.Disconnects && c.Action != Create })
 }
 
-// RepairsOf returns the plan with the steps that some hosts can take without a drain, and without waiting for other
-// hosts. Unless the cluster file is proven, that excludes the steps that could harm them. Their other unhealthy steps
-// only start their units as they are configured now, and wait for health.
-func (p *Plan) RepairsOf(hosts []string, proven bool) *Plan {
+// RepairsOf returns a plan that only repairs the given hosts, with the steps that need no drain and do not wait for
+// other hosts. Unless the cluster file is known to work (fileProven), it also omits the steps that could harm them. An
+// omitted step that is unhealthy is reduced to starting its units as they are configured now, and waiting for health.
+func (p *Plan) RepairsOf(hosts []string, fileProven bool) *Plan {
 	excluded := map[StepID]bool{}
 	for i := range p.Steps {
 		if s := &p.Steps[i]; slices.Contains(hosts, s.TargetHost()) {
-			excluded[s.StepID] = !proven && len(s.Changes) > 0 && !s.onlyInstalls()
-		} else {
+			excluded[s.StepID] = !fileProven && len(s.Changes) > 0 && !s.onlyInstalls()
+		} else { // on other hosts, only finished steps remain, because they satisfy prerequisites
 			excluded[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 		}
 	}
 
 	postponed := func(s Step) bool { return excluded[s.StepID] || s.Drains() }
-	repairs := p.Postpone(postponed, func(string) bool { return false })
+	noneInTurn := func(string) bool { return false }
+	repairs := p.Postpone(postponed, noneInTurn)
+
 	reduced := map[StepID]Step{}
 	for _, s := range p.Steps {
 		if repairs.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) { // postponed, and unhealthy

@@ -90,7 +90,8 @@ func (r ResourceChange) Impact() Impact {
 // then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
 func (p *Plan) Risks(maxDeleted int) []*Risk { return p.risks(maxDeleted, true) }
 
-// risks implements Risks. Without sentences, the messages keep the form that JSON output was released with.
+// risks implements Risks. If sentences is true, a change that has its own Sentence is described by it. Otherwise the
+// messages keep the form that JSON output was released with.
 func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 	list := riskList{maxDeleted: maxDeleted, sentences: sentences, groups: map[string]Group{},
 		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}}
@@ -101,7 +102,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 	for _, f := range p.Problems {
 		if f.Warning {
 			host := f.Host
-			f.Host = ""
+			f.Host = "" // keep the host out of the message, so that equal warnings merge
 			list.add(Severe, host, f.String())
 		}
 	}
@@ -132,7 +133,7 @@ func (l *riskList) add(impact Impact, host, message string) {
 		l.byMessage[message] = risk
 		l.risks = append(l.risks, risk)
 	}
-	if w := (Warning{host, message}); host != "" && !l.listed[w] {
+	if w := (Warning{Host: host, Message: message}); host != "" && !l.listed[w] {
 		l.listed[w] = true
 		risk.Hosts = append(risk.Hosts, host)
 	}
@@ -151,11 +152,11 @@ func (l *riskList) addStep(s *StepChange) {
 
 	for _, r := range s.Changes {
 		switch {
-		case r.Resource.Kind == "host":
+		case r.Resource.Kind == "host": // a reset
 			l.add(r.Impact(), s.Host, "all cluster data on the host is deleted")
 		case r.Action == Remove:
 			l.addRemoval(s.Host, r)
-		case s.Application == "":
+		case s.Application == "": // restarts within the user's applications are not listed
 			l.addDisruptions(s, r)
 		}
 	}
@@ -184,9 +185,9 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 	if ofCluster(r.Resource) {
 		host = "" // the host only applies the change and is not affected by it
 	}
-	pace := ""
+	paceSuffix := ""
 	if g, ok := l.groups[s.Group]; ok && len(g.Members) > 1 {
-		pace = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
+		paceSuffix = fmt.Sprintf(", on %d of the %s at a time", g.AtOnce, g.Name)
 	}
 
 	for _, c := range r.Changes {
@@ -194,10 +195,10 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 			continue
 		}
 		if l.sentences && c.Sentence != "" {
-			l.add(r.Impact(), r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+pace)
-			pace = "" // once is enough for a node
+			l.add(r.Impact(), r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+paceSuffix)
+			paceSuffix = "" // once is enough for a node
 		} else {
-			l.add(r.Impact(), host, describeDisruption(r.Resource, c)+pace)
+			l.add(r.Impact(), host, describeDisruption(r.Resource, c)+paceSuffix)
 		}
 	}
 }
@@ -215,14 +216,15 @@ func (p *Plan) Warnings() (all []Warning) {
 			all = append(all, Warning{Message: risk.Message})
 		}
 		for _, host := range risk.Hosts {
-			all = append(all, Warning{host, risk.Message})
+			all = append(all, Warning{Host: host, Message: risk.Message})
 		}
 	}
 
+	// The risks already include the findings that are marked as warnings.
 	for _, f := range p.Problems {
 		if host := f.Host; !f.Warning && !f.Harmless() {
-			f.Host = ""
-			all = append(all, Warning{host, f.String()})
+			f.Host = "" // keep the host out of the message
+			all = append(all, Warning{Host: host, Message: f.String()})
 		}
 	}
 	return all

@@ -31,7 +31,7 @@ func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Findin
 	GoldenText(t, name, Render(t, steps, problems))
 }
 
-// GoldenText compares a text with testdata/NAME.golden.
+// GoldenText compares a text with testdata/NAME.golden. With -update, it writes the file first.
 func GoldenText(t *testing.T, name, got string) {
 	t.Helper()
 	file := filepath.Join("testdata", name+".golden")
@@ -137,8 +137,8 @@ func renderProbe(t *testing.T, text *strings.Builder, p resource.Probe) {
 // body.
 func spec(t *testing.T, e resource.Encoded) string {
 	t.Helper()
-	shown := map[string]string{"file": "digest", "object": "object"}[e.Kind]
-	if shown == "" {
+	omittedField := map[string]string{"file": "digest", "object": "object"}[e.Kind]
+	if omittedField == "" {
 		return string(e.Spec)
 	}
 
@@ -146,7 +146,7 @@ func spec(t *testing.T, e resource.Encoded) string {
 	if err := json.Unmarshal(e.Spec, &fields); err != nil {
 		t.Fatal(err)
 	}
-	delete(fields, shown)
+	delete(fields, omittedField)
 	b, err := json.Marshal(fields)
 	if err != nil {
 		t.Fatal(err)

@@ -61,15 +61,15 @@ func checkObject(t *testing.T, o kubeapi.Object) {
 	if err := json.Unmarshal(o.Object, &meta); err != nil {
 		t.Fatal(err)
 	}
-	make, known := objectKinds[meta]
+	newObject, known := objectKinds[meta]
 	if !known {
 		t.Errorf("%s has a kind that is missing from objectKinds: %v", o.ID(), meta)
 		return
 	}
 
-	d := json.NewDecoder(bytes.NewReader(o.Object))
-	d.DisallowUnknownFields()
-	if err := d.Decode(make()); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(o.Object))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(newObject()); err != nil {
 		t.Errorf("%s does not match its API type: %v", o.ID(), err)
 	}
 
@@ -77,7 +77,7 @@ func checkObject(t *testing.T, o kubeapi.Object) {
 	if err := json.Unmarshal(o.Object, &fields); err != nil {
 		t.Fatal(err)
 	}
-	if _, has := fields["status"]; has {
+	if _, hasStatus := fields["status"]; hasStatus {
 		t.Errorf("%s has a status, which does not belong in the desired state", o.ID())
 	}
 }

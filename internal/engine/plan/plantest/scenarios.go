@@ -127,7 +127,7 @@ var Refusal = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them bac
 func Scenarios() map[string]Scenario {
 	drifted := With(UpToDate(), "file /etc/a.conf", EditedConfig())
 	drifted.Removals = []resource.ID{{Kind: "file", Name: "/etc/old"}, {Kind: "unit", Name: "old.service"}}
-	odd := With(UpToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown,
+	unobservable := With(UpToDate(), "file /etc/a.conf", resource.Observed{State: resource.Unknown,
 		Reason: "input/output error"})
 	blocked := With(UpToDate(), "sysctl a.b", resource.Observed{State: resource.Present,
 		Blocked: "it is 0 and cannot be set to 1: mounted read-only"})
@@ -146,7 +146,7 @@ func Scenarios() map[string]Scenario {
 		"drift":   {Observed: map[string]resource.Observation{"m1": UpToDate(), "m2": drifted, "m3": UpToDate()}},
 		"nothing": {Observed: map[string]resource.Observation{"m1": UpToDate(), "m2": UpToDate(),
 			"m3": UpToDate()}},
-		"trouble": {Observed: map[string]resource.Observation{"m1": odd, "m2": blocked},
+		"trouble": {Observed: map[string]resource.Observation{"m1": unobservable, "m2": blocked},
 			Missing: map[string]string{"m3": "m3: connecting: no route to host"},
 			Problems: []plan.Finding{
 				{Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
@@ -164,7 +164,8 @@ func Scenarios() map[string]Scenario {
 	}
 }
 
-// WithFailingProbe plans a step with one unit, whose probe fails for the given reason.
+// WithFailingProbe plans a step with one unit, whose probe fails for the given reason. If the reason is empty, the
+// probe passes. The argument unit is the observed state of the unit.
 func WithFailingProbe(t *testing.T, unit resource.Observed, why condition.Reason) *plan.Plan {
 	t.Helper()
 	const name = "kubelet.service"
