@@ -50,20 +50,21 @@ func (e *execution) releasePostponed() (released bool) {
 	return released
 }
 
-// stepOrPark runs a step, and parks it if it is a drain that times out.
-func (e *execution) stepOrPark(ctx context.Context, n *task) error {
-	err := e.step(ctx, n)
-	if n.eviction == nil || !errors.As(err, &resource.BlockedError{}) {
+// stepOrPark runs a step. If it is a drain that times out, stepOrPark parks it: it waits while the scheduler runs the
+// other hosts, and then tries once more if the scheduler says so.
+func (e *execution) stepOrPark(ctx context.Context, step *task) error {
+	err := e.step(ctx, step)
+	if step.eviction == nil || !errors.As(err, &resource.BlockedError{}) {
 		return err
 	}
-	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
+	e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name,
 		Message: "the drain timed out; if other hosts can go on meanwhile, it is tried again after them"})
 	retry := make(chan bool)
-	e.drains.parks <- parkedDrain{step: n, retry: retry}
+	e.drains.parks <- parkedDrain{step: step, retry: retry}
 	if !<-retry {
 		return err
 	}
-	return e.step(ctx, n)
+	return e.step(ctx, step)
 }
 
 func (e *execution) park(p parkedDrain) {

@@ -52,25 +52,29 @@ const (
 	checkFirst
 )
 
-// inheritChecks takes over the pending checks, if the run has a step or a turn that could depend on their results.
+// inheritChecks takes over the checks that earlier runs left pending. Those of hosts are taken over only if this run
+// has a step or an open turn that could depend on their results.
 func (e *execution) inheritChecks() {
 	if e.o.Checker == nil {
 		return
 	}
-	dependent := func(n *task) bool { return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0) }
+	dependsOnChecks := func(n *task) bool {
+		return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0)
+	}
 	hasOpenTurns := e.o.Turns != nil && len(e.o.Turns.OpenTurns()) > 0
-	hostsMatter := hasOpenTurns || slices.ContainsFunc(e.order, dependent)
+	needsHostChecks := hasOpenTurns || slices.ContainsFunc(e.order, dependsOnChecks)
 
 	for _, pending := range e.o.Checker.Pending() {
 		switch {
-		case pending.Host == "":
+		case pending.Host == "": // a check of the whole cluster
 			e.addCheck(&check{Check: pending})
-		case hostsMatter && e.o.Checker.Covers(pending.Host):
+		case needsHostChecks && e.o.Checker.Covers(pending.Host):
 			pending.State = Due
 			e.addCheck(&check{Check: pending, host: e.host(pending.Host), inherited: true})
 		}
 	}
 
+	// A host's steps in this plan may undo the unchecked change, so its check waits for them.
 	for _, n := range e.order {
 		c := n.target.check
 		if c == nil || len(n.groups) == 0 {
@@ -101,34 +105,37 @@ func (e *execution) removeCheck(c *check) {
 	}
 }
 
-// beginChange records that a step starts. It returns the call that must precede the step's work.
-func (e *execution) beginChange(n *task) (storeBaseline func(context.Context)) {
-	host := n.TargetHost()
-	c := n.target.check
-	pending := c != nil && slices.Contains(c.pendingSteps, n)
-	changes := n.holdsSlot() || (pending && len(n.change.Changes) > 0)
-	if e.o.Checker == nil || !changes || n.Leaves != "" || !e.o.Checker.Covers(host) {
-		c.noteOtherStep(n)
+// beginChange records that a step starts. If the step changes its host in a way that must be checked afterwards, it
+// opens the host's check or adds the step to it. The step's goroutine must call the result before it changes anything,
+// to store the state that the check compares with.
+func (e *execution) beginChange(step *task) (storeBaseline func(context.Context)) {
+	host := step.TargetHost()
+	c := step.target.check
+	awaitedByCheck := c != nil && slices.Contains(c.pendingSteps, step)
+	changesHost := step.holdsSlot() || (awaitedByCheck && len(step.change.Changes) > 0)
+	if e.o.Checker == nil || !changesHost || step.Leaves != "" || !e.o.Checker.Covers(host) {
+		c.noteOtherStep(step)
 		return func(context.Context) {}
 	}
 
-	group := n.groups[0]
-	firstInGroup := !group.passed[n.Key()]
+	group := step.groups[0]
+	firstInGroup := !group.passed[step.Key()]
 	if c == nil {
-		c = &check{Check: Check{Host: host, Canary: firstInGroup}, host: n.target, stopAfter: group.StopAfter}
+		c = &check{Check: Check{Host: host, Canary: firstInGroup}, host: step.target, stopAfter: group.StopAfter}
 		e.addCheck(c)
 	}
+	// A host that was already broken cannot show whether the change is good.
 	c.Canary = c.Canary || (firstInGroup && !c.knownBroken())
 	c.discardAttempt()
 	c.Kind = HostCheck
-	c.running = append(c.running, n)
-	c.Steps = append(c.Steps, n.Key())
+	c.running = append(c.running, step)
+	c.Steps = append(c.Steps, step.Key())
 
-	change := describeChange(n, c.Canary)
+	change := describeChange(step, c.Canary)
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(e.connecting, cancel)()
+		defer context.AfterFunc(e.connecting, cancel)() // an interrupt cancels it too
 		e.o.Checker.Begin(ctx, host, change)
 	}
 }
@@ -147,7 +154,7 @@ func describeChange(n *task, canary bool) Change {
 // noteOtherStep records the start of a step that needs no check itself. The check may be nil.
 func (c *check) noteOtherStep(n *task) {
 	switch {
-	case c == nil:
+	case c == nil: // the host has no pending check
 	case slices.Contains(c.pendingSteps, n), n.change.Installs():
 		c.awaited = append(c.awaited, n)
 	case len(n.groups) > 0:
@@ -158,29 +165,30 @@ func (c *check) noteOtherStep(n *task) {
 }
 
 // endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
-func (e *execution) endChange(n *task, err error) (keepsSlots bool) {
-	c := n.target.check
-	if c != nil && slices.Contains(c.repairs, n) {
-		c.repairs = without(c.repairs, n)
+func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
+	c := step.target.check
+	if c != nil && slices.Contains(c.repairs, step) { // a running check may have seen the host before the repair
+		c.repairs = without(c.repairs, step)
 		c.discardAttempt()
 	}
-	if c == nil || !slices.Contains(c.running, n) {
+	if c == nil || !slices.Contains(c.running, step) {
 		return false
 	}
 
-	c.running = without(c.running, n)
-	if err != nil || n.until != nil { // a failure has already stopped the rollout, and a drain only prepares a change
+	c.running = without(c.running, step)
+	// A failure has already stopped the rollout, and a drain only prepares a change.
+	if err != nil || step.until != nil {
 		return false
 	}
 
 	c.State = Due
-	if n.rollout != nil {
-		c.Settings = slices.Concat(c.Settings, n.change.Settings())
+	if step.rollout != nil {
+		c.Settings = slices.Concat(c.Settings, step.change.Settings())
 	}
-	if c.awaitsPendingSteps() {
+	if c.awaitsPendingSteps() { // the check cannot start yet, and those steps may have to wait for other hosts
 		return false
 	}
-	c.finished = append(c.finished, n)
+	c.finished = append(c.finished, step)
 	return true
 }
 
@@ -230,15 +238,19 @@ func (e *execution) unblockChecks() bool {
 	for _, c := range e.blocking {
 		switch {
 		case c.inherited && c.order != othersFirst && c.awaitsBlockedUncordon():
+			// The uncordon may be waiting for the hosts that this check holds back.
 			c.order = othersFirst
-		case !c.awaitsPendingSteps():
+		case !c.awaitsPendingSteps(): // the host's steps do not hold up this check
 			continue
 		case slices.ContainsFunc(c.pendingSteps, c.mixesChanges):
+			// Check the old change before the host gets a new one.
 			c.order = checkFirst
 			c.pendingSteps = nil
 		case c.order == hostFirst && slices.ContainsFunc(c.pendingSteps, c.corrects):
+			// The correction needs other hosts first.
 			c.order = othersFirst
 		default:
+			// Stop waiting for the steps, and check the host in its current state.
 			c.pendingSteps = nil
 		}
 		return true

@@ -65,36 +65,38 @@ func (e *execution) startCheck(c *check) {
 	e.goroutines.Go(func() { e.checkEnds <- checkEnd{c, e.o.Checker.Run(ctx, request)} })
 }
 
-// awaitWorkloads makes the check of a host due when its uncordon has ended, and reports whether there is one. The
-// uncordon then counts as running until the verdict, so that the host keeps its slots and later steps wait.
-func (e *execution) awaitWorkloads(n *task) bool {
-	c := n.target.check
-	if c == nil || !n.isUncordon() || c.State == Failed || c.waiter != nil {
+// awaitWorkloads is called when a step has succeeded. If the step is the uncordon of a host with a pending check, it
+// makes that check due and returns true. The uncordon then counts as running until the verdict, so that the host keeps
+// its slots and later steps wait.
+func (e *execution) awaitWorkloads(step *task) bool {
+	c := step.target.check
+	if c == nil || !step.isUncordon() || c.State == Failed || c.waiter != nil {
 		return false
 	}
-	if c.Kind != WorkloadsCheck && !n.uncordons {
+	if c.Kind != WorkloadsCheck && !step.uncordons { // the host has not passed yet, and no drain of this plan ends here
 		return false
 	}
 
-	c.waiter = n
+	c.waiter = step
 	if c.State == Changing {
 		c.State = Due
 	}
 	return true
 }
 
-// endCheck acts on a verdict.
+// endCheck handles the verdict of one attempt at a check: the check fails, passes, advances to its next stage, or is
+// repeated.
 func (e *execution) endCheck(end checkEnd) {
 	c := end.check
 	c.cancel()
 	c.cancel = nil
 
 	switch {
-	case c.State != Running: // another step has changed the host
-	case end.Err != nil && e.connecting.Err() != nil:
+	case c.State != Running: // another step has changed the host meanwhile, so the verdict is out of date
+	case end.Err != nil && e.connecting.Err() != nil: // interrupted, so the error says nothing about the host
 		c.State = Due
 		e.stopping = true
-	case end.Err != nil && len(c.repairs) > 0:
+	case end.Err != nil && len(c.repairs) > 0: // try again when the running repairs have ended
 		c.State = Due
 		c.awaited = append(c.awaited, c.repairs...)
 	case end.Err != nil:
@@ -106,9 +108,11 @@ func (e *execution) endCheck(end checkEnd) {
 	}
 }
 
-// passHost turns a HostCheck into a WorkloadsCheck, which is due at once unless it must follow an uncordon.
+// passHost turns a HostCheck into a WorkloadsCheck, which is due at once unless it must follow an uncordon. The
+// argument podRan is true if a test Pod has shown that the host works.
 func (c *check) passHost(podRan bool) {
 	c.Kind = WorkloadsCheck
+	// Without a test Pod, the host does not count as a successful canary, up to maxUnproven hosts in a group.
 	if !podRan && len(c.finished) > 0 && c.finished[0].groups[0].unproven < maxUnproven {
 		c.finished[0].groups[0].unproven++
 		c.markUnproven()
@@ -119,6 +123,7 @@ func (c *check) passHost(podRan bool) {
 	case uncordon == nil:
 		c.State = Due
 	case uncordon.state == ready || uncordon.state == running:
+		// The check continues after the uncordon, which takes over the host's slots.
 		c.State = Changing
 		uncordon.ends = append(uncordon.ends, c.finished...)
 		c.finished = nil
@@ -144,11 +149,12 @@ func (c *check) releaseSlots(passed bool) {
 	c.finished = nil
 }
 
+// passCheck removes a check that has passed, releases its host's slots, and lets the step that waits for it continue.
 func (e *execution) passCheck(c *check) {
 	c.releaseSlots(true)
 	e.forgetFailure(c)
 	e.removeCheck(c)
-	if c.host == nil {
+	if c.host == nil { // a check of the whole cluster: the step that it guards may now start
 		c.waiter.examined = false
 		return
 	}
@@ -163,6 +169,8 @@ func (e *execution) passCheck(c *check) {
 	}
 }
 
+// failCheck reports a failed check, and keeps it pending so that it holds back the same change on other hosts. An
+// uncordon that waits for the verdict fails with it.
 func (e *execution) failCheck(c *check, v Verdict) {
 	c.State = Failed
 	c.failed = true
@@ -185,12 +193,12 @@ func (e *execution) failCheck(c *check, v Verdict) {
 	waiter := c.waiter
 	c.waiter = nil
 	switch {
-	case waiter == nil:
-	case c.host == nil:
+	case waiter == nil: // no step waits for the verdict
+	case c.host == nil: // the guarded step stays ready, and heldByCluster refuses it
 		waiter.examined = false
-	default:
-		for _, before := range waiter.ends {
-			before.unproven = false
+	default: // the host's uncordon
+		for _, slotHolder := range waiter.ends {
+			slotHolder.unproven = false // a failure is conclusive, even without a test Pod
 		}
 		e.propagateFailure(waiter, err)
 	}

@@ -57,28 +57,28 @@ func (c need) tally(host string) (t tally) {
 
 // judge decides from the counted step outcomes whether the condition is met. If a failed step, direct or indirect,
 // keeps the condition from being met, judge also returns that failure.
-func (c need) judge(t tally) (verdict, *becauseError) {
+func (c need) judge(counts tally) (verdict, *becauseError) {
 	needed := c.Needed()
 	switch {
-	case (c.Mostly || c.Ended) && t.unfinished > 0:
+	case (c.Mostly || c.Ended) && counts.unfinished > 0:
 		return pending, nil
-	case c.Ended:
+	case c.Ended: // failures do not matter
 		return satisfied, nil
 	case c.Mostly:
-		needed -= (len(c.of) + 9) / 10
+		needed -= (len(c.of) + 9) / 10 // a tenth, rounded up, may fail
 	}
 
 	switch {
-	case t.clean >= needed:
+	case counts.clean >= needed:
 		return satisfied, nil
-	case t.clean+t.unfinished >= needed:
+	case counts.clean+counts.unfinished >= needed: // wait for a clean result rather than accept a degraded one
 		return pending, nil
-	case t.clean+t.degraded >= needed:
-		return degraded, t.upstreamFailure
-	case t.clean+t.degraded+t.unfinished >= needed:
+	case counts.clean+counts.degraded >= needed:
+		return degraded, counts.upstreamFailure
+	case counts.clean+counts.degraded+counts.unfinished >= needed:
 		return pending, nil
 	}
-	return unsatisfiable, t.failure
+	return unsatisfiable, counts.failure
 }
 
 // cause returns the original failure that made a step fail or be skipped.
@@ -89,70 +89,72 @@ func (n *task) cause() *becauseError {
 	return &becauseError{n}
 }
 
-// consider advances step n after its prerequisites may have changed. The argument because is the step that changed, or
+// consider advances step n after its prerequisites may have changed. The argument trigger is the step that changed, or
 // nil.
-func (e *execution) consider(n, because *task) {
+func (e *execution) consider(n, trigger *task) {
 	switch {
 	case n.state == idle:
-		e.considerNoOp(n, because)
+		e.considerNoOp(n, trigger)
 	case n.state != waiting:
 	case n.Target != "" && n.target.lost:
 		e.fail(n, &hostLostError{n.Target})
 	default:
-		e.considerWork(n, because)
+		e.considerWork(n, trigger)
 	}
 }
 
 // considerNoOp completes a step without changes once its prerequisites have finished, which preserves transitive order.
 // If a prerequisite failed, the step passes that failure on to its own dependents.
-func (e *execution) considerNoOp(n, because *task) {
+func (e *execution) considerNoOp(step, trigger *task) {
 	var upstreamFailure *becauseError
-	for _, c := range n.needs {
-		t := c.tally("")
-		v, why := c.judge(t)
-		if v == pending || (v == unsatisfiable && t.unfinished > 0) {
+	for _, required := range step.needs {
+		counts := required.tally("") // without a host, only steps that are completely done count
+		outcome, cause := required.judge(counts)
+		// Even after a failure, wait for the remaining steps, so that dependents do not overtake them.
+		if outcome == pending || (outcome == unsatisfiable && counts.unfinished > 0) {
 			return
 		}
-		if why != nil {
-			upstreamFailure = why
+		if cause != nil {
+			upstreamFailure = cause
 		}
 	}
-	e.completeNoOp(n, upstreamFailure, because)
+	e.completeNoOp(step, upstreamFailure, trigger)
 }
 
-func (e *execution) completeNoOp(n *task, upstreamFailure *becauseError, because *task) {
+func (e *execution) completeNoOp(n *task, upstreamFailure *becauseError, trigger *task) {
 	n.state = done
 	n.upstreamFailure = upstreamFailure
 	e.releaseHeldSlots(n, true)
 	for _, other := range n.blocks {
-		e.consider(other, because)
+		e.consider(other, trigger)
 	}
 }
 
-// considerWork makes a step ready if its conditions hold, and skips it if they never will.
-func (e *execution) considerWork(n, because *task) {
+// considerWork makes a step ready if its conditions hold, and skips it if they never will. The argument trigger is the
+// step whose change prompted the call, or nil.
+func (e *execution) considerWork(step, trigger *task) {
 	var upstreamFailure *becauseError
-	for _, c := range n.needs {
-		switch v, why := c.judge(c.tally(n.Host)); {
-		case v == pending:
+	for _, required := range step.needs {
+		switch outcome, cause := required.judge(required.tally(step.Host)); {
+		case outcome == pending:
 			return
-		case v == unsatisfiable && e.repairsDespiteStop(n, c):
-			upstreamFailure = why
-		case v == unsatisfiable, v == degraded && !n.harmless():
-			e.skip(n, why)
+		case outcome == unsatisfiable && e.repairsDespiteStop(step, required):
+			upstreamFailure = cause
+		case outcome == unsatisfiable, outcome == degraded && !step.harmless():
+			e.skip(step, cause)
 			return
-		case v == degraded:
-			upstreamFailure = why
+		case outcome == degraded: // a harmless step runs despite an indirect failure
+			upstreamFailure = cause
 		}
 	}
 
-	n.state = ready
-	n.upstreamFailure = upstreamFailure
-	n.recordEarlyStart()
-	if because != nil {
-		n.after = because.StepID.String()
+	step.state = ready
+	step.upstreamFailure = upstreamFailure
+	step.recordEarlyStart()
+	if trigger != nil {
+		step.after = trigger.StepID.String()
 	}
-	e.ready = append(e.ready, n)
+	e.ready = append(e.ready, step)
 }
 
 // harmless reports whether a step removes nothing, stops nothing that works, and neither drains nor uncordons a node.

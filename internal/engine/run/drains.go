@@ -64,8 +64,9 @@ type examination struct {
 // addEviction registers a step if it will evict Pods.
 func (e *execution) addEviction(n *task) {
 	for _, r := range n.Resources {
-		if d, is := r.(drain.Drain); is && !d.CordonOnly && n.state == waiting && e.o.Checker != nil {
-			n.eviction, e.host(d.Node).drain = &eviction{Drain: d}, n
+		if d, isDrain := r.(drain.Drain); isDrain && !d.CordonOnly && n.state == waiting && e.o.Checker != nil {
+			n.eviction = &eviction{Drain: d}
+			e.host(d.Node).drain = n
 			e.drains.steps = append(e.drains.steps, n)
 		}
 	}
@@ -88,40 +89,42 @@ func (q *drainQueue) rank(n *task) {
 	}
 }
 
-// examineDrain examines a drain that the rules allow, unless it has just passed. It reports whether the step must
-// wait for that, in which case it is first in line afterwards.
-func (e *execution) examineDrain(n *task) bool {
-	q := &e.drains
-	if n.eviction == nil || n.resumed() {
+// examineDrain starts to check in the background whether the workloads allow a drain, and reports whether it did. The
+// step then returns to the front of the ready list until the result arrives. It returns false for other steps, and for
+// a drain that has just passed this examination.
+func (e *execution) examineDrain(step *task) bool {
+	queue := &e.drains
+	if step.eviction == nil || step.resumed() {
 		return false
 	}
-	if q.examined == n && n.eviction.hold.Why == "" {
+	if queue.examined == step && step.eviction.hold.Why == "" {
 		return false
 	}
 
-	q.examined = n
-	q.busy = true
-	n.examined = true
-	e.ready = slices.Insert(e.ready, 0, n)
+	queue.examined = step
+	queue.busy = true
+	step.examined = true
+	e.ready = slices.Insert(e.ready, 0, step)
 
-	draining := q.nodes((*task).isDraining)
-	waiting := q.nodes((*task).awaitsDrain)
-	taints := !q.queued && len(waiting) > 0
-	q.queued = q.queued || taints
-	mayDelay := len(waiting) > 1 && n.mayBePostponed()
+	draining := queue.nodes((*task).isDraining)
+	undrained := queue.nodes((*task).awaitsDrain)
+	// Once per run, taint the nodes that will be drained, so that evicted Pods avoid them.
+	mustTaint := !queue.queued && len(undrained) > 0
+	queue.queued = queue.queued || mustTaint
+	mayDelay := len(undrained) > 1 && step.mayBePostponed() // another drain could go first
 
 	e.goroutines.Go(func() {
-		if taints {
-			e.o.Checker.QueueDrains(e.connecting, append(waiting, q.skipped...))
+		if mustTaint {
+			e.o.Checker.QueueDrains(e.connecting, append(undrained, queue.skipped...))
 		}
 
-		hold := e.o.Checker.ExamineDrain(e.connecting, n.eviction.Drain, draining)
+		hold := e.o.Checker.ExamineDrain(e.connecting, step.eviction.Drain, draining)
 		if !mayDelay {
 			hold.Delay = ""
 		} else if hold.Why == "" && hold.Delay == "" {
-			hold.Delay = e.o.Checker.BlockingBudget(e.connecting, n.eviction.Drain)
+			hold.Delay = e.o.Checker.BlockingBudget(e.connecting, step.eviction.Drain)
 		}
-		q.ends <- examination{n, hold}
+		queue.ends <- examination{task: step, hold: hold}
 	})
 	return true
 }
@@ -143,7 +146,7 @@ func (e *execution) endExamination(end examination) {
 func (e *execution) prepared(n *task) plan.Step {
 	s := n.change.Planned()
 	for i, r := range s.Resources {
-		if d, is := r.(drain.Drain); is && e.o.Checker != nil {
+		if d, isDrain := r.(drain.Drain); isDrain && e.o.Checker != nil {
 			if n.eviction != nil {
 				d.Earlier = n.eviction.Earlier
 			}

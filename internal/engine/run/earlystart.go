@@ -17,6 +17,7 @@ func (n *task) finishedFor(host string) bool {
 func (n *task) recordEarlyStart() {
 	n.reliesOn = nil
 	for _, c := range n.needs {
+		// Without a host, only steps that are completely done count. If they suffice, the start is not early.
 		if v, _ := c.judge(c.tally("")); v != pending {
 			continue
 		}

@@ -27,20 +27,22 @@ func newEscalator(change *plan.StepChange) *escalator {
 // due records the latest probe results, and returns a probe whose escalation is due, or nil.
 func (s *escalator) due(probes []resource.Probe, unhealthy condition.Set, now time.Time) resource.Probe {
 	var due resource.Probe
-	for _, p := range probes {
-		why := unhealthy[p.ID().String()]
-		if !why.Failed() {
-			delete(s.failingSince, p.ID())
+	for _, probe := range probes {
+		result := unhealthy[probe.ID().String()]
+		if !result.Failed() {
+			delete(s.failingSince, probe.ID())
 			continue
 		}
 
-		if _, failing := s.failingSince[p.ID()]; !failing {
-			s.failingSince[p.ID()] = now
+		if _, failing := s.failingSince[probe.ID()]; !failing {
+			s.failingSince[probe.ID()] = now
 		}
-		x := p.Escalation(why)
-		allowed := x.Fix != nil && !s.applied[x.Fix.ID()] && (x.Routine || s.change.Announces(x.Fix.ID()))
-		if due == nil && allowed && now.Sub(s.failingSince[p.ID()]) >= x.After {
-			due = p
+		escalation := probe.Escalation(result)
+		// A fix changes the host at most once, and a disruptive one only if the plan announced it.
+		allowed := escalation.Fix != nil && !s.applied[escalation.Fix.ID()] &&
+			(escalation.Routine || s.change.Announces(escalation.Fix.ID()))
+		if due == nil && allowed && now.Sub(s.failingSince[probe.ID()]) >= escalation.After {
+			due = probe
 		}
 	}
 	return due
@@ -52,15 +54,16 @@ func (s *escalator) tried(p resource.Probe, fix resource.Resource, changed bool,
 	s.applied[fix.ID()] = changed
 }
 
-// escalate applies the fix for a failing probe, and reports whether the fix changed the host.
+// escalate applies the fix for a failing probe, and reports whether the fix changed the host. The argument
+// repeated is true if the fix was tried before, and is therefore not announced again.
 //
 // A restart waits for its turn in the step's group and for the admission of its outages. The turn ends with the
 // restart, not with the step: of three hung etcd members, the first becomes healthy only after the second restarts.
-func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Probe, x resource.Escalation,
-	repeated bool,
+func (e *execution) escalate(ctx context.Context, h Host, step *task, probe resource.Probe,
+	escalation resource.Escalation, repeated bool,
 ) (changed bool, err error) {
-	if !x.Routine {
-		if g := e.groups[n.Group]; g != nil {
+	if !escalation.Routine {
+		if g := e.groups[step.Group]; g != nil {
 			select {
 			case g.restarts <- struct{}{}:
 				defer func() { <-g.restarts }()
@@ -71,24 +74,25 @@ func (e *execution) escalate(ctx context.Context, h Host, n *task, p resource.Pr
 			}
 		}
 
-		if err := e.admit(ctx, n, n.change.OutagesOf(x)); err != nil {
+		if err := e.admit(ctx, step, step.change.OutagesOf(escalation)); err != nil {
 			return false, err
 		}
 		// The service may have recovered during those waits.
-		if unhealthy, err := h.Check(ctx, []resource.Probe{p}); err != nil || len(unhealthy) == 0 {
+		if unhealthy, err := h.Check(ctx, []resource.Probe{probe}); err != nil || len(unhealthy) == 0 {
 			return false, err
 		}
 
 		if !repeated {
-			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
-				Message: p.ID().String() + " is still unhealthy: " + x.Action})
+			e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name,
+				Message: probe.ID().String() + " is still unhealthy: " + escalation.Action})
 		}
 	}
 
-	progress := e.progress(n)
-	err = h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: []resource.Resource{x.Fix}}, func(v agent.Progress) {
-		changed = changed || (v.Phase == agent.End && v.Changed)
-		progress(v)
-	})
+	progress := e.progress(step)
+	err = h.Apply(ctx, plan.Step{StepID: step.StepID, Resources: []resource.Resource{escalation.Fix}},
+		func(v agent.Progress) {
+			changed = changed || (v.Phase == agent.End && v.Changed)
+			progress(v)
+		})
 	return changed, err
 }

@@ -74,6 +74,8 @@ type task struct {
 	ends []*task
 }
 
+// newExecution builds the scheduler's state for a plan: the steps with their dependencies, the disruption groups, and
+// the checks and turns that earlier runs left open. It starts nothing.
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
@@ -84,12 +86,13 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	e.linkSteps()
 	e.addGroups(p)
 
-	for _, n := range e.order {
-		e.addDisruption(n)
-		e.addEviction(n)
-		if n.state == waiting && n.Scope() != plan.ClusterScope {
-			n.target.steps = append(n.target.steps, n)
-			n.target.sick = n.target.sick || (!n.resumed() && n.isVital() && len(n.change.Unhealthy) > 0)
+	for _, step := range e.order {
+		e.addDisruption(step)
+		e.addEviction(step)
+		if step.state == waiting && step.Scope() != plan.ClusterScope {
+			step.target.steps = append(step.target.steps, step)
+			vitalProbeFails := !step.resumed() && step.isVital() && len(step.change.Unhealthy) > 0
+			step.target.sick = step.target.sick || vitalProbeFails
 		}
 	}
 
@@ -99,7 +102,8 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	return e
 }
 
-// addSteps adds all steps of a plan, each in its initial state.
+// addSteps adds all steps of a plan, each in its initial state: failed if it cannot be attempted, waiting if it has
+// work, and idle otherwise.
 func (e *execution) addSteps(p *plan.Plan) {
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
@@ -110,43 +114,43 @@ func (e *execution) addSteps(p *plan.Plan) {
 	unobserved := p.Unobserved()
 	for i := range p.Graph {
 		s := &p.Graph[i]
-		n := &task{Step: s, state: idle, target: e.host(s.TargetHost())}
-		c := changes[s.StepID]
-		why, missing := unobserved[s.Host]
+		added := &task{Step: s, state: idle, target: e.host(s.TargetHost())}
+		change := changes[s.StepID]
+		why, isUnobserved := unobserved[s.Host]
 		switch {
 		case p.Failed[s.StepID] != nil:
-			n.state = failed
-			n.reportedByPlan = true
-			n.err = p.Failed[s.StepID]
-		case missing:
-			n.state = failed
-			n.reportedByPlan = true
-			n.err = fmt.Errorf("%s is unreachable: %s", s.Host, why)
-		case blocked[""] != "":
-			n.state = failed
-			n.reportedByPlan = true
-			n.err = errors.New(blocked[""])
-		case s.Unavailable(), blocked[s.Host] != "" && c != nil && c.HasWork():
-			n.state = failed
-			n.reportedByPlan = true
-			n.err = fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
-		case c == nil:
-		case len(c.Blocked) > 0:
-			n.state = failed
-			n.err = fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
-			if c.BlockedForNow {
-				n.err = BlockedForNowError{n.err}
+			added.state = failed
+			added.reportedByPlan = true
+			added.err = p.Failed[s.StepID]
+		case isUnobserved:
+			added.state = failed
+			added.reportedByPlan = true
+			added.err = fmt.Errorf("%s is unreachable: %s", s.Host, why)
+		case blocked[""] != "": // a finding blocks the whole cluster
+			added.state = failed
+			added.reportedByPlan = true
+			added.err = errors.New(blocked[""])
+		case s.Unavailable(), blocked[s.Host] != "" && change != nil && change.HasWork():
+			added.state = failed
+			added.reportedByPlan = true
+			added.err = fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
+		case change == nil: // nothing to do, so the step stays idle
+		case len(change.Blocked) > 0:
+			added.state = failed
+			added.err = fmt.Errorf("%s: %s", change.Blocked[0].Resource, change.Blocked[0].Text)
+			if change.BlockedForNow {
+				added.err = BlockedForNowError{added.err}
 			}
-		case len(c.Unknown) > 0:
-			n.state = failed
-			n.err = fmt.Errorf("%s: %w: %s", c.Unknown[0].Resource, ErrUnknown, c.Unknown[0].Text)
-		case c.HasWork():
-			n.state = waiting
-			n.change = c
+		case len(change.Unknown) > 0:
+			added.state = failed
+			added.err = fmt.Errorf("%s: %w: %s", change.Unknown[0].Resource, ErrUnknown, change.Unknown[0].Text)
+		case change.HasWork():
+			added.state = waiting
+			added.change = change
 		}
 
-		e.tasks[s.StepID] = n
-		e.order = append(e.order, n)
+		e.tasks[s.StepID] = added
+		e.order = append(e.order, added)
 	}
 }
 
@@ -217,27 +221,27 @@ func (e *execution) forgetRecoveredHosts() {
 }
 
 // addDisruption connects a step with its groups, and with the steps whose services it interrupts.
-func (e *execution) addDisruption(n *task) {
-	for _, name := range n.Groups() {
+func (e *execution) addDisruption(step *task) {
+	for _, name := range step.Groups() {
 		if g := e.groups[name]; g != nil {
-			n.groups = append(n.groups, g)
+			step.groups = append(step.groups, g)
 		}
 	}
 
-	e.joinRollout(n)
-	for _, id := range append([]plan.StepID{n.Until}, n.Inherited.From...) {
+	e.joinRollout(step)
+	for _, id := range append([]plan.StepID{step.Until}, step.Inherited.From...) {
 		if other := e.tasks[id]; other != nil {
-			n.affects = append(n.affects, other)
+			step.affects = append(step.affects, other)
 		}
 	}
 
 	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
 	// hosts, because the steps after the drain disrupt it.
-	n.until = e.tasks[n.Until]
-	if n.until != nil {
-		n.until.uncordons = true
-		if n.state == idle && n.until.state == waiting {
-			n.state = waiting
+	step.until = e.tasks[step.Until]
+	if step.until != nil {
+		step.until.uncordons = true
+		if step.state == idle && step.until.state == waiting {
+			step.state = waiting
 		}
 	}
 }

@@ -124,8 +124,9 @@ func (g *group) markUnhealthy(host string, why plan.Key) {
 	}
 }
 
-// end records the outcome of a step. The argument tested is true if the outcome shows whether the change is good.
-func (g *group) end(host string, step plan.Key, tested, success bool) {
+// end records the outcome of a step on a host, in the host's health and in the state of the canaries. The argument
+// conclusive is true if the outcome shows whether the change is good.
+func (g *group) end(host string, step plan.Key, conclusive, success bool) {
 	if success {
 		delete(g.unhealthy[host], step)
 		delete(g.unhealthy[host], reasonUnreachable)
@@ -133,14 +134,14 @@ func (g *group) end(host string, step plan.Key, tested, success bool) {
 		if len(g.unhealthy[host]) == 0 {
 			delete(g.failed, host) // the host has recovered from its failure in an earlier run
 		}
-		g.succeeded = g.succeeded || tested
-		g.passed[step] = g.passed[step] || tested
-		g.trials.passed[step] = g.trials.passed[step] || tested
+		g.succeeded = g.succeeded || conclusive
+		g.passed[step] = g.passed[step] || conclusive
+		g.trials.passed[step] = g.trials.passed[step] || conclusive
 		return
 	}
 
 	g.markUnhealthy(host, step)
-	if tested {
+	if conclusive {
 		g.failed[host] = true
 		g.trials.recordFailure(step, host, g)
 	}

@@ -38,56 +38,59 @@ func (e *execution) heldByCluster(n *task) string {
 	return ""
 }
 
-// heldByOtherHosts keeps a suspect change from spreading. One canary is enough to hold it. Otherwise it takes as many
-// hosts as stop their group, because among thousands of workers some fail for unrelated reasons.
-func (e *execution) heldByOtherHosts(n *task) string {
-	if len(e.blocking) == 0 || !spreadsChange(n) {
+// heldByOtherHosts returns why a step must wait for the checks of other hosts, or "". It keeps a suspect change from
+// spreading. One canary is enough to hold it. Otherwise it takes as many hosts as stop their group, because among
+// thousands of workers some fail for unrelated reasons.
+func (e *execution) heldByOtherHosts(step *task) string {
+	if len(e.blocking) == 0 || !spreadsChange(step) {
 		return ""
 	}
 
-	var hosts []string
-	enough := len(e.blocking) + 1
+	var suspectHosts []string
+	threshold := len(e.blocking) + 1 // more than can be reached, until a suspect host lowers it
 	for _, c := range e.blocking {
-		if e.suspects(c, n) {
-			hosts = append(hosts, c.Host)
-			enough = min(enough, c.hostsNeededToHold(n))
+		if e.suspects(c, step) {
+			suspectHosts = append(suspectHosts, c.Host)
+			threshold = min(threshold, c.hostsNeededToHold(step))
 		}
 	}
-	if len(hosts) < enough {
+	if len(suspectHosts) < threshold {
 		return ""
 	}
 
-	slices.Sort(hosts)
-	return words.Join(hosts, 5) + words.Plural(len(hosts), " has", " have") + " not passed the test after this change"
+	slices.Sort(suspectHosts)
+	return words.Join(suspectHosts, 5) + words.Plural(len(suspectHosts), " has",
+		" have") + " not passed the test after this change"
 }
 
 // spreadsChange reports whether a step could harm a host that the same change has not harmed yet.
 func spreadsChange(n *task) bool {
-	own := n.target.check
+	ownCheck := n.target.check
 	switch {
 	case !n.needsSlot(), n.resumed():
 		return false
-	case own == nil:
+	case ownCheck == nil:
 		return true
-	case own.inherited: // the step may repair a broken host
-		return !own.failed && !own.knownBroken()
+	case ownCheck.inherited: // the step may repair a broken host
+		return !ownCheck.failed && !ownCheck.knownBroken()
 	}
-	return !own.covers(n.Key()) // the host has received this change in this run
+	return !ownCheck.covers(n.Key()) // the host has received this change in this run
 }
 
-// suspects reports whether the check of another host is a reason to distrust a step.
+// suspects reports whether check c shows that step n may be harmful: the same step has changed another host, which has
+// not passed its check since.
 func (e *execution) suspects(c *check, n *task) bool {
-	own := n.target.check
+	ownCheck := n.target.check
 	switch {
-	case c.host == nil, c == own, !c.covers(n.Key()):
+	case c.host == nil, c == ownCheck, !c.covers(n.Key()):
 		return false
-	case e.staysBroken(c.Host) && !e.failedWithSame(c, n): // the way back must stay open
+	case e.staysBroken(c.Host) && !e.failedWithSame(c, n): // a host that stays broken must not stop a rollback
 		return false
-	case own != nil && own.inherited && !c.knownBroken() && c.awaitsPendingSteps(): // each would wait for the other
-		return false
+	case ownCheck != nil && ownCheck.inherited && !c.knownBroken() && c.awaitsPendingSteps():
+		return false // each would wait for the other
 	case c.failed:
 		return true
-	case c.order == othersFirst:
+	case c.order == othersFirst: // that host's own steps wait for the other hosts
 		return false
 	}
 
@@ -114,7 +117,7 @@ func (e *execution) staysBroken(host string) bool {
 // failedWithSame reports whether a host is known to have failed with what a step applies. A rollback keeps secrets, so
 // it can carry the very change that broke the host.
 func (e *execution) failedWithSame(c *check, n *task) bool {
-	own := e.tasks[plan.StepID{Host: c.Host, Name: n.Name}]
-	unchanged := own != nil && own.change == nil && own.state != failed
+	stepOnFailedHost := e.tasks[plan.StepID{Host: c.Host, Name: n.Name}]
+	unchanged := stepOnFailedHost != nil && stepOnFailedHost.change == nil && stepOnFailedHost.state != failed
 	return unchanged && n.until == nil && !slices.Contains(c.Corrected, n.Key())
 }

@@ -20,9 +20,11 @@ const tokenCheckEvery = time.Minute
 func (e *execution) renewJoinToken(ctx context.Context, n *task) {
 	issuer := n.tokenIssuer()
 	// The wall clock also counts the time for which the workstation was asleep.
-	last := e.tokenChecked.Load()
+	lastChecked := e.tokenChecked.Load()
 	now := time.Now().UnixNano()
-	if issuer == nil || time.Duration(now-last) < tokenCheckEvery || !e.tokenChecked.CompareAndSwap(last, now) {
+	// Of several steps that start together, only the one that wins the swap renews the token.
+	if issuer == nil || time.Duration(now-lastChecked) < tokenCheckEvery ||
+		!e.tokenChecked.CompareAndSwap(lastChecked, now) {
 		return
 	}
 

@@ -73,21 +73,21 @@ const lockPause = time.Second
 // Lock locks a majority of lockHosts. They must be sorted by address, so that two concurrent runs conflict at the first
 // host that both can reach. While another run holds a lock, Lock calls waiting and retries until ctx is done. A lock is
 // released when its connection closes.
-func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting func(*BusyError)) error {
-	said := ""
-	var last *BusyError
+func Lock(ctx context.Context, lockHosts []CoreHost, holder agent.Holder, waiting func(*BusyError)) error {
+	lastMessage := ""
+	var lastBusy *BusyError
 	for {
-		busy, err := tryLock(ctx, lockHosts, h)
-		if ctx.Err() != nil && last != nil {
-			return fmt.Errorf("%w: %w", last, context.Cause(ctx))
+		busy, err := tryLock(ctx, lockHosts, holder)
+		if ctx.Err() != nil && lastBusy != nil { // name the run that this one was waiting for
+			return fmt.Errorf("%w: %w", lastBusy, context.Cause(ctx))
 		}
 		if err != nil || busy == nil {
 			return err
 		}
 
-		last = busy
-		if s := busy.Error(); s != said {
-			said = s
+		lastBusy = busy
+		if message := busy.Error(); message != lastMessage {
+			lastMessage = message
 			waiting(busy)
 		}
 		if err := resource.Sleep(ctx, lockPause); err != nil {
@@ -96,41 +96,42 @@ func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting fun
 	}
 }
 
-// tryLock locks a majority of the hosts, or none of them.
-func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyError, error) {
+// tryLock locks all reachable hosts, which must be a majority. If another run holds one of the locks, it returns a
+// BusyError as its first result. After that or any error, it holds no lock.
+func tryLock(ctx context.Context, lockHosts []CoreHost, holder agent.Holder) (*BusyError, error) {
 	var held []CoreHost
 	release := func() {
-		for _, k := range held {
-			_ = k.Host.Unlock(ctx) // a closed connection has already released the lock
+		for _, coreHost := range held {
+			_ = coreHost.Host.Unlock(ctx) // a closed connection has already released the lock
 		}
 	}
 
 	var unreachable []error
-	for _, k := range lockHosts {
-		if k.Host == nil {
-			unreachable = append(unreachable, fmt.Errorf("%s is unreachable", k.Name))
+	for _, coreHost := range lockHosts {
+		if coreHost.Host == nil {
+			unreachable = append(unreachable, fmt.Errorf("%s is unreachable", coreHost.Name))
 			continue
 		}
 
-		busy, err := k.Host.Lock(ctx, h)
+		heldBy, err := coreHost.Host.Lock(ctx, holder)
 		var lost *agent.LostError
 		switch {
-		case busy != nil:
+		case heldBy != nil:
 			release()
-			return &BusyError{k.Name, *busy}, nil
+			return &BusyError{Host: coreHost.Name, Holder: *heldBy}, nil
 		case errors.As(err, &lost):
 			unreachable = append(unreachable, err)
 		case err != nil:
 			release()
 			return nil, err
 		default:
-			held = append(held, k)
+			held = append(held, coreHost)
 		}
 	}
 
 	if len(held) < quorum.Majority(len(lockHosts)) {
 		release()
-		return nil, &FewLocksError{len(lockHosts), len(held), errors.Join(unreachable...)}
+		return nil, &FewLocksError{CoreHosts: len(lockHosts), Held: len(held), Err: errors.Join(unreachable...)}
 	}
 	return nil, nil
 }

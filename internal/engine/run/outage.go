@@ -61,36 +61,38 @@ type survey struct {
 	expected bool
 }
 
-// admit waits until every replicated service that a step interrupts has enough other healthy replicas.
-func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) error {
+// admit waits until every replicated service that a step interrupts has enough other healthy replicas. It then
+// registers the step with the gate. It fails with ErrUnsafe if that takes longer than outagePatience while no other
+// step works on these services.
+func (e *execution) admit(ctx context.Context, step *task, outages []plan.Outage) error {
 	surveys := make([]survey, len(outages))
 	deadline := time.Now().Add(outagePatience)
-	said := ""
-	for len(outages) > 0 {
-		generation, why, busy := e.gate.inspect(outages)
+	lastMessage := ""
+	for len(outages) > 0 { // loops until a return, unless the step interrupts nothing
+		generation, refusal, othersWorking := e.gate.inspect(outages)
 		outdated := false
-		if why == "" {
+		if refusal == "" {
 			for i, o := range outages {
-				surveys[i] = e.survey(n, o, surveys[i])
+				surveys[i] = e.survey(step, o, surveys[i])
 			}
-			why, outdated = e.gate.enter(n, generation, outages, surveys)
+			refusal, outdated = e.gate.enter(step, generation, outages, surveys)
 		}
 
 		switch {
-		case outdated:
+		case outdated: // another step has stopped a replica since the probes, so repeat them
 			continue
-		case why == "":
+		case refusal == "":
 			return nil
-		case busy: // running steps will finish, and may bring the missing replicas back
+		case othersWorking: // running steps will finish, and may bring the missing replicas back
 			deadline = time.Now().Add(outagePatience)
 		case time.Now().After(deadline):
 			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
-				"apply again", ErrUnsafe, why)
+				"apply again", ErrUnsafe, refusal)
 		}
 
-		if why != said {
-			said = why
-			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
+		if refusal != lastMessage {
+			lastMessage = refusal
+			e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name, Message: refusal})
 		}
 		if !e.pause(ctx, probePause) {
 			return errInterrupted
@@ -100,39 +102,39 @@ func (e *execution) admit(ctx context.Context, n *task, outages []plan.Outage) e
 }
 
 // survey probes all replicas of a service concurrently. A replica that cannot be probed counts as neither healthy nor
-// down.
-func (e *execution) survey(n *task, o plan.Outage, previous survey) survey {
+// down. The previous survey tells since when the replica to be stopped has been down.
+func (e *execution) survey(n *task, outage plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
 
-	s := survey{unhealthy: map[string]string{}}
-	down := false
+	result := survey{unhealthy: map[string]string{}}
+	ownReplicaDown := false
 	var mu sync.Mutex
 	var probing sync.WaitGroup
-	for _, instance := range append([]plan.Instance{o.Instance}, o.Others...) {
+	for _, instance := range append([]plan.Instance{outage.Instance}, outage.Others...) {
 		probing.Go(func() {
 			if why, answered := e.probe(ctx, instance); why != "" {
 				mu.Lock()
 				defer mu.Unlock()
-				s.unhealthy[instance.Name] = why
-				down = down || (answered && instance.Name == o.Instance.Name)
+				result.unhealthy[instance.Name] = why
+				ownReplicaDown = ownReplicaDown || (answered && instance.Name == outage.Instance.Name)
 			}
 		})
 	}
 
 	probing.Wait()
-	if !down {
-		return s
+	if !ownReplicaDown {
+		return result
 	}
 
-	s.downSince = previous.downSince
-	if s.downSince.IsZero() {
-		s.downSince = time.Now()
+	result.downSince = previous.downSince
+	if result.downSince.IsZero() {
+		result.downSince = time.Now()
 	}
-	s.expected = slices.ContainsFunc(append([]*task{n}, n.affects...), func(step *task) bool {
-		return step.change != nil && step.change.Fails(o.Instance.Probe)
+	result.expected = slices.ContainsFunc(append([]*task{n}, n.affects...), func(step *task) bool {
+		return step.change != nil && step.change.Fails(outage.Instance.Probe)
 	})
-	return s
+	return result
 }
 
 // probe returns why a service replica is unhealthy, or "" if it is healthy. It also reports whether the replica's host
@@ -183,25 +185,25 @@ func (g *gate) inspect(outages []plan.Outage) (generation int, why string, busy 
 // enter allows a step to stop either all of the service replicas that it interrupts, or none. It returns the reason for
 // a refusal, or reports that the probe results are outdated because another step has since been allowed to stop a
 // replica.
-func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
+func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []survey) (refusal string, outdated bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if generation != g.generation {
 		return "", true
 	}
 
-	holds := make([]bool, len(outages))
+	stopsHealthy := make([]bool, len(outages))
 	for i, o := range outages {
-		holds[i], why = g.service(o.Service).decide(o, surveys[i])
-		if why != "" {
-			return why, false
+		stopsHealthy[i], refusal = g.service(o.Service).decide(o, surveys[i])
+		if refusal != "" {
+			return refusal, false
 		}
 	}
 
 	for i, o := range outages {
 		s := g.service(o.Service)
 		s.steps[n] = o.Instance.Name
-		if holds[i] {
+		if stopsHealthy[i] { // no other healthy replica may stop until this step has ended
 			s.holder = o.Instance.Name
 			s.stopped[o.Instance.Name] = true
 			n.disrupts = true
@@ -212,18 +214,19 @@ func (g *gate) enter(n *task, generation int, outages []plan.Outage, surveys []s
 	return "", false
 }
 
-// decide returns why the service cannot afford to lose a replica, or "" if it can. The result named holds is true if
-// the replica to be stopped may be healthy.
-func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
-	down := !found.downSince.IsZero()
-	if down && (found.expected || s.stopped[o.Instance.Name]) {
+// decide returns why the service cannot afford to lose a replica, or "" if it can. The result stopsHealthy is true if
+// the stop is allowed and the replica may be healthy. Stopping a replica that is known to be down costs nothing.
+func (s *service) decide(o plan.Outage, probed survey) (stopsHealthy bool, refusal string) {
+	down := !probed.downSince.IsZero()
+	if down && (probed.expected || s.stopped[o.Instance.Name]) {
 		return false, ""
 	}
-	why = s.shortage(o, found.unhealthy)
-	if why != "" && down && time.Since(found.downSince) >= downAfter {
+	refusal = s.shortage(o, probed.unhealthy)
+	// An unexpected failure counts only once it has lasted longer than a leader election.
+	if refusal != "" && down && time.Since(probed.downSince) >= downAfter {
 		return false, ""
 	}
-	return why == "", why
+	return refusal == "", refusal
 }
 
 // shortage returns why too few of the service's other replicas are healthy, or "" if enough are.
@@ -233,6 +236,7 @@ func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
 		switch why := unhealthy[other.Name]; {
 		case s.inProgress(other.Name):
 			missing = append(missing, other.Name+": restarting")
+		// This run may have broken that replica, so stop no other, however many are healthy.
 		case why != "" && s.stopped[other.Name]:
 			return fmt.Sprintf("%s has not recovered on %s since this run restarted it: %s", o.Service, other.Name, why)
 		case why != "":

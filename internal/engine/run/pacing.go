@@ -54,22 +54,23 @@ func (e *execution) initPacer(p *plan.Plan) {
 	if e.o.Turns == nil || p.Pacing == nil {
 		return
 	}
-	open := e.o.Turns.OpenTurns()
-	if len(p.Pacing)+len(open) == 0 {
+	openTurns := e.o.Turns.OpenTurns()
+	if len(p.Pacing)+len(openTurns) == 0 {
 		return
 	}
 
 	e.pacer = pacer{active: true, tried: map[groupChange]bool{}}
 	for name, pace := range p.Pacing {
 		h := e.host(name)
-		h.pace, h.paced = pace, e.o.Turns.Covers(name)
+		h.pace = pace
+		h.paced = e.o.Turns.Covers(name)
 	}
 
 	for _, n := range e.order {
-		if n.state == waiting && n.resumed() {
+		if n.state == waiting && n.resumed() { // the node was drained before this run
 			e.pacer.drained = append(e.pacer.drained, n.target)
 		}
-		if p.Failed[n.StepID] != nil && n.Group != "" {
+		if p.Failed[n.StepID] != nil && n.Group != "" { // the plan leaves out a step that the host needs
 			n.target.outOfReach = true
 		}
 	}
@@ -78,8 +79,8 @@ func (e *execution) initPacer(p *plan.Plan) {
 		e.host(name).outOfReach = true
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(open)) {
-		e.setTurn(e.host(name), &hostTurn{canary: open[name].Canary, inherited: true, awaitsSteps: true,
+	for _, name := range slices.Sorted(maps.Keys(openTurns)) {
+		e.setTurn(e.host(name), &hostTurn{canary: openTurns[name].Canary, inherited: true, awaitsSteps: true,
 			recorded: true, begin: noHook})
 	}
 }
@@ -97,7 +98,8 @@ func (e *execution) inCurrentZone(n *task) bool {
 	return e.pacer.zone != "" && n.target.pace.Zone == e.pacer.zone
 }
 
-// countTurns updates the counts that the rules read.
+// countTurns recomputes what the rules read from e.pacer: how many hosts are out of service in each group, pool and
+// zone, and whether a turn has stopped the rollout.
 func (e *execution) countTurns() {
 	p := &e.pacer
 	if !p.active {
@@ -107,9 +109,10 @@ func (e *execution) countTurns() {
 	p.withDrained = newOccupancy()
 	p.stopped = ""
 	for _, h := range e.inTurn {
-		counts, stops := turnEffect(h)
-		p.stopped = max(p.stopped, stops)
-		if counts { // max makes the choice repeatable
+		counts, stopReason := turnEffect(h)
+		p.stopped = max(p.stopped, stopReason) // of several reasons, always pick the same one
+		if counts {
+			// A canary whose drain has timed out lets another host take that role.
 			canary := h.turn.canary && (h.drain == nil || !h.drain.eviction.parked)
 			p.inTurn.add(h.name, h.pace, canary)
 			p.withDrained.add(h.name, h.pace, canary)
@@ -122,10 +125,12 @@ func (e *execution) countTurns() {
 		}
 	}
 
+	// A failed host keeps its zone occupied, so that the rollout does not move on to another zone.
 	for _, g := range e.groups {
 		for name := range g.failed {
 			zone := e.host(name).pace.Zone
-			p.inTurn.zones[zone], p.withDrained.zones[zone] = name, name
+			p.inTurn.zones[zone] = name
+			p.withDrained.zones[zone] = name
 		}
 	}
 }

@@ -23,51 +23,55 @@ const loginPause = 10 * time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
 // applies the step a second time by itself, because the outage checks would be out of date by then.
-func (e *execution) reboot(ctx context.Context, h Host, n *task, r plan.Reboot, resumed Resumed) (Host, error) {
-	err := h.Apply(ctx, *n.Step, e.progress(n))
+func (e *execution) reboot(ctx context.Context, h Host, step *task, r plan.Reboot, resumed Resumed) (Host, error) {
+	err := h.Apply(ctx, *step.Step, e.progress(step))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
 	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
 		return nil, err
 	}
 
-	e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
+	e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name,
 		Message: fmt.Sprintf("the host is rebooting (time limit %s)", r.Timeout)})
-	unconfirmed := err != nil
-	paused := false
-	for deadline, pause := time.Now().Add(r.Timeout), bootPause; e.pause(ctx, pause); {
-		h, why, err := e.checkBooted(n, r)
-		if resumed(e.connecting) {
+	requestUnconfirmed := err != nil
+	networkWasDown := false
+	deadline := time.Now().Add(r.Timeout)
+	interval := bootPause
+	for e.pause(ctx, interval) {
+		h, notBack, err := e.checkBooted(step, r)
+		if resumed(e.connecting) { // the workstation's network was down, so the time limit starts again
 			deadline = time.Now().Add(r.Timeout)
-			paused = true
+			networkWasDown = true
 			continue
 		}
 
-		// Another host's failure means that the run has lost its locks, for example with the workstation's network.
-		login, _ := errors.AsType[*ssh.Error](why)
-		unknown := login != nil && (ssh.FailedBeforeHost(login) || login.Host != n.Host)
+		// A login that fails before it reaches the host says nothing about the reboot. Neither does one to another
+		// host, which means that the run has lost its locks, for example with the workstation's network.
+		loginErr, _ := errors.AsType[*ssh.Error](notBack)
+		stateUnknown := loginErr != nil && (ssh.FailedBeforeHost(loginErr) || loginErr.Host != step.Host)
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
-		case err != nil && h != nil && unconfirmed && paused: // the probe found that no reboot has started
+		case err != nil && h != nil && requestUnconfirmed && networkWasDown:
+			// The probe found that no reboot has started.
 			return nil, resource.TransientError{Err: errors.New("the request to reboot was lost with the network")}
-		case err != nil || why == nil:
+		case err != nil || notBack == nil: // waiting will not help, or the host is back
 			return h, err
-		case time.Now().After(deadline) && unknown:
-			return nil, fmt.Errorf("it is unknown whether the host is back from its reboot: %v", why)
+		case time.Now().After(deadline) && stateUnknown:
+			return nil, fmt.Errorf("it is unknown whether the host is back from its reboot: %v", notBack)
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %v", r.Timeout, why)
-		case unknown && pause == bootPause:
-			pause = loginPause
-			e.event(event.Event{Kind: event.Note, Host: n.Host,
-				Message: "the reboot continues when this workstation can log in again: " + why.Error()})
+			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %v", r.Timeout, notBack)
+		case stateUnknown && interval == bootPause:
+			interval = loginPause
+			e.event(event.Event{Kind: event.Note, Host: step.Host,
+				Message: "the reboot continues when this workstation can log in again: " + notBack.Error()})
 		}
 	}
 	return nil, errInterrupted
 }
 
-// checkBooted returns the host of a step, or the reason why it is not back yet. The result err means that waiting will
-// not help.
-func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, why, err error) {
+// checkBooted checks once whether the host of a step is back from its reboot. The result notBack explains why it is not
+// back yet, and err means that waiting will not help. If both are nil, h is the booted and locked host.
+func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, notBack, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
 	if _, busy := errors.AsType[*BusyError](err); busy || superseded || errors.Is(err, ErrOffline) {
@@ -85,9 +89,9 @@ func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, why, err error)
 		return nil, err, nil
 	}
 	if message := unhealthy[r.Booted.ID().String()].Message; message != "" {
-		why = errors.New(message)
+		notBack = errors.New(message)
 	}
-	return h, why, err
+	return h, notBack, err
 }
 
 // showOutput emits a note for each line of a command's output.

@@ -83,29 +83,31 @@ func failuresStopDisruptions(e *execution, n *task, g *group) string {
 		return ""
 	}
 	broken := slices.Collect(maps.Keys(g.failed))
-	for other, of := range g.trials.broken[n.Key()] {
-		if (of == g && !e.o.Rollback) || of.failed[other] {
-			broken = append(broken, other)
+	for host, otherGroup := range g.trials.broken[n.Key()] {
+		// In this group, a host that the step left unhealthy counts too, unless this run rolls the change back.
+		if (otherGroup == g && !e.o.Rollback) || otherGroup.failed[host] {
+			broken = append(broken, host)
 		}
 	}
 	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
 }
 
-// failuresStopRollingSteps counts only the damage that this command caused, because rolling steps precede every repair,
-// and may be the repair.
+// failuresStopRollingSteps enforces Group.StopAfter for rolling steps, which stop no healthy service. It counts only
+// the damage that this command caused, because rolling steps precede every repair, and may be the repair.
 func failuresStopRollingSteps(e *execution, n *task) string {
 	g := n.rollout
 	if g == nil {
 		return ""
 	}
 	var broken []string
+	// The group's failures in other steps hold this one back only if its host is healthy and still in service.
 	if !n.wasUnhealthy && !n.target.disruptedIn(g) {
 		broken = slices.Collect(maps.Keys(g.failed))
 	}
 
-	for other, of := range g.trials.broken[n.Key()] {
-		if of.failed[other] {
-			broken = append(broken, other)
+	for host, otherGroup := range g.trials.broken[n.Key()] {
+		if otherGroup.failed[host] {
+			broken = append(broken, host)
 		}
 	}
 	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
@@ -122,22 +124,25 @@ func (e *execution) tooManyFailed(hosts []string, limit int) string {
 	return words.Join(hosts, 5) + " failed, so no more hosts are disrupted"
 }
 
-// enoughStayHealthy enforces Group.MinHealthy.
+// enoughStayHealthy enforces Group.MinHealthy: it objects if a step would take its host out of service while too few of
+// the other hosts in the group are healthy.
 func enoughStayHealthy(_ *execution, n *task, g *group) string {
 	if g.MinHealthy == 0 {
 		return ""
 	}
 
 	// Disrupting an unhealthy host costs its group nothing, and may repair it. A drain repairs nothing.
-	costs := n.beginsDisruption(g) && (g.isHealthy(n.TargetHost()) || n.until != nil)
+	reducesCapacity := n.beginsDisruption(g) && (g.isHealthy(n.TargetHost()) || n.until != nil)
 	// Another host may have been lost since this one was drained.
-	restarts := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
-	others := lists.Count(g.Members, func(host string) bool { return host != n.TargetHost() && g.countsOn(host) })
-	if (!costs && !restarts) || others >= g.MinHealthy {
+	restartsDisruptedHost := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
+	healthyOthers := lists.Count(g.Members, func(host string) bool {
+		return host != n.TargetHost() && g.countsOn(host)
+	})
+	if (!reducesCapacity && !restartsDisruptedHost) || healthyOthers >= g.MinHealthy {
 		return ""
 	}
 	return fmt.Sprintf("%d of the other %s must be healthy to disrupt this host, and %d %s", g.MinHealthy, g.Name,
-		others, words.Plural(others, "is", "are"))
+		healthyOthers, words.Plural(healthyOthers, "is", "are"))
 }
 
 // failedCanaryStopsGroup tolerates no failure of a change that has not passed in the group.
@@ -249,39 +254,40 @@ func earlierTurnsHaveEnded(e *execution, n *task) string {
 	return e.pacer.stopped
 }
 
-// turnEffect reports whether a host's turn counts against the limits, or returns why it stops the whole rollout.
-func turnEffect(h *hostState) (counts bool, stops string) {
+// turnEffect reports whether a host's turn counts against the limits of disrupted hosts. If the turn stops the whole
+// rollout instead, stopReason explains why. A turn may also do neither.
+func turnEffect(h *hostState) (counts bool, stopReason string) {
 	switch t := h.turn; {
-	case h.pace.KeepsTurn:
+	case h.pace.KeepsTurn: // this run must not end the turn, so it does not wait for it either
 		counts = !h.outOfReach || h.pace.AfterReady.IsSet()
 	case t.state == turnFailed:
-		stops = "the rollout stopped at " + h.name
+		stopReason = "the rollout stopped at " + h.name
 	case h.check != nil && h.check.order == othersFirst && h.check.awaitsPendingSteps():
 		// The host's rollback needs other hosts first.
-	case t.state == turnOpen && !h.isBusy() && !h.isBack():
+	case t.state == turnOpen && !h.isBusy() && !h.isBack(): // the host has not recovered, and nothing works on it
 		if h.pace.AfterReady.IsSet() {
-			stops = "rollout.afterReady cannot run until " + h.name + " is repaired or removed"
+			stopReason = "rollout.afterReady cannot run until " + h.name + " is repaired or removed"
 		}
 	case t.inherited:
-		stops = "an earlier rollout must finish on " + h.name + " first"
+		stopReason = "an earlier rollout must finish on " + h.name + " first"
 	default:
 		counts = true
 	}
-	return counts, stops
+	return counts, stopReason
 }
 
 // turnsStayWithinLimits extends the limits to the hooks and the canary's pause, which hold no slot.
 func turnsStayWithinLimits(e *execution, n *task) string {
-	p, out := &n.target.pace, e.pacer.outOfService(n.target)
-	switch g := e.groups[p.Group]; {
-	case out.canaries[g.Name] != "":
-		return "the canary " + out.canaries[g.Name] + " must finish first"
-	case out.groups[g.Name] >= g.AtOnce:
+	pace, outOfService := &n.target.pace, e.pacer.outOfService(n.target)
+	switch g := e.groups[pace.Group]; {
+	case outOfService.canaries[g.Name] != "":
+		return "the canary " + outOfService.canaries[g.Name] + " must finish first"
+	case outOfService.groups[g.Name] >= g.AtOnce:
 		return groupIsFull(g)
-	case p.MaxInPool > 0 && out.pools[p.Pool] >= p.MaxInPool:
-		return fmt.Sprintf("at most %d of a pool's hosts may be between beforeDrain and afterReady", p.MaxInPool)
-	case p.MaxInCluster > 0 && out.inCluster >= p.MaxInCluster:
-		return fmt.Sprintf("at most %d of the hosts of all pools may be disrupted at a time", p.MaxInCluster)
+	case pace.MaxInPool > 0 && outOfService.pools[pace.Pool] >= pace.MaxInPool:
+		return fmt.Sprintf("at most %d of a pool's hosts may be between beforeDrain and afterReady", pace.MaxInPool)
+	case pace.MaxInCluster > 0 && outOfService.inCluster >= pace.MaxInCluster:
+		return fmt.Sprintf("at most %d of the hosts of all pools may be disrupted at a time", pace.MaxInCluster)
 	}
 	return ""
 }

@@ -139,6 +139,7 @@ func (e *execution) startWork(ctx context.Context, loop *loopState) {
 		if n == nil {
 			break
 		}
+		// A check of the cluster or an examination of the drain may have to run first, instead of the step.
 		if e.startGuard(n) || e.examineDrain(n) || e.start(ctx, n) {
 			loop.active++
 		}
@@ -203,6 +204,7 @@ func (e *execution) handleNextMessage(loop *loopState) {
 	}
 }
 
+// handleStepUpdate handles a message from a step's goroutine: a lost connection, a change of health, or the step's end.
 func (e *execution) handleStepUpdate(loop *loopState, update stepUpdate) {
 	switch {
 	case update.lost:
@@ -213,6 +215,7 @@ func (e *execution) handleStepUpdate(loop *loopState, update stepUpdate) {
 		loop.waitsChanged = true
 	default: // the step has ended
 		loop.active--
+		// An uncordon that has succeeded is completed later, by the check of its workloads.
 		if update.err != nil || !e.awaitWorkloads(update.task) {
 			e.complete(update)
 		}
@@ -242,9 +245,10 @@ func (e *execution) next() *task {
 	return nil
 }
 
-// resolveStall handles the case that no step is running and disruption limits block all ready steps. It first stops
-// holding back the etcd leader's restart; if that is not the cause, it skips the blocked steps. Repairs queued behind
-// those steps may then proceed, and the next round retries the skipped steps. It reports whether anything changed.
+// resolveStall handles the case that no step is running and the rules block all ready steps. It first relaxes one of
+// the orders that are only preferences: of inherited turns, of the etcd leader's restart, or of inherited checks. If
+// none is left, it skips the blocked steps. Repairs queued behind those steps may then proceed, and the next round
+// retries the skipped steps. It reports whether anything changed.
 func (e *execution) resolveStall() bool {
 	if e.unblockTurns() || e.leader.drop() || e.unblockChecks() {
 		return true
@@ -266,21 +270,23 @@ func (e *execution) resolveStall() bool {
 // only some of its prerequisites may list one that depends on the step itself. If the remaining prerequisites fail,
 // neither step can ever start.
 func (e *execution) breakCycle() bool {
-	for _, n := range e.order {
-		if n.state != waiting && n.state != idle {
+	for _, step := range e.order {
+		if step.state != waiting && step.state != idle {
 			continue
 		}
 
-		for _, c := range n.needs {
-			t := c.tally(n.Host)
-			why := cmp.Or(t.failure, t.upstreamFailure)
-			if why == nil || t.unfinished == 0 || t.clean >= c.Needed() {
+		for _, required := range step.needs {
+			counts := required.tally(step.Host)
+			cause := cmp.Or(counts.failure, counts.upstreamFailure)
+			// Look for an unmet prerequisite with both a failure and unfinished steps. Nothing runs any more, so those
+			// steps will never finish.
+			if cause == nil || counts.unfinished == 0 || counts.clean >= required.Needed() {
 				continue
 			}
-			if n.state == idle {
-				e.completeNoOp(n, why, nil)
+			if step.state == idle {
+				e.completeNoOp(step, cause, nil)
 			} else {
-				e.skip(n, why)
+				e.skip(step, cause)
 			}
 			return true
 		}
@@ -297,17 +303,17 @@ func (e *execution) interrupted() {
 	e.stopping = true
 	e.event(event.Event{Kind: event.RunInterrupted, Message: InterruptedMessage})
 	e.stopConnecting()
-	active := map[string]bool{}
+	hasRunningStep := map[string]bool{}
 	for _, n := range e.order {
 		if n.state == running {
-			active[n.Host] = true
+			hasRunningStep[n.Host] = true
 		}
 	}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for name, h := range e.connected {
-		if active[name] {
+		if hasRunningStep[name] {
 			e.goroutines.Go(h.Finish) // Finish may block for a long time if the host is unreachable
 		}
 	}
@@ -344,36 +350,36 @@ func (e *execution) giveUp(host string) {
 	}
 }
 
-// complete records the result of a step.
+// complete records the result of a step that has ended, settles its slots, and advances the steps that depend on it.
 func (e *execution) complete(end stepUpdate) {
-	n := end.task
+	step := end.task
 	lost, _ := errors.AsType[*agent.LostError](end.err)
 	if lost != nil {
-		e.markUnreachable(n.Host)
+		e.markUnreachable(step.Host)
 	}
 
-	e.settleSlots(n, end.err)
+	e.settleSlots(step, end.err)
 	switch {
 	case end.err == nil:
-		n.state = done
-		e.releaseHeldSlots(n, true)
-		e.recheckPeers(n)
-		if !n.resumed() {
+		step.state = done
+		e.releaseHeldSlots(step, true)
+		e.recheckPeers(step)
+		if !step.resumed() { // the drain of an already drained node has changed nothing
 			e.result.Done++
 		}
-		for _, other := range n.blocks {
-			e.consider(other, n)
+		for _, dependent := range step.blocks {
+			e.consider(dependent, step)
 		}
 	case errors.Is(end.err, errInterrupted):
-		n.state = waiting
+		step.state = waiting
 		e.result.Interrupted = true
 		e.interrupted() // the step may have noticed the interrupt before the scheduler did
 	default:
-		e.fail(n, end.err)
+		e.fail(step, end.err)
 	}
 
-	if lost != nil && lost.Host == n.Host { // a LostError for another host means that the run has lost its locks
-		e.giveUp(n.Host)
+	if lost != nil && lost.Host == step.Host { // a LostError for another host means that the run has lost its locks
+		e.giveUp(step.Host)
 	}
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
-// takeSlots counts the host of a step that starts against the limits of its groups.
+// takeSlots counts the host of a step that starts against the limits of its groups. It sets n.disrupts if the step
+// disrupts a host that was healthy.
 func (e *execution) takeSlots(n *task) {
 	switch h := n.target; {
 	case n.rollout != nil:

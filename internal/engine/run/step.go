@@ -46,7 +46,8 @@ func (e *execution) step(ctx context.Context, n *task) error {
 		}
 
 		if ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
-			// Agents observe each resource before they apply it, so nothing is done twice.
+			// The workstation's network was down and is back, so start again with new limits. Agents observe each
+			// resource before they apply it, so nothing is done twice.
 			retry = retryState{pause: shortestRetry}
 			e.updates <- stepUpdate{task: n, unhealthy: true}
 			continue
@@ -132,6 +133,9 @@ func (e *execution) pause(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
+// attempt makes one attempt at a step: it connects to the host, waits until the step's outages are safe, carries out
+// the step's action, and waits for its probes to pass. The function resumed detects pauses of the network during a
+// reboot.
 func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error {
 	h, err := e.o.Host(e.connecting, n.Host)
 	if err != nil {
@@ -171,7 +175,7 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 		return h.Reset(ctx, progress)
 	case len(removals) > 0:
 		err = h.Remove(ctx, removals, progress)
-	case len(n.change.Changes) == 0:
+	case len(n.change.Changes) == 0: // nothing to apply; the step only waits for its probes
 	case reboots:
 		h, err = e.reboot(ctx, h, n, reboot, resumed)
 	default:
@@ -185,30 +189,31 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 
 // progress returns a callback that turns an agent's progress reports for a step into events.
 func (e *execution) progress(n *task) func(agent.Progress) {
-	begun := map[resource.ID]time.Time{}
-	return func(p agent.Progress) {
-		v := event.Event{Host: n.Host, Step: n.Name, Resource: p.Resource.String(), Message: p.Message}
-		switch p.Phase {
+	startTimes := map[resource.ID]time.Time{}
+	return func(report agent.Progress) {
+		ev := event.Event{Host: n.Host, Step: n.Name, Resource: report.Resource.String(), Message: report.Message}
+		switch report.Phase {
 		case agent.Begin:
-			begun[p.Resource] = time.Now()
-			v.Kind = event.ResourceStarted
-		case agent.At:
+			startTimes[report.Resource] = time.Now()
+			ev.Kind = event.ResourceStarted
+		case agent.At: // a message about a resource that is in progress
 			if n.Action == (plan.Command{}) {
-				e.showOutput(n, p.Message)
+				e.showOutput(n, report.Message)
 				return
 			}
-			v.Kind = event.ResourceProgress
+			ev.Kind = event.ResourceProgress
 		case agent.Warn:
-			v = event.Event{Kind: event.Warning, Host: n.TargetHost(), Message: p.Message}
+			ev = event.Event{Kind: event.Warning, Host: n.TargetHost(), Message: report.Message}
 		case agent.End:
-			if !p.Changed {
+			if !report.Changed {
 				return // the resource was already up to date
 			}
-			v.Kind = event.ResourceDone
-			v.Elapsed = time.Since(begun[p.Resource])
-			n.progressed = n.progressed || !n.applied[p.Resource] // changing the same resource again is not progress
-			n.applied[p.Resource] = true
+			ev.Kind = event.ResourceDone
+			ev.Elapsed = time.Since(startTimes[report.Resource])
+			// Changing the same resource again is not progress.
+			n.progressed = n.progressed || !n.applied[report.Resource]
+			n.applied[report.Resource] = true
 		}
-		e.event(v)
+		e.event(ev)
 	}
 }

@@ -73,49 +73,57 @@ type turnEnd struct {
 
 func noHook() error { return nil }
 
-// start starts a step, and reports whether it runs. A drain of an earlier run only takes its slot.
-func (e *execution) start(ctx context.Context, n *task) bool {
-	awaitTurn := e.joinTurn(n)
-	if e.takeSlots(n); n.resumed() {
-		e.complete(stepUpdate{task: n})
+// start runs a step in a new goroutine, which reports the result to e.updates, and returns true. The drain of a node
+// that is already drained only takes its slot and completes at once, so start returns false.
+func (e *execution) start(ctx context.Context, step *task) bool {
+	awaitTurn := e.joinTurn(step)
+	e.takeSlots(step)
+	if step.resumed() {
+		e.complete(stepUpdate{task: step})
 		return false
 	}
 
-	e.drains.rank(n)
-	n.state = running
-	e.event(event.Event{Kind: event.StepStarted, Host: n.Host, Step: n.Name, After: n.after})
+	e.drains.rank(step)
+	step.state = running
+	e.event(event.Event{Kind: event.StepStarted, Host: step.Host, Step: step.Name, After: step.after})
 	ctx, cancel := context.WithCancelCause(ctx)
-	n.cancel = cancel
-	storeBaseline := e.beginChange(n)
+	step.cancel = cancel
+	storeBaseline := e.beginChange(step)
 	e.goroutines.Go(func() {
 		defer cancel(nil)
 		err := awaitTurn()
 		if err == nil {
 			storeBaseline(ctx)
-			err = e.stepOrPark(ctx, n)
+			err = e.stepOrPark(ctx, step)
 		}
-		if gone, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
-			err = gone
+		// If the step was canceled because its target host is lost, report that instead of the cancellation.
+		if lostErr, ok := errors.AsType[*hostLostError](context.Cause(ctx)); ok && err != nil {
+			err = lostErr
 		}
-		e.updates <- stepUpdate{task: n, err: err}
+		e.updates <- stepUpdate{task: step, err: err}
 	})
 	return true
 }
 
-// joinTurn adds a step to the turn of its host, which it opens if necessary. The result waits for beforeDrain.
+// joinTurn adds a step to the turn of its host: the time for which the host counts as out of service. It opens the turn
+// if necessary, which starts the beforeDrain hook. The returned function waits for that hook and returns its error.
 func (e *execution) joinTurn(n *task) (await func() error) {
 	if !n.needsTurn() {
 		return noHook
 	}
 
 	h := n.target
-	change := groupChange{h.pace.Group, n.Key()}
-	waits := h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
-	canary := waits && !e.pacer.tried[change]
+	change := groupChange{group: h.pace.Group, step: n.Key()}
+	waitsAfterTurn := h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
+	canary := waitsAfterTurn && !e.pacer.tried[change]
 	if h.turn == nil {
 		var err error
 		begun := make(chan struct{}) // waiting for a sync.Once would stop the clock of testing/synctest
-		t := &hostTurn{recorded: waits || h.pace.BeforeDrain.IsSet(), begin: func() error { <-begun; return err }}
+		awaitBegin := func() error {
+			<-begun
+			return err
+		}
+		t := &hostTurn{recorded: waitsAfterTurn || h.pace.BeforeDrain.IsSet(), begin: awaitBegin}
 		e.setTurn(h, t)
 		e.goroutines.Go(func() {
 			defer close(begun)
@@ -148,11 +156,11 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 func (e *execution) settleSlots(n *task, err error) {
 	switch {
 	case e.endChange(n, err): // kept until the check
-	case errors.Is(err, ErrNotBegun):
+	case errors.Is(err, ErrNotBegun): // the turn could not begin, so the host is unchanged
 		n.target.turn.state = turnFailed
 		e.countTurns()
 		n.returnSlots()
-	case errors.Is(err, ErrUnsafe) && !n.admitted:
+	case errors.Is(err, ErrUnsafe) && !n.admitted: // refused before it changed anything
 		n.returnSlots()
 	case n.until != nil && n.until.state < done && err == nil: // kept until the uncordon
 		n.until.ends = append(n.until.ends, n)
@@ -171,7 +179,7 @@ func (e *execution) startTurnEnds() (started int) {
 		started++
 		follows := func(other string) bool { return other != h.name && e.host(other).hasTurnsLeft() }
 		pauses := h.turn.canary && h.pace.Pause > 0 && slices.ContainsFunc(e.groups[h.pace.Group].Members, follows)
-		e.goroutines.Go(func() { e.turnEnds <- turnEnd{h, e.finishTurn(h, pauses)} })
+		e.goroutines.Go(func() { e.turnEnds <- turnEnd{host: h, err: e.finishTurn(h, pauses)} })
 	}
 	return started
 }
@@ -191,21 +199,27 @@ func (e *execution) finishTurn(h *hostState, pauses bool) error {
 	return e.o.Turns.RecordTurn(e.connecting, h.name, nil)
 }
 
+// endTurn handles the result of finishTurn. After a success, the host is back in service and its changes need no
+// further canary. After a failure, the turn stays open and stops the rollout.
 func (e *execution) endTurn(end turnEnd) {
-	switch h, t, err := end.host, end.host.turn, end.err; {
+	h := end.host
+	turn := h.turn
+	err := end.err
+	switch {
 	case err == nil:
 		e.setTurn(h, nil)
-		for _, change := range t.changes {
+		for _, change := range turn.changes {
 			e.pacer.tried[change] = true
 		}
 	case errors.Is(err, errInterrupted), e.connecting.Err() != nil:
 		e.interrupted()
 	default:
-		t.state = turnFailed
-		if t.inherited { // a repair elsewhere may need another round
+		turn.state = turnFailed
+		if turn.inherited { // a repair elsewhere may need another round
 			err = BlockedForNowError{err}
 		}
-		e.result.Failed = append(e.result.Failed, Failure{plan.StepID{Host: h.name, Name: TurnStep}, err})
+		id := plan.StepID{Host: h.name, Name: TurnStep}
+		e.result.Failed = append(e.result.Failed, Failure{Step: id, Err: err})
 		e.event(event.Event{Kind: event.StepFailed, Host: h.name, Step: TurnStep, Error: err.Error()})
 	}
 }

@@ -28,20 +28,20 @@ const waitsEvery = 250 * time.Millisecond
 
 // waits returns a Wait for each waiting host, in plan order. The argument active is the number of running steps.
 func (e *execution) waits(active int) []Wait {
-	listed := map[string]bool{}
+	busyOrListed := map[string]bool{}
 	for _, n := range e.order {
 		if n.state == running {
-			listed[n.Host] = true
+			busyOrListed[n.Host] = true
 		}
 	}
 
 	var list []Wait
 	for _, n := range e.order {
-		if listed[n.Host] || (n.state != waiting && n.state != ready) {
+		if busyOrListed[n.Host] || (n.state != waiting && n.state != ready) {
 			continue
 		}
 
-		listed[n.Host] = true
+		busyOrListed[n.Host] = true
 		w := Wait{Step: n.StepID, For: Slot}
 		switch {
 		case e.stopping:
@@ -59,7 +59,7 @@ func (e *execution) waits(active int) []Wait {
 }
 
 // pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
-func (e *execution) pendingCondition(n *task) (name string, of []plan.StepID) {
+func (e *execution) pendingCondition(n *task) (name string, unfinishedSteps []plan.StepID) {
 	for _, c := range n.needs {
 		if v, _ := c.judge(c.tally(n.Host)); v != pending {
 			continue
@@ -68,13 +68,13 @@ func (e *execution) pendingCondition(n *task) (name string, of []plan.StepID) {
 		for _, other := range c.of {
 			switch other.state {
 			case idle, waiting, ready, running:
-				of = append(of, other.StepID)
-			case done:
+				unfinishedSteps = append(unfinishedSteps, other.StepID)
+			case done: // it may have started early, and rely on steps that still run
 				unfinished, _ := other.earlyStartOutcome(n.Host)
-				of = append(of, unfinished...)
+				unfinishedSteps = append(unfinishedSteps, unfinished...)
 			}
 		}
-		return c.Name, of
+		return c.Name, unfinishedSteps
 	}
 	return "", nil
 }
