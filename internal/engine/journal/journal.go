@@ -40,7 +40,8 @@ func Create(dir, id string) (*Journal, error) {
 	return &Journal{file: f, w: bufio.NewWriter(f)}, nil
 }
 
-// Record appends an event to the journal. ResourceProgress events are not recorded.
+// Record appends an event to the journal. ResourceProgress events are not recorded. Close returns any error that occurs
+// here.
 func (j *Journal) Record(v event.Event) {
 	if v.Kind == event.ResourceProgress {
 		return
@@ -104,6 +105,7 @@ func ReadRun(dir, id string) ([]event.Event, error) {
 	return readEvents(f)
 }
 
+// readEvents parses a journal, which has one JSON event per line. With an error, it also returns the preceding events.
 func readEvents(r io.Reader) ([]event.Event, error) {
 	var events []event.Event
 	lines := bufio.NewScanner(r)

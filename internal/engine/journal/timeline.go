@@ -174,10 +174,11 @@ func (g *timelineBuilder) host(name string) *HostTimeline {
 	return h
 }
 
+// event adds the next event of the run to the timeline.
 func (g *timelineBuilder) event(v event.Event) {
 	at := v.Time.Sub(g.Started)
 	key := v.Host + " " + v.Step
-	step := g.current.steps[key]
+	step := g.current.steps[key] // nil unless the event concerns a step that has started
 	switch v.Kind {
 	case event.RunStarted:
 		g.What = v.Message
@@ -200,7 +201,7 @@ func (g *timelineBuilder) event(v event.Event) {
 		step.wait(at, v.Message)
 	case event.StepRetried:
 		if step != nil {
-			step.Retries = append(step.Retries, Moment{at, v.Message})
+			step.Retries = append(step.Retries, Moment{At: at, Text: v.Message})
 		}
 		step.wait(at, "retrying: "+v.Message)
 	case event.ResourceStarted:
@@ -224,7 +225,7 @@ func (g *timelineBuilder) event(v event.Event) {
 	case event.RunDone:
 		g.Error = v.Error
 		switch {
-		case g.Outcome == "interrupted", g.Outcome == "declined":
+		case g.Outcome == "interrupted", g.Outcome == "declined": // keep the more specific outcome
 		case v.Error == "":
 			g.Outcome = "done"
 		default:
@@ -233,7 +234,8 @@ func (g *timelineBuilder) event(v event.Event) {
 	}
 }
 
-// connection records an event about a host's connection.
+// connection records an event about a host's connection. The first event of a connection attempt opens a span, and its
+// success or failure closes it.
 func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 	h := g.host(v.Host)
 	if v.Kind == event.HostLost {
@@ -241,23 +243,23 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 		return
 	}
 
-	s := g.connecting[v.Host]
-	if s == nil {
-		s = &Span{Spent: Spent{Host: v.Host, Step: "connecting", Begin: at - v.Elapsed}}
-		g.connecting[v.Host] = s
-		h.Connecting = append(h.Connecting, s)
+	attempt := g.connecting[v.Host]
+	if attempt == nil {
+		attempt = &Span{Spent: Spent{Host: v.Host, Step: "connecting", Begin: at - v.Elapsed}}
+		g.connecting[v.Host] = attempt
+		h.Connecting = append(h.Connecting, attempt)
 	}
 	if v.Kind == event.HostConnecting {
-		s.Said = append(s.Said, Moment{at, v.Message})
+		attempt.Said = append(attempt.Said, Moment{At: at, Text: v.Message})
 		return
 	}
 
 	delete(g.connecting, v.Host)
-	s.Elapsed = at - s.Begin
-	s.State = Done
-	s.Error = v.Error
+	attempt.Elapsed = at - attempt.Begin
+	attempt.State = Done
+	attempt.Error = v.Error
 	if v.Kind == event.HostFailed {
-		s.State = Failed
+		attempt.State = Failed
 		g.Failures = append(g.Failures, v)
 		return
 	}
@@ -290,49 +292,50 @@ func (g *timelineBuilder) endLockWait(at time.Duration) {
 
 // begin records the start of a step, and which step it waited for last.
 func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
-	s := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.current.steps[v.After]}
-	could := g.current.begin
-	if s.before != nil {
-		could = s.before.End()
+	span := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.current.steps[v.After]}
+	readyAt := g.current.begin
+	if span.before != nil {
+		readyAt = span.before.End()
 	}
-	if at-could >= startLatency {
+	if at-readyAt >= startLatency {
 		// The step was ready earlier, but a concurrency limit held it back until another step ended.
-		s.SlotWait = at - could
-		s.before = g.current.latest
+		span.SlotWait = at - readyAt
+		span.before = g.current.latest
 	}
 
+	// Record the gap if nothing has run on the host since its last step, or since the round began.
 	h := g.host(v.Host)
-	if since := max(h.since, g.current.begin); h.running == 0 && at-since >= startLatency {
-		h.Idle = append(h.Idle, Idle{Begin: since, Elapsed: at - since, Next: s})
+	if idleSince := max(h.since, g.current.begin); h.running == 0 && at-idleSince >= startLatency {
+		h.Idle = append(h.Idle, Idle{Begin: idleSince, Elapsed: at - idleSince, Next: span})
 	}
 	h.running++
-	g.current.steps[v.Host+" "+v.Step] = s
-	h.Steps = append(h.Steps, s)
+	g.current.steps[v.Host+" "+v.Step] = span
+	h.Steps = append(h.Steps, span)
 }
 
 // stepEnded records the outcome of a step.
 func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
 	h := g.host(v.Host)
-	s := g.current.steps[v.Host+" "+v.Step]
-	began := s != nil
+	span := g.current.steps[v.Host+" "+v.Step]
+	began := span != nil
 	if began {
 		h.running--
 		h.since = at
 	} else { // the step failed without starting
-		s = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
-		h.Steps = append(h.Steps, s)
+		span = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
+		h.Steps = append(h.Steps, span)
 	}
 
-	s.endWait(at)
-	s.Elapsed = at - s.Begin
-	s.State = Done
+	span.endWait(at)
+	span.Elapsed = at - span.Begin
+	span.State = Done
 	if v.Kind == event.StepFailed {
-		s.State = Failed
-		s.Error = v.Error
+		span.State = Failed
+		span.Error = v.Error
 		g.Failures = append(g.Failures, v)
 	}
-	if began && at >= g.current.end {
-		g.current.latest = s
+	if began && at >= g.current.end { // the round's critical path ends at the step that ends last
+		g.current.latest = span
 		g.current.end = at
 	}
 }
@@ -358,15 +361,15 @@ func (g *timelineBuilder) phase(what string, at time.Duration) {
 // end records the final phase and closes all spans that are still open.
 func (g *timelineBuilder) end() {
 	g.Critical = append(g.Critical, g.current.path()...)
-	if last := g.Elapsed - g.current.end; last >= startLatency && g.Outcome != "unfinished" {
-		what := "ending"
+	if sinceLastStep := g.Elapsed - g.current.end; sinceLastStep >= startLatency && g.Outcome != "unfinished" {
+		phaseName := "ending"
 		switch {
 		case len(g.Rounds) == 0:
-			what = "connecting, looking and planning"
+			phaseName = "connecting, looking and planning"
 		case g.Outcome == "done":
-			what = "looking whether anything is left"
+			phaseName = "looking whether anything is left"
 		}
-		g.phase(what, g.Elapsed)
+		g.phase(phaseName, g.Elapsed)
 	}
 
 	g.endLockWait(g.Elapsed)

@@ -59,12 +59,12 @@ func (s *Store) LastRuns() (list []history.LastRun) {
 	return list
 }
 
-// Load reads those of the hosts that were not read before. If a host cannot be read and the others have no history,
-// it fails, because the history is then unknown.
+// Load reads the history from those of the hosts that were not read before, and adopts the newest log of the cluster.
+// If a host cannot be read and the others have no history, it fails, because the history is then unknown.
 func (s *Store) Load(ctx context.Context, clusterID string, hosts []string) error {
 	hosts = slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
-		_, read := s.copies[host]
-		return read
+		_, alreadyRead := s.copies[host]
+		return alreadyRead
 	})
 	errs := make([]error, len(hosts))
 	var readers sync.WaitGroup
@@ -73,7 +73,7 @@ func (s *Store) Load(ctx context.Context, clusterID string, hosts []string) erro
 	}
 
 	readers.Wait()
-	if s.updated || len(hosts) == 0 {
+	if s.updated || len(hosts) == 0 { // no copy can be newer than the log in memory
 		return nil
 	}
 
@@ -108,15 +108,17 @@ func (s *Store) setCopy(host string, c protocol.ReadHistoryReply) {
 	s.copies[host] = c
 }
 
+// newestLog returns the cluster's log with the highest serial number among the copies that were read, or an empty log.
+// It warns about damaged copies.
 func (s *Store) newestLog(clusterID string) (newest history.Log) {
 	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
-		c := s.copies[host]
-		content, exists := c.Files[protocol.HistoryLog]
+		hostCopy := s.copies[host]
+		content, exists := hostCopy.Files[protocol.HistoryLog]
 		log, err := history.Parse(content)
 		if exists && err != nil {
-			c.Unreadable = append(slices.Clip(c.Unreadable), protocol.HistoryLog+": "+err.Error())
+			hostCopy.Unreadable = append(slices.Clip(hostCopy.Unreadable), protocol.HistoryLog+": "+err.Error())
 		}
-		for _, why := range c.Unreadable {
+		for _, why := range hostCopy.Unreadable {
 			s.warn(fmt.Sprintf("%s: ignoring a damaged copy of the history in %s: %s", host, protocol.HistoryDir, why))
 		}
 		if log.Cluster == clusterID && log.Serial > newest.Serial {
@@ -150,22 +152,23 @@ func (s *Store) importUnrecorded(ctx context.Context) error {
 // File returns a cluster file from any host that has an intact copy.
 func (s *Store) File(ctx context.Context, name string) ([]byte, error) {
 	s.mu.Lock()
-	content, known := s.files[name]
+	content, cached := s.files[name]
 	copies := maps.Clone(s.copies)
 	s.mu.Unlock()
-	if known {
+	if cached {
 		return content, nil
 	}
 
 	failure := ErrNoCopy
 	for _, host := range slices.Sorted(maps.Keys(copies)) {
-		if c := copies[host]; c.Applied != name && !slices.Contains(c.Names, name) {
+		if c := copies[host]; c.Applied != name && !slices.Contains(c.Names, name) { // the host lacks the file
 			continue
 		}
 		reply, err := s.hosts.ReadHistory(ctx, host, name)
-		if content := reply.Files[name]; err != nil {
+		content := reply.Files[name]
+		if err != nil {
 			failure = err
-		} else if history.FileName(content) == name {
+		} else if history.FileName(content) == name { // the name is derived from the content, so the copy is intact
 			s.mu.Lock()
 			s.files[name] = content
 			s.mu.Unlock()
@@ -191,32 +194,32 @@ func (s *Store) Update(log history.Log, files ...[]byte) {
 // Save brings a host's copy up to date, and writes nothing if it already is. If withFiles is false, the host keeps no
 // cluster files. Files are written before the log that refers to them, and removed after it.
 func (s *Store) Save(ctx context.Context, host string, withFiles bool) error {
-	c, err := s.copyOn(ctx, host)
+	hostCopy, err := s.copyOn(ctx, host)
 	if err != nil || len(s.log.Revisions) == 0 {
 		return err
 	}
 
-	var wanted []string
+	var keptFiles []string
 	if withFiles {
-		if wanted, err = s.saveFiles(ctx, host, c.Names); err != nil {
+		if keptFiles, err = s.saveFiles(ctx, host, hostCopy.Names); err != nil {
 			return err
 		}
 	}
 
-	log, err := json.Marshal(s.log)
-	if err == nil && !bytes.Equal(log, c.Files[protocol.HistoryLog]) {
-		err = s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, log)
+	encodedLog, err := json.Marshal(s.log)
+	if err == nil && !bytes.Equal(encodedLog, hostCopy.Files[protocol.HistoryLog]) {
+		err = s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, encodedLog)
 	}
 
-	for _, name := range c.Names {
-		if err == nil && path.Ext(name) == ".yaml" && !slices.Contains(wanted, name) {
-			err = s.hosts.WriteHistory(ctx, host, name, nil)
+	for _, name := range hostCopy.Names {
+		if err == nil && path.Ext(name) == ".yaml" && !slices.Contains(keptFiles, name) {
+			err = s.hosts.WriteHistory(ctx, host, name, nil) // empty content removes the file
 		}
 	}
-	if err == nil {
-		c.Names = wanted
-		c.Files = map[string][]byte{protocol.HistoryLog: log}
-		s.setCopy(host, c)
+	if err == nil { // remember what the host has now, for the next call
+		hostCopy.Names = keptFiles
+		hostCopy.Files = map[string][]byte{protocol.HistoryLog: encodedLog}
+		s.setCopy(host, hostCopy)
 	}
 	return err
 }

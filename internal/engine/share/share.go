@@ -93,13 +93,14 @@ func (d *Distributor) Deliver(ctx context.Context, to Host, blob protocol.Blob) 
 			case <-ctx.Done():
 			}
 		case transfer:
-			if next.source == nil {
+			if next.source == nil { // the workstation is the source
 				d.explain(m)
 			}
-			if again := d.transfer(ctx, next.lease, blob); again {
-				continue
+			if chooseAgain := d.transfer(ctx, next.lease, blob); chooseAgain {
+				continue // the next decision finds the blob in the cache, or picks another source
 			}
-			fallthrough
+			d.explain(m)
+			return false
 		case direct:
 			d.explain(m)
 			return false
@@ -112,26 +113,26 @@ func (d *Distributor) Deliver(ctx context.Context, to Host, blob protocol.Blob) 
 // listen. A host that cannot listen can still fetch.
 func (d *Distributor) join(ctx context.Context, h Host) *member {
 	d.mu.Lock()
-	m := d.members[h]
-	if address, known := d.addresses[h.Name()]; m == nil && known && len(d.addresses) >= minHosts {
-		m = &member{host: h, address: address}
-		d.members[h] = m
+	peer := d.members[h]
+	if address, known := d.addresses[h.Name()]; peer == nil && known && len(d.addresses) >= minHosts {
+		peer = &member{host: h, address: address}
+		d.members[h] = peer
 	}
 	d.mu.Unlock()
-	if m == nil {
+	if peer == nil {
 		return nil
 	}
 
-	m.listen.Do(func() {
-		err := h.Listen(ctx, protocol.ListenRequest{Address: m.address, Key: d.key})
+	peer.listen.Do(func() {
+		err := h.Listen(ctx, protocol.ListenRequest{Address: peer.address, Key: d.key})
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		m.listening = err == nil
+		peer.listening = err == nil
 		if err != nil {
-			m.problem = listenProblem(m, err)
+			peer.problem = listenProblem(peer, err)
 		}
 	})
-	return m
+	return peer
 }
 
 // decision is an action with the means to carry it out.
@@ -157,9 +158,10 @@ func (d *Distributor) next(m *member, digest string) decision {
 	return decision{action: a, lease: newLease(b, m, source)}
 }
 
-// transfer copies a blob into a host's cache and records the result. It returns false if another attempt is useless.
-func (d *Distributor) transfer(ctx context.Context, l *lease, blob protocol.Blob) (again bool) {
-	overdue := func() {
+// transfer copies a blob into a host's cache and records the result. It returns true if the caller should choose again,
+// after a success or the failure of a peer, and false if the caller must send the blob directly.
+func (d *Distributor) transfer(ctx context.Context, l *lease, blob protocol.Blob) (chooseAgain bool) {
+	overdue := func() { // stops other hosts from waiting for a slow transfer
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		l.release()
@@ -167,7 +169,7 @@ func (d *Distributor) transfer(ctx context.Context, l *lease, blob protocol.Blob
 
 	var reply protocol.CacheReply
 	var err error
-	if l.source == nil {
+	if l.source == nil { // the workstation
 		reply, err = d.upload(ctx, l.to.host, blob, overdue)
 	} else {
 		reply, err = d.fetch(ctx, l, blob, overdue)

@@ -81,36 +81,37 @@ type swarm struct {
 //
 // A host waits only for transfers that are in progress. A transfer needs no step to start or to continue, and never
 // waits for another, so waiting cannot deadlock with the limits on running steps.
-func (s *swarm) choose(b *spread, m *member) (action, *member) {
+func (s *swarm) choose(blob *spread, receiver *member) (action, *member) {
 	switch {
-	case b.cached[m]:
+	case blob.cached[receiver]:
 		return useCache, nil
-	case b.receiving[m]: // for another step
+	case blob.receiving[receiver]: // for another step
 		return wait, nil
-	case m.failures >= maxFailures, !s.succeeded && s.rejected >= maxRejected:
-		return direct, nil
+	case receiver.failures >= maxFailures, !s.succeeded && s.rejected >= maxRejected:
+		return direct, nil // sharing fails for this host, or for all
 	}
 
+	// Prefer the holder that sends the fewest blobs, and among those the one that received this blob last.
 	var best *member
-	busy := b.sending[nil] > 0
-	for _, h := range slices.Backward(b.holders) {
+	sourceBusy := blob.sending[nil] > 0 // the workstation is uploading the blob
+	for _, holder := range slices.Backward(blob.holders) {
 		switch {
-		case !h.serves() || slices.Contains(m.avoids, h):
-		case b.sending[h] >= fanOut:
-			busy = true
-		case h.sending == 0:
-			return transfer, h
-		case best == nil || h.sending < best.sending:
-			best = h
+		case !holder.serves() || slices.Contains(receiver.avoids, holder): // not a usable source
+		case blob.sending[holder] >= fanOut:
+			sourceBusy = true
+		case holder.sending == 0:
+			return transfer, holder
+		case best == nil || holder.sending < best.sending:
+			best = holder
 		}
 	}
 
 	switch {
 	case best != nil:
 		return transfer, best
-	case busy:
+	case sourceBusy: // a source is about to become available
 		return wait, nil
-	case m.serves():
+	case receiver.serves(): // upload to the cache, so that this host becomes a source
 		return transfer, nil
 	}
 	return direct, nil

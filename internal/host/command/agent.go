@@ -80,6 +80,7 @@ func takeStdio() (io.ReadWriteCloser, error) {
 		*f = os.NewFile(uintptr(taken), []string{"stdin", "stdout"}[fd])
 	}
 
+	// Point descriptor 0 at /dev/null, and descriptor 1 at standard error.
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
