@@ -28,16 +28,17 @@ const part = "helm"
 // cannot be applied gets a finding, and its release is left alone.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	runner := helm.Runner{API: in.API, Host: in.Executor, Program: helm.ProgramPath}
-	if earlier := in.Stored.Inherited; earlier != nil {
-		runner.Inherited = entries(earlier.Charts)
+	if inherited := in.Stored.Inherited; inherited != nil {
+		runner.Inherited = entries(inherited.Charts)
 	}
 	program, bundled := bundledProgram(in)
 	removed := helm.Removed{Runner: runner, Keep: map[string]string{},
 		Unreadable: unreadable(in.Cluster.Applications)}
 	for _, c := range in.Cluster.Charts {
-		removed.Keep[c.Name] = ""
+		removed.Keep[c.Name] = "" // keep it in any namespace, unless the chart can be applied (see below)
 	}
 
+	// Uninstalling a release needs helm, which the host may not have.
 	if bundled {
 		spare := program
 		spare.Name = part + "-temporary"
@@ -53,9 +54,10 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	}
 
 	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
-	before := []plan.Prerequisite{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)}, Ended: true}}
+	chartPrerequisites := []plan.Prerequisite{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)},
+		Ended: true}}
 	for _, s := range steps {
-		before = append(before, plan.After(s.StepID))
+		chartPrerequisites = append(chartPrerequisites, plan.After(s.StepID))
 	}
 
 	for _, c := range in.Cluster.Applications.Charts {
@@ -65,7 +67,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 			findings = append(findings, problem)
 		} else {
 			removed.Keep[c.Name] = c.Namespace
-			step.Requires = slices.Clone(before)
+			step.Requires = slices.Clone(chartPrerequisites)
 			step.Resources = []resource.Resource{release(in, runner, c)}
 			step.Timeout = c.Wait
 			step.Ensures = []resource.Probe{helm.Ready{API: in.API, Timeout: c.Wait,

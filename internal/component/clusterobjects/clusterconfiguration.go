@@ -94,6 +94,7 @@ func etcd(in Input) map[string]any {
 			"certFile": dir + "/client.crt", "keyFile": dir + "/client.key"}}
 	}
 
+	// For kubeadm, members on dedicated hosts are an external etcd too.
 	if !slices.ContainsFunc(c.With(v1alpha1.ControlPlane), c.HasMember) {
 		var endpoints []string
 		e := c.MainEtcd()
@@ -123,13 +124,13 @@ func networking(c *cluster.Cluster) map[string]any {
 
 // program returns a kubeadm ControlPlaneComponent with Kubewright's flags and the user's. kubeadm lets these override
 // its own flags of the same name.
-func program(p Program, users map[string]string) map[string]any {
+func program(p Program, userArgs map[string]string) map[string]any {
 	args := map[string][]string{}
 	for name, value := range p.Args {
 		args[name] = []string{value}
 	}
 
-	for name, value := range users {
+	for name, value := range userArgs {
 		args[name] = staticpod.Values(name, p.Args[name], value)
 	}
 
@@ -150,17 +151,18 @@ func program(p Program, users map[string]string) map[string]any {
 	return component
 }
 
-// imageMeta returns a kubeadm ImageMeta with the fields in which the bundle's image differs from kubeadm's default.
-func imageMeta(b *bundle.Set, short, where string) map[string]any {
+// imageMeta returns a kubeadm ImageMeta with the fields in which the bundle's image differs from kubeadm's default. The
+// argument name is the image's short name, such as "etcd".
+func imageMeta(b *bundle.Set, name, defaultRepository string) map[string]any {
 	meta := map[string]any{}
-	p, found := b.Image(short)
+	image, found := b.Image(name)
 	if !found {
 		return meta // the component that runs the image reports that it is missing
 	}
-	if p.KubeadmTag != "" {
-		_, meta["imageTag"], _ = strings.Cut(path.Base(p.Name), ":")
+	if image.KubeadmTag != "" { // set only if kubeadm's default tag differs
+		_, meta["imageTag"], _ = strings.Cut(path.Base(image.Name), ":")
 	}
-	if dir := path.Dir(p.Name); dir != where {
+	if dir := path.Dir(image.Name); dir != defaultRepository {
 		meta["imageRepository"] = dir
 	}
 	return meta

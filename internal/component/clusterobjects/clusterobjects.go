@@ -60,40 +60,48 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	// Until the first step is done, only super-admin.conf is authorized to read the existing objects.
 	privileged := in.API
 	privileged.Kubeconfig = superAdmin
-	last := records
+	recordsManifest := records
 	if len(in.Left) > 0 {
-		last += "\n---\n" + left
+		recordsManifest += "\n---\n" + left // an admission policy that rejects the Nodes of those hosts
 	}
 
-	var objects [3][]kubeapi.Object
-	for i, of := range []struct {
+	var objects [3][]kubeapi.Object // of the three manifests below, in order
+	for i, source := range []struct {
 		api      kubeapi.API
 		manifest string
-	}{{privileged, clusterAdmins}, {privileged, roles}, {in.API, last}} {
-		if objects[i], err = kubeapi.ObjectsOf(of.api, owner, of.manifest, values); err != nil {
+	}{
+		{api: privileged, manifest: clusterAdmins},
+		{api: privileged, manifest: roles},
+		{api: in.API, manifest: recordsManifest},
+	} {
+		if objects[i], err = kubeapi.ObjectsOf(source.api, owner, source.manifest, values); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
 
-	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
-	first := step(Roles)
-	first.Needs = []plan.Goal{component.APIReady}
-	first.Provides = []plan.Goal{component.Access}
-	first.Resources = component.AsResources(slices.Concat(objects[0], objects[1]))
-	second := step(Join)
-	second.Needs = []plan.Goal{component.Access}
-	second.Provides = []plan.Goal{component.CanJoin}
-	if joining(in.Context) {
-		second.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
-	}
-	third := step(Records)
+	roleObjects := slices.Concat(objects[0], objects[1])
+	recordObjects := objects[2]
 
+	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
+	rolesStep := step(Roles)
+	rolesStep.Needs = []plan.Goal{component.APIReady}
+	rolesStep.Provides = []plan.Goal{component.Access}
+	rolesStep.Resources = component.AsResources(roleObjects)
+
+	joinStep := step(Join)
+	joinStep.Needs = []plan.Goal{component.Access}
+	joinStep.Provides = []plan.Goal{component.CanJoin}
+	if joining(in.Context) {
+		joinStep.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
+	}
+
+	recordsStep := step(Records)
 	// kubeadm reads the cluster's version from these records, so they wait for an upgrade to finish.
-	third.Needs = []plan.Goal{component.Access, component.Upgraded}
+	recordsStep.Needs = []plan.Goal{component.Access, component.Upgraded}
 	// The roles are recorded late, to keep the first step short. No cluster file can turn them off.
 	set := in.ObjectSet(owner, slices.Concat(objects[:]...))
-	third.Resources = set.Around(in.API, component.AsResources(objects[2])...)
-	return []plan.Step{first, second, third}, nil
+	recordsStep.Resources = set.Around(in.API, component.AsResources(recordObjects)...)
+	return []plan.Step{rolesStep, joinStep, recordsStep}, nil
 }
 
 // joining reports whether any kubelet needs to obtain its first certificate through TLS bootstrapping.
@@ -103,7 +111,8 @@ func joining(in component.Context) bool {
 	})
 }
 
-// values returns the template values for the manifests.
+// values returns the template values for the manifests. The value "expression" is the CEL rule that rejects the Nodes
+// of the hosts in in.Left.
 func values(in Input) (map[string]any, error) {
 	configuration, err := clusterConfiguration(in)
 	if err != nil {
@@ -114,13 +123,13 @@ func values(in Input) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var names []string
+	var quotedNames []string
 	for _, name := range in.Left {
-		names = append(names, "'"+name+"'") // host names need no escaping in CEL
+		quotedNames = append(quotedNames, "'"+name+"'") // host names need no escaping in CEL
 	}
 
 	return map[string]any{
-		"expression":           "!(object.metadata.name in [" + strings.Join(names, ", ") + "])",
+		"expression":           "!(object.metadata.name in [" + strings.Join(quotedNames, ", ") + "])",
 		"clusterConfiguration": configuration,
 		"kubeletConfiguration": string(in.KubeletConfig),
 		"clusterInfo":          clusterInfo(in),

@@ -29,7 +29,7 @@ func inventory(c *cluster.Cluster) (string, error) {
 	sans := cluster.SANsOf(c)
 	for _, h := range c.Nodes() {
 		names, addresses := sans.Approved(h)
-		b, err := json.Marshal(node{h.Name, addresses, names})
+		b, err := json.Marshal(node{Name: h.Name, Addresses: addresses, DNSNames: names})
 		if err != nil {
 			return "", fmt.Errorf("cannot encode the inventory entry for %s: %w", h.Name, err)
 		}

@@ -158,20 +158,20 @@ func emptyFiles(m application.Manifest) []plan.Finding {
 // pruning returns the resource that prunes an entry, or all removed entries if entry is empty. The listings belong to
 // the entries of the cluster file, in order.
 func pruning(in component.Context, listings []objectset.Listing, entry string, wait time.Duration) resource.Resource {
-	l := objectset.Leftovers{Pruner: objectset.Pruner{API: in.API, Wait: wait}, Entry: entry}
+	leftovers := objectset.Leftovers{Pruner: objectset.Pruner{API: in.API, Wait: wait}, Entry: entry}
 	if entry == "" {
-		l.Present = names(in.Cluster)
+		leftovers.Present = names(in.Cluster)
 	}
 
 	for i, m := range in.Cluster.Applications.Manifests {
 		switch {
 		case m.Name == entry:
-			l.Own = listings[i]
+			leftovers.Own = listings[i]
 		case m.CreateOnce:
-			l.HandedOver = append(l.HandedOver, listings[i]...)
+			leftovers.HandedOver = append(leftovers.HandedOver, listings[i]...)
 		default:
-			l.Others = append(l.Others, listings[i]...)
+			leftovers.Others = append(leftovers.Others, listings[i]...)
 		}
 	}
-	return l
+	return leftovers
 }
