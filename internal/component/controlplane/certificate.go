@@ -18,16 +18,16 @@ import (
 // certificates returns the API server's certificates, which match kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go).
 func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c := in.Cluster
-	kubelets := pki.Kubernetes
+	kubeletClientCA := pki.Kubernetes // until a separate kubelet CA issues certificates
 	if in.Keys.HasKubeletCA(rotation.Issuing) {
-		kubelets = pki.Kubelet
+		kubeletClientCA = pki.Kubelet
 	}
 
 	server := pki.Request{CA: pki.Kubernetes, CommonName: "kube-apiserver", Server: true}
 	server.DNSNames, server.Addresses = apiServerSANs(c, h)
 	list := []resource.Resource{certificate(in, "apiserver", server)}
 	for _, client := range []struct{ file, authority, name string }{
-		{"apiserver-kubelet-client", kubelets, "kube-apiserver-kubelet-client"},
+		{"apiserver-kubelet-client", kubeletClientCA, "kube-apiserver-kubelet-client"},
 		{"front-proxy-client", pki.FrontProxy, "front-proxy-client"},
 		{"apiserver-etcd-client", pki.Etcd, "kube-apiserver-etcd-client"},
 	} {

@@ -61,7 +61,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if postponesGoaway(in.Cluster, h, in.Hosts) {
 			problems = append(problems, goawayNote(h))
 		}
-		// a former worker, whose load balancer still occupies the API port
+		// The host may be a former worker, whose load balancer still occupies the API port.
 		if !f.Kubernetes.API && !in.Cluster.Balancer(h) {
 			s.Resources = append([]resource.Resource{systemd.UnitStopped{Name: facts.BalancerUnit}}, s.Resources...)
 		}
@@ -75,29 +75,30 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // needs returns the goals that a control plane node waits for. For etcd these are a quorum, the local member if there
 // is one, and the promotion of every member that the API server uses, because learners do not serve requests.
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
-	main := in.Cluster.MainEtcd()
+	mainEtcd := in.Cluster.MainEtcd()
 	list := []plan.Goal{
 		component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced, component.APIPort(h.Name),
 		component.Saved, component.Writable,
 	}
-	beside := in.Restore == nil && in.Cluster.HasMember(h) && in.Hosts[h.Name].Kubernetes.Etcd.Quorum
-	if !beside {
-		list = append(list, component.Quorum(main))
+	// The API server uses only its local member, so a member that already has quorum is enough.
+	localMemberHasQuorum := in.Restore == nil && in.Cluster.HasMember(h) && in.Hosts[h.Name].Kubernetes.Etcd.Quorum
+	if !localMemberHasQuorum {
+		list = append(list, component.Quorum(mainEtcd))
 	}
 
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
-	if !beside || (!transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name])) {
-		list = append(list, component.Member(main, h.Name))
+	if !localMemberHasQuorum || (!transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name])) {
+		list = append(list, component.Member(mainEtcd, h.Name))
 	}
 
-	asked := main.Hosts
+	usedMembers := mainEtcd.Hosts
 	if in.Cluster.HasMember(h) {
-		asked = []v1alpha1.Host{h}
+		usedMembers = []v1alpha1.Host{h}
 	}
-	for _, m := range asked {
-		list = append(list, component.MemberVotes(main, m.Name))
+	for _, m := range usedMembers {
+		list = append(list, component.MemberVotes(mainEtcd, m.Name))
 	}
 	return append(list, needsOfEvents(in, h)...)
 }
@@ -122,14 +123,14 @@ func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 // provides returns the goals that the API server on h contributes to.
 func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 	list := []plan.Goal{component.APIServer(h.Name), component.APIReady, component.KeysInUse}
-	if !component.HasAPIServer(f) {
+	if !component.HasAPIServer(f) { // the remaining goals concern only API servers that already run
 		return append(list, component.NewAPIServers)
 	}
 	list = append(list, component.RepointedEvents) // every API server uses all members of the events etcd
 	if transition.Upgrades(in) {
 		list = append(list, component.Upgraded)
 	}
-	if _, member := f.Kubernetes.Manifests["etcd.yaml"]; !member || !in.Cluster.HasMember(h) {
+	if _, runsMember := f.Kubernetes.Manifests["etcd.yaml"]; !runsMember || !in.Cluster.HasMember(h) {
 		list = append(list, component.Repointed) // it uses, or is about to use, members on other hosts
 	}
 	return list
@@ -217,7 +218,8 @@ func staticPods(in component.Context, h v1alpha1.Host, f facts.Host, images map[
 	return pods
 }
 
-// addStaticPod adds a Pod's manifest and its probe to a step. For the API server, it also declares the outage.
+// addStaticPod adds a Pod's manifest and its probe to a step. For the API server, it also declares the outage. The
+// argument apiServerFiles lists the configuration files whose change restarts the API server.
 func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev1.Pod, image bundle.Part,
 	apiServerFiles []files.File) error {
 	c := in.Cluster
@@ -228,13 +230,13 @@ func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev
 	if pod.Name == apiServer {
 		digests = append(digests, apiServerDigests(c, apiServerFiles)...)
 	}
-	manifest, running, err := staticpod.Manifest(pod, digests...)
+	manifest, runningProbe, err := staticpod.Manifest(pod, digests...)
 	if err != nil {
 		return err
 	}
 	manifest.KeepEdits = options.WhereToSet()
 
-	inputs := options.Inputs(in, h, pod, running)
+	inputs := options.Inputs(in, h, pod, runningProbe)
 	copies := staticpod.ManifestCopies{Manifest: manifest.Path}
 	if pod.Name == apiServer {
 		for _, file := range apiServerFiles {
@@ -248,7 +250,7 @@ func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev
 	}
 
 	s.Resources = append(s.Resources, inputs, manifest, copies)
-	s.Ensures = append(s.Ensures, running)
+	s.Ensures = append(s.Ensures, runningProbe)
 	return nil
 }
 

@@ -21,16 +21,17 @@ func EncryptionByHand(provider string) bool {
 func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
-		has, exists := k.Settings[facts.EncryptionProvider]
+		provider, exists := k.Settings[facts.EncryptionProvider]
 		switch {
 		case !exists || k.Keys.Knows(encryptionFile, k.Shared[encryptionFile]):
-		case has == "":
+			// The host has no such file, or has one that the key record lists.
+		case provider == "":
 			return []plan.Finding{{Host: h.Name, Blocks: true,
 				Message: fmt.Sprintf("API servers cannot start with %s: it is not an EncryptionConfiguration with "+
 					"resources and providers", encryptionFile),
 				Remedy: "Restore the previous content of the file. If the cluster has never run, reset all hosts " +
 					"with \"kubewright reset\" and apply again"}}
-		case EncryptionByHand(has):
+		case EncryptionByHand(provider):
 			return []plan.Finding{{Host: h.Name,
 				Message: fmt.Sprintf("%s was written by hand and is left unchanged: the encryption section of the "+
 					"cluster file has no effect", encryptionFile)}}

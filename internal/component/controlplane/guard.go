@@ -48,8 +48,8 @@ var fixedSettings = []immutableSetting{
 func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var problems []plan.Finding
 	for _, f := range fixedSettings {
-		if has, on := conflictingValue(c, hosts, f.setting, f.want(c)); has != "" {
-			problems = append(problems, unchangeable(f.field, has, on, f.want(c), f.why))
+		if current, host := conflictingValue(c, hosts, f.setting, f.want(c)); current != "" {
+			problems = append(problems, unchangeable(f.field, current, host, f.want(c), f.why))
 		}
 	}
 	problems = append(problems, guardIssuers(c, hosts)...)
@@ -58,33 +58,35 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 }
 
 // unchangeable returns the blocking finding for an immutable setting that differs between a host and the cluster file.
-func unchangeable(field, has, on, want, why string) plan.Finding {
+func unchangeable(field, current, host, want, why string) plan.Finding {
 	return plan.Finding{Blocks: true,
 		Message: fmt.Sprintf("%s cannot be changed on an existing cluster: the current value is %s (on %s), but "+
 			"the cluster file sets %s; %s",
-			field, has, on, want, why),
+			field, current, host, want, why),
 		Remedy: "Set the current value in the cluster file; a different value requires a new cluster. If it was " +
-			"changed by hand on " + on +
+			"changed by hand on " + host +
 			", revert that change"}
 }
 
 // conflictingValue returns the current value of a setting and a control plane node that has it. It returns empty
 // strings if any control plane node has the wanted value, or if none has the setting.
-func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, want string) (has, on string) {
+func conflictingValue(c *cluster.Cluster, hosts map[string]facts.Host, setting, want string) (current, host string) {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
 		value, exists := k.Settings[setting]
 		switch {
 		case !exists || !k.Formed:
+			// The setting is not fixed on this host yet.
 		case setting == facts.Endpoint && k.Adoption != "" && KeepsOldEndpoint(c, value):
+			// An adoption may change the endpoint, as long as the old one keeps working.
 		case value == want:
 			return "", ""
-		case has == "":
-			has = value
-			on = h.Name
+		case current == "": // report the first conflict
+			current = value
+			host = h.Name
 		}
 	}
-	return has, on
+	return current, host
 }
 
 // KeepsOldEndpoint reports whether clients can still use a server URL after an adoption has moved the nodes to

@@ -34,20 +34,22 @@ func issuers(c *cluster.Cluster) []string {
 // adopts the issuer of an existing one.
 func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []string {
 	wanted := issuers(c)
-	planes := c.With(v1alpha1.ControlPlane)
-	if !slices.ContainsFunc(planes, func(h v1alpha1.Host) bool {
+	controlPlanes := c.With(v1alpha1.ControlPlane)
+	mayRejectNewIssuer := func(h v1alpha1.Host) bool {
 		f, answered := hosts[h.Name]
-		has := accepted(f)
-		return !answered || (len(has) > 0 && !slices.Contains(has, wanted[0]))
-	}) {
+		current := accepted(f)
+		return !answered || (len(current) > 0 && !slices.Contains(current, wanted[0]))
+	}
+	if !slices.ContainsFunc(controlPlanes, mayRejectNewIssuer) {
 		return wanted
 	}
 
-	names := append([]string{host}, cluster.Names(planes)...)
+	// Move the current issuer to the front: that of host or, failing that, of another control plane node.
+	names := append([]string{host}, cluster.Names(controlPlanes)...)
 	for _, name := range names {
-		if has := accepted(hosts[name]); len(has) > 0 && slices.Contains(wanted, has[0]) {
-			others := slices.DeleteFunc(wanted, func(i string) bool { return i == has[0] })
-			return append([]string{has[0]}, others...)
+		if current := accepted(hosts[name]); len(current) > 0 && slices.Contains(wanted, current[0]) {
+			others := slices.DeleteFunc(wanted, func(i string) bool { return i == current[0] })
+			return append([]string{current[0]}, others...)
 		}
 	}
 	return wanted
@@ -76,38 +78,39 @@ func guardIssuers(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findin
 	wanted := issuers(c)
 	var problems []plan.Finding
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		has := accepted(hosts[h.Name])
-		if len(has) == 0 || !hosts[h.Name].Kubernetes.Formed {
-			continue
+		current := accepted(hosts[h.Name])
+		if len(current) == 0 || !hosts[h.Name].Kubernetes.Formed {
+			continue // the host has no API server of a bootstrapped cluster
 		}
-		p := lostIssuer(c, wanted, has, h.Name)
-		if p == nil {
+		problem := lostIssuer(c, wanted, current, h.Name)
+		if problem == nil {
 			return nil
 		}
-		if len(problems) == 0 {
-			problems = append(problems, *p)
+		if len(problems) == 0 { // report only the first host
+			problems = append(problems, *problem)
 		}
 	}
 	return problems
 }
 
-// lostIssuer returns a blocking finding if API servers cannot safely change from the issuers in has to those in wanted,
-// and nil otherwise. An issuer that is no longer used for new tokens may be removed.
-func lostIssuer(c *cluster.Cluster, wanted, has []string, on string) *plan.Finding {
-	for _, i := range has {
-		if strings.HasPrefix(i, clusterIssuer) && !slices.Contains(wanted, i) {
-			p := unchangeable("network.dnsDomain", i, on, issuer(c),
+// lostIssuer returns a blocking finding if the API server on host cannot safely change from the current issuers to the
+// wanted ones, and nil otherwise. The first issuer of a list signs new tokens. The others may be removed, except for
+// the default issuer, which contains the DNS domain.
+func lostIssuer(c *cluster.Cluster, wanted, current []string, host string) *plan.Finding {
+	for _, currentIssuer := range current {
+		if strings.HasPrefix(currentIssuer, clusterIssuer) && !slices.Contains(wanted, currentIssuer) {
+			p := unchangeable("network.dnsDomain", currentIssuer, host, issuer(c),
 				"all service account tokens and the DNS names that Pods look up contain it")
 			return &p
 		}
 	}
 
-	if slices.Contains(wanted, has[0]) {
+	if slices.Contains(wanted, current[0]) {
 		return nil
 	}
 	return &plan.Finding{Blocks: true,
 		Message: fmt.Sprintf("all Pods would lose API access at once: service account tokens are issued by %s (on "+
-			"%s), and the cluster file no longer accepts that issuer", has[0], on),
+			"%s), and the cluster file no longer accepts that issuer", current[0], host),
 		Remedy: fmt.Sprintf("Keep it as the last issuer: apiServer: {extraArgs: {%s: %q}}. You can remove it a day "+
-			"later, when Pods have new tokens", issuerFlag, strings.Join(append(wanted, has[0]), ","))}
+			"later, when Pods have new tokens", issuerFlag, strings.Join(append(wanted, current[0]), ","))}
 }

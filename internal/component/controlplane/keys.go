@@ -15,11 +15,14 @@ import (
 func followKeys(pod *corev1.Pod, keys rotation.State) {
 	keyuse.Mark(pod, keys.Content(rotation.Kubernetes), keys.At(rotation.Kubelet, rotation.Issuing),
 		keys.Accepts(rotation.Etcd), keys.Content(rotation.ServiceAccounts), keys.Content(rotation.Encryption))
+
+	// During a CA rotation ca.crt may hold two CAs, and the controller manager refuses to sign with such a file. Point
+	// it to the file that holds only the signing CA and its key.
 	command := pod.Spec.Containers[0].Command
 	for i, arg := range command {
 		flag, _, _ := strings.Cut(arg, "=")
-		signs := flag == "--cluster-signing-cert-file" || flag == "--cluster-signing-key-file"
-		if signs && keys.Files[rotation.Signer] != "" {
+		isSigningFlag := flag == "--cluster-signing-cert-file" || flag == "--cluster-signing-key-file"
+		if isSigningFlag && keys.Files[rotation.Signer] != "" {
 			command[i] = flag + "=" + rotation.Signer
 		}
 	}

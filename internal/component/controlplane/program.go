@@ -23,20 +23,29 @@ type Program struct {
 // Programs returns the additional settings of each component, by name. They are the same on all hosts.
 func Programs(c *cluster.Cluster) map[string]Program {
 	// mounts returns the mounts of a component other than kubeadm's.
-	mounts := func(program string, kubeadms []staticpod.Mount, own ...staticpod.Mount) []staticpod.Mount {
+	mounts := func(program string, kubeadmMounts []staticpod.Mount, added ...staticpod.Mount) []staticpod.Mount {
 		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
-		return component.OptionsOf(c, program).Mounts(c, h, append(kubeadms, own...)...)[len(kubeadms):]
+		all := component.OptionsOf(c, program).Mounts(c, h, append(kubeadmMounts, added...)...)
+		return all[len(kubeadmMounts):]
 	}
 
 	flags := withExtendedLists(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
 	flags[pluginsFlag] = admissionPlugins(c) // kubeadm enables fewer plugins
 	return map[string]Program{
-		apiServer: {flags, mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...)},
+		apiServer: {
+			Flags:  flags,
+			Mounts: mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...),
+		},
 		controllerManager: {
-			withExtendedLists(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
+			Flags: withExtendedLists(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
 				c.ControllerManager.ExtraArgs),
-			mounts(controllerManager, append(trustedCAs(facts.Host{}), keys, kubeconfig(controllerManagerConf)))},
-		scheduler: {ownSchedulerFlags(c), mounts(scheduler, []staticpod.Mount{kubeconfig(schedulerConf)})},
+			Mounts: mounts(controllerManager,
+				append(trustedCAs(facts.Host{}), keys, kubeconfig(controllerManagerConf))),
+		},
+		scheduler: {
+			Flags:  ownSchedulerFlags(c),
+			Mounts: mounts(scheduler, []staticpod.Mount{kubeconfig(schedulerConf)}),
+		},
 	}
 }
 
